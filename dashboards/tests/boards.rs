@@ -53,7 +53,8 @@ fn panels_are_on_the_grid_and_do_not_overlap() {
         let mut ids = BTreeSet::new();
         // Collapsed rows are placed when they are expanded.
         for panel in board["panels"].as_array().unwrap() {
-            let (at, title) = (&panel["gridPos"], &panel["title"]);
+            let at = &panel["gridPos"];
+            let title = &panel["title"];
             let [x, y, w, h] = ["x", "y", "w", "h"].map(|name| at[name].as_u64().unwrap());
             assert!(x + w <= 24, "{title} leaves the grid");
             for cell in (x..x + w).flat_map(|x| (y..y + h).map(move |y| (x, y))) {

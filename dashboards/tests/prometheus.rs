@@ -100,7 +100,8 @@ fn wait<T>(what: &str, mut ask: impl FnMut() -> Option<T>) -> T {
 fn every_query_returns_data() {
     let prometheus = Prometheus::new();
     let without_operator = env::var_os("CAIRN_WITHOUT_OPERATOR").is_some();
-    let (mut empty, mut asked) = (vec![], 0);
+    let mut empty = vec![];
+    let mut asked = 0;
     for board in boards::all() {
         if board.uid == "cairn-operator" && without_operator {
             continue;

@@ -24,7 +24,8 @@ const DEMO: Scope<'_> = Scope::One("ledgers", "demo");
 
 #[test]
 fn the_rule_files_are_up_to_date() {
-    let (validators, operator) = (rules::validators(), rules::operator());
+    let validators = rules::validators();
+    let operator = rules::operator();
     let whole = ["cairn-validators.yaml", "cairn-operator.yaml"];
     let files = [
         ("dashboards/rules/cairn-validators.yaml", rules::file(&validators, Scope::All)),
@@ -52,7 +53,8 @@ fn the_rule_files_are_up_to_date() {
 
 /// Replaces the text between two markers.
 fn between(text: &str, marker: &str, new: &str) -> String {
-    let (begin, end) = (format!("<!-- {marker} -->\n"), format!("<!-- end of {marker} -->"));
+    let begin = format!("<!-- {marker} -->\n");
+    let end = format!("<!-- end of {marker} -->");
     let (before, rest) = text.split_once(&begin).expect("the text has the marker");
     let (_, after) = rest.split_once(&end).expect("and its end");
     format!("{before}{begin}{new}{end}{after}")

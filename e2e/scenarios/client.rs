@@ -89,14 +89,16 @@ impl Client {
         pause: Duration,
         settings: impl Fn(usize, Builder) -> Builder,
     ) -> anyhow::Result<Self> {
-        let (seen, stop) = (Arc::<Mutex<ClientRecord>>::default(), Arc::<AtomicBool>::default());
+        let seen = Arc::<Mutex<ClientRecord>>::default();
+        let stop = Arc::<AtomicBool>::default();
         // `commits` repeats requests itself, because it counts them.
         let usual =
             cairn_client::Client::builder([url]).retries(0).connect_timeout(CONNECT_TIMEOUT);
         let usual = usual.request_timeout(TIMEOUT).decision_timeout(TIMEOUT);
         let start = |at| {
             let api = settings(at, usual.clone()).build()?;
-            let (seen, stop) = (Arc::clone(&seen), Arc::clone(&stop));
+            let seen = Arc::clone(&seen);
+            let stop = Arc::clone(&stop);
             Ok(std::thread::spawn(move || work(&api, at, pause, &seen, &stop)))
         };
         let threads = (0..clients).map(start).collect::<anyhow::Result<_>>()?;
@@ -131,7 +133,8 @@ impl Client {
     ///
     /// If that takes longer than `limit`.
     pub(crate) fn wait_for_commits(&self, more: usize, limit: Duration) -> anyhow::Result<()> {
-        let (from, begun) = (self.count(), Instant::now());
+        let from = self.count();
+        let begun = Instant::now();
         while self.count() < from + more {
             if begun.elapsed() > limit {
                 bail!("{} of {more} acknowledged within {limit:?}", self.count() - from);

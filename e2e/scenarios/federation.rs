@@ -179,7 +179,8 @@ impl Federation {
 
     /// The URL of the Service in front of all APIs, through the proxy if there is one.
     pub(crate) fn service(&self, scenario: &Scenario) -> anyhow::Result<String> {
-        let (scheme, name) = (self.scheme(scenario)?, format!("{}-api", self.name));
+        let scheme = self.scheme(scenario)?;
+        let name = format!("{}-api", self.name);
         if let Some(proxy) = scenario.cluster.proxy() {
             return Ok(proxy.url(&scenario.namespace, "services", (scheme, &name, PORT_API)));
         }

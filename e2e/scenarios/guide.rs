@@ -120,7 +120,8 @@ impl Guide {
 
     fn run(&self, step: &Step) -> anyhow::Result<String> {
         let output = self.shell(&step.command)?;
-        let (command, shown) = (&step.command, step.output.join("\n"));
+        let command = &step.command;
+        let shown = step.output.join("\n");
         ensure!(shows(&shown, &output), "{command} prints\n{output}but the guide shows\n{shown}");
         Ok(output)
     }
@@ -141,7 +142,9 @@ impl Drop for Guide {
 }
 
 fn steps(page: &str) -> Vec<Step> {
-    let (mut steps, mut section, mut is_console) = (Vec::new(), "", false);
+    let mut steps = Vec::new();
+    let mut section = "";
+    let mut is_console = false;
     for line in page.replace("\\\n", "").lines() {
         if line.starts_with("```") {
             is_console = line == "```console";

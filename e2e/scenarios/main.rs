@@ -127,7 +127,8 @@ fn run_all(
     };
     let (alone, together): (Vec<_>, Vec<_>) =
         definitions.iter().enumerate().partition(|(_, definition)| definition.alone);
-    let (waiting, ended) = (Mutex::new(together.into_iter()), Mutex::new(vec![]));
+    let waiting = Mutex::new(together.into_iter());
+    let ended = Mutex::new(vec![]);
     let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
     let end =
         |index, result| ended.lock().unwrap_or_else(PoisonError::into_inner).push((index, result));

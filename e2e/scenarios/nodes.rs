@@ -73,7 +73,8 @@ pub(crate) fn cut_links<'a>(
     others: &[&str],
 ) -> anyhow::Result<BrokenNode<'a>> {
     let pod = scenario.object("pod", &federation.pod(one))?;
-    let (node, here) = (text(&pod["spec"]["nodeName"])?, text(&pod["status"]["podIP"])?);
+    let node = text(&pod["spec"]["nodeName"])?;
+    let here = text(&pod["status"]["podIP"])?;
     let address =
         |other: &&str| text(&scenario.object("pod", &federation.pod(other))?["status"]["podIP"]);
     let there = others.iter().map(address).collect::<anyhow::Result<Vec<_>>>()?.join(", ");
@@ -96,7 +97,8 @@ pub(crate) fn signal(
     signal: &str,
 ) -> anyhow::Result<()> {
     let pod = scenario.object("pod", name)?;
-    let (node, uid) = (text(&pod["spec"]["nodeName"])?, text(&pod["metadata"]["uid"])?);
+    let node = text(&pod["spec"]["nodeName"])?;
+    let uid = text(&pod["metadata"]["uid"])?;
     scenario.print(format!("kill -{signal} the process of {name} on {node}"));
     // The name of the pod's cgroup contains its uid.
     let script = format!(

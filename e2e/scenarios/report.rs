@@ -53,7 +53,8 @@ impl Report {
             let transactions: usize = checked.iter().map(|it| it.transactions).sum();
             let blocks: u64 = checked.iter().map(|it| it.blocks).sum();
             let again: usize = checked.iter().map(|it| it.again).sum();
-            let (took, silence) = (took.as_secs_f64(), silence.as_secs_f64());
+            let took = took.as_secs_f64();
+            let silence = silence.as_secs_f64();
             writeln!(
                 text,
                 "| {name} | {title} | {outcome} | {took:.0} s | {silence:.1} s | {transactions} | {blocks} | {again} |"

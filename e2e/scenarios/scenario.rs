@@ -64,7 +64,8 @@ impl<'a> Scenario<'a> {
 
     /// The same on any cluster.
     pub(crate) fn beside_on(&self, cluster: &'a Cluster, suffix: &str) -> anyhow::Result<Self> {
-        let (namespace, prefix) = (format!("{}-{suffix}", self.namespace), self.prefix.clone());
+        let namespace = format!("{}-{suffix}", self.namespace);
+        let prefix = self.prefix.clone();
         let other = Self { namespace, cluster, prefix, checked: vec![], ..*self };
         other.empty_namespace()?;
         Ok(other)
@@ -114,7 +115,8 @@ impl<'a> Scenario<'a> {
 
     /// Prints a line with the time since the start.
     pub(crate) fn print(&self, what: impl AsRef<str>) {
-        let (prefix, begun) = (&self.prefix, self.begun.elapsed().as_secs_f64());
+        let prefix = &self.prefix;
+        let begun = self.begun.elapsed().as_secs_f64();
         println!("{prefix}{begun:>7.1}s {}", what.as_ref());
     }
 

@@ -237,7 +237,8 @@ impl World {
             Command::Skip { round, signers } => {
                 let sign = |who: &Peer| {
                     let vote = self.vote(*who, VoteKind::Precommit, height, *round, None);
-                    let (kind, signature) = (vote.kind, vote.signature);
+                    let kind = vote.kind;
+                    let signature = vote.signature;
                     RoundSignature { validator: *who, kind, block: None, signature }
                 };
                 let signatures = signers.iter().map(sign).collect();

@@ -122,7 +122,8 @@ fn compiled(selection: &str) -> BTreeSet<String> {
 
 #[test]
 fn one_package_selects_the_features_of_the_whole_workspace() {
-    let (all, selected) = (compiled("--workspace"), compiled("--package=cairn-features"));
+    let all = compiled("--workspace");
+    let selected = compiled("--package=cairn-features");
     let missing: Vec<_> = all.difference(&selected).collect();
     assert!(missing.is_empty(), ".ci/features/Cargo.toml does not select {missing:#?}");
 }

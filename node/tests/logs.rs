@@ -87,7 +87,8 @@ fn explained(text: &str) -> BTreeMap<&str, &str> {
     let mut explained = BTreeMap::new();
     for line in table.lines().filter_map(|line| line.strip_prefix("| `")) {
         let mut cells = line.split(" | ");
-        let (names, kind) = (cells.next().unwrap_or(""), cells.next().unwrap_or(""));
+        let names = cells.next().unwrap_or("");
+        let kind = cells.next().unwrap_or("");
         let names = names.split(", ").map(|name| name.trim_matches('`'));
         explained.extend(names.map(|name| (name, kind)));
     }
@@ -138,8 +139,10 @@ fn read(path: &str, text: &str) -> Vec<Line> {
 }
 
 fn line(at: String, text: &str) -> Line {
-    let (message, debugged) = (String::new(), Vec::new());
-    let (fields, texts) = (BTreeSet::new(), BTreeSet::new());
+    let message = String::new();
+    let debugged = Vec::new();
+    let fields = BTreeSet::new();
+    let texts = BTreeSet::new();
     let mut line = Line { at, message, has_target: false, fields, texts, debugged };
     for argument in arguments(text) {
         let argument = argument.trim();
@@ -166,7 +169,10 @@ fn line(at: String, text: &str) -> Line {
 
 /// The arguments of the statement, up to its closing parenthesis.
 fn arguments(text: &str) -> Vec<String> {
-    let (mut found, mut depth, mut quoted, mut escaped) = (vec![String::new()], 0, false, false);
+    let mut found = vec![String::new()];
+    let mut depth = 0;
+    let mut quoted = false;
+    let mut escaped = false;
     for c in text.chars() {
         match c {
             _ if escaped => {}

@@ -58,8 +58,8 @@ fn read(name: &str) -> String {
 fn every_vector_is_judged_as_it_is_written_down() {
     let proven: Vec<Value> = serde_json::from_str(&read("proven.json")).unwrap();
     for case in proven {
-        let (file, genesis) =
-            (case["receipt"].as_str().unwrap(), case["genesis"].as_str().unwrap());
+        let file = case["receipt"].as_str().unwrap();
+        let genesis = case["genesis"].as_str().unwrap();
         let said = verify(&[file, "--genesis", genesis, "--output", "json"], b"");
         let mut expected = case["verdict"].clone();
         expected["file"] = file.into();
@@ -74,7 +74,8 @@ fn every_vector_is_judged_as_it_is_written_down() {
     }
     let broken: Vec<Value> = serde_json::from_str(&read("broken.json")).unwrap();
     for case in broken {
-        let (genesis, receipt) = (case["genesis"].as_str().unwrap(), &case["receipt"]);
+        let genesis = case["genesis"].as_str().unwrap();
+        let receipt = &case["receipt"];
         let stdin = receipt.as_str().unwrap().as_bytes();
         let said = verify(&["-", "--genesis", genesis, "--output", "json"], stdin);
         let reported = said.json();

@@ -64,7 +64,8 @@ impl Service<Request<Body>> for GuardedClient {
 
 impl GuardedClient {
     async fn send(self, request: Request<Body>) -> Result<Response<Body>, BoxError> {
-        let (verb, kind) = (verb(request.method()), kind(request.uri().path()).to_owned());
+        let verb = verb(request.method());
+        let kind = kind(request.uri().path()).to_owned();
         let limit = if verb == "get" {
             READ_TIMEOUT
         } else {

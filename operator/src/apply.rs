@@ -190,7 +190,8 @@ impl Writer<'_> {
         manifest: &Manifest,
         mutations: &mut Mutations,
     ) -> Result<WrittenObject, ApplyError> {
-        let (watched, what) = (WatchedKind::Owned(manifest.kind), title(manifest));
+        let watched = WatchedKind::Owned(manifest.kind);
+        let what = title(manifest);
         let api = self.api(watched);
         // The watches show only objects with this cluster's label, so another object of that name
         // may exist.
@@ -244,7 +245,8 @@ impl Writer<'_> {
 
     /// Creates an object once. If it exists already, its genesis document has to be the same.
     async fn create_genesis(&self, manifest: &Manifest) -> Result<WrittenObject, ApplyError> {
-        let (watched, what) = (WatchedKind::Owned(manifest.kind), title(manifest));
+        let watched = WatchedKind::Owned(manifest.kind);
+        let what = title(manifest);
         let api = self.api(watched);
         let object = serde_json::from_value(manifest.annotated()).map_err(|error| {
             ApplyError::Refused { object: what.clone(), message: error.to_string() }

@@ -179,7 +179,8 @@ impl<'a> Health<'a> {
     fn lost_node(&self) -> Option<&'a str> {
         let conditions = self.pod?.status.as_ref()?.conditions.as_ref()?;
         let find = |kind: &str| conditions.iter().find(|condition| condition.type_ == kind);
-        let (ready, containers) = (find("Ready")?, find("ContainersReady")?);
+        let ready = find("Ready")?;
+        let containers = find("ContainersReady")?;
         let given_up = ready.status != "True" && ready.reason.as_deref().unwrap_or("").is_empty();
         (given_up && containers.status == "True").then(|| self.node())?
     }

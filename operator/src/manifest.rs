@@ -144,7 +144,8 @@ impl Manifest {
     /// The fields in which an object differs although this manifest was applied last, if any.
     #[must_use]
     pub fn mutation(&self, live: &Value) -> Option<Mutation> {
-        let (applied, fields) = (self.hash(), compare::differences(&self.value, live));
+        let applied = self.hash();
+        let fields = compare::differences(&self.value, live);
         let mutation = Mutation { applied, fields };
         (mutation.applies_to(live) && !mutation.fields.is_empty()).then_some(mutation)
     }

@@ -296,7 +296,8 @@ fn is_confirmed(question: &str) -> bool {
 
 fn top(kubectl: &Kubectl, ledger: &str) -> Result<u8, String> {
     let cluster = kubectl.ledger(ledger)?;
-    let (mut forwards, mut is_any_reached) = (Vec::new(), false);
+    let mut forwards = Vec::new();
+    let mut is_any_reached = false;
     for validator in &cluster.spec.validators {
         let remote = admin_port(kubectl, &cluster, &validator.name);
         let forward = remote.clone().forward();
@@ -354,7 +355,8 @@ fn forward_api(kubectl: &Kubectl, cluster: &BlockchainCluster) -> Result<Forward
         ));
     }
     let object = format!("service/{}", cluster_name(cluster).api());
-    let (kubectl, namespace) = (kubectl.clone(), cluster_name(cluster).namespace);
+    let kubectl = kubectl.clone();
+    let namespace = cluster_name(cluster).namespace;
     Remote { kubectl, namespace, object, port: PORT_API }.forward()
 }
 

@@ -148,7 +148,8 @@ pub fn report(
     let has_validators = !cluster.spec.has_only_observers();
     let known = known.filter(|_| has_validators);
     let power = known.as_ref().map(|genesis| voting_power(genesis, cluster, observed));
-    let (genesis, power) = (known.as_ref(), power.as_ref());
+    let genesis = known.as_ref();
+    let power = power.as_ref();
     let input = ReportInput { cluster, observed, outcome, genesis, power };
     let before = cluster.status.clone().unwrap_or_default();
     let members = members::members(&input);

@@ -109,7 +109,8 @@ impl Operator {
         let watches = Arc::new(watches);
         let prober = Prober::new(settings.probe_timeout, metrics.clone());
         let context = Context::new(client.clone(), watches.clone(), prober, &settings);
-        let (context, readiness) = (Arc::new(context), Arc::default());
+        let context = Arc::new(context);
+        let readiness = Arc::default();
         Self { settings, client, unfenced, fence, readiness, watches, queue, context, metrics }
     }
 
@@ -181,7 +182,8 @@ impl Operator {
         );
         for _ in 0..self.settings.concurrency.max(1) {
             let mut stopped = stopped.clone();
-            let (queue, context) = (self.queue.clone(), self.context.clone());
+            let queue = self.queue.clone();
+            let context = self.context.clone();
             let metrics = self.metrics.clone();
             workers.spawn(async move {
                 loop {
@@ -195,7 +197,8 @@ impl Operator {
                 }
             });
         }
-        let (client, cache) = (self.client.clone(), self.watches.cache.clone());
+        let client = self.client.clone();
+        let cache = self.watches.cache.clone();
         let backups =
             BackupController::new(client, cache, self.metrics.clone(), self.settings.clone());
         let shards = shards::run(self.client.clone(), self.metrics.clone(), self.settings.clone());

@@ -173,7 +173,9 @@ impl ObservedShards<'_> {
     }
 
     fn shard(&self, number: u32, published: Option<&ShardList>) -> Result<Shard, Obstacle> {
-        let (ledger, name, index) = (self.ledger, shard_name(number), number as usize);
+        let ledger = self.ledger;
+        let name = shard_name(number);
+        let index = number as usize;
         let namespace = ledger.namespace().unwrap_or_default();
         let cluster = ClusterName { namespace, name: format!("{}-{number}", ledger.name_any()) };
         let invalid = |why: String| Obstacle::stalled("ShardInvalid", format!("{name}: {why}"));
@@ -216,7 +218,8 @@ fn linked_spec(shard: &Shard, all: &[Shard]) -> Value {
     let mut links = spec["links"]["ledgers"].as_array().cloned().unwrap_or_default();
     for other in all.iter().filter(|other| other.name != shard.name) {
         let Some(chain_id) = other.chain.clone() else { continue };
-        let (inside, outside) = (vec![other.url.clone()], other.external_urls.clone());
+        let inside = vec![other.url.clone()];
+        let outside = other.external_urls.clone();
         let (urls, connect) = if outside.is_empty() { (inside, vec![]) } else { (outside, inside) };
         links.push(to_json(LinkSpec {
             name: other.name.clone(),

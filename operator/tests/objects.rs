@@ -191,10 +191,8 @@ fn a_template_changes_only_with_fields_that_affect_the_pod() {
 
 #[test]
 fn publishing_the_genesis_changes_no_template_and_no_configuration() {
-    let (before, after) = (
-        Checked::assumed(&cluster("minimal"), None, IMAGE),
-        Checked::assumed(&cluster("minimal"), Some(founders(2)), IMAGE),
-    );
+    let before = Checked::assumed(&cluster("minimal"), None, IMAGE);
+    let after = Checked::assumed(&cluster("minimal"), Some(founders(2)), IMAGE);
     for validator in &before.spec.validators {
         assert_eq!(stateful_set(&before, validator), stateful_set(&after, validator));
         assert_eq!(config(&before, validator), config(&after, validator));
@@ -386,7 +384,8 @@ proptest! {
         let named = |template: &Value, list: &str, name: &str| -> Option<Value> {
             template["spec"][list].as_array()?.iter().find(|item| item["name"] == name).cloned()
         };
-        let (plain, template) = (template(&plain), template(&checked));
+        let plain = template(&plain);
+        let template = template(&checked);
         for (label, value) in plain["metadata"]["labels"].as_object().unwrap() {
             prop_assert_eq!(&template["metadata"]["labels"][label], value);
         }

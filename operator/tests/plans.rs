@@ -406,7 +406,8 @@ fn members(simulation: &Simulation) -> Result<String, Box<dyn Error>> {
     writeln!(text, "quorum {}", status.quorum.as_deref().unwrap_or("unknown"))?;
     writeln!(text, "leader {}", status.leader.as_deref().unwrap_or("unknown"))?;
     if let Some(trust) = &status.trust {
-        let (domains, largest) = (trust.admin_domains, &trust.largest_domain);
+        let domains = trust.admin_domains;
+        let largest = &trust.largest_domain;
         writeln!(
             text,
             "domains {domains}, the largest {largest}, f {}",

@@ -119,7 +119,9 @@ impl Ledger {
 
     /// The number of transactions that an act of an authority, or a handover, has taken.
     fn act(&self, step: &Value, key: &SigningKey) -> Result<usize> {
-        let (name, reason, keys) = (text(&step["do"]), text(&step["reason"]), &[key]);
+        let name = text(&step["do"]);
+        let reason = text(&step["reason"]);
+        let keys = &[key];
         if name.ends_with("freeze") {
             let target = match step["class"].as_str() {
                 Some(class) => FreezeTarget::Key(class.to_owned(), public(&step["owner"])?),
@@ -131,7 +133,8 @@ impl Ledger {
                 (None, false) => self.client.unfreeze(&target, reason, keys)?.iter().len(),
             });
         }
-        let (asset, receiver) = (id(&step["asset"])?, public(&step["receiver"]));
+        let asset = id(&step["asset"])?;
+        let receiver = public(&step["receiver"]);
         let act = match name {
             "hand_over" => {
                 let home = self.having(&step["asset"])?;
@@ -168,7 +171,8 @@ impl Ledger {
             _ => {
                 let other = id(&step["with"])?;
                 let ((), sent) = client.transact(&[key], |records| {
-                    let (first, second) = (records.get(&record)?.data, records.get(&other)?.data);
+                    let first = records.get(&record)?.data;
+                    let second = records.get(&other)?.data;
                     records.set(&record, json!(second))?;
                     records.set(&other, json!(first))
                 })?;
@@ -228,7 +232,8 @@ impl Ledger {
         let it = Transfer::of(asset).metadata(&step["metadata"]).seals(seals(step)?);
         let mut it = it.merge_metadata(&step["merge_metadata"]);
         for share in list(&step["to"]) {
-            let (owner, amount) = (public(&share[0])?, number(&share[1]));
+            let owner = public(&share[0])?;
+            let amount = number(&share[1]);
             it = match step["escrow_until"].as_u64() {
                 Some(until) => it.escrow(key.public(), owner, amount, until),
                 None if share[1] == "everything" => it.everything_to(Condition::Ed25519(owner)),
@@ -245,7 +250,8 @@ impl Ledger {
     fn swap(&self, step: &Value, key: &SigningKey) -> Result<Value> {
         let [give, get] =
             ["give", "get"].map(|side| id(&step[side][0]).map(|it| (it, number(&step[side][1]))));
-        let (give, get) = (give?, get?);
+        let give = give?;
+        let get = get?;
         if step["do"] == "offer" {
             let swap = Swap::with(public(&step["with"])?, number(&step["until"]));
             let swap =
@@ -262,7 +268,8 @@ impl Ledger {
         let review = client.review(group)?;
         let [gives, gets] = [give, get]
             .map(|(asset, amount)| client.local_asset(&asset).map(|it| (it, amount.into())));
-        let (gives, side) = (gives?, review.side_of(key.public())?);
+        let gives = gives?;
+        let side = review.side_of(key.public())?;
         if (side.gives(), side.gets()) != ([gives].into(), [gets?].into()) {
             bail!("the offer differs");
         }
@@ -271,17 +278,17 @@ impl Ledger {
     }
 
     fn write(&self, step: &Value, key: &SigningKey) -> Result<Value> {
-        let (client, subject) = (self.having(&step["id"])?, || id(&step["id"]));
+        let client = self.having(&step["id"])?;
+        let subject = || id(&step["id"]);
         let reader_file = Path::new(text(&step["by"])).with_extension("reader");
         Ok(match text(&step["do"]) {
             "declare" => {
-                let (class, rules) = (
-                    definition(step, key)?,
-                    serde_json::from_value::<RegisterRules>(step.clone())?,
-                );
-                ids(&[match rules.is_empty() {
-                    true => client.declare_class(&class, &[key])?,
-                    false => client.declare_register(&class, &rules, &[key])?,
+                let class = definition(step, key)?;
+                let rules = serde_json::from_value::<RegisterRules>(step.clone())?;
+                ids(&[if rules.is_empty() {
+                    client.declare_class(&class, &[key])?
+                } else {
+                    client.declare_register(&class, &rules, &[key])?
                 }])
             }
             "attest" => {
@@ -374,8 +381,8 @@ impl Ledger {
                 found.items.iter().map(|it| it.id.to_string()).collect()
             }
             ("verify_file", _) => {
-                let (mut by, trust) =
-                    (AttachedBy::default(), Trust::read(&std::fs::read(text(&step["trust"]))?)?);
+                let mut by = AttachedBy::default();
+                let trust = Trust::read(&std::fs::read(text(&step["trust"]))?)?;
                 (by.asset, by.signer) = (
                     step.get("asset").map(id).transpose()?,
                     step.get("signer").map(public).transpose()?,

@@ -175,7 +175,9 @@ impl Dashboard {
         description: &'static str,
         scope: &'static str,
     ) -> Self {
-        let (variables, annotations, rows) = (vec![], vec![], vec![]);
+        let variables = vec![];
+        let annotations = vec![];
+        let rows = vec![];
         Self { uid, title, description, variables, annotations, rows, scope }
     }
 
@@ -236,7 +238,8 @@ impl Annotation {
         expression: &str,
         text: &'static str,
     ) -> Self {
-        let (expression, empty_reason) = (expression.to_owned(), "only while an alert fires");
+        let expression = expression.to_owned();
+        let empty_reason = "only while an alert fires";
         Self { name, colour, expression, text, value_is_time: false, empty_reason }
     }
 
@@ -247,7 +250,8 @@ impl Annotation {
         expression: &str,
         text: &'static str,
     ) -> Self {
-        let (expression, empty_reason) = (expression.to_owned(), "");
+        let expression = expression.to_owned();
+        let empty_reason = "";
         Self { name, colour, expression, text, value_is_time: true, empty_reason }
     }
 }

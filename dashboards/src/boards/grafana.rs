@@ -56,12 +56,16 @@ impl Dashboard {
 
     /// Places the panels of each row from left to right, and begins a new line when one is full.
     fn placed(&self) -> Vec<Value> {
-        let (mut placed, mut id, mut top) = (vec![], 0, 0);
+        let mut placed = vec![];
+        let mut id = 0;
+        let mut top = 0;
         for row in &self.rows {
             id += 1;
             let row_id = id;
             let below = top + 1;
-            let (mut x, mut y, mut tallest) = (0, below, 0);
+            let mut x = 0;
+            let mut y = below;
+            let mut tallest = 0;
             let mut panels = vec![];
             for panel in &row.panels {
                 if x + panel.width > COLUMNS {
@@ -362,7 +366,9 @@ fn key_override(key: &KeyColumn) -> Value {
 /// Joins the results of a table's queries by the key columns, with the other columns in the order of the
 /// queries.
 fn transformations(panel: &Panel) -> Value {
-    let (mut hidden, mut order, mut names) = (Map::new(), Map::new(), Map::new());
+    let mut hidden = Map::new();
+    let mut order = Map::new();
+    let mut names = Map::new();
     hidden.insert("Time".into(), json!(true));
     for key in &panel.keys {
         order.insert(key.label.into(), json!(order.len()));

@@ -109,8 +109,8 @@ pub(crate) async fn measure(
 
 impl Series<'_> {
     async fn rounds(&self) -> anyhow::Result<()> {
-        let (Flags { cairn, against, rounds, .. }, (workload, per_request)) =
-            (self.flags, self.row);
+        let Flags { cairn, against, rounds, .. } = self.flags;
+        let (workload, per_request) = self.row;
         let loads = self.plan.loads.iter().filter(|_| self.plan.has_loads(self.row));
         let loads: Vec<Option<f64>> = [None].into_iter().chain(loads.copied().map(Some)).collect();
         // Requests a second of the first closed loop, so that both programs get the same loads.
@@ -129,9 +129,10 @@ impl Series<'_> {
                     if most == 0.0 {
                         most = window.answered_rate / per_request as f64;
                     }
-                    let afterwards = match role == "program" && offered.is_none() {
-                        true => self.afterwards(round == 1).await?,
-                        false => Afterwards::default(),
+                    let afterwards = if role == "program" && offered.is_none() {
+                        self.afterwards(round == 1).await?
+                    } else {
+                        Afterwards::default()
                     };
                     let line = json!({
                         "workload": workload.to_string(), "per_request": per_request, "offered": offered,
@@ -163,7 +164,8 @@ impl Series<'_> {
             std::fs::remove_dir_all(&self.home)?;
         }
         let mut federation = self.start(program).await?;
-        let (processes, data) = (federation.processes(), federation.directory(0).join("data"));
+        let processes = federation.processes();
+        let data = federation.directory(0).join("data");
         let with_accounts = self.row.0 == Workload::Payments;
         send(&federation, PREPARING, &self.prepare, Schedule::Closed).await?;
         caught_up(&federation, with_accounts).await?;
@@ -171,21 +173,24 @@ impl Series<'_> {
         let before = yardstick::signatures_per_second();
 
         let sent_before = sent_bytes(&federation).await?;
-        let (mut meter, probe, usage) =
-            (Meter::start(&processes), Probe::start(), Usage::now(&processes));
-        let (addresses, connections) =
-            (federation.addresses(), self.plan.connections(self.row.0, self.row.1));
+        let mut meter = Meter::start(&processes);
+        let probe = Probe::start();
+        let usage = Usage::now(&processes);
+        let addresses = federation.addresses();
+        let connections = self.plan.connections(self.row.0, self.row.1);
         let seen = tokio::select! {
             seen = send(&federation, connections, &self.measured, schedule) => seen?,
             error = payments::keep_reading(&addresses), if with_accounts => return Err(error),
         };
-        let (shares, stolen) = (Usage::now(&processes).since(&usage), probe.end());
+        let shares = Usage::now(&processes).since(&usage);
+        let stolen = probe.end();
         caught_up(&federation, with_accounts).await?;
         let sent = sent_bytes(&federation).await?.saturating_sub(sent_before);
         stop(&mut federation, &mut meter).await?;
         let after = yardstick::signatures_per_second();
 
-        let (committed, validators) = (seen.committed as f64, processes.len() as f64);
+        let committed = seen.committed as f64;
+        let validators = processes.len() as f64;
         let each = |of_all: f64| of_all / validators / committed;
         let behind_s = (meter.seconds() - shares.validators_s).max(0.0);
         let cores = std::thread::available_parallelism()?.get() as f64;

@@ -74,7 +74,8 @@ pub(crate) async fn check(
     let verified = federation.verify(&exports[0]).await?;
     counted(sample, verified.committed)?;
     let seconds = start.elapsed().as_secs_f64();
-    let (read_back, absent) = (sample.committed.len(), sample.refused.len());
+    let read_back = sample.committed.len();
+    let absent = sample.refused.len();
     Ok(Checked { read_back, absent, restart_seconds, export_bytes, verified, seconds })
 }
 
@@ -163,7 +164,9 @@ mod tests {
             let file = directory.join(name);
             std::fs::write(&file, text).map(|()| file)
         };
-        let (one, same, other) = (write("a", "12")?, write("b", "12")?, write("c", "13")?);
+        let one = write("a", "12")?;
+        let same = write("b", "12")?;
+        let other = write("c", "13")?;
         assert_eq!(identical(&[&one, &same])?, 2);
         assert!(identical(&[&one, &same, &other]).is_err());
         assert!(identical::<&Path>(&[]).is_err());

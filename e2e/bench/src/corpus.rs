@@ -114,7 +114,8 @@ pub(crate) fn holdings(made: &[Signed], count: usize) -> Vec<Holding> {
     (0..total)
         .map(|number| (number * stride) % total)
         .map(|at| {
-            let (create, first) = (at / each, at % each * count);
+            let create = at / each;
+            let first = at % each * count;
             let asset = made[create].id;
             let key = create * OUTPUTS_EACH + first;
             Holding { asset, transaction: asset, first: first as u32, key, count }

@@ -43,16 +43,18 @@ pub(crate) async fn measure(
     let federation =
         Federation::start(&flags.cairn, &data.join("erasing"), flags.base_port, &plan.kinds)
             .await?;
-    let (addresses, size, piece) =
-        (federation.addresses(), plan.size(0, 100), PIECE.min(ledger / 10));
-    let (client, key) =
-        (Client::new([format!("http://{}", addresses[0])])?, SigningKey::from_seed([7; 32]));
+    let addresses = federation.addresses();
+    let size = plan.size(0, 100);
+    let piece = PIECE.min(ledger / 10);
+    let client = Client::new([format!("http://{}", addresses[0])])?;
+    let key = SigningKey::from_seed([7; 32]);
     let erasure = Some(ErasureDefinition { by: vec![Ground::Issuer], retention_seconds: None });
     client.declare_class(
         &ClassDefinition { erasure, ..ClassDefinition::new(CLASS, key.public()) },
         &[&key],
     )?;
-    let (mut targets, mut writing) = (Vec::new(), Duration::ZERO);
+    let mut targets = Vec::new();
+    let mut writing = Duration::ZERO;
     for filled in (0..ledger).step_by(piece) {
         let mut made = corpus::creates(&Label::next(), piece.min(ledger - filled), size.payload);
         for slot in made.iter_mut().step_by(ONE_IN) {
@@ -93,7 +95,8 @@ async fn write(
     pieces: impl Iterator<Item = Vec<Request>>,
     is_over: impl Fn(Duration) -> bool,
 ) -> anyhow::Result<(f64, f64)> {
-    let (start, mut committed) = (now(), 0);
+    let start = now();
+    let mut committed = 0;
     for piece in pieces {
         let seen = load::run(addresses, 16, Arc::new(piece), Schedule::Closed).await?;
         ensure!(seen.wrong == 0, "a write has failed: {:?}", seen.first_wrong);

@@ -109,7 +109,8 @@ impl Federation {
                 });
             }
         }
-        let (status, log) = (child.wait().await?, std::fs::read_to_string(log)?);
+        let status = child.wait().await?;
+        let log = std::fs::read_to_string(log)?;
         bail!("cairn dev ended before it was ready: {status}\n{log}")
     }
 

@@ -343,8 +343,8 @@ impl Flags {
         let usual_seconds = if self.shards.is_empty() { 5.0 } else { 10.0 };
         let seconds = self.seconds.unwrap_or(self.by_mode(usual_seconds, 0.5, 8.0));
         let minutes = self.minutes.unwrap_or(self.by_mode(30.0, 2.0, 30.0));
-        let (seconds_fit, minutes_fit) =
-            ((0.1..=600.0).contains(&seconds), (0.0..=600.0).contains(&minutes));
+        let seconds_fit = (0.1..=600.0).contains(&seconds);
+        let minutes_fit = (0.0..=600.0).contains(&minutes);
         if !seconds_fit || !minutes_fit {
             return Err("--seconds is between 0.1 and 600, --minutes between 0 and 600".to_owned());
         }

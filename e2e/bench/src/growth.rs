@@ -157,7 +157,9 @@ async fn ledger(suite: &mut Suite, cairn: &Path) -> anyhow::Result<(Row, Vec<Poi
     let kinds = Kinds { validators: 1, ..suite.plan.kinds.clone() };
     let federation = suite.start(cairn, &kinds).await?;
     let task = sized(suite, &federation, row).await?;
-    let (mut points, mut filled, mut size) = (Vec::new(), 0, LEDGER);
+    let mut points = Vec::new();
+    let mut filled = 0;
+    let mut size = LEDGER;
     'growing: while size <= suite.plan.grow_ledger {
         while filled < size {
             if !suite.has_time(&format!("a ledger of {size} transactions")) {

@@ -35,7 +35,8 @@ pub(crate) async fn measure(
     data: &Path,
     outputs: usize,
 ) -> anyhow::Result<()> {
-    let (kinds, each) = (plan.kinds.clone(), usize::from(flags.outputs_each));
+    let kinds = plan.kinds.clone();
+    let each = usize::from(flags.outputs_each);
     ensure!(kinds.validators >= 4, "--join needs four validators or more");
     let mut suite = Suite::new(plan, data.to_owned(), flags.base_port);
     let federation = suite.start(&flags.cairn, &kinds).await?;
@@ -67,8 +68,10 @@ async fn join(
     validator: u16,
     from_snapshot: bool,
 ) -> anyhow::Result<[f64; 2]> {
-    let (directory, ports) = (federation.directory(validator), federation.admin_addresses());
-    let (config, written) = (directory.join("joining.toml"), directory.join("cairn.toml"));
+    let directory = federation.directory(validator);
+    let ports = federation.admin_addresses();
+    let config = directory.join("joining.toml");
+    let written = directory.join("cairn.toml");
     fs::write(
         &config,
         format!("join.snapshot = {from_snapshot}\n{}", fs::read_to_string(written)?),

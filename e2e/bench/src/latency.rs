@@ -34,7 +34,9 @@ impl Latencies {
     /// All percentiles that are reported; zeros if there are no latencies.
     pub(crate) fn percentiles(&self) -> Percentiles {
         let at = |share| self.at(share).unwrap_or(0.0);
-        let (p50_ms, p90_ms, p99_ms) = (at(0.5), at(0.9), at(0.99));
+        let p50_ms = at(0.5);
+        let p90_ms = at(0.9);
+        let p99_ms = at(0.99);
         Percentiles { p50_ms, p90_ms, p99_ms, p999_ms: at(0.999), most_ms: at(1.0) }
     }
 }

@@ -188,7 +188,8 @@ struct Linked<'s> {
 
 impl<'s> Linked<'s> {
     async fn start(suite: &'s mut Suite, cairn: &Path, case: Case) -> anyhow::Result<Self> {
-        let (kinds, mut relay) = (suite.plan.kinds.clone(), Relay::default());
+        let kinds = suite.plan.kinds.clone();
+        let mut relay = Relay::default();
         let mut federation = suite.start(cairn, &kinds).await?;
         federation.reroute(&mut relay).await?;
         let sample = Sample::default();
@@ -237,7 +238,8 @@ impl<'s> Linked<'s> {
     /// Measures a closed loop. The case begins together with it, if at all.
     async fn window(&mut self, task: Task, with_case: bool) -> anyhow::Result<Throughput> {
         let script = workload::script(task.workload, task.size);
-        let (all, processes) = (self.federation.addresses(), self.federation.processes());
+        let all = self.federation.addresses();
+        let processes = self.federation.processes();
         self.sample.answered += window::prepared(&all, script.prepare).await?;
         window::settled(&all, &processes).await?;
         let before = yardstick::signatures_per_second();
@@ -246,10 +248,13 @@ impl<'s> Linked<'s> {
         if with_case {
             self.impose(layout).await?;
         }
-        let (addresses, processes) = (self.unimpaired(all), self.federation.processes());
-        let (probe, usage) = (Probe::start(), Usage::now(&processes));
+        let addresses = self.unimpaired(all);
+        let processes = self.federation.processes();
+        let probe = Probe::start();
+        let usage = Usage::now(&processes);
         let seen = self.send(&addresses, task.connections, script.measured).await?;
-        let (shares, stolen) = (Usage::now(&processes).since(&usage), probe.end());
+        let shares = Usage::now(&processes).since(&usage);
+        let stolen = probe.end();
         let leader_after = faults::leader_now(&self.federation).await;
         window::settled(&addresses, &processes).await?;
         let yardsticks = (before, yardstick::signatures_per_second());
@@ -293,7 +298,8 @@ impl<'s> Linked<'s> {
         for (validator, address) in (0..).zip(self.federation.addresses()) {
             let seen = self.send(&[address], 1, self.creates(LONE_REQUESTS_MAX)).await?;
             let three_steps = case::three_steps(&network, self.validators(), validator);
-            let (p50_ms, three_steps_ms) = (seen.latencies.percentiles().p50_ms, ms(three_steps));
+            let p50_ms = seen.latencies.percentiles().p50_ms;
+            let three_steps_ms = ms(three_steps);
             clients.push(LoneClient {
                 site: self.case.site(validator),
                 committed: seen.committed,
@@ -327,9 +333,10 @@ impl<'s> Linked<'s> {
 
     /// The leader of the log, and the layout that the case has with it.
     async fn layout(&self) -> anyhow::Result<(Option<u16>, Layout)> {
-        let leader = match self.suite.plan.kinds.has_log() {
-            true => Some(faults::leader(&self.federation).await?),
-            false => None,
+        let leader = if self.suite.plan.kinds.has_log() {
+            Some(faults::leader(&self.federation).await?)
+        } else {
+            None
         };
         Ok((leader, self.case.layout(self.validators(), leader.unwrap_or(0))))
     }

@@ -110,7 +110,8 @@ pub(crate) async fn run(
         opened.push((address, Connection::open(&addresses[address]).await?));
     }
     let answered = requests.iter().map(|_| AtomicBool::new(false)).collect();
-    let (next, start) = (AtomicUsize::new(0), now());
+    let next = AtomicUsize::new(0);
+    let start = now();
     let shared = Arc::new(Shared { requests, answered, next, schedule, start });
     let mut tasks: JoinSet<_> = opened
         .into_iter()
@@ -124,7 +125,8 @@ pub(crate) async fn run(
     let took = start.elapsed();
     all.commits.sort_unstable_by_key(|commit| commit.at);
     let ConnectionResult { committed, refused, wrong, resent, first_wrong, commits, .. } = all;
-    let (latencies, delays) = (Latencies::of(all.latencies), Latencies::of(all.delays));
+    let latencies = Latencies::of(all.latencies);
+    let delays = Latencies::of(all.delays);
     Ok(Measured {
         committed,
         refused,
@@ -179,7 +181,8 @@ async fn work(
         seen.delays.push(sent.saturating_duration_since(due));
         let verdict = verdict::read(&answer, &request.expected);
         if verdict.committed > 0 {
-            let (at, transactions) = (shared.start.elapsed(), verdict.committed);
+            let at = shared.start.elapsed();
+            let transactions = verdict.committed;
             seen.commits.push(Commit { at, transactions, address });
         }
         seen.committed += verdict.committed;

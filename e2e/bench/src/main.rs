@@ -155,7 +155,9 @@ async fn bench(flags: &Flags, plan: Plan, data: &Path) -> anyhow::Result<Report>
         left_out: Vec::new(),
         seconds: 0.0,
     };
-    let (grow, with_peers, rows) = (plan.grow.clone(), plan.peers, plan.rows());
+    let grow = plan.grow.clone();
+    let with_peers = plan.peers;
+    let rows = plan.rows();
     let mut suite = Suite::new(plan, data.to_owned(), flags.base_port);
     if !suite.plan.links.is_empty() {
         report.links = Some(links::measure(&mut suite, &flags.cairn).await?);

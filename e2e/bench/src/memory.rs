@@ -35,16 +35,19 @@ struct Memory {
 /// Fills a ledger as fast as it commits, and prints the memory at each size of `--memory`.
 pub(crate) async fn measure(flags: &Flags, plan: Plan, data: &Path) -> anyhow::Result<()> {
     let per_request = plan.per_request.iter().copied().max().context("--per-request is empty")?;
-    let (kinds, payload) = (plan.kinds.clone(), plan.size(0, per_request).payload);
+    let kinds = plan.kinds.clone();
+    let payload = plan.size(0, per_request).payload;
     let mut suite = Suite::new(plan, data.to_owned(), flags.base_port);
     let federation = suite.start(&flags.cairn, &kinds).await?;
-    let (mut sizes, mut committed) = (flags.memory.clone(), 0);
+    let mut sizes = flags.memory.clone();
+    let mut committed = 0;
     sizes.sort_unstable();
     let each = usize::from(flags.outputs_each);
     let mut rows = vec![Memory::of(&federation, 0)?];
     for size in sizes {
         while committed < size {
-            let (label, count) = (Label::next(), (SIGNED_AT_ONCE / each).min(size - committed));
+            let label = Label::next();
+            let count = (SIGNED_AT_ONCE / each).min(size - committed);
             let made = match each {
                 1 => corpus::creates(&label, count, payload),
                 _ => corpus::outputs(&label, count * each, each),

@@ -49,7 +49,8 @@ pub(crate) async fn measure(
     let mut results = Vec::new();
     for row @ (workload, per_request) in plan.rows() {
         let once = async |observers: u16, transactions| {
-            let (home, kinds) = (data.join("observed"), &plan.kinds);
+            let home = data.join("observed");
+            let kinds = &plan.kinds;
             let started = Federation::start_with(
                 &flags.cairn,
                 &home,
@@ -62,7 +63,8 @@ pub(crate) async fn measure(
             federation.remove().await.map(|()| observed)
         };
         let transactions = (once(0, FIRST_LOOK).await?.rate * plan.seconds) as usize + per_request;
-        let (mut pairs, mut blocks) = (Vec::new(), BTreeMap::<String, u64>::new());
+        let mut pairs = Vec::new();
+        let mut blocks = BTreeMap::<String, u64>::new();
         for _ in 0..flags.rounds {
             let pair = [once(0, transactions).await?, once(observers, transactions).await?];
             pair[1]
@@ -76,7 +78,8 @@ pub(crate) async fn measure(
             values.sort_by(f64::total_cmp);
             values[(values.len() - 1) / 2]
         };
-        let (without, with) = (median(|it| it[0].rate), median(|it| it[1].rate));
+        let without = median(|it| it[0].rate);
+        let with = median(|it| it[1].rate);
         let kept = median(|it| 100.0 * it[1].rate_aside / it[0].rate);
         let cost = median(|it| 100.0 * it[1].validators_us / it[0].validators_us);
         let all: u64 = blocks.values().sum();
@@ -117,16 +120,16 @@ async fn observe(
         [processes("validator", plan.kinds.validators)?, processes("observer", observers)?];
     let Script { prepare, measured, .. } =
         workload::script(workload, plan.size(transactions, per_request));
-    let (addresses, connections) =
-        (federation.addresses(), plan.connections(workload, per_request));
+    let addresses = federation.addresses();
+    let connections = plan.connections(workload, per_request);
     prepared(&addresses, prepare).await?;
     followed(federation, plan, observers).await?;
     settled(&addresses, &groups.concat()).await?;
     let before = groups.each_ref().map(|group| Usage::now(group));
     let used = |group: usize| Usage::now(&groups[group]).since(&before[group]);
     let seen = load::run(&addresses, connections, Arc::new(measured), Schedule::Closed).await?;
-    let (observers_s, cores) =
-        (used(1).validators_s, std::thread::available_parallelism()?.get() as f64);
+    let observers_s = used(1).validators_s;
+    let cores = std::thread::available_parallelism()?.get() as f64;
     ensure!(seen.wrong == 0, "an unexpected result: {}", seen.first_wrong.unwrap_or_default());
     let blocks = followed(federation, plan, observers).await?;
     settled(&addresses, &groups[0]).await?;

@@ -53,7 +53,8 @@ pub(crate) async fn measure(
     against: &Path,
 ) -> anyhow::Result<(Vec<Run>, Vec<Compared>)> {
     let rows: Vec<Row> = suite.plan.rows();
-    let (rounds, kinds) = (flags.rounds, suite.plan.kinds.clone());
+    let rounds = flags.rounds;
+    let kinds = suite.plan.kinds.clone();
     let mut other_kinds = kinds.clone();
     if flags.against_defaults {
         (other_kinds.order, other_kinds.search_on_one) = ("raft".to_owned(), false);
@@ -136,7 +137,8 @@ fn compare(runs: &[&[Window]]) -> Vec<Compared> {
                 let turns = runs[..whole].iter().skip(first).step_by(2);
                 turns.map(|windows| (figure.of)(&windows[row])).collect()
             };
-            let (program, against) = (of(0), of(1));
+            let program = of(0);
+            let against = of(1);
             let Figure { unit, more_is_better, .. } = *figure;
             let name = format!("{}: {}", window.name(), figure.name);
             let ratio = ratio(&program, &against);

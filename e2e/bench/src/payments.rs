@@ -37,9 +37,12 @@ pub(crate) fn funds(label: &Label, payers: usize) -> Vec<Signed> {
 
 /// The payments of one payer. Each spends the change of the one before.
 pub(crate) fn of_payer(funds: &[Signed], number: usize, count: usize) -> Vec<Signed> {
-    let (fund, output) = (number % funds.len(), number / funds.len());
-    let (asset, payer) = (funds[fund].id, key(fund * OUTPUTS_EACH + output));
-    let (mut change, mut left) = (reference(asset, output), FUNDS);
+    let fund = number % funds.len();
+    let output = number / funds.len();
+    let asset = funds[fund].id;
+    let payer = key(fund * OUTPUTS_EACH + output);
+    let mut change = reference(asset, output);
+    let mut left = FUNDS;
     let pay = |turn: usize| {
         let serial = number * count + turn + 1;
         let amount = 1 + serial as u64 % (FUNDS / 100);

@@ -53,9 +53,10 @@ impl Scale {
             return None;
         }
         // Linear axes begin at zero, so that lengths can be compared.
-        let (least, most) = match logarithmic {
-            true => (least / 1.2, most * 1.2),
-            false => (least.min(0.0), if most > 0.0 { most * 1.05 } else { 1.0 }),
+        let (least, most) = if logarithmic {
+            (least / 1.2, most * 1.2)
+        } else {
+            (least.min(0.0), if most > 0.0 { most * 1.05 } else { 1.0 })
         };
         Some(Self { logarithmic, least, most })
     }
@@ -63,9 +64,10 @@ impl Scale {
     /// The position of a value, from 0 to 1.
     fn at(&self, value: f64) -> f64 {
         let Self { logarithmic, least, most } = self;
-        match logarithmic {
-            true => (value / least).ln() / (most / least).ln(),
-            false => (value - least) / (most - least),
+        if logarithmic {
+            (value / least).ln() / (most / least).ln()
+        } else {
+            (value - least) / (most - least)
         }
     }
 
@@ -101,7 +103,8 @@ pub(crate) fn svg(plot: &Plot) -> Option<String> {
         "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" font-family=\"sans-serif\" font-size=\"12\">\n\
          <rect width=\"100%\" height=\"100%\" fill=\"#fff\"/>\n"
     );
-    let (middle, lower) = (WIDTH / 2.0, HEIGHT - BOTTOM);
+    let middle = WIDTH / 2.0;
+    let lower = HEIGHT - BOTTOM;
     text(&mut out, middle, 20.0, "middle", &plot.title);
     text(&mut out, middle, HEIGHT - 10.0, "middle", &plot.across.label);
     text(&mut out, 8.0, TOP - 8.0, "start", &plot.up.label);

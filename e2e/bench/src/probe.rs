@@ -183,9 +183,11 @@ fn gaps(wakes: &[Wake]) -> Gaps {
         let all: Vec<f64> = wakes.iter().map(|wake| of(wake).as_secs_f64()).collect();
         Duration::from_secs_f64(median(&all).unwrap_or(0.0))
     };
-    let (late, work) = (usual(|wake| wake.late), usual(|wake| wake.worked));
+    let late = usual(|wake| wake.late);
+    let work = usual(|wake| wake.worked);
     let mut seen = Gaps { share: 0.0, longest: Duration::ZERO, count: 0, work };
-    let (mut stolen, mut watched) = (Duration::ZERO, Duration::ZERO);
+    let mut stolen = Duration::ZERO;
+    let mut watched = Duration::ZERO;
     for wake in wakes {
         watched += PERIOD + wake.late.saturating_sub(late);
         for (took, usual) in [(wake.late, late), (wake.worked, work)] {
@@ -244,7 +246,9 @@ mod tests {
             (false, 0.0,   0.04, true,  "the host reports it"),
         ];
         for (first, share, said_by_host, again, why) in table {
-            let (longest_ms, gaps, work_us) = (0.0, 0, 0.0);
+            let longest_ms = 0.0;
+            let gaps = 0;
+            let work_us = 0.0;
             let stolen = Stolen { first, share, longest_ms, gaps, work_us, said_by_host };
             assert_eq!(stolen.is_too_much(), again, "{why}");
         }

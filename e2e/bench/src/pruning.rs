@@ -64,7 +64,8 @@ pub(crate) async fn measure_against(
     data: &Path,
     (transfers, against): (usize, &Path),
 ) -> anyhow::Result<()> {
-    let (kinds, port) = (&plan.kinds, flags.base_port);
+    let kinds = &plan.kinds;
+    let port = flags.base_port;
     let mut federation =
         Federation::start(&flags.cairn, &data.join("program"), port, kinds).await?;
     let other_port = port + 10 * kinds.validators;
@@ -154,7 +155,8 @@ async fn transfer(
 /// Makes a backup and verifies it.
 async fn back_up(cairn: &Path, federation: &Federation, place: &Path) -> anyhow::Result<()> {
     say("making a backup and verifying it ...");
-    let (mut create, mut verify) = (Command::new(cairn), Command::new(cairn));
+    let mut create = Command::new(cairn);
+    let mut verify = Command::new(cairn);
     let admin = federation.admin_addresses().swap_remove(0);
     create.args(["backup", "create", "--admin", admin.as_str(), "--to"]).arg(place);
     let genesis = federation.home().0.join("genesis.json");

@@ -324,7 +324,8 @@ fn table_of_compared(out: &mut String, compared: &[Compared]) {
         "\nprogram ÷ against, measured in turn: median ratio (least to most), geometric mean"
     );
     for one in compared {
-        let (ratio, unit) = (one.ratio, one.unit);
+        let ratio = one.ratio;
+        let unit = one.unit;
         let error = ratio.error.map_or(String::new(), |error| format!(" ± {error:.3}"));
         let _ = writeln!(
             out,
@@ -397,7 +398,8 @@ fn r2(peers: &[Peer], runs: &[Run]) -> Option<f64> {
 /// Resident memory for each further transaction, computed from the first and the last point of the
 /// curve.
 fn bytes_each(points: &[Point]) -> Option<f64> {
-    let (first, last) = (points.first()?, points.last()?);
+    let first = points.first()?;
+    let last = points.last()?;
     let more = last.at.checked_sub(first.at).filter(|more| *more > 0)?;
     Some((last.resident_mib - first.resident_mib) * 1024.0 * 1024.0 / more as f64)
 }

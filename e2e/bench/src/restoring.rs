@@ -107,7 +107,8 @@ fn write_backup(chain: GeneratedChain, to: &Path) -> anyhow::Result<()> {
 }
 
 fn run(name: &'static str, mut command: Command, transactions: usize) -> anyhow::Result<Measured> {
-    let (start, mut peak_mib) = (clock::now(), 0);
+    let start = clock::now();
+    let mut peak_mib = 0;
     let mut child = command.stdout(Stdio::piped()).process_group(0).spawn()?;
     interrupt::register_script(child.id());
     while child.try_wait()?.is_none() {
@@ -116,7 +117,8 @@ fn run(name: &'static str, mut command: Command, transactions: usize) -> anyhow:
         std::thread::sleep(POLL_INTERVAL);
     }
     interrupt::forget(child.id());
-    let (seconds, ended) = (start.elapsed().as_secs_f64(), child.wait_with_output()?);
+    let seconds = start.elapsed().as_secs_f64();
+    let ended = child.wait_with_output()?;
     ensure!(ended.status.success(), "{name} has failed: {}", ended.status);
     let result: Value = serde_json::from_slice(&ended.stdout)?;
     ensure!(

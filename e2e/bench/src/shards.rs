@@ -87,8 +87,8 @@ impl Report {
             let cases = flags.shards.iter().flat_map(|count| [(*count, false), (*count, true)]);
             // Each window has new ledgers, so that the periodic work of stores falls into all alike.
             for (count, moves) in cases.filter(|case| *case != (1, true)) {
-                let (home, kinds) =
-                    (data.join("shards"), (&plan.kinds, Some(format!("--shards={count}"))));
+                let home = data.join("shards");
+                let kinds = (&plan.kinds, Some(format!("--shards={count}")));
                 let federation =
                     Federation::start_with(&flags.cairn, &home, flags.base_port, kinds).await?;
                 let shards = Shard::all(&federation)?;
@@ -108,7 +108,8 @@ impl Report {
 
     /// Times transfers and moves in turns, without other load and without a quota.
     async fn time_moves(&mut self, from: &Shard, to: &Shard) -> anyhow::Result<()> {
-        let (holdings, mut connection) = (from.holdings(2 * PAIRS).await?, from.connect().await?);
+        let holdings = from.holdings(2 * PAIRS).await?;
+        let mut connection = from.connect().await?;
         for (holding, is_move) in
             holdings[..2 * PAIRS].iter().zip([false, true].into_iter().cycle())
         {
@@ -117,7 +118,8 @@ impl Report {
             } else {
                 holding.spend_only("", 0)
             };
-            let (id, request) = (signed.id, good_requests(vec![signed], 1).remove(0));
+            let id = signed.id;
+            let request = good_requests(vec![signed], 1).remove(0);
             tokio::time::sleep(Duration::from_millis(20)).await;
             let start = now();
             let answer = connection.send(&request.bytes).await?;
@@ -166,7 +168,8 @@ async fn window(
 ) -> anyhow::Result<(f64, Costs)> {
     let each = plan.seconds * cores / TRANSFER_COST / f64::from(plan.kinds.validators);
     let each = (each as usize).max(PER_REQUEST);
-    let (mut requests, mut locks) = (Vec::new(), Vec::new());
+    let mut requests = Vec::new();
+    let mut locks = Vec::new();
     for shard in shards {
         let others: Vec<_> = shards.iter().filter(|it| moves && it.chain != shard.chain).collect();
         let (made, locked) = sign(shard, &others, each, plan.size(0, 0).transfer_bytes).await?;

@@ -75,7 +75,9 @@ impl Suite {
     /// A run that keeps the data of its federations in `root`.
     pub(crate) fn new(plan: Plan, root: PathBuf, base_port: u16) -> Self {
         let until = now() + plan.time;
-        let (left_out, known, most) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
+        let left_out = Vec::new();
+        let known = BTreeMap::new();
+        let most = BTreeMap::new();
         Self { plan, left_out, root, base_port, until, known, most, federations: 0 }
     }
 
@@ -106,16 +108,18 @@ impl Suite {
         let federation = self.start(cairn, &kinds).await?;
         let (home, _) = federation.home();
         let idle_mib = federation.resident_mib();
-        let (mut windows, mut sample) = (Vec::new(), Sample::default());
+        let mut windows = Vec::new();
+        let mut sample = Sample::default();
         for row in rows {
             if self.has_time(&format!("{} with {} a request", row.0, row.1)) {
                 windows.extend(self.row(&federation, *row, &mut sample).await?);
             }
         }
         let loaded_mib = federation.resident_mib();
-        let (federation, faulted) = match self.plan.faults && self.has_time("faults") {
-            true => faults::measure(self, federation, &mut sample).await?,
-            false => (federation, Vec::new()),
+        let (federation, faulted) = if self.plan.faults && self.has_time("faults") {
+            faults::measure(self, federation, &mut sample).await?
+        } else {
+            (federation, Vec::new())
         };
         let checked = check::check(federation, &kinds, &sample).await?;
         std::fs::remove_dir_all(home)?;

@@ -172,7 +172,8 @@ async fn once(federation: &Federation, task: Task, sample: &mut Sample) -> anyho
     let batches = batches_by_path(federation).await;
     let before = yardstick::signatures_per_second();
     let threads = ThreadUsage::now(&processes);
-    let (probe, usage) = (Probe::start(), Usage::now(&processes));
+    let probe = Probe::start();
+    let usage = Usage::now(&processes);
     let seen = load::run(&addresses, task.connections, Arc::new(measured), schedule).await?;
     let shares = Usage::now(&processes).since(&usage);
     let stolen = probe.end();
@@ -213,7 +214,8 @@ async fn batches_by_path(federation: &Federation) -> Option<[usize; 2]> {
 }
 
 fn share_of_log(before: [usize; 2], after: [usize; 2]) -> Option<f64> {
-    let (log, direct) = (after[0].checked_sub(before[0])?, after[1].checked_sub(before[1])?);
+    let log = after[0].checked_sub(before[0])?;
+    let direct = after[1].checked_sub(before[1])?;
     (log + direct > 0).then(|| log as f64 / (log + direct) as f64)
 }
 
@@ -254,7 +256,8 @@ const CATCHES_UP_IN: Duration = Duration::from_secs(300);
 /// Waits until the search indexes have all blocks, and if asked the indexes of accounts; then until the
 /// validators are idle.
 pub(crate) async fn caught_up(federation: &Federation, with_accounts: bool) -> anyhow::Result<()> {
-    let (addresses, start) = (federation.addresses(), now());
+    let addresses = federation.addresses();
+    let start = now();
     same_height(&addresses).await?;
     loop {
         let mut is_behind = false;
@@ -376,8 +379,9 @@ mod tests {
 
     #[test]
     fn a_window_is_reliable_if_nothing_disturbed_it() {
-        let (taken, busy, faster) =
-            ("time was stolen", "other programs were busy", "the cores became faster or slower");
+        let taken = "time was stolen";
+        let busy = "other programs were busy";
+        let faster = "the cores became faster or slower";
         #[rustfmt::skip]
         let table = [ // stolen, used by others, yardsticks
             (0.01, 0.02, (100.0, 100.0), vec![],                    "quiet"),
@@ -389,7 +393,10 @@ mod tests {
             (0.04, 0.11, (100.0,  50.0), vec![taken, busy, faster], "everything"),
         ];
         for (share, others, yardstick, expected, why) in table {
-            let (longest_ms, gaps, work_us, said_by_host) = (0.0, 0, 0.0, 0.0);
+            let longest_ms = 0.0;
+            let gaps = 0;
+            let work_us = 0.0;
+            let said_by_host = 0.0;
             let stolen = Stolen { first: true, share, longest_ms, gaps, work_us, said_by_host };
             let shares = Shares { validators_s: 1.0, generator_s: 0.1, others, idle: 0.0 };
             assert_eq!(disturbed(&stolen, &shares, yardstick), expected, "{why}");

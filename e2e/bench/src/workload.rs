@@ -389,7 +389,8 @@ mod tests {
             (Payments,   10,  500, 50, 0, 0),
         ];
         for (workload, per_request, transactions, requests, twice, badly) in table {
-            let (payload, transfer_bytes) = (64, 800);
+            let payload = 64;
+            let transfer_bytes = 800;
             let size = Size { transactions, per_request, live_outputs: 0, payload, transfer_bytes };
             let script = script(workload, size);
             let heard = |wanted: Expected| {

@@ -131,7 +131,8 @@ fn updated_while_operators_die_and_change(
 /// once.
 fn the_next_takes_over(scenario: &Scenario) -> anyhow::Result<()> {
     exactly_one_leads(scenario)?;
-    let (ends, pod) = (holder(scenario)?, leader(scenario)?);
+    let ends = holder(scenario)?;
+    let pod = leader(scenario)?;
     scenario.kubectl(&["--namespace", INSTALLED.0, "delete", "pod", &pod, "--wait=false"])?;
     let took = taken_over(scenario, &ends)?;
     ensure!(took < Duration::from_secs(10), "another replica took over only after {took:?}");
@@ -162,7 +163,8 @@ impl<'a> Upgraded<'a> {
             path,
         ])?;
         let (repository, tag) = image.rsplit_once(':').context("its image has a tag")?;
-        let (mut images, next) = (vec![], format!("{tag}-next"));
+        let mut images = vec![];
+        let next = format!("{tag}-next");
         for (field, value) in
             [("image.repository", repository), ("image.tag", &next), ("validatorImage.tag", &next)]
         {

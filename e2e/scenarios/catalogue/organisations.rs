@@ -17,7 +17,8 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     let spec = || json!({ "bootstrap": { "genesisRef": { "name": "agreed" } } });
     let mut north = Federation::apply(scenario, "north", &["alice", "bob"], spec())?;
     let south = Federation::apply(scenario, "south", &["carol", "dave"], spec())?;
-    let (of_north, of_south) = (members(scenario, &north)?, members(scenario, &south)?);
+    let of_north = members(scenario, &north)?;
+    let of_south = members(scenario, &south)?;
     accept(scenario, &north, &of_south)?;
     accept(scenario, &south, &of_north)?;
     publish_genesis(scenario, &[of_north.clone(), of_south.clone()].concat())?;

@@ -45,7 +45,8 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
         ensure!(read.len() == 6, "it reads other targets as well: {read:?}");
         Ok(())
     })?;
-    let (namespace, name) = (&scenario.namespace, &federation.name);
+    let namespace = &scenario.namespace;
+    let name = &federation.name;
     let of = format!(r#"{{namespace="{namespace}",cairndb_io_cluster="{name}"}}"#);
     for (expression, expected) in
         [(format!("cairn_height{of} > 0"), 4), ("cairn_operator_leader == 1".to_owned(), 1)]
@@ -63,7 +64,8 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
 /// The scrape configuration for a monitor, as the Prometheus operator would create it, for the
 /// fields that these monitors use.
 fn job(scenario: &Scenario, monitor: &Value) -> anyhow::Result<Value> {
-    let (kind, spec) = (monitor["kind"].as_str().context("it has a kind")?, &monitor["spec"]);
+    let kind = monitor["kind"].as_str().context("it has a kind")?;
+    let spec = &monitor["spec"];
     let namespace = monitor["metadata"]["namespace"].as_str().context("it has a namespace")?;
     let selected = selector(&spec["selector"]["matchLabels"])?;
     let (endpoint, targets) = if kind == "PodMonitor" {
@@ -91,7 +93,8 @@ fn job(scenario: &Scenario, monitor: &Value) -> anyhow::Result<Value> {
 }
 
 fn target_of_pod(pod: &Value, port: &Value, copied: &[&str]) -> anyhow::Result<Value> {
-    let (metadata, address) = (&pod["metadata"], pod["status"]["podIP"].as_str());
+    let metadata = &pod["metadata"];
+    let address = pod["status"]["podIP"].as_str();
     let mut labels = json!({ "namespace": metadata["namespace"], "pod": metadata["name"] });
     for label in copied {
         // Prometheus allows no other characters in labels.

@@ -16,7 +16,8 @@ use crate::{
 const LOST: [&str; 2] = ["carol", "dave"];
 
 pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
-    let (carol, dave) = (member_key(scenario, "carol")?, member_key(scenario, "dave")?);
+    let carol = member_key(scenario, "carol")?;
+    let dave = member_key(scenario, "dave")?;
     let validators = json!([{ "name": "alice" }, { "name": "bob" }, carol, dave]);
     let federation = Federation::of_four(scenario, json!({ "validators": validators }))?;
     let client = Client::committing(&federation.service(scenario)?, 2)?;

@@ -37,7 +37,8 @@ pub(super) fn run(scenario: &mut Scenario) -> anyhow::Result<()> {
     scenario.cluster.kubectl(&["apply", "-f", &format!("{folder}/ledger-on-tikv.yaml")], None)?;
     scenario.kubectl(&["wait", "bcc/bikes", "--for=condition=Ready", "--timeout=10m"])?;
     let object = scenario.object("bcc", LEDGER)?;
-    let (spec, image) = (&object["spec"], &object["status"]["image"]);
+    let spec = &object["spec"];
+    let image = &object["status"]["image"];
     ensure!(spec["order"]["type"] == "TiKV" && spec["store"]["type"] == "TiKV", "{spec}");
     ensure!(*image == format!("ghcr.io/cairndb/cairn:{VERSION}"), "the validators run {image}");
 

@@ -162,7 +162,8 @@ impl Mover {
 
     /// Returns the acknowledged moves to each shard. The last round begins after the stop.
     fn run(&self, scenario: &Scenario) -> anyhow::Result<[u64; 3]> {
-        let (mut moved, mut is_last) = ([0; 3], false);
+        let mut moved = [0; 3];
+        let mut is_last = false;
         while !is_last {
             is_last = self.stop.load(Ordering::Relaxed);
             for (to, count) in moved.iter_mut().enumerate().take(self.shards().all().len()).skip(1)

@@ -48,7 +48,8 @@ impl Images {
     /// Adds the image `late` to every node, or removes it.
     fn late_is_there(&self, scenario: &Scenario, there: bool) -> anyhow::Result<()> {
         let of = |tag| format!("{}:{tag}", self.repository);
-        let (next, late) = (of(&self.next), of(&self.late));
+        let next = of(&self.next);
+        let late = of(&self.late);
         let nodes = scenario.kubectl_quiet(&[
             "get",
             "nodes",

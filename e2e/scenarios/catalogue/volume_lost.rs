@@ -44,8 +44,8 @@ fn with_the_member_key_elsewhere(
     client: &Client,
 ) -> anyhow::Result<()> {
     scenario.print("--- dave, whose member key is in a Secret");
-    let (before, volume) =
-        (federation.identity(scenario, "dave")?, federation.keep_volume(scenario, "dave")?);
+    let before = federation.identity(scenario, "dave")?;
+    let volume = federation.keep_volume(scenario, "dave")?;
     lose(scenario, federation, "dave")?;
     scenario.until("dave follows on an empty volume, and signs nothing", || {
         let status = federation.status(scenario, "dave")?;
@@ -53,7 +53,8 @@ fn with_the_member_key_elsewhere(
         let why = text(&status["not_voting_because"])?;
         ensure!(why.contains("registered"), "it does not vote because {why}");
         let level = federation.status(scenario, "alice")?["height"].as_u64();
-        let (own, level) = (status["height"].as_u64(), level.context("alice has a height")?);
+        let own = status["height"].as_u64();
+        let level = level.context("alice has a height")?;
         ensure!(own.is_some_and(|own| own + 5 > level), "dave is at {own:?}, alice at {level}");
         Ok(())
     })?;
@@ -77,8 +78,8 @@ fn with_all_keys(
     client: &Client,
 ) -> anyhow::Result<()> {
     scenario.print("--- carol, whose keys are all on the volume");
-    let (before, volume) =
-        (federation.identity(scenario, "carol")?, federation.keep_volume(scenario, "carol")?);
+    let before = federation.identity(scenario, "carol")?;
+    let volume = federation.keep_volume(scenario, "carol")?;
     lose(scenario, federation, "carol")?;
     advised(scenario, federation, "StorageHealthy", "VolumeLost", "spec.volumeName")?;
     client.wait_for_commits(20, TIMEOUT)?;

@@ -128,7 +128,8 @@ async fn writes(address: String, world: Arc<Shared>) -> anyhow::Result<()> {
     loop {
         world.wait_for_turn().await;
         let number = world.made.fetch_add(1, Ordering::Relaxed);
-        let (alice, bob) = (key(number), key(number + 1));
+        let alice = key(number);
+        let bob = key(number + 1);
         let bicycle = format!(
             r#"{{"bicycle":{{"serial":"{}-{number}","price":{}}}}}"#,
             world.run,

@@ -52,7 +52,8 @@ impl World {
     pub(crate) fn restart(&mut self) -> String {
         let signer = (!self.observer).then(|| key(self.me));
         let me = ValidatorIndex::of_peer(self.genesis().set(), self.me).filter(|_| !self.observer);
-        let (genesis, tip) = (Arc::clone(self.genesis()), self.tip().clone());
+        let genesis = Arc::clone(self.genesis());
+        let tip = self.tip().clone();
         self.machine =
             Some(Machine::new(Arc::clone(genesis.set()), me, signer, tip, Timeouts::default()));
         self.tell(Input::Start { journal: self.journal.clone() })
@@ -210,7 +211,8 @@ impl World {
         signers: &[Peer],
         forged: bool,
     ) -> Certificate {
-        let (height, block) = (header.height, header.id());
+        let height = header.height;
+        let block = header.id();
         let sign = |who: &Peer| {
             let vote = self.vote(*who, VoteKind::Precommit, height, 0, Some(block));
             (*who, vote.signature)
@@ -401,7 +403,8 @@ impl World {
 fn seen(seen: &SeenVotes) -> String {
     let list = |bits: u128| -> Vec<u32> { (0..128).filter(|bit| bits >> bit & 1 == 1).collect() };
     let proposal = if seen.proposal { "a proposal, " } else { "" };
-    let (prevotes, precommits) = (list(seen.prevotes), list(seen.precommits));
+    let prevotes = list(seen.prevotes);
+    let precommits = list(seen.precommits);
     format!(
         "; of round {} has {proposal}prevotes {prevotes:?}, precommits {precommits:?}",
         seen.round

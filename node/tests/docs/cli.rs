@@ -122,9 +122,12 @@ fn summary(command: &Command) -> String {
 /// Paragraphs become Markdown, and indented ones blocks of text.
 fn notes(section: &Section) -> String {
     let paragraphs = section.notes.split("\n\n").filter(|it| !it.is_empty());
-    let text = String::from_iter(paragraphs.map(|it| match it.starts_with("  ") {
-        true => format!("\n```text\n{}```\n", unindented(it)),
-        false => format!("\n{}\n", from_help(it)),
+    let text = String::from_iter(paragraphs.map(|it| {
+        if it.starts_with("  ") {
+            format!("\n```text\n{}```\n", unindented(it))
+        } else {
+            format!("\n{}\n", from_help(it))
+        }
     }));
     text.replace("```\n\n```text\n", "\n")
 }

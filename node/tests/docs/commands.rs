@@ -111,7 +111,8 @@ pub(crate) fn program() -> Command {
 #[test]
 fn the_program_accepts_the_commands_of_the_documentation() {
     let program = program();
-    let (mut seen, mut broken) = (0, Vec::new());
+    let mut seen = 0;
+    let mut broken = Vec::new();
     for (path, text) in sources(&["md"]) {
         for (line, complete) in in_page(&text) {
             seen += 1;

@@ -38,14 +38,17 @@ fn keys_of(name: &str, prefix: &str, near: &str) -> Option<Vec<Key>> {
         .chain(others.iter().map(String::as_str))
         .find(|it| it.contains(&head))?;
     let body = source.split_once(&head)?.1.split_once("\n}")?.0;
-    let (mut keys, mut comment, mut has_default) = (Vec::new(), Vec::new(), false);
+    let mut keys = Vec::new();
+    let mut comment = Vec::new();
+    let mut has_default = false;
     for line in body.lines().map(str::trim) {
         if let Some(text) = line.strip_prefix("/// ") {
             comment.push(text);
         } else if line.starts_with("#[") {
             has_default |= line.contains("default");
         } else if let Some((field, written)) = line.trim_end_matches(',').split_once(": ") {
-            let (path, optional) = (format!("{prefix}{field}"), written.strip_prefix("Option<"));
+            let path = format!("{prefix}{field}");
+            let optional = written.strip_prefix("Option<");
             let bare = optional.and_then(|it| it.strip_suffix('>')).unwrap_or(written);
             let section = keys_of(bare.rsplit("::").next()?, &format!("{path}."), source);
             let unsaid = if has_default || optional.is_some() { "none" } else { "required" };
@@ -82,7 +85,8 @@ fn keys() -> Vec<Key> {
 
 /// The page with new tables.
 fn filled(page: &str) -> String {
-    let (mut parts, keys) = (page.split(BEGIN), keys());
+    let mut parts = page.split(BEGIN);
+    let keys = keys();
     let first = parts.next().unwrap_or_default().to_owned();
     let parts = Vec::from_iter(parts.map(|it| it.split_once(" -->").expect("a marker ends")));
     let all = Vec::from_iter(parts.iter().flat_map(|(prefixes, _)| prefixes.split(' ')));

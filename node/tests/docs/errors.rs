@@ -95,10 +95,11 @@ fn the_page_lists_every_code() {
 #[test]
 fn each_cause_that_needs_a_person_has_a_row_an_alert_and_a_runbook() {
     let read = |path: &str| std::fs::read_to_string(root().join(path)).expect(path);
-    let (guide, rules) =
-        (read("docs/guides/monitoring.md"), read("dashboards/rules/cairn-validators.yaml"));
+    let guide = read("docs/guides/monitoring.md");
+    let rules = read("dashboards/rules/cairn-validators.yaml");
     for cause in cairn_client::api::attention::Cause::ALL {
-        let (name, alert) = (format!("| `{}` |", cause.name()), cause.alert());
+        let name = format!("| `{}` |", cause.name());
+        let alert = cause.alert();
         let row = guide.lines().find(|line| line.starts_with(&name)).expect(&name);
         assert!(row.contains(&format!("(../runbooks/{alert}.md)")), "{row}");
         assert!(rules.contains(&format!("alert: {alert}\n")), "{alert}");

@@ -62,7 +62,8 @@ fn each_section_of_the_help_belongs_to_one_command() {
 
 #[test]
 fn every_command_has_an_example_and_every_example_parses() {
-    let (program, mut broken) = (cli::command(), Vec::new());
+    let program = cli::command();
+    let mut broken = Vec::new();
     for (name, command) in with_subcommands("cairn", &program) {
         let text = command.get_after_help().cloned().unwrap_or_default().to_string();
         let text = text.replace("\\\n", " ");
@@ -108,9 +109,11 @@ fn earlier_spellings_of_flags_mean_the_same_and_are_hidden() {
     ];
     for (line, old, new, value) in table {
         let read = |flag: &str| {
-            let (mut program, line) = (cli::command(), format!("cairn {line} {flag} {value}"));
+            let mut program = cli::command();
+            let line = format!("cairn {line} {flag} {value}");
             let all = program.try_get_matches_from_mut(arguments(&line)).expect(&line);
-            let (mut command, mut matches) = (&program, &all);
+            let mut command = &program;
+            let mut matches = &all;
             while let Some((name, below)) = matches.subcommand() {
                 (command, matches) = (command.find_subcommand(name).unwrap(), below);
             }

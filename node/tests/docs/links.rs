@@ -24,7 +24,8 @@ fn links_lead_to_files_and_headings_that_exist() {
             Some((root().join(path).canonicalize().ok()?, markdown::read(text).anchors))
         })
         .collect();
-    let (mut seen, mut dead) = (0, Vec::new());
+    let mut seen = 0;
+    let mut dead = Vec::new();
     for (path, text) in &documents {
         let page = markdown::read(text);
         for target in targets(&page.prose) {
@@ -55,7 +56,8 @@ fn links_lead_to_files_and_headings_that_exist() {
 #[test]
 fn paths_below_docs_that_sources_name_exist() {
     let part = |c: char| c.is_ascii_alphanumeric() || "/._-".contains(c);
-    let (mut seen, mut dead) = (0, Vec::new());
+    let mut seen = 0;
+    let mut dead = Vec::new();
     for (path, text) in sources(&["md", "rs", "yaml", "sh", "py", "mjs"]) {
         for (at, _) in text.match_indices("docs/") {
             let named = text[at..].split(|c| !part(c)).next().unwrap_or_default();

@@ -100,7 +100,8 @@ pub(crate) type Held = Vec<MutexGuard<'static, Application>>;
 impl Clients {
     pub(crate) fn start(&mut self, kind: Kind, client: Client, seed: u64) {
         let pause_ms_max = if matches!(kind, Kind::Payer(_)) { 1000 } else { 4000 };
-        let (shared, random) = (Arc::clone(&self.shared), Random::new(seed));
+        let shared = Arc::clone(&self.shared);
+        let random = Random::new(seed);
         // Its thread runs until the process ends.
         let application =
             &*Box::leak(Box::new(Mutex::new(Application { kind, client, shared, random })));
@@ -188,8 +189,9 @@ impl Application {
         let balance = |number| self.shared.record.lock().balances[&(asset, key(number).public())];
         let payers: Vec<_> = (1..=3).filter(|number| balance(*number) > 0).collect();
         let payer = self.random.pick(&payers);
-        let (from, to, amount) =
-            (key(payer), key(payer % 3 + 1).public(), 1 + self.random.below(balance(payer)));
+        let from = key(payer);
+        let to = key(payer % 3 + 1).public();
+        let amount = 1 + self.random.below(balance(payer));
         let payment = Transfer::of(asset).to(to, amount).idempotency_key(self.word());
         match until_known("a payment is made", || self.client.transfer(&payment, &[&from])) {
             Ok(sent) => self.acknowledge(sent),
@@ -239,7 +241,8 @@ impl Application {
 
     /// Moves a share, if the source has one.
     pub(crate) fn move_shares(&mut self, goes_north: bool, within_ms: u64) -> Result<(), Error> {
-        let (owner, word) = (key(1), self.word());
+        let owner = key(1);
+        let word = self.word();
         let Kind::Mover { ids, south } = &self.kind else { return Ok(()) };
         let (client, asset, to) =
             if goes_north { (south, ids[1], "north") } else { (&self.client, ids[0], "south") };

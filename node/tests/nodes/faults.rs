@@ -101,9 +101,10 @@ impl World {
     fn begin(&mut self, fault: Fault) -> String {
         let names: Vec<_> = self.all_nodes().map(|node| node.name.clone()).collect();
         let at = self.random.below(self.north.nodes.len() as u64) as usize;
-        let (node, Ongoing { remedies, may_end, .. }) =
-            (&mut self.north.nodes[at], &mut self.ongoing);
-        let (name, mut what) = (node.name.clone(), node.name.clone());
+        let node = &mut self.north.nodes[at];
+        let Ongoing { remedies, may_end, .. } = &mut self.ongoing;
+        let name = node.name.clone();
+        let mut what = node.name.clone();
         let mut others: Vec<_> = names.iter().filter(|other| **other != name).cloned().collect();
         match fault {
             Fault::Crash => {

@@ -84,7 +84,8 @@ impl Ledger {
     pub(crate) fn add_validator(&mut self, name: &str, power: u64) -> Validator {
         let node = self.new_node(name, false);
         fs::create_dir_all(node.data()).unwrap();
-        let (consensus, member) = (keys::generate(), keys::generate());
+        let consensus = keys::generate();
+        let member = keys::generate();
         keys::write_new(&node.data().join("consensus.key"), &consensus).unwrap();
         keys::write_new(&node.directory.join("member.key"), &member).unwrap();
         let files =

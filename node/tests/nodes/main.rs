@@ -53,7 +53,8 @@ fn run(seed: u64, bug: Option<&str>) -> Report {
 }
 
 fn run_with(seed: u64, variables: Vec<(String, String)>) -> Report {
-    let (test, time_limit) = ("one_seed".to_owned(), Duration::from_secs(1800));
+    let test = "one_seed".to_owned();
+    let time_limit = Duration::from_secs(1800);
     let threat = env::var(world::ONLY_THREAT).ok().map(|it| (world::ONLY_THREAT.to_owned(), it));
     let variables = variables.into_iter().chain(threat).collect();
     Simulation { test, seed, variables, time_limit }.run()
@@ -84,11 +85,14 @@ fn every_seed_keeps_the_promises() {
     if cairn_simulator::skipped() {
         return;
     }
-    let (seeds, bug) = (chosen_seeds(), env::var(planted::VARIABLE).ok());
-    let (is_single, covering) = (seeds.end - seeds.start == 1, pairs::covering(seeds.clone()));
+    let seeds = chosen_seeds();
+    let bug = env::var(planted::VARIABLE).ok();
+    let is_single = seeds.end - seeds.start == 1;
+    let covering = pairs::covering(seeds.clone());
     let first = covering.clone().unwrap_or_default();
     let waiting = Mutex::new(first.iter().copied().chain(seeds.filter(|it| !first.contains(it))));
-    let (watch, seconds) = (Stopwatch::start(), number("CAIRN_NODE_SECONDS"));
+    let watch = Stopwatch::start();
+    let seconds = number("CAIRN_NODE_SECONDS");
     let has_time = || seconds.is_none_or(|it| watch.elapsed().as_secs() < it);
     let next = || waiting.lock().next();
     let reports = Mutex::new(BTreeMap::new());

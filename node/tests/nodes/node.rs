@@ -76,7 +76,8 @@ impl Node {
 
     /// Sets a field of `cairn.toml` by its dotted path. It counts from the next start.
     pub(crate) fn set(&self, path: &str, value: impl Into<Value>) {
-        let (mut config, mut names) = (self.config(), path.split('.'));
+        let mut config = self.config();
+        let mut names = path.split('.');
         let field = names.next_back().unwrap();
         let table = names.fold(&mut config, |table, name| {
             table.entry(name).or_insert_with(|| Table::new().into()).as_table_mut().unwrap()

@@ -18,7 +18,8 @@ pub(crate) fn covering(seeds: Range<u64>) -> Option<Vec<u64>> {
         (0..).zip(&names).filter(|it| drawn.contains(it.1)).map(|(at, _)| 1_u64 << at).sum::<u64>()
     };
     let plans: Vec<_> = seeds.map(|seed| (seed, bits(seed))).collect();
-    let (mut unmet, mut chosen) = (vec![(1_u64 << names.len()) - 1; names.len()], Vec::new());
+    let mut unmet = vec![(1_u64 << names.len()) - 1; names.len()];
+    let mut chosen = Vec::new();
     let count = names.len();
     let members = |bits: u64| (0..count).filter(move |at| (bits >> at) & 1 == 1);
     while unmet.iter().any(|it| *it != 0) {

@@ -229,7 +229,8 @@ impl Plan {
         let home = random.pick(&[Home::North, Home::South]);
         let branch_end = random.pick(&[BranchEnd::BeforeCheckpoint, BranchEnd::AfterCheckpoint]);
         for &(threat, chance) in THREATS {
-            let (is_drawn, round) = (random.permille(chance), random.below(ROUNDS as u64));
+            let is_drawn = random.permille(chance);
+            let round = random.below(ROUNDS as u64);
             if is_drawn
                 && (threat != Threat::ReplacedMachines || features.contains(&Feature::Observer))
             {

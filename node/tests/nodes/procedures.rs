@@ -85,8 +85,10 @@ impl World {
 
     fn lose_quorum(&mut self, faults: &[Fault]) {
         let held = self.hold_until_level();
-        let (mut powers, mut lost) = (self.powers.clone(), Vec::new());
-        let (all, leaves_one) = (powers.values().sum::<u64>(), self.survivors == Survivors::One);
+        let mut powers = self.powers.clone();
+        let mut lost = Vec::new();
+        let all = powers.values().sum::<u64>();
+        let leaves_one = self.survivors == Survivors::One;
         while powers.len() > 1 && (leaves_one || 3 * powers.values().sum::<u64>() > 2 * all) {
             let name = self.random.pick(&Vec::from_iter(powers.keys().cloned()));
             lost.extend(self.north.nodes.iter().position(|it| it.name == name));
@@ -167,7 +169,8 @@ impl World {
 
     /// The steps of "After the loss of a quorum".
     fn recover(&mut self) {
-        let (before, mut attempt) = (self.north.status().recoveries, 0);
+        let before = self.north.status().recoveries;
+        let mut attempt = 0;
         until(180, "the chain is recovered", || {
             self.restart_ended();
             if self.north.status().recoveries != before {
@@ -225,7 +228,8 @@ impl World {
             .into_iter()
             .find(|name| self.all_nodes().all(|it| it.name != *name))
             .unwrap();
-        let (entry, at) = (self.north.add_validator(name, 1), self.north.nodes.len() - 1);
+        let entry = self.north.add_validator(name, 1);
+        let at = self.north.nodes.len() - 1;
         self.north.write_addresses();
         self.configure(at);
         self.north.nodes[at].start();

@@ -68,7 +68,8 @@ impl World {
             });
         }
         for node in self.all_nodes() {
-            let (is_honest, log) = (!self.ongoing.had_twin, node.log());
+            let is_honest = !self.ongoing.had_twin;
+            let log = node.log();
             let has_evidence = node.data().join("evidence.jsonl").exists();
             assert!(!(is_honest && has_evidence), "{} has evidence of two signatures", node.name);
             let alarm = log
@@ -99,7 +100,8 @@ impl World {
 
     pub(crate) fn keep_digest(&mut self) {
         if self.north.status().protocol >= 4 {
-            let (client, trust) = (client_of(self.north.urls()), self.trust());
+            let client = client_of(self.north.urls());
+            let trust = self.trust();
             let proof = until(30, "there is a digest", || {
                 client.digest(&trust).map_err(|it| it.to_string())
             });
@@ -141,7 +143,8 @@ impl World {
         for application in held {
             let Kind::Mover { ids, south } = &application.kind else { continue };
             until(120, "the moves have ended", || {
-                let (here, there) = (holdings(&application.client, 1)?, holdings(south, 1)?);
+                let here = holdings(&application.client, 1)?;
+                let there = holdings(south, 1)?;
                 let shares = [sum(&here, &ids[..1]), sum(&there, &ids[1..])];
                 let statuses = self.all_nodes().filter_map(|node| node.status().ok());
                 let open: u64 =

@@ -86,7 +86,8 @@ impl Register {
     }
 
     pub(crate) fn regulate(self, regulator: &Application) -> Result<(), Error> {
-        let (client, target) = (&regulator.client, FreezeTarget::Asset(self.permit));
+        let client = &regulator.client;
+        let target = FreezeTarget::Asset(self.permit);
         let freezes = !regulator.shared.record.lock().is_frozen;
         let change = if freezes { Client::freeze } else { Client::unfreeze };
         let sent =
@@ -101,7 +102,8 @@ impl Register {
 
     /// Each node has the state of the register, and refuses by it.
     pub(crate) fn check(self, node: &Node, record: &Record) {
-        let (client, name) = (client_of([node.url()]), &node.name);
+        let client = client_of([node.url()]);
+        let name = &node.name;
         let read = |error: Error| error.to_string();
         let standing =
             until(30, "a node has the record", || client.standing(&self.car).map_err(read));

@@ -38,7 +38,8 @@ impl World {
     /// Waits until every node is ready, has the blocks that any had at the beginning, and needs no person.
     pub(crate) fn settle(&mut self) {
         self.restart_ended();
-        let (height, mut taken) = (self.north.status().height, BTreeSet::new());
+        let height = self.north.status().height;
+        let mut taken = BTreeSet::new();
         until(180, "all nodes are well", || {
             self.restart_ended();
             let mut ailments = Vec::new();
@@ -90,7 +91,8 @@ impl World {
     }
 
     fn keeps_its_history(&self, at: usize, status: &NodeStatus) {
-        let (node, name) = (&self.north.nodes[at], &status.validator);
+        let node = &self.north.nodes[at];
+        let name = &status.validator;
         let pruned_to = status.pruning.as_ref().map_or(0, |it| it.pruned_to);
         let is_full_observer = node.is_observer && !node.prunes();
         assert!(

@@ -94,8 +94,8 @@ fn keep_logs(seed: u64) {
     let _ = fs::remove_dir_all(&kept);
     fs::create_dir_all(&kept).unwrap();
     for log in files_below(&env::temp_dir()).iter().filter(|it| it.ends_with("node.log")) {
-        let (name, text) =
-            (log.parent().unwrap().file_name().unwrap(), fs::read_to_string(log).unwrap());
+        let name = log.parent().unwrap().file_name().unwrap();
+        let text = fs::read_to_string(log).unwrap();
         let notable = text.lines().filter(|it| !it.contains(" INFO ")).collect::<Vec<_>>();
         for line in &notable[notable.len().saturating_sub(3)..] {
             println!("{}: {line}", name.display());
@@ -222,7 +222,8 @@ impl World {
         for (ledger, other) in self.both_ways() {
             let urls: String =
                 other.validators().map(|it| format!(" --other-url {}", it.url())).collect();
-            let (name, trust) = (other.name, self.trust_file(other));
+            let name = other.name;
+            let trust = self.trust_file(other);
             ledger.each_member_runs(&format!("link vote {name} --trust {}{urls}", trust.display()));
         }
     }
@@ -231,8 +232,9 @@ impl World {
     fn link_shards(&self) {
         tell("north and south are shards");
         for (ledger, other) in self.both_ways() {
-            let (name, chain, is_first) =
-                (other.name, other.genesis().chain(), other.name == "north");
+            let name = other.name;
+            let chain = other.genesis().chain();
+            let is_first = other.name == "north";
             let urls: Vec<_> = other.validators().map(Node::url).collect();
             let text = format!(
                 "[links.{name}]\nchain = \"{chain}\"\nurls = {urls:?}\nshard = true\nclasses = {is_first}\n"
@@ -246,7 +248,8 @@ impl World {
 
     /// A trust file with the recoveries of a ledger, and its last block as the checkpoint.
     pub(crate) fn trust_file(&self, ledger: &Ledger) -> PathBuf {
-        let (path, status) = (ledger.directory.join("trust.json"), ledger.status());
+        let path = ledger.directory.join("trust.json");
+        let status = ledger.status();
         if status.height == 0 {
             return ledger.directory.join("genesis.json");
         }

@@ -58,7 +58,8 @@ fn only_clients_with_a_key_are_served_and_no_secret_is_logged() {
     fs::write(node.config(), format!("{config}\n{careful}")).unwrap();
     node.start_and_serve();
 
-    let (agent, api) = (client(&directory), node.api);
+    let agent = client(&directory);
+    let api = node.api;
     let by_path = {
         let agent = agent.clone();
         move |key: &str| {

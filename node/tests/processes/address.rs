@@ -20,8 +20,8 @@ fn a_new_address_reaches_the_others_by_an_election() {
     let [address] = free_ports();
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
     let moving = &validators(&federation.nodes[0])[3];
-    let (consensus_key, member_key) =
-        (moving.consensus_key.to_string(), moving.member_key.to_string());
+    let consensus_key = moving.consensus_key.to_string();
+    let member_key = moving.member_key.to_string();
     let other =
         ["federation", "propose", "remove", "validator-2", "--key", "validator-1/member.key"];
     let other = shell.value(&other);

@@ -127,7 +127,8 @@ fn forge(file: &Path) {
 #[test]
 fn damage_lowers_the_claims_and_the_next_backup_repairs_it() {
     let fixture = Fixture::new("backup-damage");
-    let (shell, verify) = (&fixture.shell, "backup verify copy --genesis own.json");
+    let shell = &fixture.shell;
+    let verify = "backup verify copy --genesis own.json";
     let target = Federation::start("backup-damage-target", 1);
     let copy = format!("backup copy copy --url http://127.0.0.1:{}", target.nodes[0].api);
     let restore = "backup restore copy --data new";
@@ -151,7 +152,8 @@ fn damage_lowers_the_claims_and_the_next_backup_repairs_it() {
         (cut,                 &[0],     Some(restore), 0),
     ];
     for (case, (damage, files, reader, verified)) in table.into_iter().enumerate() {
-        let (names, case) = (fixture.fresh_copy(), format!("case {case}"));
+        let names = fixture.fresh_copy();
+        let case = format!("case {case}");
         files.iter().for_each(|at| damage(&shell.home.join("copy").join(&names[*at])));
         if let Some(reader) = reader {
             assert!(fixture.fails(reader).contains("writes the file again"), "{case}");
@@ -189,9 +191,10 @@ fn edit(manifest: &Path, pointer: &str, value: Value, keeps_checksum: bool) {
 #[test]
 fn a_lost_or_damaged_manifest_is_named_and_rebuilt() {
     let fixture = Fixture::new("backup-manifest");
-    let (manifest, create) =
-        (fixture.shell.home.join("copy/manifest.json"), fixture.create("copy"));
-    let (verify, restore) = ("backup verify copy", "backup restore copy --data new");
+    let manifest = fixture.shell.home.join("copy/manifest.json");
+    let create = fixture.create("copy");
+    let verify = "backup verify copy";
+    let restore = "backup restore copy --data new";
     let chain = format!("backup delete copy --yes --chain {}", fixture.federation.genesis.chain());
     let all = ["backup list copy", verify, restore, &create, "backup delete copy --yes", &chain];
     let hash = || json!("1".repeat(64));
@@ -241,7 +244,8 @@ fn add_blocks(from: &Path, to: &Path) {
 
 #[test]
 fn a_certified_block_that_breaks_a_rule_is_no_damage() {
-    let (scratch, federation) = (Scratch::new("backup-rules"), testing::Federation::new(1));
+    let scratch = Scratch::new("backup-rules");
+    let federation = testing::Federation::new(1);
     let key = testing::key(1);
     let asset = testing::create(&key, "a", &[(&[key.public()], 1)]);
     let (block, _) = federation.decide(&MemoryStore::new(&federation.genesis), &[asset.bytes]);
@@ -270,7 +274,8 @@ fn a_certified_block_that_breaks_a_rule_is_no_damage() {
 fn a_rebuild_guesses_nothing() {
     let mut fixture = Fixture::new("backup-rebuild");
     let home = fixture.shell.home.clone();
-    let (copy, rebuild) = (home.join("copy"), "backup rebuild copy");
+    let copy = home.join("copy");
+    let rebuild = "backup rebuild copy";
     let names = fixture.fresh_copy();
     [&names[0], &names[2], "manifest.json"]
         .map(|name| copy.join(name))
@@ -383,7 +388,8 @@ fn a_command_between_the_reading_and_the_writing_of_a_manifest_makes_no_false_on
 fn a_restore_says_the_time_of_its_last_block_and_how_it_read_the_flag() {
     let fixture = Fixture::new("backup-times");
     let second = fixture.value("backup verify whole --to-height 2");
-    let (time, local) = (text(&second, "time"), text(&second, "time").trim_end_matches('Z'));
+    let time = text(&second, "time");
+    let local = text(&second, "time").trim_end_matches('Z');
     // The time; the blocks; whether the backup ends before it; whether it lacks a zone.
     #[rustfmt::skip]
     let table = [
@@ -424,9 +430,10 @@ fn a_copy_names_the_protocol_that_idempotency_keys_need() {
     let fixture = Fixture::new("backup-keys");
     for (protocol, is_named) in [(2, true), (3, false)] {
         let server = MockServer::start(move |path| {
-            let body = match path == "/api/v2/status" {
-                true => json!({"chain_id": "other", "protocol": protocol}),
-                false => json!([{"status": "refused", "reason": {"code": "KEY_NAME"}}]),
+            let body = if path == "/api/v2/status" {
+                json!({"chain_id": "other", "protocol": protocol})
+            } else {
+                json!([{"status": "refused", "reason": {"code": "KEY_NAME"}}])
             };
             ([("content-type", "application/json")], body.to_string()).into_response()
         });

@@ -24,7 +24,8 @@ use super::{
 fn a_network_moves_with_its_ids_and_owners() {
     let old = Federation::start("bigchaindb-old", 1);
     let new = Federation::start("bigchaindb-new", 1);
-    let (client, owner) = (Client::new(), SigningKey::from_seed([7; 32]));
+    let client = Client::new();
+    let owner = SigningKey::from_seed([7; 32]);
     let created = asset(1, &owner, 100);
     let id = id_of(&created);
     let mut last = id;
@@ -104,7 +105,8 @@ fn escapes_the_order_in_a_block_and_gaps_lose_no_transaction() {
         let old = old_network(String::new(), gap.clone(), lasts);
         let import = ["import", "bigchaindb", &old.url];
         if lasts {
-            let (said, first) = (shell.fails(1, &import), gap.start);
+            let said = shell.fails(1, &import);
+            let first = gap.start;
             assert!(said.contains(&format!("no block {first}, but later ones")), "{said}");
             assert!(said.contains(&format!("--from {first}")), "{said}");
         } else {

@@ -65,7 +65,8 @@ fn a_liar_neither_falsifies_nor_holds_up_a_certified_read() {
     federation.nodes[..3].iter_mut().for_each(Node::start);
     federation.nodes[..3].iter_mut().for_each(Node::serves);
     let node = &federation.nodes[0];
-    let (client, trust) = (certified(&[url(node)], &node.trust()), node.trust());
+    let client = certified(&[url(node)], &node.trust());
+    let trust = node.trust();
     assert_eq!(client.count_assets(Query::new()).unwrap().count, 0, "before the first block");
 
     let asset = reads_are_current_while_the_result_changes(&federation.nodes[..3]);
@@ -113,14 +114,15 @@ fn a_liar_neither_falsifies_nor_holds_up_a_certified_read() {
 
 /// Pays one share after the other to new keys, and reads at each validator meanwhile.
 fn reads_are_current_while_the_result_changes(nodes: &[Node]) -> TransactionId {
-    let (writer, owner) =
-        (Client::builder([url(&nodes[0])]).retries(100).build().unwrap(), keys::generate());
+    let writer = Client::builder([url(&nodes[0])]).retries(100).build().unwrap();
+    let owner = keys::generate();
     let asset =
         writer.create(&Create::new("null").to(owner.public(), 100_000), &owner).unwrap().asset;
     let paid = AtomicUsize::new(0);
     let read = || {
         for node in nodes.iter().cycle().take(6) {
-            let (client, before) = (certified(&[url(node)], &node.trust()), paid.load(Relaxed));
+            let client = certified(&[url(node)], &node.trust());
+            let before = paid.load(Relaxed);
             let holders = client.holders(&asset, Query::new().page_size(before as u64 / 2 + 1));
             let amounts: Vec<_> = holders.items().map(|it| it.unwrap().amount).collect();
             assert!(
@@ -215,7 +217,8 @@ fn commands_verify_whole_lists(federation: &Federation, shell: &Shell, asset: Tr
 }
 
 async fn lie(federation: &Federation) -> Arc<Mesh> {
-    let (own, mesh) = (&federation.nodes[3], Mesh::new(mesh_of_the_fourth(federation)));
+    let own = &federation.nodes[3];
+    let mesh = Mesh::new(mesh_of_the_fourth(federation));
     let key = cairn_node::keys::read(&own.data().join("consensus.key")).unwrap();
     mesh.serve(
         Channel::Reads,
@@ -237,7 +240,8 @@ fn url(node: &Node) -> String {
 fn a_certified_split_needs_no_second_node_to_answer() {
     let mut federation = Federation::found_new("certified-split", 4, 4);
     federation.start_all();
-    let (node, key) = (&federation.nodes[0], SigningKey::from_seed([7; 32]));
+    let node = &federation.nodes[0];
+    let key = SigningKey::from_seed([7; 32]);
     let down = Stub::silent();
     let client = certified(&[url(node), down.url.clone()], &node.trust());
     let unique = vec!["serial".to_owned()];

@@ -24,7 +24,8 @@ fn a_list_from_the_state_is_certified_only_if_it_is_true_at_its_height() {
     let mut federation = Federation::found_new("certified-state", 4, 4);
     federation.start_all();
     let urls = || federation.nodes.iter().map(|it| format!("http://127.0.0.1:{}", it.api));
-    let (plain, key) = (Client::new(urls()).unwrap(), SigningKey::from_seed([7; 32]));
+    let plain = Client::new(urls()).unwrap();
+    let key = SigningKey::from_seed([7; 32]);
     let certified = Client::builder(urls().take(1)).retries(0);
     let certified =
         certified.certified(federation.nodes[0].trust(), Duration::MAX).build().unwrap();
@@ -37,7 +38,8 @@ fn a_list_from_the_state_is_certified_only_if_it_is_true_at_its_height() {
         plain.transfer(&payment, &[&key]).unwrap();
     };
 
-    let (is_done, mut refusals) = (AtomicBool::new(false), 0);
+    let is_done = AtomicBool::new(false);
+    let mut refusals = 0;
     thread::scope(|scope| {
         scope.spawn(|| {
             (0..30).for_each(|_| pay());

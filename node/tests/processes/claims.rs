@@ -64,7 +64,8 @@ pub(crate) fn mesh_of_the_fourth(federation: &Federation) -> MeshConfig {
 /// Runs the liar in place of the fourth validator, until the runtime is dropped.
 fn lie(federation: &Federation) -> tokio::runtime::Runtime {
     let runtime = tokio::runtime::Runtime::new().unwrap();
-    let (config, port) = (mesh_of_the_fourth(federation), federation.nodes[3].mesh);
+    let config = mesh_of_the_fourth(federation);
+    let port = federation.nodes[3].mesh;
     runtime.spawn(async move {
         let mesh = Mesh::new(config);
         mesh.serve(Channel::Blocks, Arc::new(Liar));

@@ -28,7 +28,8 @@ fn ids(reports: &[Value]) -> Vec<&Value> {
 #[test]
 fn an_invalid_or_edited_file_is_reported_and_writes_nothing() {
     let (federation, shell) = started("class-import", 1);
-    let (mine, bob) = (shell.key("mine.key"), shell.key("bob.key"));
+    let mine = shell.key("mine.key");
+    let bob = shell.key("bob.key");
     let schema = json!({"properties": {"serial": {"type": "string"}, "kg": {"type": "number", "maximum": 9}}});
     fs::write(shell.home.join("s.json"), schema.to_string()).unwrap();
     shell.says(&words("class create ore --schema s.json --unique serial --key mine.key"));

@@ -85,7 +85,8 @@ pub(crate) fn id_of(bytes: &[u8]) -> TransactionId {
 
 /// A unique asset and its transfer to another key.
 pub(crate) fn asset_and_transfer(number: usize) -> [Vec<u8>; 2] {
-    let (from, to) = (SigningKey::from_seed(clock::random()), SigningKey::from_seed([9; 32]));
+    let from = SigningKey::from_seed(clock::random());
+    let to = SigningKey::from_seed([9; 32]);
     let create = asset(number, &from, 400);
     let asset = id_of(&create);
     let output = OutputReference { transaction: asset, index: 0 };
@@ -134,7 +135,8 @@ impl Load {
         let seen = Arc::new(ClientObservations::default());
         let threads = (0..clients)
             .map(|at| {
-                let (seen, ports) = (Arc::clone(&seen), ports.to_vec());
+                let seen = Arc::clone(&seen);
+                let ports = ports.to_vec();
                 std::thread::spawn(move || work(&seen, &ports, at))
             })
             .collect();

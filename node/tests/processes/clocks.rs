@@ -144,7 +144,8 @@ fn a_wrong_clock_is_logged_once_and_so_is_its_end() {
     run_in_simulator!();
     let mut federation = Federation::found("clock-off", 4);
     let clocks = Clocks::start(&mut federation);
-    let (off, over) = ("clock differs from its peers", "clock agrees with its peers' clocks again");
+    let off = "clock differs from its peers";
+    let over = "clock agrees with its peers' clocks again";
     let count = |node: &Node, words: &str| node.logged().matches(words).count();
     clocks.set(&[0, 0, -5000, 0]);
     until("it warns", || (count(&federation.nodes[2], off) == 1).then_some(()));

@@ -109,7 +109,8 @@ pub(crate) fn text<'a>(value: &'a Value, name: &str) -> &'a str {
 fn assets_are_created_and_transferred_from_the_command_line() {
     let federation = Federation::start("commands", 1);
     let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
-    let (alice, bob) = (shell.key("alice.key"), shell.key("bob.key"));
+    let alice = shell.key("alice.key");
+    let bob = shell.key("bob.key");
     let create = ["asset", "create", "--key", "alice.key", "--amount", "10"];
     let said = [&create[..], &["--data", r#"{"token":"T"}"#, "--metadata", r#"{"note":"first"}"#]];
     let made = shell.value(&said.concat());
@@ -120,7 +121,8 @@ fn assets_are_created_and_transferred_from_the_command_line() {
     assert_eq!(found.len(), 1, "{found:?}");
 
     // Three for Bob, two for Alice and Bob together; the remainder goes back to Alice.
-    let (three, two) = (format!("{bob}:3"), format!("{alice}+{bob}:2"));
+    let three = format!("{bob}:3");
+    let two = format!("{alice}+{bob}:2");
     let transfer = ["asset", "transfer", "--asset", &id, "--key", "alice.key"];
     let given = shell.value(&[&transfer[..], &["--to", &three, "--to", &two]].concat());
     let given = text(&given, "transaction_id").to_owned();
@@ -139,7 +141,8 @@ fn assets_are_created_and_transferred_from_the_command_line() {
     let alone = [&transfer[..], &["--to", &bob, "--spend", &joint]].concat();
     assert!(shell.fails(1, &alone).contains("without others: 2 of"));
     shell.says(&[&alone[..], &["--key", "bob.key"]].concat());
-    let (spent, six) = (format!("{id}:0"), format!("{bob}:6"));
+    let spent = format!("{id}:0");
+    let six = format!("{bob}:6");
     let again = [&transfer[..], &["--to", &bob, "--spend", &spent]].concat();
     assert!(shell.fails(1, &again).contains("already spent"));
     let much = [&transfer[..], &["--to", &six]].concat();

@@ -59,7 +59,8 @@ fn a_block_is_synced_three_times_and_written_twice() {
         files.find(|file| file.path().extension() == Some("spare".as_ref()))
     });
     let count = |node: &Node| (written_bytes(node), CLASSES.map(|class| syncs(node, class)));
-    let (client, key) = (Client::new(), SigningKey::from_seed([7; 32]));
+    let client = Client::new();
+    let key = SigningKey::from_seed([7; 32]);
     let (written, synced) = count(node);
     let mut sent = 0;
     for request in 0..REQUESTS {
@@ -104,7 +105,8 @@ fn creates_and_moves() -> (Vec<Vec<u8>>, Vec<Vec<Vec<u8>>>) {
     let assets: Vec<_> = creates.iter().map(|it| id_of(it)).collect();
     let mut moves = vec![Vec::new(); MOVES];
     for number in 0..CREATES * OUTPUTS_EACH {
-        let (created, index) = (number % CREATES, number / CREATES);
+        let created = number % CREATES;
+        let index = number / CREATES;
         let asset = assets[created];
         let mut output = OutputReference { transaction: asset, index: index as u32 };
         for (turn, transfers) in moves.iter_mut().enumerate() {
@@ -122,7 +124,8 @@ fn creates_and_moves() -> (Vec<Vec<u8>>, Vec<Vec<Vec<u8>>>) {
 
 /// Commits at all validators in turn, and waits until each has the blocks in its search index.
 fn commit_and_index(federation: &Federation, transactions: &[Vec<u8>], each: usize) {
-    let (client, nodes) = (Client::new(), &federation.nodes);
+    let client = Client::new();
+    let nodes = &federation.nodes;
     for (many, node) in transactions.chunks(each).zip(nodes.iter().cycle()) {
         let answer = until("a request is answered", || client.commit_many(node.api, many));
         assert!(!answer.contains("refused"), "{answer}");

@@ -201,7 +201,8 @@ fn table(results: &[Result]) -> String {
         };
         let most =
             |of: &dyn Fn(&Result) -> f64| results.iter().map(|it| of(it)).fold(0.0, f64::max);
-        let (settled, pause) = (most(&|it| it.settled), most(&|it| it.pause.unwrap_or(0.0)));
+        let settled = most(&|it| it.settled);
+        let pause = most(&|it| it.pause.unwrap_or(0.0));
         let pause = if voting > 0 { format!("{pause:.1}") } else { "–".to_owned() };
         writeln!(
             text,

@@ -68,8 +68,9 @@ fn after_an_erasure_no_file_and_no_answer_has_the_text() {
         assert!(said.contains(why), "{line}: {said}");
     };
     let id = |line: &str| text(&run(line), "transaction_id").to_owned();
-    let (shop, buyer, [name, street, note]) =
-        (shell.key("shop.key"), shell.key("buyer.key"), SECRETS);
+    let shop = shell.key("shop.key");
+    let buyer = shell.key("buyer.key");
+    let [name, street, note] = SECRETS;
     let mut observer = observers::set_up(&federation, "auditor", 0);
     observers::admit(&federation, &observer);
     observer.start();

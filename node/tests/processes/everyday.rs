@@ -109,7 +109,8 @@ fn another_server_is_not_taken_for_a_ledger_without_assets() {
     let shell = Shell::at(&federation.scratch.0, node.api);
     let id = node.commits().to_string();
     let admin = format!("http://127.0.0.1:{}", node.admin);
-    let (v1, v2) = (format!("{}/api/v1", shell.url), format!("{}/api/v2/", shell.url));
+    let v1 = format!("{}/api/v1", shell.url);
+    let v2 = format!("{}/api/v2/", shell.url);
     for url in [&v1, &v2, &admin] {
         let lines: [&[&str]; 6] = [
             &["asset", "show", &id],
@@ -139,7 +140,8 @@ fn another_server_is_not_taken_for_a_ledger_without_assets() {
 #[test]
 fn api_v1_decides_and_reads_paths_as_bigchaindb_does() {
     let federation = Federation::start("upstream", 1);
-    let (client, api) = (Client::new(), federation.nodes[0].api);
+    let client = Client::new();
+    let api = federation.nodes[0].api;
     let owner = SigningKey::from_seed([7; 32]);
     let at_once = |transactions: [&[u8]; 2]| {
         let mut answers = std::thread::scope(|scope| {
@@ -160,7 +162,8 @@ fn api_v1_decides_and_reads_paths_as_bigchaindb_does() {
         let share = Share::to(SigningKey::from_seed([to; 32]).public(), 1);
         build::transfer(id_of(&created), "null", &[spend], &[share], &[&owner]).unwrap()
     };
-    let (one, other) = (transfer(1), transfer(2));
+    let one = transfer(1);
+    let other = transfer(2);
     let [first, second] = at_once([&one, &other]);
     assert!(first.0 == 202 && second.0 == 400, "{first:?} {second:?}");
     assert!(second.1.contains("(DoubleSpend): input `"), "{second:?}");
@@ -274,7 +277,8 @@ fn next_transfer(
 #[test]
 fn what_is_not_decided_yet_can_be_spent() {
     let federation = Federation::start("undecided", 4);
-    let (client, owner) = (Client::new(), SigningKey::from_seed([7; 32]));
+    let client = Client::new();
+    let owner = SigningKey::from_seed([7; 32]);
     let node = &federation.nodes[1];
     let mut chain = vec![asset(1, &owner, 10)];
     let id = id_of(&chain[0]);

@@ -227,7 +227,8 @@ impl Node {
 
     /// Waits until the process exits without a signal.
     pub(crate) fn ended(&mut self) -> ExitStatus {
-        let (name, child) = (&self.name, self.child.as_mut().expect("it ran"));
+        let name = &self.name;
+        let child = self.child.as_mut().expect("it ran");
         let ended = until(&format!("{name} ends"), || child.try_wait().unwrap());
         self.child = None;
         ended
@@ -432,7 +433,8 @@ impl Federation {
         let [api, events, admin, mesh] = free_ports();
         let directory = self.scratch.0.join(format!("copy-of-{}", original.name));
         copy_directory(&original.directory, &directory);
-        let (name, client) = (original.name.clone(), Client::new());
+        let name = original.name.clone();
+        let client = Client::new();
         let copy = Node { name, directory, api, events, admin, mesh, child: None, client };
         let _ = fs::remove_file(copy.log());
         fs::write(copy.config(), config(&copy, &self.nodes, &super::backend())).unwrap();
@@ -596,7 +598,8 @@ fn with_ports_of(nodes: &[Node], config: &str, base_port: usize) -> String {
 }
 
 fn found_member(node: &Node) -> Validator {
-    let (consensus, member) = (keys::generate(), keys::generate());
+    let consensus = keys::generate();
+    let member = keys::generate();
     keys::write_new(&node.data().join("consensus.key"), &consensus).unwrap();
     keys::write_new(&node.directory.join("member.key"), &member).unwrap();
     Validator {

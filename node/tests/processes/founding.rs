@@ -232,7 +232,8 @@ fn a_genesis_without_its_keys_ends_a_founding_validator() {
         let genesis = Genesis::new("foreign".to_owned(), clock::random(), vec![validator]).unwrap();
         genesis.to_json()
     };
-    let (member, consensus) = (other(), other());
+    let member = other();
+    let consensus = other();
     let text = |field: &str| own[field].as_str().unwrap().to_owned();
     let says = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
     #[rustfmt::skip]
@@ -304,8 +305,10 @@ fn a_lost_key_is_not_generated_again() {
     back(gone);
 
     // Blocks without a genesis.
-    let (file, pinned) = (away(&file), away(&node.data().join("genesis.json")));
-    let (first, second) = (away(&consensus), away(&member));
+    let file = away(&file);
+    let pinned = away(&node.data().join("genesis.json"));
+    let first = away(&consensus);
+    let second = away(&member);
     refuses(node, &[&consensus, &member], 11, &["genesis.json", "there is a chain already"]);
     [first, second, file, pinned].into_iter().for_each(back);
 
@@ -333,7 +336,8 @@ fn a_validator_with_a_new_volume_follows_and_does_not_sign() {
     let mut acknowledged = vec![federation.nodes[0].commits()];
 
     assert!(federation.nodes[3].stop().success());
-    let (data, aside) = (federation.nodes[3].data(), federation.nodes[3].directory.join("aside"));
+    let data = federation.nodes[3].data();
+    let aside = federation.nodes[3].directory.join("aside");
     fs::rename(&data, &aside).unwrap();
     let mut keys_shown = vec![identities[3]["consensus_key"].clone()];
     // First on the empty volume, then on the files that the first start created.

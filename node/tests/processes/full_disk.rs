@@ -229,7 +229,8 @@ fn add_space(node: &Node) {
 
 /// The process ends with a last line that names the file, the cause and what to do.
 fn ends_for_lack_of_space(node: &mut Node, file: &str) {
-    let (code, said) = (node.ended().code(), node.logged());
+    let code = node.ended().code();
+    let said = node.logged();
     assert_eq!(code, Some(14), "{said}");
     let last = said.lines().last().unwrap_or_default();
     assert!(last.starts_with("cairn: ") && last.contains(file), "{last}");

@@ -44,7 +44,8 @@ fn member_key(node: &Node) -> SigningKey {
 /// A new proposal to remove the last founder of a chain.
 fn removal(genesis: &Genesis, proposer: &SigningKey) -> Vec<u8> {
     let validator = Validator { power: 0, ..genesis.validators().last().unwrap().clone() };
-    let (change, seed) = (Member { validator, address: String::new() }, clock::random::<8>());
+    let change = Member { validator, address: String::new() };
+    let seed = clock::random::<8>();
     let voters = (genesis.chain(), genesis.validators());
     build::proposal(&change, &hex::encode(seed), voters, proposer).unwrap()
 }
@@ -88,8 +89,11 @@ fn a_member_cannot_hold_up_its_removal_by_proposing_it_again_and_again() {
             node.start_and_serve();
             thread::sleep(Duration::from_millis(300));
         }
-        let (nodes, genesis) = (&federation.nodes, &federation.genesis);
-        let (liar, port, is_over) = (member_key(&nodes[3]), nodes[3].api, AtomicBool::new(false));
+        let nodes = &federation.nodes;
+        let genesis = &federation.genesis;
+        let liar = member_key(&nodes[3]);
+        let port = nodes[3].api;
+        let is_over = AtomicBool::new(false);
         thread::scope(|scope| {
             let _stop = SetOnDrop(&is_over);
             for _ in 0..2 {
@@ -114,8 +118,10 @@ fn registrations_and_elections_of_another_chain_are_refused() {
     for protocol in [2, 3] {
         let mut federation = found(protocol, "replay", 1, 1);
         federation.start_all();
-        let (node, founders) = (&federation.nodes[0], federation.genesis.validators());
-        let (member, key) = (member_key(node), keys::generate().public());
+        let node = &federation.nodes[0];
+        let founders = federation.genesis.validators();
+        let member = member_key(node);
+        let key = keys::generate().public();
         node.commits();
         let mut replayed = vec![build::registration(&node.name, &key, Height(0), &member).unwrap()];
         for other in [2, 3] {
@@ -201,7 +207,8 @@ fn equal_proposals_add_up_and_change_only_the_fields_that_they_name() {
         let more = ["propose", "power", "validator-3", "2"];
         by(&shell, 0, &more);
         let second = by(&shell, 1, &more);
-        let (open, key) = (shell.says(&["federation", "elections"]), "validator-2/member.key");
+        let open = shell.says(&["federation", "elections"]);
+        let key = "validator-2/member.key";
         assert!(open.contains("propose the same"), "{open}");
         for line in [&more[..], &["approve", text(&second, "election")]] {
             let said =
@@ -237,12 +244,13 @@ fn a_federation_of_one_or_two_admits_another_member() {
     for (protocol, founders) in [(2, 2), (3, 1)] {
         let mut federation = found(protocol, "small", founders + 1, founders);
         federation.start_all();
-        let (nodes, new) = (&federation.nodes, &federation.nodes[founders]);
+        let nodes = &federation.nodes;
+        let new = &federation.nodes[founders];
         let shell = Shell::at(&federation.scratch.0, nodes[0].api);
         let first = nodes[0].commits();
         let consensus = keys::read(&new.data().join("consensus.key")).unwrap().public().to_string();
-        let (member, address) =
-            (member_key(new).public().to_string(), format!("127.0.0.1:{}", new.mesh));
+        let member = member_key(new).public().to_string();
+        let address = format!("127.0.0.1:{}", new.mesh);
         let keys = ["--consensus-key", &consensus, "--member-key", &member, "--address", &address];
         let add = [&["propose", "add", &new.name], &keys[..]].concat();
         if protocol == 2 {
@@ -269,7 +277,8 @@ fn a_file_of_founders_keeps_the_protocol_with_which_it_was_begun() {
     let scratch = Scratch::new("founders-protocol");
     let shell = Shell::offline(&scratch.0);
     for (name, flag, protocol) in [("new", &[][..], 5), ("old", &["--protocol", "2"], 2)] {
-        let (file, home) = (format!("{name}.federation"), format!("{name}-bob"));
+        let file = format!("{name}.federation");
+        let home = format!("{name}-bob");
         let init = ["init", name, "--members", "2", "--as", "alice", "--address", "a.example"];
         shell.says(&[&["federation"], &init[..], &["--home", name], flag].concat());
         let written = fs::read_to_string(scratch.0.join(&file)).unwrap();

@@ -75,9 +75,12 @@ fn harm(path: &Path, harm: Harm) {
 /// Every kind of damage for each kind of file, if `CAIRN_HEAL_ALL` is set; otherwise one.
 fn cases() -> Vec<(Kind, Harm)> {
     let all = std::env::var_os("CAIRN_HEAL_ALL").is_some();
-    let of = |(at, kind): (usize, Kind)| match all {
-        true => HARMS.map(|harm| (kind, harm)).to_vec(),
-        false => vec![(kind, HARMS[at % HARMS.len()])],
+    let of = |(at, kind): (usize, Kind)| {
+        if all {
+            HARMS.map(|harm| (kind, harm)).to_vec()
+        } else {
+            vec![(kind, HARMS[at % HARMS.len()])]
+        }
     };
     KINDS.into_iter().enumerate().flat_map(of).collect()
 }
@@ -134,7 +137,8 @@ fn a_running_validator_repairs_every_damaged_file() {
         let found = found_within(5.0);
         acknowledged.extend(load.stop());
         let watch = found.or_else(|| found_within(10.0)).or_else(|| found_within(45.0));
-        let (watch, mut always) = (watch.expect("the damage is found"), true);
+        let watch = watch.expect("the damage is found");
+        let mut always = true;
         until("it is repaired", || {
             always &= votes(node).is_some();
             let (damaged, repaired) = counts(node)?;

@@ -44,7 +44,8 @@ fn answer(node: &Node, path: &str) -> String {
 fn a_node_that_reads_its_history_from_the_backup_answers_like_one_with_all_blocks() {
     let mut federation = Federation::found_changing("history", 1, 1);
     federation.start_all();
-    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let home = federation.scratch.0.clone();
+    let admin = federation.nodes[0].admin;
     let shell = Shell::at(&home, federation.nodes[0].api);
     let mut observer = set_up(&federation, "late", 0);
     admit(&federation, &observer);
@@ -101,9 +102,11 @@ fn a_node_that_reads_its_history_from_the_backup_answers_like_one_with_all_block
 fn an_owner_pays_while_the_backup_is_away() {
     let mut federation = Federation::found_changing("history-away", 1, 1);
     federation.start_all();
-    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let home = federation.scratch.0.clone();
+    let admin = federation.nodes[0].admin;
     let shell = Shell::at(&home, federation.nodes[0].api);
-    let (alice, bob) = (shell.key("alice.key"), shell.key("bob.key"));
+    let alice = shell.key("alice.key");
+    let bob = shell.key("bob.key");
     let [asset, other] = [1, 2].map(|n| {
         let line = format!(r#"asset create --data {{"n":{n}}} --amount 9 --key alice.key"#);
         text(&run(&shell, &line), "asset_id").to_owned()
@@ -150,7 +153,8 @@ fn an_owner_pays_while_the_backup_is_away() {
 fn a_start_repeats_no_erasure_and_a_new_one_is_confirmed_while_the_backup_is_away() {
     let mut federation = Federation::found_changing("history-erasures", 1, 1);
     federation.start_all();
-    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let home = federation.scratch.0.clone();
+    let admin = federation.nodes[0].admin;
     let shell = Shell::at(&home, federation.nodes[0].api);
     shell.key("alice.key");
     run(&shell, "class create coin --erasable-by issuer --key alice.key");
@@ -189,7 +193,8 @@ fn a_start_repeats_no_erasure_and_a_new_one_is_confirmed_while_the_backup_is_awa
 fn a_node_keeps_the_blocks_of_a_file_that_was_damaged_after_its_verification() {
     let mut federation = Federation::found_changing("history-damaged", 1, 1);
     federation.start_all();
-    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let home = federation.scratch.0.clone();
+    let admin = federation.nodes[0].admin;
     let shell = Shell::at(&home, federation.nodes[0].api);
     fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
     let back_up = || {
@@ -225,7 +230,8 @@ fn a_node_keeps_the_blocks_of_a_file_that_was_damaged_after_its_verification() {
 fn a_node_keeps_the_blocks_that_its_backup_lacks_although_a_validator_has_them() {
     let mut federation = Federation::found_changing("history-behind", 1, 1);
     federation.start_all();
-    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let home = federation.scratch.0.clone();
+    let admin = federation.nodes[0].admin;
     let shell = Shell::at(&home, federation.nodes[0].api);
     let mut observer = set_up(&federation, "early", 0);
     admit(&federation, &observer);
@@ -252,7 +258,8 @@ fn a_node_keeps_the_blocks_that_its_backup_lacks_although_a_validator_has_them()
 fn pruned_in_three_files(test: &str) -> (Federation, Node, [String; 3]) {
     let mut federation = Federation::found_changing(test, 1, 1);
     federation.start_all();
-    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let home = federation.scratch.0.clone();
+    let admin = federation.nodes[0].admin;
     let shell = Shell::at(&home, federation.nodes[0].api);
     let observer = set_up(&federation, "late", 0);
     admit(&federation, &observer);

@@ -40,7 +40,8 @@ fn validators_join_from_a_snapshot_and_get_the_history_afterwards() {
     until("the founders vote in protocol 3", || {
         federation.nodes[..4].iter().try_for_each(is_upgraded)
     });
-    let (client, old) = (Client::new(), asset_and_transfer(0));
+    let client = Client::new();
+    let old = asset_and_transfer(0);
     for transaction in &old {
         let commit = || client.commit(federation.nodes[0].api, transaction);
         until("it is committed", || {

@@ -142,8 +142,10 @@ fn twenty_threads_pay_through_one_client() {
 #[test]
 fn only_a_receipt_of_the_trusted_chain_for_the_committed_transaction_is_a_proof() {
     let (federation, client) = start("proofs", 1);
-    let (trust, [alice, bob]) = (trust_of(&federation), [(); 2].map(|()| keys::generate()));
-    let (asset, other) = (create(&client, &alice, &[1]), create(&client, &bob, &[1]));
+    let trust = trust_of(&federation);
+    let [alice, bob] = [(); 2].map(|()| keys::generate());
+    let asset = create(&client, &alice, &[1]);
+    let other = create(&client, &bob, &[1]);
     let stranger = trust_of(&Federation::found_new("proofs-stranger", 1, 1));
     let fault = |result| match result {
         Err(Error::InvalidAnswer(answer)) => answer.fault,
@@ -181,7 +183,8 @@ fn every_typed_call_reads_what_the_validator_writes() {
     let (federation, client) = start("typed", 1);
     let file = federation.scratch.0.join("alice.key");
     keys::save(&file, &keys::generate()).unwrap();
-    let (alice, bob) = (keys::load(&file).unwrap(), keys::generate().public());
+    let alice = keys::load(&file).unwrap();
+    let bob = keys::generate().public();
     let asset = create(&client, &alice, &[9]);
     let payment = Transfer::of(asset).to(bob, 4).metadata(json!({ "n": 1 }));
     let [first, rival] = [(); 2].map(|()| client.sign_transfer(&payment, &[&alice]).unwrap().bytes);
@@ -189,7 +192,8 @@ fn every_typed_call_reads_what_the_validator_writes() {
     let reports = client.send_all(&[pretty.as_bytes(), b"{}"], Wait::Committed).unwrap();
     let statuses: Vec<_> = reports.iter().map(|it| it.status).collect();
     assert_eq!(statuses, [TransactionStatus::Committed, TransactionStatus::Refused]);
-    let (id, height) = (reports[0].id.unwrap(), reports[0].height.unwrap());
+    let id = reports[0].id.unwrap();
+    let height = reports[0].height.unwrap();
     let refusal = client.send(&rival, Wait::Committed).unwrap_err();
     assert_eq!((refusal.is_transient(), refusal.code()), (false, Some(&ErrorCode::DoubleSpend)));
 

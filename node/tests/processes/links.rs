@@ -52,7 +52,8 @@ fn both_ends_of_a_cut_link_commit_and_vote_without_a_log() {
 fn both_ends_commit_and_vote(order: &'static str, cut: Cut) {
     let Linked { mut federation, relay, runtime: _runtime } = Linked::start("cut", order);
     let one = if order == "raft" { federation.leader() } else { 0 };
-    let (other, third) = ((one + 1) % 4, (one + 2) % 4);
+    let other = (one + 1) % 4;
+    let third = (one + 2) % 4;
     relay.set(Network::cut([(member(one), member(other))], cut));
     let mut acknowledged: Vec<_> = federation.nodes.iter().map(Node::commits).collect();
     federation.nodes.iter().for_each(Node::votes_again);
@@ -221,7 +222,8 @@ fn a_dead_proposer_is_passed_over_and_gets_its_turns_back() {
     commits_in_round_0(&federation.nodes[0]);
 
     federation.start_all();
-    let (first, returned) = (&federation.nodes[0], &federation.nodes[3]);
+    let first = &federation.nodes[0];
+    let returned = &federation.nodes[3];
     returned.votes_again();
     let proposes = |_| {
         first.commits();
@@ -244,8 +246,10 @@ struct Linked {
 impl Linked {
     /// Starts the validators without delays, and waits until all vote.
     fn start(test: &str, order: &'static str) -> Self {
-        let (mut federation, runtime) = (found(test, order), Runtime::new().unwrap());
-        let (mut relay, meshes) = (Relay::default(), meshes(&federation));
+        let mut federation = found(test, order);
+        let runtime = Runtime::new().unwrap();
+        let mut relay = Relay::default();
+        let meshes = meshes(&federation);
         for (from, node) in (0..).zip(&federation.nodes) {
             let config = fs::read_to_string(node.config()).unwrap();
             let relayed = runtime.block_on(async { relay.reroute(&config, from, &meshes) });

@@ -258,7 +258,8 @@ fn a_payment_is_reversed_once_and_a_hold_is_taken_in_part_or_cancelled() {
     market.run("class update eur --authority c --key a");
 
     let hold = "escrow create eur 30 --to b --deadline 1h";
-    let (taken, cancelled) = (id_of(hold), id_of(hold));
+    let taken = id_of(hold);
+    let cancelled = id_of(hold);
     market.refuses(&format!("escrow claim {taken} --amount 31 --key b"), "has only 30.00");
     let claim = id_of(&format!("escrow claim {taken} --amount .5 --key b"));
     let early = market.shell.fails(1, &words(&format!("escrow cancel {cancelled}")));

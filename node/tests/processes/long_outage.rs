@@ -15,7 +15,8 @@ fn a_validator_behind_the_retained_log_catches_up_from_blocks() {
     let mut federation = Federation::start("long-away", 4);
     federation.nodes[3].commits();
     federation.nodes[3].kill();
-    let (client, owner) = (Client::new(), SigningKey::from_seed(clock::random()));
+    let client = Client::new();
+    let owner = SigningKey::from_seed(clock::random());
     let first_segment = federation.nodes[0].data().join("raft").join("0000000000000001.log");
     let mut acknowledged = Vec::new();
     until("the log is cut", || {

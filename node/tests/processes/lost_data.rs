@@ -52,7 +52,8 @@ fn a_lone_validator_that_prunes_loses_no_write_with_its_index() {
     until("it prunes", || node.status().filter(|it| it["pruning"]["pruned_to"].as_u64() > Some(9)));
     assert!(node.stop().success());
 
-    let (rows, aside) = (node.data().join("index/rows"), home.join("rows"));
+    let rows = node.data().join("index/rows");
+    let aside = home.join("rows");
     fs::rename(&rows, &aside).unwrap();
     fs::rename(home.join("backup"), home.join("away")).unwrap();
     let doctor = ["doctor", "--config", "validator-0/cairn.toml"];

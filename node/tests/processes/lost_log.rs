@@ -123,7 +123,8 @@ fn a_validator_whose_log_lost_entries_votes_again() {
         lose(&data, &before);
         further(&load, 10);
         federation.nodes[victim].start_and_serve();
-        let (node, other) = (&federation.nodes[victim], (victim + 1 + round % 3) % 4);
+        let node = &federation.nodes[victim];
+        let other = (victim + 1 + round % 3) % 4;
         let goal = until("the other log is complete", || end_of_log(&federation.nodes[other]));
         until("its log is level", || (end_of_log(node)? >= goal).then_some(()));
         // Three of four are enough if the victim participates.

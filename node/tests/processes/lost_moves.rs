@@ -39,7 +39,8 @@ impl Ledger {
 
     fn link_to(&self, others: &[&Self]) {
         let entry = |it: &&Self| {
-            let (chain, url) = (it.federation.genesis.chain(), it.client.url());
+            let chain = it.federation.genesis.chain();
+            let url = it.client.url();
             format!("[links.{}]\nchain = '{chain}'\nurls = ['{url}']\n", it.name)
         };
         let file = self.federation.nodes[0].directory.join("links.toml");
@@ -63,7 +64,8 @@ impl Ledger {
     }
 
     fn restore_and_recover(&mut self) {
-        let (admin, node) = (self.admin(), &mut self.federation.nodes[0]);
+        let admin = self.admin();
+        let node = &mut self.federation.nodes[0];
         node.kill();
         fs::remove_dir_all(node.data()).unwrap();
         run(&self.shell, "backup restore backup --genesis own-genesis.json --data data");

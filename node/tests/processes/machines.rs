@@ -20,8 +20,8 @@ fn members_found_a_federation_by_a_file_that_goes_around() {
     // As with a package: root makes the files in the directory of the user who runs the validator.
     let user = chown(&nodes[2].directory, Some(NOBODY), None).map_or(0, |()| NOBODY);
     for (at, node) in nodes.iter().enumerate() {
-        let (home, address) =
-            (node.directory.display().to_string(), format!("127.0.0.1:{}", node.mesh));
+        let home = node.directory.display().to_string();
+        let address = format!("127.0.0.1:{}", node.mesh);
         let own = ["--as", &node.name, "--address", &address, "--home", &home];
         let command = if at == 0 { ["init", "bikes"] } else { ["join", "bikes.federation"] };
         let done = shell.value(&[&["federation"], &command[..], &own].concat());
@@ -70,7 +70,8 @@ fn members_found_a_federation_by_a_file_that_goes_around() {
     // A consensus key at the wrong place is named, not replaced by another one.
     let node = &mut nodes[3];
     node.kill();
-    let (right, wrong) = (node.data().join("consensus.key"), node.directory.join("consensus.key"));
+    let right = node.data().join("consensus.key");
+    let wrong = node.directory.join("consensus.key");
     fs::rename(&right, &wrong).unwrap();
     let ended = node.fails();
     assert!(ended.code == Some(18) && ended.said.contains("move it"), "{ended:?}");

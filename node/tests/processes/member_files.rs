@@ -46,7 +46,8 @@ fn entry(node: &Node) -> String {
 fn a_member_key_is_elected_once_its_validator_runs_with_it() {
     let mut federation = running("rotation", 4, 4);
     let path = federation.nodes[3].directory.join("member.key");
-    let (first, second) = (keys::read(&path).unwrap(), keys::generate());
+    let first = keys::read(&path).unwrap();
+    let second = keys::generate();
     for (old, new) in [(&first, &second), (&second, &first)] {
         let [old_key, new_key] = [old, new].map(|it| it.public().to_string());
         let wanted = entry(&federation.nodes[3]).replace(&old_key, &new_key);

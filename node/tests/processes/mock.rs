@@ -18,7 +18,8 @@ pub(crate) struct MockServer {
 impl MockServer {
     /// `answer` gets the path with its query, and may block.
     pub(crate) fn start(answer: impl Fn(&str) -> Response + Send + Sync + 'static) -> Self {
-        let (runtime, answer) = (Runtime::new().unwrap(), Arc::new(answer));
+        let runtime = Runtime::new().unwrap();
+        let answer = Arc::new(answer);
         let listener = runtime.block_on(TcpListener::bind("127.0.0.1:0")).unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let router = Router::new().fallback(move |uri: Uri| async move {

@@ -152,7 +152,8 @@ impl Ledger {
 
 #[test]
 fn validators_carry_moves_past_faulty_sources_and_carriers() {
-    let (mut home, away) = (Ledger::start("moves-home", 1), Ledger::start("moves-away", 2));
+    let mut home = Ledger::start("moves-home", 1);
+    let away = Ledger::start("moves-away", 2);
     let empty = NoticePage {
         chain: home.chain,
         next: Height(1 << 40),
@@ -205,9 +206,12 @@ fn validators_carry_moves_past_faulty_sources_and_carriers() {
     *block = page.heads[0].clone();
     page.changes.push(unchanged);
     let trust = home.get("trust").unwrap().to_string();
-    let invents = MockServer::start(move |path| match path.ends_with("trust") {
-        true => trust.clone().into_response(),
-        false => page.encode().into_response(),
+    let invents = MockServer::start(move |path| {
+        if path.ends_with("trust") {
+            trust.clone().into_response()
+        } else {
+            page.encode().into_response()
+        }
     });
     late.lists(0, &home, &[&invents.url, &home.url]);
     assert_eq!(late.link().height, away.link().height);
@@ -240,9 +244,11 @@ impl State for Untouched {
 #[test]
 fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     run_in_simulator!();
-    let (mut home, away) = (Ledger::start("carried-home", 1), Ledger::start("carried-away", 1));
+    let mut home = Ledger::start("carried-home", 1);
+    let away = Ledger::start("carried-away", 1);
     home.lists(0, &away, &[]);
-    let (link, asset) = (home.link(), home.create());
+    let link = home.link();
+    let asset = home.create();
     let unanswered = home.lock(asset, 1, SHORT_MS);
     reports(home.node(), "no open link to this one");
     home.reaches(&unanswered, "refunded");
@@ -254,12 +260,13 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     away.elect(&back);
     let open = NoticeRequest { open_for_ms: Some(0), ..NoticeRequest::of(away.chain, &back) };
     let both = [2, 3].map(|amount| home.lock(asset, amount, LONG_MS));
-    let (evidence, attempt) =
-        (home.notices(&open).evidence, Attempt { now_ms: unix_ms(), is_retry: false });
+    let evidence = home.notices(&open).evidence;
+    let attempt = Attempt { now_ms: unix_ms(), is_retry: false };
     let plan = Author::new(away.chain, &owner()).carry(&back, &evidence, &mut Untouched, attempt);
     Client::new().commit_many(away.node().api, &plan.transactions).unwrap();
     both.iter().for_each(|it| home.reaches(it, "settled"));
-    let (third, page) = (home.lock(asset, 4, LONG_MS), home.notices(&open));
+    let third = home.lock(asset, 4, LONG_MS);
+    let page = home.notices(&open);
     let mut forged = page.clone();
     forged.evidence[0].block.certificate.signatures[0].1[0] ^= 1;
     assert!(away.deliver(&forged)["detail"].as_str().unwrap().contains("is false"));
@@ -273,7 +280,8 @@ fn moves_end_without_a_link_back_by_a_client_and_after_a_fork() {
     let mut fork = away.notices(&NoticeRequest::of(home.chain, &link));
     let mut twin = fork.heads[0].clone();
     twin.header.time_ms += 1;
-    let (block, round) = (twin.header.id(), twin.certificate.round);
+    let block = twin.header.id();
+    let round = twin.certificate.round;
     let vote =
         vote_sign_bytes(&away.chain, VoteKind::Precommit, twin.header.height, round, Some(block));
     let key = keys::read(&away.node().data().join("consensus.key")).unwrap();
@@ -311,7 +319,8 @@ fn commands_report_a_frozen_link(federation: &mut Federation) {
 #[test]
 fn a_pruning_ledger_announces_its_open_moves_to_new_validators() {
     run_in_simulator!();
-    let (mut home, away) = (Ledger::start("pruned-home", 1), Ledger::start("pruned-away", 1));
+    let mut home = Ledger::start("pruned-home", 1);
+    let away = Ledger::start("pruned-away", 1);
     home.lists(0, &away, &[]);
     home.link();
     let open = home.lock(home.create(), 1, LONG_MS);
@@ -335,7 +344,8 @@ fn a_pruning_ledger_announces_its_open_moves_to_new_validators() {
 #[test]
 fn a_repeated_lock_is_unknown_while_its_refund_cannot_be_read() {
     run_in_simulator!();
-    let (home, away) = (Ledger::start("unread-home", 1), Ledger::start("unread-away", 1));
+    let home = Ledger::start("unread-home", 1);
+    let away = Ledger::start("unread-away", 1);
     home.lists(0, &away, &[]);
     let wanted = Move::of(home.create(), home.link().name, owner().public()).idempotency_key("k");
     let first = home.client.lock(&wanted, &[&owner()]).unwrap();
@@ -353,7 +363,8 @@ fn a_repeated_lock_is_unknown_while_its_refund_cannot_be_read() {
 #[test]
 fn carrying_goes_on_after_a_move_that_gets_no_refund() {
     run_in_simulator!();
-    let (home, away) = (Ledger::start("unpaid-home", 1), Ledger::start("unpaid-away", 1));
+    let home = Ledger::start("unpaid-home", 1);
+    let away = Ledger::start("unpaid-away", 1);
     home.lists(0, &away, &[]);
     home.link();
     let both = [home.create(); 2].map(|asset| home.lock(asset, 1, LONG_MS));

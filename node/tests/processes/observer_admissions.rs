@@ -30,14 +30,15 @@ pub(crate) fn lists(node: &Node, expected: &[&str]) {
 fn admissions_follow_commands_and_files_and_outlive_their_member() {
     run_in_simulator!();
     let mut federation = Federation::found_new("observer-admissions", 2, 2);
-    let (config, file) =
-        (federation.nodes[0].config(), federation.nodes[0].directory.join("o.toml"));
+    let config = federation.nodes[0].config();
+    let file = federation.nodes[0].directory.join("o.toml");
     let settings = fs::read_to_string(&config).unwrap();
     fs::write(config, format!("federation.observers = 'o.toml'\n{settings}")).unwrap();
     federation.start_all();
-    let (shell, nodes) =
-        (Shell::at(&federation.scratch.0, federation.nodes[0].api), &mut federation.nodes);
-    let (stays, leaves) = ("--key=validator-0/member.key", "--key=validator-1/member.key");
+    let shell = Shell::at(&federation.scratch.0, federation.nodes[0].api);
+    let nodes = &mut federation.nodes;
+    let stays = "--key=validator-0/member.key";
+    let leaves = "--key=validator-1/member.key";
     let [auditor, tax] = [1, 2].map(key);
     let reports = |node: &Node, words: &str| {
         until(words, || {

@@ -54,7 +54,8 @@ fn key_of(observer: &Node) -> cairn_ledger::signature::SigningKey {
 }
 
 pub(crate) fn admit(federation: &Federation, observer: &Node) {
-    let (name, key) = (&observer.name, key_of(observer).public());
+    let name = &observer.name;
+    let key = key_of(observer).public();
     run(federation, 0, &format!("observer admit {name} {key} --key validator-0/member.key"));
 }
 
@@ -83,7 +84,8 @@ fn refuses_reads(observer: &Node, words: &str) {
 
 /// Reads from it time out before its next keep-alive message.
 fn open_stream(observer: &Node) -> Option<TcpStream> {
-    let (mut stream, mut status) = (TcpStream::connect(("127.0.0.1", observer.api)).ok()?, [0; 12]);
+    let mut stream = TcpStream::connect(("127.0.0.1", observer.api)).ok()?;
+    let mut status = [0; 12];
     stream.set_read_timeout(Some(Duration::from_secs(14))).ok()?;
     stream.write_all(b"GET /api/v2/stream HTTP/1.0\r\nHost: 127.0.0.1\r\n\r\n").ok()?;
     stream.read_exact(&mut status).ok()?;
@@ -107,9 +109,11 @@ impl ObserverService for Liar {
 impl Liar {
     /// Returns its port. It runs until the runtime is dropped.
     fn start(federation: &Federation, observer: &Node, runtime: &tokio::runtime::Runtime) -> u16 {
-        let (config, [port], key) =
-            (mesh_of_the_fourth(federation), free_ports(), key_of(observer));
-        let (own, public) = (config.peers[3].clone(), key.public());
+        let config = mesh_of_the_fourth(federation);
+        let [port] = free_ports();
+        let key = key_of(observer);
+        let own = config.peers[3].clone();
+        let public = key.public();
         runtime.spawn(async move {
             let honest = SourceConnection::dial(&own.addresses[0], config.chain, key.into()).await;
             let mesh = Mesh::new(MeshConfig { peers: vec![own], me: 0, ..config });

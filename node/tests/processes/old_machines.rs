@@ -232,7 +232,9 @@ fn empty_replacements_take_nothing_from_validators_that_are_only_away() {
 pub(crate) fn addition(node: &Node) -> String {
     let public = |path: PathBuf| keys::read(&path).unwrap().public();
     let consensus = public(node.data().join("consensus.key"));
-    let (name, member, port) = (&node.name, public(node.directory.join("member.key")), node.mesh);
+    let name = &node.name;
+    let member = public(node.directory.join("member.key"));
+    let port = node.mesh;
     format!(
         "add {name} --consensus-key {consensus} --member-key {member} --address 127.0.0.1:{port}"
     )
@@ -264,7 +266,8 @@ fn an_empty_volume_joins_after_the_member_keys_of_all_others_were_replaced() {
     for at in 0..3 {
         let node = &mut federation.nodes[at];
         node.kill();
-        let (member, path) = (keys::generate(), node.directory.join("member.key"));
+        let member = keys::generate();
+        let path = node.directory.join("member.key");
         fs::remove_file(&path).unwrap();
         keys::write_new(&path, &member).unwrap();
         let change = addition(node);

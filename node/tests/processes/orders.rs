@@ -40,7 +40,8 @@ fn another_order_removes_the_raft_log_and_needs_no_tikv() {
     let section = format!("\n[tikv]\npd = [\"127.0.0.1:{nobody}\"]\n");
     let mut federation =
         Federation::found_of(3, "orders", 1, 1, &Backend { section, ..super::backend() });
-    let (mut acknowledged, mut from) = (Vec::new(), "raft");
+    let mut acknowledged = Vec::new();
+    let mut from = "raft";
     for order in ["raft", "direct", "raft", "tikv"] {
         let node = &mut federation.nodes[0];
         set_order(node, std::mem::replace(&mut from, order), order);

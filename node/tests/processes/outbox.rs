@@ -40,8 +40,8 @@ fn the_library_does_the_work_once_and_only_with_its_transaction() {
     until("the outbox is installed", || db.text(ready, &[]).ok()?);
     db.text("CREATE TABLE orders (key text, state text)", &[]).unwrap();
 
-    let (outbox, [shop, bob]) =
-        (Outbox::new(&client), [1, 2].map(|it| SigningKey::from_seed([it; 32])));
+    let outbox = Outbox::new(&client);
+    let [shop, bob] = [1, 2].map(|it| SigningKey::from_seed([it; 32]));
     let points = Create::new(r#"{"rate": 1.50}"#).to(shop.public(), 100).idempotency_key("points");
     let asset = outbox.commit_both(db, Write::Create(&points, &shop), |_, _| Ok(())).unwrap().id;
     let pay = |key, amount| Transfer::of(asset).to(bob.public(), amount).idempotency_key(key);

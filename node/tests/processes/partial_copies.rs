@@ -9,7 +9,8 @@ use super::{
 
 #[test]
 fn a_copy_says_what_it_cannot_copy_before_it_writes() {
-    let ((source, shell), (target, there)) = (started("partial-from", 1), started("partial-to", 1));
+    let (source, shell) = started("partial-from", 1);
+    let (target, there) = started("partial-to", 1);
     let key = shell.key("a.key");
     let created = shell.value(&words(r#"asset create --data {"a":1} --key a.key"#));
     let transfer =

@@ -102,9 +102,10 @@ impl Bank {
 
 /// The output of a command that ends with 0, or the message of one that does not.
 fn result(done: &Output) -> Result<Value, String> {
-    match done.status.success() {
-        true => Ok(serde_json::from_slice(&done.stdout).unwrap()),
-        false => Err(String::from_utf8_lossy(&done.stderr).into_owned()),
+    if done.status.success() {
+        Ok(serde_json::from_slice(&done.stdout).unwrap())
+    } else {
+        Err(String::from_utf8_lossy(&done.stderr).into_owned())
     }
 }
 
@@ -127,7 +128,8 @@ fn equal_payments_at_the_same_moment_all_arrive() {
 #[test]
 fn a_payment_with_a_key_is_made_once() {
     let bank = Bank::open(3, "once", 4);
-    let (asset, other) = (bank.create(&["@A:10"; 10]), bank.create(&["@A:10"]));
+    let asset = bank.create(&["@A:10"; 10]);
+    let other = bank.create(&["@A:10"]);
     let pay = |flags: &str| format!("asset transfer --key a.key --asset {asset} {flags}");
     let first = pay("--to @B:15 --to @C:1 --idempotency-key invoice-17");
     let results = bank.at_once(&vec![first.clone(); 8]);
@@ -181,7 +183,8 @@ fn a_validator_that_is_cut_off_says_neither_what_is_everything_nor_what_is_too_l
 #[test]
 fn a_payment_is_whole_however_many_outputs_it_takes() {
     let bank = Bank::open(3, "outputs", 1);
-    let (large, small) = ([vec!["@A:1"; 200], vec!["@A:800"]].concat(), vec!["@A:1"; 200]);
+    let large = [vec!["@A:1"; 200], vec!["@A:800"]].concat();
+    let small = vec!["@A:1"; 200];
     #[rustfmt::skip]
     let table = [
         (&large, "@B:500", [500, 500, 0, 0], 1),

@@ -95,8 +95,10 @@ fn a_receiver_and_an_authority_that_reverse_at_once_pay_back_once() {
         let first = Arc::new(OnceLock::new());
         // The faster one reverses after the slower one has looked for an earlier reversal.
         let overtake = {
-            let (client, reversal) = (client.clone(), reversal.clone());
-            let (first, faster) = (Arc::clone(&first), Arc::clone(faster));
+            let client = client.clone();
+            let reversal = reversal.clone();
+            let first = Arc::clone(&first);
+            let faster = Arc::clone(faster);
             move |notice: &Notice<'_>| {
                 if matches!(notice, Notice::Sending(_)) {
                     first.get_or_init(|| client.reverse(&reversal, &[&*faster]).unwrap().id);

@@ -79,9 +79,11 @@ fn validators_prune_only_what_others_keep_and_the_chain_goes_on_when_all_do() {
     let mut federation = Federation::found_changing("pruning", 4, 4);
     federation.start_all();
     all_vote(&federation.nodes);
-    let (home, client) = (federation.scratch.0.clone(), Client::new());
+    let home = federation.scratch.0.clone();
+    let client = Client::new();
     let shell = Shell::at(&home, federation.nodes[0].api);
-    let (alice, bob) = (shell.key("alice.key"), shell.key("bob.key"));
+    let alice = shell.key("alice.key");
+    let bob = shell.key("bob.key");
     run(&shell, "class create coin --unique name --erasable-by issuer --key alice.key");
     let coin =
         run(&shell, r#"asset create --class coin --data {"name":"a"} --amount 9 --key alice.key"#);
@@ -160,7 +162,8 @@ fn nodes_on_an_abandoned_branch_stop_although_the_recovery_is_pruned() {
     run_in_simulator!();
     let mut federation = Federation::found_changing("pruned-recovery", 1, 1);
     federation.start_all();
-    let (home, admin) = (federation.scratch.0.clone(), federation.nodes[0].admin);
+    let home = federation.scratch.0.clone();
+    let admin = federation.nodes[0].admin;
     let shell = Shell::at(&home, federation.nodes[0].api);
     fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
     let back_up = || {
@@ -207,7 +210,8 @@ fn pruned_up_to_backup(test: &str) -> (Federation, Range<u64>) {
     let mut federation = Federation::found_changing(test, 4, 4);
     federation.nodes.iter_mut().for_each(restart_pruning);
     all_vote(&federation.nodes);
-    let (home, first) = (federation.scratch.0.clone(), &federation.nodes[0]);
+    let home = federation.scratch.0.clone();
+    let first = &federation.nodes[0];
     let shell = Shell::at(&home, first.api);
     fs::write(home.join("trusted.json"), federation.genesis.to_json()).unwrap();
     (0..2).for_each(|_| _ = first.commits());

@@ -55,7 +55,8 @@ fn verdict(node: &Node, receipt: &str) -> Value {
 fn forged(federation: &Federation) -> String {
     let genesis = &federation.genesis;
     let body: Vec<Arc<[u8]>> = vec![asset_and_transfer(0)[0].as_slice().into()];
-    let (candidates, electorate) = (candidates(&body, |_| None), Electorate::of(genesis));
+    let candidates = candidates(&body, |_| None);
+    let electorate = Electorate::of(genesis);
     let unknown = reads_of(&candidates, &electorate).transactions.into_iter();
     let view = View { transactions: unknown.map(|id| (id, false)).collect(), ..View::default() };
     let execution = execute(view, &StateHash::default(), &electorate, &candidates);
@@ -78,7 +79,8 @@ fn member_keys_alone_prove_nothing() {
     run_in_simulator!();
     for protocol in [2, 3] {
         let mut federation = Federation::found_of(protocol, "forged", 4, 4, &super::backend());
-        let (shell, receipt) = (shell(&federation), forged(&federation));
+        let shell = shell(&federation);
+        let receipt = forged(&federation);
         fs::write(shell.home.join("receipt.json"), &receipt).unwrap();
         let said = fails(&shell, "verify receipt receipt.json --genesis genesis.json");
         assert!(said.contains("proves nothing") && said.contains("--recovery 1000000:"), "{said}");
@@ -194,11 +196,13 @@ fn a_receipt_has_at_most_8_kib_after_twenty_changes_of_a_power() {
 fn every_place_in_a_block_has_a_receipt() {
     let mut federation = Federation::found_of(3, "places", 4, 4, &super::backend());
     federation.start_all();
-    let (shell, client) = (shell(&federation), Client::new());
+    let shell = shell(&federation);
+    let client = Client::new();
     let node = &federation.nodes[0];
     // Two validators may both put a transaction into the log before either sees it decided.
     let (height, index) = until("a block has a duplicate", || {
-        let ([create, _], from) = (asset_and_transfer(0), node.end()?);
+        let [create, _] = asset_and_transfer(0);
+        let from = node.end()?;
         std::thread::scope(|scope| {
             for api in federation.ports() {
                 // A batch with nothing new may never reach a block.

@@ -410,9 +410,12 @@ fn a_block_that_a_survivor_has_precommitted_is_given_up_only_when_the_members_sa
     drill.federation.nodes[0].stop();
     let data = drill.federation.nodes[0].data();
     let key = keys::read(&data.join("consensus.key")).unwrap();
-    let (chain, tip) = (drill.federation.genesis.chain(), Height(drill.height));
+    let chain = drill.federation.genesis.chain();
+    let tip = Height(drill.height);
     let (mut journal, _) = Journal::open(&data.join("journal"), chain, key.public(), tip).unwrap();
-    let (kind, height, block) = (VoteKind::Precommit, tip.next(), Some(BlockId([7; 32])));
+    let kind = VoteKind::Precommit;
+    let height = tip.next();
+    let block = Some(BlockId([7; 32]));
     let signature = key.sign(&vote_sign_bytes(&chain, kind, height, 0, block));
     let vote = Record::Vote(SignedVote { kind, height, round: 0, block, validator: 0, signature });
     journal.append(&vote.encode(), vote.signed_by(0).map(Into::into)).unwrap();
@@ -445,7 +448,8 @@ fn members_recover_a_chain_after_the_loss_of_its_quorum() {
     });
     assert!(drill.no_document(&[]).contains("sees a quorum"));
     drill.replace(&[2, 3]);
-    let (document, height) = (drill.document("recovery.json", &[]), drill.height);
+    let document = drill.document("recovery.json", &[]);
+    let height = drill.height;
     assert_eq!((&document["height"], &document["signed_power"]), (&height.into(), &0.into()));
     assert_eq!(document["new_keys"].as_object().unwrap().len(), 2, "{document}");
     fs::copy(drill.shell.home.join("recovery.json"), drill.shell.home.join("copy.json")).unwrap();

@@ -215,7 +215,8 @@ fn the_name_of_a_record_opens_its_last_revision() {
 
     // A field that only its writer has sealed is not published by an update that forgets the flag.
     market.run("class create visit --records --unique n");
-    let (seal, data) = ("--seal of.ill --for a", r#"--data {"n":1,"of":{"ill":"flu"}}"#);
+    let seal = "--seal of.ill --for a";
+    let data = r#"--data {"n":1,"of":{"ill":"flu"}}"#;
     market.run(&format!("asset create --class visit {data} {seal}"));
     market.run(&format!("record update visit/1 --revision 1 {data} {seal}"));
     market.refuses(

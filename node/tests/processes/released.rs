@@ -137,7 +137,8 @@ fn data_of_released_programs_is_whole_and_its_validators_vote_and_upgrade() {
 #[test]
 fn an_export_leaves_released_data_unconverted_and_the_doctor_says_that_it_converts() {
     let federation = Federation::stored("released-export", &archive("89aec61a"));
-    let (node, shell) = (&federation.nodes[0], Shell::offline(&federation.scratch.0));
+    let node = &federation.nodes[0];
+    let shell = Shell::offline(&federation.scratch.0);
     let config = node.config().to_str().unwrap().to_owned();
     let label = || fs::read(node.data().join("store.json")).unwrap();
     let before = label();
@@ -360,7 +361,8 @@ fn linked_shards_end_their_open_moves_and_upgrade() {
 #[test]
 fn a_chain_that_earlier_validators_began_with_a_genesis_of_protocol_5_goes_on() {
     let mut federation = Federation::found_of(5, "overlooked", 1, 1, &super::backend());
-    let (file, written) = (federation.scratch.0.join("genesis.json"), federation.genesis.to_json());
+    let file = federation.scratch.0.join("genesis.json");
+    let written = federation.genesis.to_json();
     // This stands for the released program.
     fs::write(&file, federation.genesis.without_later_protocol().unwrap().to_json()).unwrap();
     let node = &mut federation.nodes[0];

@@ -76,7 +76,8 @@ const HARMS: [(&str, Harm); 8] = [
     ("the middle of the block log", |data| {
         change(&data.join("blocks/00000000.seg"), |bytes| {
             let all = records(bytes);
-            let (from, to) = (all[all.len() / 3], all[all.len() / 2]);
+            let from = all[all.len() / 3];
+            let to = all[all.len() / 2];
             bytes[from..to].fill(0xA5);
         });
     }),

@@ -12,7 +12,8 @@ use super::{
 #[test]
 fn a_restore_lists_what_it_takes_back() {
     let (federation, shell) = started("taken-back", 1);
-    let (node, run) = (&federation.nodes[0], |line: &str| shell.value(&words(line)));
+    let node = &federation.nodes[0];
+    let run = |line: &str| shell.value(&words(line));
     let (_, observer) = (shell.key("shop.key"), shell.key("observer.key"));
     run("class create order --erasable-by issuer --key shop.key");
     let order = run(r#"asset create --class order --data {"name":"x"} --key shop.key"#);
@@ -39,7 +40,8 @@ fn a_restore_lists_what_it_takes_back() {
 #[test]
 fn a_damaged_later_file_is_reported_and_prevents_no_restore() {
     let (federation, shell) = started("taken-back-damaged", 1);
-    let (node, run) = (&federation.nodes[0], |line: &str| shell.value(&words(line)));
+    let node = &federation.nodes[0];
+    let run = |line: &str| shell.value(&words(line));
     for _ in 0..2 {
         node.commits();
         run(&format!("backup create --to b --admin 127.0.0.1:{}", node.admin));

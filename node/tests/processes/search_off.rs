@@ -10,7 +10,8 @@ const ELSEWHERE: &str = "https://search.example";
 
 /// Commits a group of two new assets, and reviews it before and after.
 fn commit_group(url: &str) {
-    let (client, key) = (Client::new([url]).unwrap(), SigningKey::from_seed([9; 32]));
+    let client = Client::new([url]).unwrap();
+    let key = SigningKey::from_seed([9; 32]);
     let members = [r#"{"part":1}"#, r#"{"part":2}"#]
         .map(|data| client.prepare_create(&Create::new(data), key.public()).unwrap());
     let unsigned = client.bind(&members, unix_ms() + 600_000).unwrap();

@@ -167,7 +167,8 @@ fn a_signer_upgrades_proposes_votes_and_recovers() {
 #[test]
 fn a_signer_with_another_key_starts_no_validator() {
     let Some((mut federation, token, shell)) = found(3, "signer-wrong") else { return };
-    let (file, other) = (token.run("cat member.key"), keys::generate().public());
+    let file = token.run("cat member.key");
+    let other = keys::generate().public();
     let rest = &file[file.find("command").unwrap()..];
     fs::write(shell.home.join(KEY), format!("public_key = '{other}'\n{rest}")).unwrap();
     let calls = token.calls();

@@ -124,14 +124,16 @@ fn starts_and_commits(node: &mut Node, height: u64, after: &str) -> u64 {
 fn a_failed_start_has_a_reason_and_damages_nothing() {
     let mut federation = stopped_federation("trouble");
     let other = stopped_federation("other");
-    let (scratch, foreign) = (federation.scratch.0.clone(), other.nodes[0].directory.clone());
+    let scratch = federation.scratch.0.clone();
+    let foreign = other.nodes[0].directory.clone();
     let validators = federation.genesis.validators().to_vec();
     let sibling = Genesis::new("sibling".to_owned(), clock::random(), validators).unwrap();
     let sibling_file = other.scratch.0.join("sibling.json");
     fs::write(&sibling_file, sibling.to_json()).unwrap();
 
     let node = &mut federation.nodes[0];
-    let (data, config) = (node.data(), node.config());
+    let data = node.data();
+    let config = node.config();
     let genesis = scratch.join("genesis.json");
     let chain = format!("\"{}", &federation.genesis.chain().to_string()[..8]);
     let other_data = format!("data = \"{}\"", foreign.join("data").display());
@@ -140,7 +142,8 @@ fn a_failed_start_has_a_reason_and_damages_nothing() {
     let busy = listener.local_addr().unwrap().to_string();
     let own_api = format!("127.0.0.1:{}", node.api);
 
-    let (label, member) = (data.join("store.json"), node.directory.join("member.key"));
+    let label = data.join("store.json");
+    let member = node.directory.join("member.key");
     let journal = data.join("journal");
     let foreign_genesis = other.scratch.0.join("genesis.json");
     let foreign_journal = foreign.join("data/journal");
@@ -181,7 +184,8 @@ fn a_failed_start_has_a_reason_and_damages_nothing() {
 fn a_lost_signing_state_is_not_replaced() {
     let mut federation = stopped_federation("lost-state");
     let node = &mut federation.nodes[0];
-    let (journal, key) = (node.data().join("journal"), node.data().join("consensus.key"));
+    let journal = node.data().join("journal");
+    let key = node.data().join("consensus.key");
     #[rustfmt::skip]
     let table: Vec<(&str, StartFailure<'_>)> = vec![
         ("SIGN_STATE_MISSING", Box::new(|| removed(&journal))),
@@ -295,7 +299,8 @@ fn a_file_size_limit_ends_the_process_with_a_remedy() {
 
 /// The process ends with a last line that names a file, the limit and what to do.
 fn names_the_limit(node: &mut Node) {
-    let (code, said) = (node.ended().code(), node.logged());
+    let code = node.ended().code();
+    let said = node.logged();
     assert_eq!(code, Some(14), "{said}");
     assert_eq!(said.lines().filter(|line| line.starts_with("cairn: ")).count(), 1, "{said}");
     let last = said.lines().last().unwrap();
@@ -349,7 +354,8 @@ fn a_validator_leaves_an_admin_port_that_was_set_for_clients() {
     let mut federation = Federation::found("admin-variable", 1);
     let [free] = free_ports();
     let taken = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-    let (home, node) = (&federation.scratch.0, &mut federation.nodes[0]);
+    let home = &federation.scratch.0;
+    let node = &mut federation.nodes[0];
     let own = node.admin;
     // `CAIRN_ADMIN`; whether the validator is in a directory of `cairn dev`; its port.
     #[rustfmt::skip]

@@ -123,7 +123,8 @@ impl Connection {
     fn next(&mut self) -> Option<(String, Option<Value>)> {
         match self {
             Self::Sse(lines) => {
-                let (mut id, mut data) = (None, None);
+                let mut id = None;
+                let mut data = None;
                 loop {
                     let mut line = String::new();
                     lines.read_line(&mut line).ok()?;
@@ -258,7 +259,8 @@ fn readers_miss_nothing(name: &str, kind: StreamKind, wanted: usize, most: u64) 
     let watch = Stopwatch::start();
     let loads: Vec<_> = (0..3)
         .map(|_| {
-            let (ports, made) = (ports.clone(), Arc::clone(&made));
+            let ports = ports.clone();
+            let made = Arc::clone(&made);
             std::thread::spawn(move || load(&ports, &made, wanted))
         })
         .collect();
@@ -329,7 +331,8 @@ fn listen(port: u16, head: &str, word: &'static str, times: usize) -> std::threa
     stream.write_all(head.as_bytes()).unwrap();
     stream.set_read_timeout(Some(READ_TIMEOUT)).unwrap();
     let read = move || {
-        let (mut text, mut heard) = (String::new(), 0);
+        let mut text = String::new();
+        let mut heard = 0;
         let mut bytes = [0; 4096];
         while heard < times {
             let read = stream.read(&mut bytes).expect("something comes");

@@ -50,7 +50,8 @@ pub(crate) fn send(node: &Node, steps: &[Step]) {
 
 /// The supply of the energy, and the balances of its seller and its buyer.
 fn accounts(node: &Node, scenario: &TermsScenario) -> [[u64; 3]; 3] {
-    let (client, asset) = (Client::new(), scenario.energy().sign().id);
+    let client = Client::new();
+    let asset = scenario.energy().sign().id;
     let get = |path: String| until(&path, || client.json(node.api, &format!("/api/v2/{path}")));
     let amounts =
         |of: &Value, names: [&str; 3]| names.map(|it| of[it].as_str().unwrap().parse().unwrap());

@@ -45,7 +45,8 @@ fn add_to(node: &Node, more: &str) {
 fn check_spans(spans: &[Span]) -> Vec<String> {
     let [whole, request, steps @ ..] = spans else { panic!("{spans:?}") };
     assert_eq!((whole.name.as_str(), request.name.as_str()), ("transaction", "request"));
-    let (start, end) = (whole.start_time_unix_nano, whole.end_time_unix_nano);
+    let start = whole.start_time_unix_nano;
+    let end = whole.end_time_unix_nano;
     assert!(request.start_time_unix_nano == start && request.end_time_unix_nano <= end);
     let mut before = start;
     for step in steps {

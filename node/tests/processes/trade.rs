@@ -88,7 +88,8 @@ impl Market {
 
     /// Runs a command twice. The second run must report the block of the first.
     pub(super) fn twice(&self, line: &str) -> Value {
-        let (first, mut again) = (self.run(line), self.run(line));
+        let first = self.run(line);
+        let mut again = self.run(line);
         assert_eq!(again["resubmitted"], true, "{line}");
         again["resubmitted"] = false.into();
         assert_eq!(first, again, "{line}");
@@ -229,7 +230,8 @@ fn an_escrow_goes_to_one_party_and_into_no_payment() {
     });
     let long =
         market.twice("escrow create EUR 60 --to c --until 1d --key b --idempotency-key order");
-    let (short, long) = (text(&short, "escrow"), text(&long, "transaction_id"));
+    let short = text(&short, "escrow");
+    let long = text(&long, "transaction_id");
     assert_eq!(market.list("escrow list --owner c --asset EUR").len(), 2);
     market.refuses("asset transfer --asset EUR --to a:31 --key b --key c", "70 are in escrow");
     market.refuses(&format!("escrow refund {long} --key b"), "ESCROW_LOCKED");

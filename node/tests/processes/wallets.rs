@@ -45,7 +45,8 @@ impl Shop {
         let token = move || counter.fetch_add(1, Relaxed).to_string();
         let urls = federation.ports().into_iter().map(|it| format!("http://127.0.0.1:{it}"));
         let client = Client::builder(urls).token_source(token).build().unwrap();
-        let (owner, customer) = (keys::generate(), keys::generate().public());
+        let owner = keys::generate();
+        let customer = keys::generate().public();
         Self { federation, client, requests, owner, customer }
     }
 
@@ -183,7 +184,8 @@ fn two_clients_with_one_key_and_one_output_both_advance() {
     let asset = shop.issue(&[1_000_000]);
     let payment = shop.payment(asset, 1);
     let late = shop.other_client();
-    let (is_done, paid) = (AtomicBool::new(false), AtomicUsize::new(0));
+    let is_done = AtomicBool::new(false);
+    let paid = AtomicUsize::new(0);
     let pay_until_done = |_| {
         while !is_done.load(Relaxed) {
             shop.pay(&payment).unwrap();
@@ -256,7 +258,8 @@ fn equal_prepared_payments_are_different_payments() {
 #[test]
 fn an_update_takes_four_requests_and_concurrent_creations_share_theirs() {
     let mut shop = Shop::open(5, "wallet-records", 1);
-    let (client, signers) = (&shop.client, [&shop.owner]);
+    let client = &shop.client;
+    let signers = [&shop.owner];
     let mut class = ClassDefinition::new("car", shop.owner.public());
     class.unique = vec!["vin".to_owned()];
     let mut rules = RegisterRules::default();
@@ -274,7 +277,8 @@ fn an_update_takes_four_requests_and_concurrent_creations_share_theirs() {
 
     // The requests of the first writes stay open, so the others find no free place.
     shop.federation.nodes[0].pause();
-    let (started, before) = (AtomicUsize::new(0), shop.requests.load(Relaxed));
+    let started = AtomicUsize::new(0);
+    let before = shop.requests.load(Relaxed);
     let gate = Barrier::new(64);
     let sent = thread::scope(|scope| {
         let create = |number| {
@@ -296,7 +300,8 @@ fn an_update_takes_four_requests_and_concurrent_creations_share_theirs() {
 #[test]
 fn a_write_in_a_class_takes_a_proof_in_place_of_a_second_node() {
     let shop = Shop::open(4, "wallet-proof", 1);
-    let (owner, honest) = (&shop.owner, shop.client.url());
+    let owner = &shop.owner;
+    let honest = shop.client.url();
     let reader = shop.federation.scratch.0.join("owner.reader");
     shop.client.publish_reader_key(owner, reader).unwrap();
     let mut class = ClassDefinition::new("deal", owner.public());

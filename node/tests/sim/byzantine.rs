@@ -59,7 +59,8 @@ pub(crate) fn twist(
                 network.blaming.insert(header.id());
             }
             let SignedProposal { round, valid_round, .. } = **proposal;
-            let (height, block) = (header.height, header.id());
+            let height = header.height;
+            let block = header.id();
             let bytes = proposal_sign_bytes(&chain, height, round, valid_round, block);
             let signature = key.sign(&bytes);
             Some(Message::Proposal(Box::new(SignedProposal {
@@ -118,8 +119,8 @@ pub(crate) fn has_own_lie(message: &Message, me: Peer, journal: &SimulatedDisk) 
 /// The report that a peer receives instead of a correct one.
 pub(crate) fn report(answer: ReportResponse, network: &mut Network) -> ReportResponse {
     let ReportResponse::Report(report) = answer else { return answer };
-    let (height, voted) =
-        (false_height(report.height, network), false_height(report.voted, network));
+    let height = false_height(report.height, network);
+    let voted = false_height(report.voted, network);
     ReportResponse::Report(Report { height, voted, votes: network.random.permille(500), ..report })
 }
 

@@ -106,7 +106,8 @@ impl Changes {
             return self.elect("add", Validator { consensus_key, ..validator(node.me) }, scene);
         };
         // The malicious validator keeps a power of 1, and there are always four validators.
-        let (total, liar) = (self.power(&[]), scene.invariants.byzantine);
+        let total = self.power(&[]);
+        let liar = scene.invariants.byzantine;
         let may_register = !self.registered.contains(&node.me);
         let away: Vec<_> = liar.into_iter().chain([node.me]).collect();
         match scene.network.random.below(5) {
@@ -132,7 +133,8 @@ impl Changes {
     }
 
     fn upgrade(&mut self, next: Protocol, scene: &Scene<'_>) {
-        let (chain, protocol) = (scene.federation.genesis.chain(), next.number());
+        let chain = scene.federation.genesis.chain();
+        let protocol = next.number();
         // The first member only supports it, if the others are a quorum.
         let first = *self.expected.keys().next().unwrap();
         let is_needed = !is_quorum(self.power(&[first]), self.power(&[]));
@@ -187,7 +189,8 @@ impl Changes {
     /// Validators lose their keys, one after the other, and the members try a recovery each time.
     /// The chain is idle. Returns the first recovery that a validator accepts.
     pub(crate) fn recover(&mut self, nodes: &mut [Node], scene: &mut Scene<'_>) -> Block {
-        let (mut lost, mut registrations) = (Vec::new(), Vec::new());
+        let mut lost = Vec::new();
+        let mut registrations = Vec::new();
         let members: Vec<_> = self.expected.keys().copied().collect();
         let survivor = usize::from(*members.last().unwrap());
         for &me in &members {
@@ -224,6 +227,7 @@ pub(crate) fn new_key(node: &mut Node, scene: &mut Scene<'_>) -> PublicKey {
 }
 
 pub(crate) fn registration(node: Peer, key: PublicKey, scene: &Scene<'_>) -> Arc<[u8]> {
-    let (record, height) = (scene.invariants.federation().record(), scene.invariants.height());
+    let record = scene.invariants.federation().record();
+    let height = scene.invariants.height();
     record.registration(&key, height, &member_key(node)).unwrap().into()
 }

@@ -138,7 +138,8 @@ impl State {
             let count = self.members.len();
             let are_answers_exact = self.members.iter().all(|member| !member.is_forgetful);
             let member = self.of(peer);
-            let (last, is_old) = (member.last(), member.is_forgetful);
+            let last = member.last();
+            let is_old = member.is_forgetful;
             let Some(recovery) = &mut member.recovery else { continue };
             for (other, answer) in answers {
                 recovery.answered(other, Some(answer));
@@ -201,13 +202,15 @@ impl State {
         let leader = self.leader?;
         let (vote, position) = {
             let member = self.of(leader);
-            let (vote, position) = (member.vote, member.entries.len() as u64 + 1);
+            let vote = member.vote;
+            let position = member.entries.len() as u64 + 1;
             member.entries.push((vote, position));
             member.wrote();
             (vote, position)
         };
         self.recover();
-        let (entries, mut reached) = (self.of(leader).entries.clone(), 1);
+        let entries = self.of(leader).entries.clone();
+        let mut reached = 1;
         for peer in self.running().into_iter().filter(|peer| *peer != leader) {
             if self.random.permille(250) {
                 continue;
@@ -298,7 +301,8 @@ impl LogBackend for Copies {
         let mut others = (0..).zip(&state.members).filter(|(peer, _)| *peer != who);
         // One fault at a time: the others have lost nothing.
         if others.all(|(_, it)| it.knows_its_log() && it.newest == it.last()) {
-            let (runs, is_outside) = (state.of(who).runs, !state.planted.reuses_raft_id());
+            let runs = state.of(who).runs;
+            let is_outside = !state.planted.reuses_raft_id();
             *state.of(who) = Member { runs, is_outside, ..Member::default() };
             state.leader = None;
             state.elect();
@@ -308,8 +312,8 @@ impl LogBackend for Copies {
     /// The next group begins after the blocks, which have all acknowledged entries.
     fn changes(&self) {
         let mut state = self.state();
-        let (entries, vote) =
-            (state.committed.clone(), state.members.iter().map(|it| it.vote).max());
+        let entries = state.committed.clone();
+        let vote = state.members.iter().map(|it| it.vote).max();
         for member in state.members.iter_mut().filter(|member| member.is_outside) {
             (member.is_outside, member.vote) = (false, vote.unwrap_or_default());
             member.entries.clone_from(&entries);

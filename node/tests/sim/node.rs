@@ -282,7 +282,8 @@ impl Node {
         let tip = self.found(&*store, scene);
         let history = Arc::new(self.read_history(&*store, scene));
         scene.log.backend.starts(self.me, tip.order.0);
-        let (clock, me) = (Arc::default(), self.index());
+        let clock = Arc::default();
+        let me = self.index();
         let batches = direct::Batches::new(scene.network);
         let mut chain = self.open_chain(&store, &history, (&clock, batches.has_log), scene);
         scene.planted.plant_in_chain(&mut chain);
@@ -337,14 +338,16 @@ impl Node {
         if history.rules().commits_to_past() {
             cairn_store::add_past(&**store).unwrap();
         }
-        let (tip, me) = (store.tip().0, self.index());
+        let tip = store.tip().0;
+        let me = self.index();
         let power = Arc::new(Mutex::new(Power::new(scene.network.random.number(), tip.height)));
         let disk = Box::new(PoweredDisk { disk: self.disk.clone(), power: Arc::clone(&power) });
         let (journal, recovered) =
             Journal::open_on(disk, tip.chain, self.journal_key, tip.height).unwrap();
         let is_whole = recovered.may_sign_from <= tip.height.next();
         assert!(is_whole || self.was_put_back, "{:?}", recovered.warnings);
-        let (store, volume) = (Arc::clone(store), Arc::clone(&self.volume));
+        let store = Arc::clone(store);
+        let volume = Arc::clone(&self.volume);
         let store = Arc::new(PoweredStore { store, volume, power: Arc::clone(&power) });
         let mut executor = Executor::new(store, history.tip());
         scene.planted.plant_in_executor(&mut executor);
@@ -352,7 +355,8 @@ impl Node {
         let role = match (ValidatorIndex::of_peer(&self.roster.set, me), key) {
             (Some(index), Some(key)) => {
                 let key = SigningKey::from_seed(key.seed());
-                let (from, replay) = (recovered.may_sign_from, recovered.records);
+                let from = recovered.may_sign_from;
+                let replay = recovered.records;
                 Role::Voter(index, Signer { key, from, journal, replay })
             }
             (Some(index), None) => Role::WithoutKey(index),
@@ -371,8 +375,10 @@ impl Node {
             clock: clock.clone(),
             metrics: Arc::clone(&METRICS),
         };
-        let (disk, bodies) = (self.disk.clone(), ProposedBodies::default());
-        let (has_direct_path, outputs) = (history.rules().has_direct_path(), Vec::new());
+        let disk = self.disk.clone();
+        let bodies = ProposedBodies::default();
+        let has_direct_path = history.rules().has_direct_path();
+        let outputs = Vec::new();
         let announced = Height(0);
         let host = SimulatedHost { me, power, disk, bodies, has_direct_path, announced, outputs };
         Chain::new(start, role, host)
@@ -380,7 +386,8 @@ impl Node {
 
     /// Asks the peers that have not answered for this validator's newest signature.
     pub(crate) fn ask(&mut self, scene: &mut Scene<'_>) {
-        let (by, life) = (self.me, self.life);
+        let by = self.me;
+        let life = self.life;
         let Some(check) = self.process.as_ref().and_then(|process| process.check.as_ref()) else {
             return;
         };
@@ -395,8 +402,8 @@ impl Node {
         let process = self.process.as_ref()?;
         let asking = self.roster.validator(peer);
         let index_at = |height| process.history.at(height).index_of(&asking?.consensus_key);
-        let (newest, index) =
-            (process.chain.verifier().newest_signatures(), self.roster.index(peer));
+        let newest = process.chain.verifier().newest_signatures();
+        let index = self.roster.index(peer);
         let message = newest.of(index, &*process.store, &index_at);
         Some(message.map(|message| message.encode()).unwrap_or_default())
     }
@@ -443,7 +450,8 @@ impl Node {
 
     /// Approves a recovery, and so casts no further vote at the height after the tip.
     pub(crate) fn abstain(&mut self, scene: &mut Scene<'_>) {
-        let ((reply, answer), height) = (sync_channel(1), self.stored.next());
+        let (reply, answer) = sync_channel(1);
+        let height = self.stored.next();
         let request = AbstentionRequest::Abstain { height, discards: Vec::new(), reply };
         self.handle(ChainEvent::Abstention(request), scene);
         assert_eq!(answer.try_recv(), Ok(Ok(Vec::new())), "validator {} is idle", self.me);
@@ -461,7 +469,9 @@ impl Node {
 
     /// Asks all peers for a report, now and periodically.
     pub(crate) fn ask_reports(&mut self, scene: &mut Scene<'_>) {
-        let (by, life, asked) = (self.me, self.life, scene.network.now());
+        let by = self.me;
+        let life = self.life;
+        let asked = scene.network.now();
         for of in self.peers(scene) {
             scene.network.send(by, of, Event::ReportWanted { of, by, life, asked });
         }
@@ -474,7 +484,8 @@ impl Node {
         if scene.network.faults.clocks.is_released(self.me) {
             return Some(ReportResponse::Declined);
         }
-        let (reports, status) = (process.chain.reports(), process.chain.status());
+        let reports = process.chain.reports();
+        let status = process.chain.status();
         process.clock.set(scene.network.now_ms, scene.network.unix_ms(self.me));
         reports.set_votes(status.signing && status.takes_part);
         Some(ReportResponse::Report(reports.own(&status)))

@@ -29,12 +29,15 @@ pub(crate) struct LyingMember {
 impl LyingMember {
     /// The next batch of lies, and their kind.
     pub(crate) fn lie(&mut self, scene: &mut Scene<'_>) -> Option<(&'static str, Vec<Arc<[u8]>>)> {
-        let (liar, record) = (scene.invariants.byzantine?, scene.invariants.federation().record());
+        let liar = scene.invariants.byzantine?;
+        let record = scene.invariants.federation().record();
         let own = record.set().validators().iter().find(|it| node_of(it) == liar)?;
-        let (rules, random) = (record.rules(), &mut scene.network.random);
+        let rules = record.rules();
+        let random = &mut scene.network.random;
         let change =
             Member { validator: Validator { power: 0, ..own.clone() }, address: String::new() };
-        let (kind, seed) = (random.below(4), random.number());
+        let kind = random.below(4);
+        let seed = random.number();
         let removal = |number: u64| {
             let voters = (record.set().chain(), record.set().validators());
             build::proposal(&change, &format!("{seed}-{number}"), voters, &member_key(liar))
@@ -73,7 +76,8 @@ fn twins(seed: u64) -> Vec<Vec<u8>> {
     let payer = SigningKey::from_seed([98; 32]);
     let metadata = IdempotencyKey::of_text(payer.public(), &(seed % 2).to_string()).add_to("null");
     let twin = |amount| {
-        let (data, share) = (format!(r#"{{"seed":"{seed}"}}"#), Share::to(payer.public(), amount));
+        let data = format!(r#"{{"seed":"{seed}"}}"#);
+        let share = Share::to(payer.public(), amount);
         build::create(&data, &metadata, &[share], &payer).unwrap()
     };
     vec![twin(1), twin(2)]

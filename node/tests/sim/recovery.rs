@@ -46,7 +46,8 @@ pub(crate) fn recover_beside_a_liar(nodes: &mut [Node], scene: &mut Scene<'_>) -
     let weakest = set.validators().iter().min_by_key(|it| it.power);
     let liar = set.validators().iter().find(byzantine).or(weakest)?.clone();
     let mut honest: Vec<_> = set.validators().iter().filter(|it| **it != liar).collect();
-    let (mut replaced, mut unbound) = (vec![node_of(&liar)], liar.power);
+    let mut replaced = vec![node_of(&liar)];
+    let mut unbound = liar.power;
     while is_quorum(set.total_power() - unbound, set.total_power()) {
         let lost = honest.pop()?;
         unbound += lost.power;
@@ -107,8 +108,9 @@ impl Recovery {
         scene: &mut Scene<'_>,
     ) {
         let certificate = document.block().unwrap().certificate;
-        let (round, block, proven) =
-            (certificate.round, certificate.block, document.proven_round());
+        let round = certificate.round;
+        let block = certificate.block;
+        let proven = document.proven_round();
         for (node, signer) in &mut self.signers {
             if scene.network.random.permille(approving)
                 && signer.promise.approve(round, block, proven).is_ok()

@@ -160,7 +160,8 @@ struct State {
 impl Luck {
     fn new(seed: u64, me: Peer, cluster: Arc<Cluster>) -> Self {
         let random = Random::new(seed * 1000 + u64::from(me));
-        let (planned, late) = (Vec::new(), Vec::new());
+        let planned = Vec::new();
+        let late = Vec::new();
         let state = State { planned, dying: false, dead: false, random, late, quiet: false };
         Self { cluster, state: Mutex::new(state) }
     }
@@ -230,7 +231,8 @@ impl InTikv {
     }
 
     fn open_once(&self) -> Result<TikvStore, StoreError> {
-        let (space, genesis) = (self.space.clone(), Arc::clone(&self.genesis));
+        let space = self.space.clone();
+        let genesis = Arc::clone(&self.genesis);
         let luck = Arc::clone(&self.luck) as Arc<dyn FaultInjector>;
         TikvStore::open_with_faults(space, &self.directory, genesis, &self.name(), luck)
     }

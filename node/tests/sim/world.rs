@@ -177,7 +177,8 @@ impl World {
             .faults
             .has_terms
             .then(|| Model::new(&federation.genesis, planted == Planted::Nothing));
-        let (log, changes) = (Log { backend, lies: BTreeMap::new() }, Changes::new(federation));
+        let log = Log { backend, lies: BTreeMap::new() };
+        let changes = Changes::new(federation);
         Self {
             federation,
             nodes,
@@ -280,9 +281,10 @@ impl World {
         if self.network.faults.changes {
             self.network.at(200, Event::Change);
         }
-        match self.network.faults.has_terms {
-            true => self.network.at(200, Event::Trade),
-            false => self.prepare_corpus(),
+        if self.network.faults.has_terms {
+            self.network.at(200, Event::Trade)
+        } else {
+            self.prepare_corpus()
         }
         for node in 0..self.nodes.len() {
             self.network.at(0, Event::Restart(u16::try_from(node).unwrap()));
@@ -459,9 +461,10 @@ impl World {
             }
             Event::ReportWanted { of, by, life, asked } => {
                 if let Some(answer) = nodes[usize::from(of)].report(scene) {
-                    let answer = match scene.invariants.byzantine == Some(of) {
-                        true => byzantine::report(answer, scene.network),
-                        false => answer,
+                    let answer = if scene.invariants.byzantine == Some(of) {
+                        byzantine::report(answer, scene.network)
+                    } else {
+                        answer
                     };
                     let event = Event::Reported { node: by, life, from: of, answer, asked };
                     scene.network.send(of, by, event);
@@ -497,9 +500,12 @@ impl World {
     fn append(&mut self, batch: &Batch) -> bool {
         // Clients avoid the malicious validator once the faults are over.
         let liar = self.invariants.byzantine.filter(|_| self.healed);
-        let accepts = |node: &&Node| match node.has_direct_path() {
-            true => node.is_validator() && Some(node.me) != liar,
-            false => node.is_up(),
+        let accepts = |node: &&Node| {
+            if node.has_direct_path() {
+                node.is_validator() && Some(node.me) != liar
+            } else {
+                node.is_up()
+            }
         };
         let up: Vec<Peer> = self.nodes.iter().filter(accepts).map(|node| node.me).collect();
         if up.is_empty() {
@@ -581,8 +587,8 @@ impl World {
             *side = u8::try_from(self.network.random.below(2)).unwrap();
         }
         let mean = self.network.faults.partition_ms;
-        let (joined, again) =
-            (self.network.random.below(mean), self.network.random.below(2 * mean));
+        let joined = self.network.random.below(mean);
+        let again = self.network.random.below(2 * mean);
         self.network.at(joined, Event::Join);
         self.network.at(joined + again, Event::Partition);
     }
@@ -618,7 +624,8 @@ impl World {
 
     fn describe(&self) -> String {
         let heights: Vec<_> = self.nodes.iter().map(|node| node.height().0).collect();
-        let (committed, faults) = (self.invariants.committed.len(), &self.network.faults);
+        let committed = self.invariants.committed.len();
+        let faults = &self.network.faults;
         let diaries: String = self.nodes.iter().map(Node::last_words).collect();
         let changes = &self.changes.made;
         format!("heights {heights:?}, {committed} committed, {changes:?}, {faults:?}{diaries}")

@@ -160,14 +160,16 @@ impl TikvAdmin {
 
     /// Keys and values of one family of a validator's rows.
     pub(crate) fn rows(&self, state: &[u8], letter: u8, most: u32) -> Vec<Pair> {
-        let (from, to) = ([state, &[letter]].concat(), [state, &[letter + 1]].concat());
+        let from = [state, &[letter]].concat();
+        let to = [state, &[letter + 1]].concat();
         self.scan(from..to, most, false)
     }
 
     /// The height of a validator's tip, and that of the last block with stored pieces.
     pub(crate) fn tip_and_last_block(&self, state: &[u8]) -> (u64, u64) {
         let tip = self.get(&[state, b"0tip"].concat()).expect("it has a tip");
-        let (from, to) = ([state, b"b"].concat(), [state, b"c"].concat());
+        let from = [state, b"b"].concat();
+        let to = [state, b"c"].concat();
         let last = self.scan(from.clone()..to, 1, true).pop();
         let height = |bytes: &[u8]| u64::from_be_bytes(bytes[..8].try_into().unwrap());
         // The value has a layout byte and the chain id before the height; the key has the family

@@ -43,7 +43,8 @@ fn a_ledger_returns_to_tikv_whole_or_not_at_all() {
     let node = &mut federation.nodes[0];
     run(node, 0, &format!("backup create --to backup --admin 127.0.0.1:{}", node.admin));
     assert!(node.stop().success());
-    let (ledger, home) = (export(node, "data"), node.directory.clone());
+    let ledger = export(node, "data");
+    let home = node.directory.clone();
     let stores = format!("{}/v", backend.section.split('"').nth(3).unwrap());
     let pairs = || {
         BTreeSet::from_iter(admin.scan(

@@ -42,7 +42,8 @@ fn catches_up(late: &mut Node, first: &Node) {
     until("it is level", || (first.height()? <= late.height()?).then_some(()));
     println!("it was level {:.1} s after its start", watch.seconds());
     // Each block that was made meanwhile may have taken a write of its own.
-    let (writes, made) = (calls(late, "put_each"), first.height().unwrap() - before);
+    let writes = calls(late, "put_each");
+    let made = first.height().unwrap() - before;
     println!("{writes} writes for {before} blocks and {made} new ones");
     assert!(
         writes <= BEHIND / 10 + made,

@@ -9,9 +9,11 @@ fn blocks_that_were_dropped_from_tikv_come_from_the_backup() {
     let backend = Backend { order: "direct", ..super::backend() };
     let mut federation = Federation::found_of(3, "history", 1, 1, &backend);
     federation.start_all();
-    let (home, node) = (federation.scratch.0.clone(), &mut federation.nodes[0]);
+    let home = federation.scratch.0.clone();
+    let node = &mut federation.nodes[0];
     let path = format!("/api/v1/transactions/{}", node.commits());
-    let (old, expected) = (node.end().unwrap(), node.asks(node.api, &path).unwrap());
+    let old = node.end().unwrap();
+    let expected = node.asks(node.api, &path).unwrap();
     assert_eq!(expected.0, 200);
     (0..17).for_each(|_| _ = node.commits());
     let create = format!("backup create --to backup --admin 127.0.0.1:{}", node.admin);

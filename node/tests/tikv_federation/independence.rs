@@ -20,7 +20,8 @@ fn three_commit_when_the_writer_loses_only_the_mesh() {
     for (protocol, cut) in [(2, Cut::Closed), (2, Cut::Silent), (3, Cut::Silent)] {
         let backend = Backend { store: "embedded", ..backend() };
         let mut federation = Federation::found_of(protocol, "tikv-no-mesh", 4, 4, &backend);
-        let (runtime, mut relay) = (tokio::runtime::Runtime::new().unwrap(), Relay::default());
+        let runtime = tokio::runtime::Runtime::new().unwrap();
+        let mut relay = Relay::default();
         let meshes: Vec<SocketAddr> =
             federation.nodes.iter().map(|node| ([127, 0, 0, 1], node.mesh).into()).collect();
         for (from, node) in (0..).zip(&federation.nodes) {

@@ -22,13 +22,14 @@ fn only_unused_keys_are_deleted_and_their_loss_names_a_restore() {
     let mut federation = Federation::found_of(3, "tikv-leftovers", 4, 4, &backend);
     federation.start_all();
     let acknowledged = [0, 1, 2].map(|at| federation.nodes[at].commits());
-    let (prefix, node) = (&admin.prefix, &federation.nodes[0]);
+    let prefix = &admin.prefix;
+    let node = &federation.nodes[0];
     let records =
         || admin.scan(format!("{prefix}/used/").into()..format!("{prefix}/used0").into(), 9, false);
     until("the log and four stores are in use", || (records().len() == 5).then_some(()));
 
-    let (own, earlier) =
-        (format!("{prefix}/v-{}", node.name), format!("{prefix}/v-{}/00000000/", node.name));
+    let own = format!("{prefix}/v-{}", node.name);
+    let earlier = format!("{prefix}/v-{}/00000000/", node.name);
     admin.put(format!("{earlier}b1").into(), "a block");
     let unused: Vec<_> = ranges(node).into_iter().filter(|it| it["in_use"] == false).collect();
     assert!(matches!(&unused[..], [one] if one["path"] == earlier), "{unused:?}");

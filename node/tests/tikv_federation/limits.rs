@@ -49,7 +49,8 @@ fn the_largest_transactions_are_stored_and_larger_ones_are_rejected() {
     let posts: Vec<_> = (0..LISTS)
         .map(|list| {
             let made = (0..IN_A_LIST).map(|at| sized(at, TRANSACTION_BYTES_MAX));
-            let (made, port) = (made.collect::<Vec<_>>(), federation.nodes[list].api);
+            let made = made.collect::<Vec<_>>();
+            let port = federation.nodes[list].api;
             std::thread::spawn(move || {
                 let _ = Client::new().commit_many(port, &made);
                 made

@@ -127,12 +127,14 @@ fn a_validator_stops_while_the_servers_are_down() {
 fn two_federations_share_a_cluster_with_separate_prefixes() {
     let scratch = Scratch::new("tikv-two-servers");
     let servers = Servers::start(&scratch.0);
-    let (one, other) = (in_tikv(&servers.pd), in_tikv(&servers.pd));
+    let one = in_tikv(&servers.pd);
+    let other = in_tikv(&servers.pd);
     let mut first = Federation::found_in("tikv-first", 1, &one);
     let mut second = Federation::found_in("tikv-second", 1, &other);
     first.start_all();
     second.start_all();
-    let (a, b) = (first.nodes[0].commits(), second.nodes[0].commits());
+    let a = first.nodes[0].commits();
+    let b = second.nodes[0].commits();
     assert!(!first.nodes[0].has(&b) && !second.nodes[0].has(&a));
     let mut third = Federation::found_in("tikv-third", 1, &one);
     let ended = third.nodes[0].fails();

@@ -45,8 +45,8 @@ struct KnownAsset {
 
 impl KnownAsset {
     fn create(federation: &Federation) -> Self {
-        let (maker, owner) =
-            (SigningKey::from_seed(clock::random()), SigningKey::from_seed(clock::random()));
+        let maker = SigningKey::from_seed(clock::random());
+        let owner = SigningKey::from_seed(clock::random());
         let create = asset(0, &maker, 100);
         let made = id_of(&create);
         let spend = Spend::of(maker.public(), OutputReference { transaction: made, index: 0 });
@@ -99,7 +99,8 @@ impl ResponseChecker {
         let stop = Arc::<AtomicBool>::default();
         let stopped = Arc::clone(&stop);
         let thread = std::thread::spawn(move || {
-            let (client, mut wrong) = (Client::new(), Vec::new());
+            let client = Client::new();
+            let mut wrong = Vec::new();
             while !stopped.load(Ordering::Relaxed) {
                 for (path, right) in &answers {
                     match client.get(port, path) {
@@ -252,7 +253,8 @@ fn a_changed_tip_ends_the_validator_and_a_restart_repairs_it() {
     let load = Load::start(&world.federation.ports(), 3);
     further(&load, 20);
     let state = world.hand.state_prefix(&world.federation.nodes[VICTIM].name);
-    let (tip, mark) = ([&state, &b"0tip"[..]].concat(), [&state, &b"0mark"[..]].concat());
+    let tip = [&state, &b"0tip"[..]].concat();
+    let mark = [&state, &b"0mark"[..]].concat();
     for deed in [StateEdit::Overwritten, StateEdit::Removed, StateEdit::Moved] {
         let TikvFederation { federation, hand, .. } = &mut world;
         let early = hand.get(&tip).unwrap();

@@ -73,7 +73,8 @@ pub(crate) struct Writer {
 
 impl Writer {
     pub(crate) fn start(pd: &str) -> Self {
-        let (acknowledged, stop) = (Arc::<AtomicUsize>::default(), Arc::<AtomicBool>::default());
+        let acknowledged = Arc::<AtomicUsize>::default();
+        let stop = Arc::<AtomicBool>::default();
         let writing = tokio::spawn(write(pd.to_owned(), acknowledged.clone(), stop.clone()));
         Self { acknowledged, stop, writing }
     }

@@ -48,7 +48,8 @@ pub(super) fn cron_job(
     schedule: &LedgerBackupSchedule,
     cluster: &BlockchainCluster,
 ) -> Value {
-    let (name, spec) = (schedule.name_any(), &schedule.spec);
+    let name = schedule.name_any();
+    let spec = &schedule.spec;
     let mut template = creation(state, &spec.backup, cluster, Some(&spec.full_verification_every));
     template["metadata"]["labels"][LABEL_SCHEDULE] = name.as_str().into();
     let suspend = spec.suspend || cluster.spec.suspend;
@@ -108,7 +109,8 @@ pub(super) fn deletion(
     backup: &LedgerBackup,
     above: Option<u64>,
 ) -> Value {
-    let (spec, status) = (&backup.spec, backup.status.clone().unwrap_or_default());
+    let spec = &backup.spec;
+    let status = backup.status.clone().unwrap_or_default();
     let place = backup_container::argument(&spec.to);
     let mut arguments = Vec::from(["delete", place, "--yes"].map(str::to_owned));
     arguments.extend(above.map(|height| format!("--above={height}")));

@@ -70,7 +70,8 @@ struct JobPolicy<'a> {
 
 impl JobPolicy<'_> {
     fn write(self, state: &NamespaceBackups, cluster: &BlockchainCluster) -> Option<BackupWrite> {
-        let (kind, name) = (BackupKind::NetworkPolicy, self.name);
+        let kind = BackupKind::NetworkPolicy;
+        let name = self.name;
         if self.places.is_empty() || !cluster.spec.network_policy.enabled {
             return named(&state.policies, &name).map(|_| BackupWrite {
                 kind,

@@ -114,7 +114,8 @@ fn clear_others(patch: &mut Value, live: &Value) {
 /// Ends a Job whose pod does not start, or runs only a sidecar. Kubernetes would wait for ever, and its
 /// schedule with it.
 fn give_up(state: &NamespaceBackups, job: &Value) -> Option<BackupWrite> {
-    let (pod, name) = (state.last_pod(job), job["metadata"]["name"].as_str()?);
+    let pod = state.last_pod(job);
+    let name = job["metadata"]["name"].as_str()?;
     let since = pod.unwrap_or(job)["metadata"]["creationTimestamp"].as_str()?.parse().ok()?;
     let is_left = has_ended(job) || !job["spec"]["activeDeadlineSeconds"].is_null();
     let is_stuck = !pod.is_some_and(has_started) && state.has_passed(START_WITHIN, since);
@@ -142,7 +143,8 @@ fn record(
     schedule: &LedgerBackupSchedule,
     job: &Value,
 ) -> Option<BackupWrite> {
-    let (metadata, schedule_name) = (&job["metadata"], schedule.name_any());
+    let metadata = &job["metadata"];
+    let schedule_name = schedule.name_any();
     let is_recorded = !metadata["annotations"][ANNOTATION_RECORDED].is_null();
     if metadata["labels"][LABEL_SCHEDULE] != *schedule_name || is_recorded {
         return None;
@@ -164,7 +166,8 @@ fn record(
 
 /// Deletes the finished backups that a schedule does not keep.
 fn expired(state: &NamespaceBackups, schedule: &LedgerBackupSchedule) -> Vec<BackupWrite> {
-    let (finished, keep) = (state.finished_of(schedule), &schedule.spec.keep);
+    let finished = state.finished_of(schedule);
+    let keep = &schedule.spec.keep;
     let newest = finished.iter().position(|(_, status)| status.phase == BackupPhase::Completed);
     let mut writes = Vec::new();
     for (at, (backup, status)) in finished.into_iter().enumerate() {
@@ -172,7 +175,8 @@ fn expired(state: &NamespaceBackups, schedule: &LedgerBackupSchedule) -> Vec<Bac
         let is_old = limit.is_some_and(|(age, since)| state.has_passed(age, since.0));
         let is_expired = (is_old || at >= keep.count as usize) && Some(at) != newest;
         if is_expired && backup.metadata.deletion_timestamp.is_none() {
-            let (name, change) = (backup.name_any(), Change::Delete);
+            let name = backup.name_any();
+            let change = Change::Delete;
             writes.push(BackupWrite { kind: BackupKind::Backup, name, change });
         }
     }

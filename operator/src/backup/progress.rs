@@ -24,8 +24,8 @@ pub(super) struct JobProgress {
 impl JobProgress {
     /// `before` has the conditions that were published about this Job.
     pub(super) fn of(state: &NamespaceBackups, job: &Value, before: &[Condition]) -> Self {
-        let (pod, name) =
-            (state.last_pod(job), job["metadata"]["name"].as_str().unwrap_or_default());
+        let pod = state.last_pod(job);
+        let name = job["metadata"]["name"].as_str().unwrap_or_default();
         let results = pod.into_iter().flat_map(containers).filter(is_own).filter_map(|container| {
             let ended = &container["state"]["terminated"];
             serde_json::from_str::<Value>(
@@ -102,7 +102,8 @@ pub(super) fn has_started(pod: &Value) -> bool {
 /// Why a pod failed, or cannot start.
 pub(super) fn problem(pod: &Value) -> Option<Cause> {
     let of_container = |container: &Value| {
-        let (ended, waiting) = (&container["state"]["terminated"], &container["state"]["waiting"]);
+        let ended = &container["state"]["terminated"];
+        let waiting = &container["state"]["waiting"];
         let Some(code) = ended["exitCode"].as_i64() else {
             return Some(("Failed", one_line(waiting["message"].as_str()?)));
         };

@@ -96,7 +96,8 @@ fn cron_job(
     rehearsal: &LedgerRestoreRehearsal,
     cluster: &BlockchainCluster,
 ) -> Option<BackupWrite> {
-    let (name, spec) = (cron_job_name(rehearsal), &rehearsal.spec);
+    let name = cron_job_name(rehearsal);
+    let spec = &rehearsal.spec;
     // The CronJob of a schedule that was removed stays, suspended.
     let live = named(&state.cron_jobs, &name).filter(|it| is_own(rehearsal, it));
     let timetable = Timetable {
@@ -113,7 +114,8 @@ fn job(
     rehearsal: &LedgerRestoreRehearsal,
     cluster: &BlockchainCluster,
 ) -> Value {
-    let (spec, status) = (&rehearsal.spec, cluster.status.clone().unwrap_or_default());
+    let spec = &rehearsal.spec;
+    let status = cluster.status.clone().unwrap_or_default();
     let first = cluster.spec.validators.first().cloned().unwrap_or_default();
     let storage = first.storage.as_ref().unwrap_or(&cluster.spec.storage.data);
     let own = spec.storage.clone().unwrap_or_default();
@@ -140,10 +142,11 @@ fn job(
         overrides: spec.pod_overrides.as_ref(),
         volume: Some(Volume { name: "scratch".into(), ephemeral, ..default() }),
     };
-    let (place, chain) =
-        (backup_container::argument(&spec.from), status.chain_id.as_deref().unwrap_or_default());
+    let place = backup_container::argument(&spec.from);
+    let chain = status.chain_id.as_deref().unwrap_or_default();
     let arguments = ["rehearse", place, "--chain", chain, "--scratch", SCRATCH_MOUNT, RESULT];
-    let (arguments, mounts) = (arguments.map(str::to_owned), [mount("scratch", SCRATCH_MOUNT)]);
+    let arguments = arguments.map(str::to_owned);
+    let mounts = [mount("scratch", SCRATCH_MOUNT)];
     pod.job(state, vec![backup_container::container(&spec.from, &arguments, &mounts)])
 }
 
@@ -153,7 +156,8 @@ fn clean_up(
     rehearsal: &LedgerRestoreRehearsal,
     job: &Value,
 ) -> Option<BackupWrite> {
-    let (last, progress) = (last_run(rehearsal)?, JobProgress::of(state, job, &[]));
+    let last = last_run(rehearsal)?;
+    let progress = JobProgress::of(state, job, &[]);
     let is_obsolete = match single_job_name(rehearsal) {
         Some(current) => progress.name != current,
         None => progress.finished_at < last.finished_at,

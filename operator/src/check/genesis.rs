@@ -193,7 +193,8 @@ fn collect(
             missing_keys.push(spec.name.as_str());
             continue;
         };
-        let (name, power) = (spec.name.clone(), u64::from(spec.power));
+        let name = spec.name.clone();
+        let power = u64::from(spec.power);
         validators.push(Validator { name, consensus_key, member_key, power });
     }
     for member in cluster.spec.federation.iter().flat_map(|federation| &federation.members) {
@@ -291,7 +292,8 @@ fn compare(
     let founder = |name: &str| genesis.validators().iter().find(|v| v.name == name);
     let spec = &cluster.spec;
     for validator in &spec.validators {
-        let (name, field) = (&validator.name, format!("spec.validators[{}]", validator.name));
+        let name = &validator.name;
+        let field = format!("spec.validators[{}]", validator.name);
         named.push(name);
         let Some(founder) = founder(name) else {
             refusals.push(mismatch(&field, format!("the agreed genesis does not name {name}")));
@@ -309,7 +311,8 @@ fn compare(
         }
     }
     for member in spec.federation.iter().flat_map(|federation| &federation.members) {
-        let (name, field) = (&member.name, format!("spec.federation.members[{}]", member.name));
+        let name = &member.name;
+        let field = format!("spec.federation.members[{}]", member.name);
         named.push(name);
         let Some(founder) = founder(name) else {
             refusals.push(mismatch(&field, format!("the agreed genesis does not name {name}")));

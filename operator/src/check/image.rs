@@ -64,7 +64,9 @@ mod tests {
         ];
         for (repository, tag, digest, image, why) in table {
             let text = |text: Option<&str>| text.map(str::to_owned);
-            let (repository, tag, digest) = (text(repository), text(tag), text(digest));
+            let repository = text(repository);
+            let tag = text(tag);
+            let digest = text(digest);
             let spec = ImageSpec { repository, tag, digest, ..ImageSpec::default() };
             assert_eq!(resolve(&spec, base), image, "{why}");
             assert_eq!(resolve(&spec, image), image, "resolved again: {why}");

@@ -57,7 +57,8 @@ fn obstacle(
     validator: &ValidatorSpec,
     observed: &Observed,
 ) -> Option<&'static str> {
-    let (name, power) = (&validator.name, checked.power.as_ref()?);
+    let name = &validator.name;
+    let power = checked.power.as_ref()?;
     if !checked.founded || checked.approved || power.held_by(name) == 0 {
         return None;
     }
@@ -108,7 +109,8 @@ fn refusal(checked: &Checked, name: &str, present: Option<&SecretKeyRef>, why: &
 
 fn secret_in(template: &Value) -> Option<SecretKeyRef> {
     let secret = &written::named(&template["spec"]["volumes"], VOLUME_MEMBER_KEY)?["secret"];
-    let (name, key) = (secret["secretName"].as_str()?, secret["items"][0]["key"].as_str()?);
+    let name = secret["secretName"].as_str()?;
+    let key = secret["items"][0]["key"].as_str()?;
     Some(SecretKeyRef { name: name.to_owned(), key: key.to_owned() })
 }
 

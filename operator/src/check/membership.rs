@@ -182,9 +182,10 @@ pub(crate) fn public_endpoint(
         let service = observed.objects.get(&(Kind::Service, name.mesh_service(&validator.name)))?;
         let ingress = service.pointer("/status/loadBalancer/ingress/0")?;
         let host = ingress["hostname"].as_str().or_else(|| ingress["ip"].as_str())?;
-        Some(match host.contains(':') {
-            true => format!("[{host}]:{PORT_MESH}"),
-            false => format!("{host}:{PORT_MESH}"),
+        Some(if host.contains(':') {
+            format!("[{host}]:{PORT_MESH}")
+        } else {
+            format!("{host}:{PORT_MESH}")
         })
     };
     validator.endpoint.clone().or_else(of_load_balancer)
@@ -212,7 +213,8 @@ pub(super) fn reconcile(
     let mut membership = Membership::default();
     let can_change = can_change(genesis, cluster, observed);
     let mut votes = |name: &str, wanted: u32| {
-        let (held, wanted) = (power.held_by(name), u64::from(wanted));
+        let held = power.held_by(name);
+        let wanted = u64::from(wanted);
         if held == 0 {
             membership.pending.push(name.to_owned());
         } else if held != wanted {
@@ -238,12 +240,13 @@ pub(super) fn reconcile(
             let NodeReport { consensus_key, member_key, .. } =
                 with_keys(observed, &validator.name)?;
             let address = elected_address(name, validator, observed)?;
-            let (consensus_key, member_key) = (consensus_key.clone(), member_key.clone());
+            let consensus_key = consensus_key.clone();
+            let member_key = member_key.clone();
             Some((&validator.name, Joining { consensus_key, member_key, address }))
         });
         let elsewhere = members().map(|member| {
-            let (consensus_key, member_key) =
-                (member.consensus_key.clone(), member.member_key.clone());
+            let consensus_key = member.consensus_key.clone();
+            let member_key = member.member_key.clone();
             let address = member.endpoint.clone();
             (&member.name, Joining { consensus_key, member_key, address })
         });
@@ -277,7 +280,8 @@ fn new_keys(
     let differing = here.chain(elsewhere).filter_map(|(name, consensus_key, member_key)| {
         let replaces = newest?.members.get(name)?.member_key.to_string();
         (power.held_by(name) > 0 && replaces != *member_key).then(|| {
-            let (consensus_key, member_key) = (consensus_key.clone(), member_key.clone());
+            let consensus_key = consensus_key.clone();
+            let member_key = member_key.clone();
             (name.clone(), NewKeys { consensus_key, member_key, replaces })
         })
     });

@@ -37,7 +37,8 @@ pub(super) fn next_step(
             "their image is not known to copy blocks: let a current one run first".to_owned()
         })
     });
-    let (mut change, mut held) = (StoreChange { state, ..StoreChange::default() }, None);
+    let mut change = StoreChange { state, ..StoreChange::default() };
+    let mut held = None;
     for validator in &checked.spec.validators {
         let Some(has) = present.get(&validator.name) else { continue };
         let wanted = checked.backend_of(validator);

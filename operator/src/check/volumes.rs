@@ -77,17 +77,15 @@ fn once_for_each_field(mut refusals: Vec<Refusal>) -> Vec<Refusal> {
 
 /// Validators whose volumes do not allow changes, and why.
 pub(super) fn barred(checked: &Checked, observed: &Observed) -> BTreeMap<String, Refusal> {
-    let (Checked { name, spec, .. }, power, protocol) =
-        (checked, checked.power.as_ref(), checked.protocol);
+    let Checked { name, spec, .. } = checked;
+    let power = checked.power.as_ref();
+    let protocol = checked.protocol;
     let chain = checked.genesis.as_ref().map(|genesis| genesis.chain().to_string());
     let votes = |validator: &str| power.is_some_and(|power| power.held_by(validator) > 0);
-    let otherwise = match protocol.map(Protocol::of).is_some_and(Protocol::changes_validators) {
-        true => {
-            "or give it a memberKeySecret, or remove it from spec.validators and add it again once it has left: then an election gives it new keys"
-        }
-        false => {
-            "without it the validator cannot rejoin, because the federation does not know its keys"
-        }
+    let otherwise = if protocol.map(Protocol::of).is_some_and(Protocol::changes_validators) {
+        "or give it a memberKeySecret, or remove it from spec.validators and add it again once it has left: then an election gives it new keys"
+    } else {
+        "without it the validator cannot rejoin, because the federation does not know its keys"
     };
     let mut barred = BTreeMap::new();
     for founder in &spec.validators {

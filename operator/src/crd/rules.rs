@@ -275,14 +275,16 @@ pub(super) fn volume_size() -> Rule {
 
 /// `field` of the volume of validator `who`: of its own `storage`, or of that of `spec`.
 fn of_volume(who: &str, spec: &str, field: impl Fn(&str) -> String) -> String {
-    let (own, all) = (field(&format!("{who}.storage")), field(&format!("{spec}.storage.data")));
+    let own = field(&format!("{who}.storage"));
+    let all = field(&format!("{spec}.storage.data"));
     format!("(has({who}.storage) ? {own} : {all})")
 }
 
 /// Checks every validator that exists before and after the change. It compares the effective
 /// fields, because a validator's own `storage` can be added or removed while its volume stays.
 fn of_each_volume(field: impl Fn(&str) -> String, holds: impl Fn(&str, &str) -> String) -> String {
-    let (new, old) = (of_volume("v", "self", &field), of_volume("o", "oldSelf", &field));
+    let new = of_volume("v", "self", &field);
+    let old = of_volume("o", "oldSelf", &field);
     let holds = holds(&new, &old);
     format!("oldSelf.validators.all(o, self.validators.all(v, v.name != o.name || {holds}))")
 }

@@ -5,7 +5,8 @@ use crate::check::Checked;
 /// The text of `observers.toml`. A cluster that never had observers gets none, so that its members can admit
 /// with the command.
 pub(super) fn list(checked: &Checked) -> Option<String> {
-    let (spec, own_key) = (&checked.spec, checked.observers.public_key.as_ref());
+    let spec = &checked.spec;
+    let own_key = checked.observers.public_key.as_ref();
     let own = own_key.map(|key| (checked.name.observers(), key));
     let others = spec.admitted_observers.iter().filter(|it| Some(&it.public_key) != own_key);
     let all = others.map(|it| (it.name.clone(), &it.public_key)).chain(own);

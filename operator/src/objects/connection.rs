@@ -12,7 +12,8 @@ use crate::{
 pub(super) fn details(checked: &Checked) -> Manifest {
     let genesis = checked.genesis.as_ref();
     let observers = format!("{}.{}.svc", checked.name.observers(), checked.name.namespace);
-    let (api, has_observers) = (&checked.spec.api, checked.spec.observers.is_some());
+    let api = &checked.spec.api;
+    let has_observers = checked.spec.observers.is_some();
     let rest = config_map([
         ("CAIRN_URL", Some(client_url(&checked.name, api))),
         ("CAIRN_OBSERVERS_URL", has_observers.then(|| direct_url(api, &observers))),

@@ -155,7 +155,8 @@ mod tests {
             // Two elsewhere where any are.
             let total =
                 voting.iter().chain(silent).sum::<u64>() + if elsewhere > 0 { 2 } else { 0 };
-            let (voting, silent) = (voting.to_vec(), silent.to_vec());
+            let voting = voting.to_vec();
+            let silent = silent.to_vec();
             let pods = Pods { total, elsewhere, voting, silent, followers, margin: None };
             assert_eq!(pods.min_available(), least, "{why}");
         }
@@ -164,7 +165,8 @@ mod tests {
     #[test]
     fn the_reported_margin_limits_evictions() {
         for (margin, least) in [(None, 3), (Some(1), 3), (Some(2), 3), (Some(0), 4)] {
-            let (voting, silent) = (vec![1; 4], vec![]);
+            let voting = vec![1; 4];
+            let silent = vec![];
             let pods = Pods { total: 4, elsewhere: 0, voting, silent, followers: 0, margin };
             assert_eq!(pods.min_available(), least, "{margin:?}");
         }

@@ -19,7 +19,8 @@ use crate::{
 
 /// Applied at any time: validators read the files without a restart.
 pub(super) fn desired(checked: &Checked) -> Option<Manifest> {
-    let (name, awaited) = (checked.name.desired_members(), &checked.membership.awaited);
+    let name = checked.name.desired_members();
+    let awaited = &checked.membership.awaited;
     let mut rest = config_map([
         (MEMBERS_KEY, Some(text(checked))),
         (REMOVALS_KEY, Some(removals(checked))),

@@ -145,7 +145,8 @@ fn restore(checked: &Checked) -> Option<NetworkPolicy> {
 /// Validators fetch proofs from the APIs of linked ledgers. Linked ledgers in this namespace also fetch
 /// proofs from this ledger.
 fn links(checked: &Checked) -> Option<NetworkPolicy> {
-    let (mut clusters, mut ports) = (Vec::new(), Vec::new());
+    let mut clusters = Vec::new();
+    let mut ports = Vec::new();
     for link in checked.spec.linked_ledgers() {
         let cluster = link.cluster.clone().map(|name| ClusterName { name, ..checked.name.clone() });
         let service =
@@ -156,7 +157,8 @@ fn links(checked: &Checked) -> Option<NetworkPolicy> {
         ports.extend(elsewhere.filter_map(|url| port_of_url(url)));
         clusters.extend(cluster.map(|it| pods(it.selector())));
     }
-    let (mut ingress, mut egress) = (Vec::new(), Vec::new());
+    let mut ingress = Vec::new();
+    let mut egress = Vec::new();
     // A rule with an empty list would allow everything.
     if !clusters.is_empty() {
         ingress.push(from_peers(clusters.clone(), PORT_API));

@@ -34,7 +34,8 @@ use crate::{
 pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     let mut manifests = claims(checked);
     let Some(observers) = &checked.spec.observers else { return manifests };
-    let (spec, pods) = (&checked.spec, checked.name.observer_selector());
+    let spec = &checked.spec;
+    let pods = checked.name.observer_selector();
     let addresses = toml::Table::from_iter(
         config::peers(checked, observers).into_iter().map(|(name, it)| (name, it.into())),
     );
@@ -68,7 +69,8 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
 }
 
 fn stateful_set(checked: &Checked, observers: &ObserversSpec) -> Value {
-    let (name, replicas) = (&checked.name, checked.spec.observer_replicas().cast_signed());
+    let name = &checked.name;
+    let replicas = checked.spec.observer_replicas().cast_signed();
     let mut set = set_without_template(&name.observers(), name.observer_selector(), replicas);
     // Pods below the partition keep their template.
     let partition = match checked.spec.update.strategy {
@@ -115,8 +117,8 @@ fn volume<'a>(checked: &'a Checked, observers: &'a ObserversSpec) -> &'a VolumeS
 }
 
 fn policy(checked: &Checked, observers: &ObserversSpec) -> NetworkPolicy {
-    let (peers, settings) =
-        (config::peers(checked, observers), config::of_user(checked, observers));
+    let peers = config::peers(checked, observers);
+    let settings = config::of_user(checked, observers);
     let ports = (peers.values().filter_map(|endpoint| network::port_of(endpoint)))
         .chain([PORT_MESH])
         .chain(sinks::ports(&observers.sinks))

@@ -124,7 +124,8 @@ pub(crate) fn config_map_volume(name: &str, map: &str, items: Option<Vec<KeyToPa
 
 /// The volume has only these `items` of the Secret, or else all of its keys.
 pub(super) fn secret_volume(name: &str, secret: &str, items: Option<Vec<KeyToPath>>) -> Volume {
-    let (secret_name, default_mode) = (Some(secret.into()), Some(SECRET_MODE));
+    let secret_name = Some(secret.into());
+    let default_mode = Some(SECRET_MODE);
     let source = SecretVolumeSource { secret_name, default_mode, items, ..default() };
     Volume { name: name.into(), secret: Some(source), ..default() }
 }

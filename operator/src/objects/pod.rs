@@ -64,7 +64,8 @@ pub(super) const TEMPORARY_SIZE: &str = "64Mi";
 
 /// The pod template with overrides, without the annotation of its own hash.
 pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
-    let (spec, name) = (&checked.spec, &checked.name);
+    let spec = &checked.spec;
+    let name = &checked.name;
     let config = short_hash(cairn_toml(checked, validator).as_bytes());
     let mut metadata = metadata(checked, name.labels(Some(&validator.name)), &config);
     let mut pod = PodSpec {
@@ -289,7 +290,8 @@ impl MountedVolume {
 }
 
 fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
-    let (name, read) = (&checked.name, MountedVolume::read_only);
+    let name = &checked.name;
+    let read = MountedVolume::read_only;
     let mut volumes = vec![
         MountedVolume::writable(mounts::DATA, claim_volume("data", &name.claim(&validator.name))),
         MountedVolume::temporary(),
@@ -322,7 +324,9 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
 
 /// The certificate and the keys of the client API.
 pub(super) fn api_volumes(checked: &Checked) -> Vec<MountedVolume> {
-    let (spec, name, read) = (&checked.spec, &checked.name, MountedVolume::read_only);
+    let spec = &checked.spec;
+    let name = &checked.name;
+    let read = MountedVolume::read_only;
     let mut volumes = vec![];
     if let Some(ApiTlsSpec { secret_name, .. }) = &spec.api.tls {
         let made = name.api_certificate();

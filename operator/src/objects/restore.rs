@@ -45,7 +45,8 @@ pub(super) fn add(
     arguments.extend(last_block(restore));
     let is_into_tikv = checked.backend_of(validator).store == StoreKind::TiKV;
     arguments.extend(is_into_tikv.then(|| format!("--config={}/{CONFIG_KEY}", mounts::CONFIG)));
-    let (node, data) = (&pod.containers[0], [mount("data", mounts::DATA)]);
+    let node = &pod.containers[0];
+    let data = [mount("data", mounts::DATA)];
     // The configuration loads only with the files that it names.
     let mounts = node.volume_mounts.as_deref().filter(|_| is_into_tikv).unwrap_or(&data);
     let mut containers = vec![backup_container::container(&restore.from, &arguments, mounts)];
@@ -108,7 +109,8 @@ fn attach(
 }
 
 fn fetch_container(place: &BackupPlace, host: &str) -> Container {
-    let (to, admin) = (backup_container::argument(place), format!("{host}:{PORT_ADMIN}"));
+    let to = backup_container::argument(place);
+    let admin = format!("{host}:{PORT_ADMIN}");
     let arguments = ["create", "--to", to, "--admin", &admin].map(str::to_owned);
     let container = backup_container::container(place, &arguments, &[]);
     Container { name: FETCH_CONTAINER.into(), ..container }

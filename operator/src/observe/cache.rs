@@ -239,7 +239,9 @@ impl Cache {
     pub(super) fn put(&self, watch: &Watch, mut object: Value) -> BTreeSet<ClusterName> {
         let metadata = &object["metadata"];
         let text = |field: &str| metadata[field].as_str().unwrap_or_default().to_owned();
-        let (namespace, name, uid) = (text("namespace"), text("name"), text("uid"));
+        let namespace = text("namespace");
+        let name = text("name");
+        let uid = text("uid");
         let version = text("resourceVersion");
         let cluster = metadata["labels"][LABEL_CLUSTER]
             .as_str()
@@ -407,7 +409,8 @@ mod tests {
 
     /// A cache with the complete list of `a` and `b`.
     fn listed() -> (Cache, Watch) {
-        let (cache, watch) = (Cache::default(), (WatchedKind::Owned(Kind::Service), None));
+        let cache = Cache::default();
+        let watch = (WatchedKind::Owned(Kind::Service), None);
         cache.begin_list(&watch);
         cache.put(&watch, service("a", 5, 1));
         cache.put(&watch, service("b", 7, 1));

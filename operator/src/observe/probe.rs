@@ -142,9 +142,10 @@ async fn fetch(
         let status = get(&mut sender, address, "/status").await?;
         let identity = get(&mut sender, address, "/identity").await?.body;
         let has_chain = identity.get("chain_id").is_some_and(Value::is_string);
-        let genesis = match with_genesis && has_chain {
-            true => Some(get(&mut sender, address, "/genesis").await?.body),
-            false => None,
+        let genesis = if with_genesis && has_chain {
+            Some(get(&mut sender, address, "/genesis").await?.body)
+        } else {
+            None
         };
         Ok((status, identity, genesis))
     };

@@ -150,7 +150,8 @@ fn others_decide(
     });
     let alone = voters.iter().all(|(name, _)| *name == stopped || elsewhere(name));
     let mut left = 0;
-    let (mut own, mut total) = (0, 0);
+    let mut own = 0;
+    let mut total = 0;
     for (name, held) in voters.iter().copied() {
         total += held;
         if name == stopped {

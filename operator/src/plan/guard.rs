@@ -82,7 +82,8 @@ fn keeps_quorum(input: &PlanInput<'_>, power: &Power, target: &str) -> Result<()
     if !away.is_empty() && away.iter().all(|name| is_not_awaited(input, name)) {
         return Ok(());
     }
-    let (total, needed) = (power.total, power.needed());
+    let total = power.total;
+    let needed = power.needed();
     let message = format!(
         "{target} waits: without it {left} of {total} voting power would vote, {needed} is needed"
     );
@@ -142,7 +143,8 @@ fn lacks_only_remote_votes(input: &PlanInput<'_>, power: &Power, target: &str) -
 /// The way out if votes from elsewhere are missing: the operator cannot tell a validator that is down from one
 /// whose address the update corrects.
 fn by_hand(input: &PlanInput<'_>, power: &Power, target: &str) -> Option<String> {
-    let (votes, pod) = (Votes::of(input.observed), input.checked.name.pod(target));
+    let votes = Votes::of(input.observed);
+    let pod = input.checked.name.pod(target);
     let elsewhere = power.iter().map(|(name, _)| name).filter(|name| !input.runs_here(name));
     let missing: Vec<_> = elsewhere
         .filter(|name| votes.vote(name, false) != Vote::Cast || votes.is_relayed(name))
@@ -229,7 +231,9 @@ fn others<'a>(
 /// every local one that should vote sees a quorum.
 fn votes_without(input: &PlanInput<'_>, power: &Power, target: &str) -> u64 {
     let votes = Votes::of(input.observed).without(target);
-    let (mut here, mut reported, mut assumed) = (0, 0, 0);
+    let mut here = 0;
+    let mut reported = 0;
+    let mut assumed = 0;
     let mut all_see_a_quorum = true;
     for (name, held) in power.iter().filter(|(name, _)| *name != target) {
         if !input.runs_here(name) {

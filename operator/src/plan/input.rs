@@ -70,7 +70,8 @@ impl<'a> PlanInput<'a> {
     /// Whether a validator cannot vote until a person acts, because its volume is lost: it has none,
     /// or another key than a chain without elections knows.
     pub(super) fn has_lost_its_key(&self, validator: &str) -> bool {
-        let (checked, health) = (self.checked, self.health(validator));
+        let checked = self.checked;
+        let health = self.health(validator);
         let has_no_volume =
             checked.barred.get(validator).is_some_and(|it| it.reason == "VolumeLost");
         let genesis = checked.genesis.as_ref().filter(|_| checked.has_fixed_validators());
@@ -118,7 +119,8 @@ fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVotes {
         return MissingVotes::default();
     };
     let votes = Votes::of(observed);
-    let (mut followers, mut absent) = (BTreeSet::new(), BTreeSet::new());
+    let mut followers = BTreeSet::new();
+    let mut absent = BTreeSet::new();
     // A validator that joins has a pod before it has a vote.
     let joining = checked.membership.pending.iter().map(String::as_str);
     // The pod of a removed validator runs until the operator deletes it.

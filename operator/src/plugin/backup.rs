@@ -38,7 +38,8 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
     let name = format!("{ledger}-{}", Timestamp::now().strftime("%Y%m%d-%H%M%S"));
     let mut backup = json!({ "apiVersion": "cairndb.io/v1alpha1", "kind": "LedgerBackup", "metadata": { "name": name } });
     if arguments.to.is_some() {
-        let (url, credentials_secret) = (arguments.to.clone(), arguments.secret.clone());
+        let url = arguments.to.clone();
+        let credentials_secret = arguments.secret.clone();
         let to = BackupPlace { url, credentials_secret, ..BackupPlace::default() };
         backup["spec"] = json!({ "cluster": ledger, "to": to });
     } else {

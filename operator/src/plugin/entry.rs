@@ -72,6 +72,7 @@ pub(super) fn entry(
             "Warning: {local} is reached only inside this Kubernetes cluster; for members elsewhere, set spec.validators[].endpoint"
         );
     }
-    let (name, admin_domain) = (name.clone(), domain.to_owned());
+    let name = name.clone();
+    let admin_domain = domain.to_owned();
     Ok(MemberSpec { name, consensus_key, member_key, power: *power, endpoint, admin_domain })
 }

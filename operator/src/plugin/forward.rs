@@ -38,7 +38,8 @@ impl Remote {
     /// Fails unless the port can be reached now.
     pub(super) fn forward(self) -> Result<Forward, String> {
         let mut process = self.spawn(0, Stdio::piped).map_err(cannot_run)?;
-        let (output, errors) = (process.stdout.take(), process.stderr.take());
+        let output = process.stdout.take();
+        let errors = process.stderr.take();
         let (output, mut errors) = output.zip(errors).expect("both are piped");
         // kubectl writes a line for each connection, and stops forwarding when a pipe is full.
         let said = thread::spawn(move || {
@@ -47,7 +48,8 @@ impl Remote {
             let _ = io::copy(&mut errors, &mut io::sink());
             kept
         });
-        let (mut output, mut first) = (BufReader::new(output), String::new());
+        let mut output = BufReader::new(output);
+        let mut first = String::new();
         let _ = output.read_line(&mut first);
         thread::spawn(move || io::copy(&mut output, &mut io::sink()));
         // Forwarding from 127.0.0.1:40123 -> 9984

@@ -37,7 +37,8 @@ pub(super) struct Target {
 impl Target {
     /// Takes its own flags out of a command line of `cairn`, where people put them last.
     pub(super) fn take_flags(&mut self, line: Vec<OsString>) -> Vec<OsString> {
-        let (mut rest, mut words) = (Vec::new(), line.into_iter());
+        let mut rest = Vec::new();
+        let mut words = line.into_iter();
         while let Some(word) = words.next() {
             let text = word.to_str().unwrap_or_default();
             let (flag, value) =
@@ -202,7 +203,8 @@ impl Kubectl {
         kind: &str,
         patch: &Value,
     ) -> Result<(), KubectlError> {
-        let (name, patch) = (cluster.name_any(), patch.to_string());
+        let name = cluster.name_any();
+        let patch = patch.to_string();
         let line = ["patch", "blockchainclusters", &name, "--type", kind, "--patch", &patch];
         print!("{}", String::from_utf8_lossy(&self.output(&line)?));
         Ok(())
@@ -233,7 +235,8 @@ impl Kubectl {
     }
 
     pub(super) fn logs(&self, selector: &str, follow: bool, tail: u32) -> Result<u8, String> {
-        let (selector, tail) = (format!("--selector={selector}"), format!("--tail={tail}"));
+        let selector = format!("--selector={selector}");
+        let tail = format!("--tail={tail}");
         let mut line = vec!["logs", &selector, &tail, "--prefix", "--max-log-requests=128"];
         line.extend(follow.then_some("--follow"));
         let ended = self.command(&line).status().map_err(cannot_run)?;

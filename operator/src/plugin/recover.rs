@@ -79,7 +79,8 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
         serde_json::from_slice::<serde_json::Value>(&document).is_ok_and(|it| it["height"] == 0);
     let discard = (arguments.discard_undecided && keeps_no_block).then_some("--discard-undecided");
     for validator in &validators {
-        let (pod, key) = (cluster_name(&cluster).pod(&validator.name), member_key_path(validator));
+        let pod = cluster_name(&cluster).pod(&validator.name);
+        let key = member_key_path(validator);
         let mut sign = vec!["cairn", "federation", "recover", "sign", "-", "--key", &key];
         sign.extend(["--record", DATA_DIRECTORY]);
         sign.extend(arguments.replace.then_some("--replace"));

@@ -160,7 +160,8 @@ impl Shard {
         shard: &ShardStatus,
         arguments: &Arguments,
     ) -> Result<Self, String> {
-        let (name, cluster) = (shard.name.clone(), kubectl.ledger(&shard.cluster)?);
+        let name = shard.name.clone();
+        let cluster = kubectl.ledger(&shard.cluster)?;
         let api = &cluster.spec.api;
         if arguments.key.is_empty() && (api.tls.is_some() || api.keys_secret.is_some()) {
             return Err(format!(
@@ -258,8 +259,8 @@ impl<'a> ComparedLink<'a> {
         kubectl: &Kubectl,
         validator: &ValidatorSpec,
     ) -> Result<Election, String> {
-        let (pod, key) =
-            (cluster_name(&self.from.cluster).pod(&validator.name), member_key_path(validator));
+        let pod = cluster_name(&self.from.cluster).pod(&validator.name);
+        let key = member_key_path(validator);
         let other = client_url(&cluster_name(&self.to.cluster), &self.to.cluster.spec.api);
         let mut line =
             vec!["exec", "--stdin", &pod, "--", "cairn", "link", "reopen", &self.to.name];

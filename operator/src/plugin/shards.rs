@@ -45,7 +45,8 @@ pub(super) fn screen(ledger: &ShardedLedger) -> String {
             "{place}: no status\n  The operator has not seen it. Does it run, in a version with shards?\n"
         );
     };
-    let (published, wanted) = (status.published_shards, ledger.spec.shards);
+    let published = status.published_shards;
+    let wanted = ledger.spec.shards;
     let mut text = format!("{place}: {}, {published} of {wanted} shards published\n", ready.reason);
     for shard in &status.shards {
         let chain = shard.chain_id.as_deref().unwrap_or("-");

@@ -209,10 +209,7 @@ fn attention(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> 
             text.push_str(&format!("    -> {}\n", step.replace("LEDGER", name)));
         }
     }
-    match text.is_empty() {
-        true => "\n  Nothing needs attention.\n".to_owned(),
-        false => text,
-    }
+    if text.is_empty() { "\n  Nothing needs attention.\n".to_owned() } else { text }
 }
 
 pub(super) fn needs_attention(condition: &Condition) -> bool {

@@ -188,9 +188,10 @@ pub(super) fn reported(cluster: &BlockchainCluster) -> &[MemberStatus] {
 fn confirm_stop(cluster: &BlockchainCluster, Stop { member, yes }: &Stop) -> Result<(), String> {
     let Some(loss) = quorum_loss(cluster, &member.validator) else { return Ok(()) };
     eprintln!("Warning: {loss}");
-    match *yes || is_confirmed(&format!("Stop {}?", member.validator)) {
-        true => Ok(()),
-        false => Err("nothing was changed; --yes goes on without asking".into()),
+    if *yes || is_confirmed(&format!("Stop {}?", member.validator)) {
+        Ok(())
+    } else {
+        Err("nothing was changed; --yes goes on without asking".into())
     }
 }
 
@@ -211,7 +212,8 @@ fn quorum_loss(cluster: &BlockchainCluster, stopped: &str) -> Option<String> {
             && it.message.is_none()
     };
     let power = |it: &MemberStatus| u64::from(it.power);
-    let (left, total) = (members().filter(votes).map(power).sum(), members().map(power).sum());
+    let left = members().filter(votes).map(power).sum();
+    let total = members().map(power).sum();
     let missing: Vec<_> = members().filter(|it| !votes(it)).map(|it| it.name.as_str()).collect();
     (!is_quorum(left, total)).then(|| {
         format!(

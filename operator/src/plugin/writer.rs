@@ -63,10 +63,7 @@ impl Writer {
 
     /// Prints a message, apart from any manifests.
     pub(super) fn say(self, message: &str) {
-        match self.print {
-            true => eprintln!("{message}"),
-            false => println!("{message}"),
-        }
+        if self.print { eprintln!("{message}") } else { println!("{message}") }
     }
 }
 

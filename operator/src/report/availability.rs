@@ -170,7 +170,8 @@ fn why_no_quorum(input: &ReportInput<'_>) -> String {
 /// The way back for a quorum that lacks local votes, as the end of a message.
 fn remedy(input: &ReportInput<'_>) -> Option<String> {
     let Outcome::Planned { checked, plan, .. } = input.outcome else { return None };
-    let (name, fenced) = (&checked.name.name, &checked.spec.fenced_validators);
+    let name = &checked.name.name;
+    let fenced = &checked.spec.fenced_validators;
     let new_keys = &checked.membership.new_keys;
     let rotating = new_keys.iter().find(|(name, _)| is_local(input, name)).filter(|_| {
         is_quorum_of(input, |it| {

@@ -44,8 +44,9 @@ pub(super) fn valid(input: &ReportInput<'_>) -> Finding {
     let Some(secret) = secret(input) else {
         return Finding::new(name, ConditionStatus::True, "NoTLS", "the API uses plain HTTP");
     };
-    let (mut running, replicas, node) =
-        (running(input), observers::replicas(input), input.kind_of_node());
+    let mut running = running(input);
+    let replicas = observers::replicas(input);
+    let node = input.kind_of_node();
     if input.cluster.spec.has_only_observers() {
         running.extend(replicas.iter().map(|(pod, health)| (pod.as_str(), *health)));
     }

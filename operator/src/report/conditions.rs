@@ -205,7 +205,8 @@ fn keys_available(input: &ReportInput<'_>) -> Finding {
         if let Some(founder) = founder
             && founder.consensus_key.to_string() != report.consensus_key
         {
-            let (expected, got) = (founder.consensus_key, &report.consensus_key);
+            let expected = founder.consensus_key;
+            let got = &report.consensus_key;
             let message = format!(
                 "the genesis expects the key {expected} of {validator}, got {got}: it follows the chain without voting; to restore the volume with the expected key, fence {validator}, replace its claim by one for that volume (spec.volumeName), never for an older copy, and unfence it"
             );

@@ -21,7 +21,8 @@ pub(super) fn supported<'a>(checked: &Checked, observed: &'a Observed) -> Option
 
 /// Describes the elections of other organisations that the spec does not agree with.
 pub(super) fn opposed(checked: &Checked, observed: &Observed) -> Option<String> {
-    let (report, needed) = (newest_report(observed)?, checked.power.as_ref()?.needed());
+    let report = newest_report(observed)?;
+    let needed = checked.power.as_ref()?.needed();
     let mut described: Vec<(String, String)> = Vec::new();
     for election in &report.elections {
         if let Some(proposer) = proposer_elsewhere(checked, report, election)
@@ -80,9 +81,12 @@ fn disagreement(checked: &Checked, report: &NodeReport, election: &OpenElection)
     let differing = differing.collect::<Vec<_>>().join(", ");
     let has_vote = checked.power.as_ref().is_some_and(|power| power.held_by(name) > 0);
     let lacks = if wanted.is_none() { ", which this spec does not list," } else { "" };
-    (!differing.is_empty()).then(|| match has_vote {
-        true => format!("give {name}{lacks} the {differing}"),
-        false => format!("admit {name}{lacks} with {differing}"),
+    (!differing.is_empty()).then(|| {
+        if has_vote {
+            format!("give {name}{lacks} the {differing}")
+        } else {
+            format!("admit {name}{lacks} with {differing}")
+        }
     })
 }
 

@@ -48,7 +48,8 @@ impl VotingPower<'_> {
 fn voting_power<'a>(input: &ReportInput<'a>) -> Option<VotingPower<'a>> {
     let power = input.power.filter(|_| input.is_founded())?;
     let votes = Votes::of(input.observed);
-    let (mut known, mut unknown) = (vec![], vec![]);
+    let mut known = vec![];
+    let mut unknown = vec![];
     for (name, held) in power.iter() {
         match votes.vote(name, is_local(input, name)) {
             Vote::Cast => known.push(held),
@@ -56,7 +57,8 @@ fn voting_power<'a>(input: &ReportInput<'a>) -> Option<VotingPower<'a>> {
             Vote::Missing => {}
         }
     }
-    let (received, margin) = (most_received(input, power), votes.margin());
+    let received = most_received(input, power);
+    let margin = votes.margin();
     Some(VotingPower { power, known, unknown, received, margin })
 }
 
@@ -101,16 +103,15 @@ pub(super) fn quorum_at_risk(input: &ReportInput<'_>) -> Finding {
         return Finding::new(name, ConditionStatus::Unknown, "Suspended", "no validator runs");
     }
     let Some(votes) = voting_power(input) else {
-        return match input.is_founded() {
-            true => Finding::new(
+        return if input.is_founded() {
+            Finding::new(
                 name,
                 ConditionStatus::Unknown,
                 "GenesisMissing",
                 "the genesis cannot be read",
-            ),
-            false => {
-                Finding::new(name, ConditionStatus::Unknown, "Founding", "there is no chain yet")
-            }
+            )
+        } else {
+            Finding::new(name, ConditionStatus::Unknown, "Founding", "there is no chain yet")
         };
     };
     let says = |status, reason, message: String| Finding::new(name, status, reason, message);
@@ -139,7 +140,9 @@ pub(super) fn quorum_at_risk(input: &ReportInput<'_>) -> Finding {
         let why = why.unwrap_or_else(|| "validators elsewhere cannot be asked".into());
         return says(ConditionStatus::Unknown, "NotAsked", why);
     }
-    let (least, total, needed) = (votes.least(), power.total, power.needed());
+    let least = votes.least();
+    let total = power.total;
+    let needed = power.needed();
     let counted = format!("{least} of {total} voting power votes, {needed} is needed");
     if !power.is_quorum(least) {
         return says(ConditionStatus::True, "NoQuorum", counted);

@@ -68,7 +68,8 @@ fn obstacle(input: &ReportInput<'_>, link: &LinkSpec) -> Option<Finding> {
 
 /// The reports of the validators that are ready and vote. Each has its power in the spec, which no report changes.
 fn ready_voters<'a>(input: &ReportInput<'a>) -> Vec<(&'a NodeReport, u64)> {
-    let (nodes, validators) = (&input.observed.nodes, input.cluster.spec.validators.iter());
+    let nodes = &input.observed.nodes;
+    let validators = input.cluster.spec.validators.iter();
     validators
         .filter_map(|it| Some((nodes.get(&it.name)?.as_ref().ok()?, u64::from(it.power))))
         .filter(|(report, _)| report.ready && report.voting)

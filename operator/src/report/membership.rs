@@ -41,7 +41,8 @@ fn obstacle(input: &ReportInput<'_>) -> Option<String> {
 
 fn awaited_upgrade(input: &ReportInput<'_>, checked: &Checked) -> String {
     let why = obstacle(input).unwrap_or_else(|| "the validators are to approve it".into());
-    let (has, wanted) = (checked.protocol.unwrap_or_default(), checked.spec.protocol());
+    let has = checked.protocol.unwrap_or_default();
+    let wanted = checked.spec.protocol();
     format!("the chain has protocol {has}, and the spec wants {wanted}: {why}")
 }
 
@@ -133,7 +134,8 @@ pub(super) fn unelected_keys(input: &ReportInput<'_>) -> Option<String> {
 
 /// The reason and the message for what a change waits for.
 fn next_step(input: &ReportInput<'_>, checked: &Checked) -> (&'static str, String) {
-    let (of, changes) = (&checked.membership, changes(&checked.membership));
+    let of = &checked.membership;
+    let changes = changes(&checked.membership);
     if !checked.members_can_change() {
         let message = format!(
             "an election is needed to {changes}, and the chain's protocol has none: nothing is created or removed"
@@ -141,7 +143,8 @@ fn next_step(input: &ReportInput<'_>, checked: &Checked) -> (&'static str, Strin
         return ("ElectionMissing", message);
     }
     if let Some(name) = of.pending.iter().find(|name| has_missed_its_removal(input, name)) {
-        let (claim, pod) = (checked.name.claim(name), checked.name.pod(name));
+        let claim = checked.name.claim(name);
+        let pod = checked.name.pod(name);
         let message = format!(
             "{name} was voted out while it was away, and its consensus key cannot be used again: if this stays, delete the claim {claim} and the pod {pod}"
         );
@@ -216,7 +219,8 @@ fn has_missed_its_removal(input: &ReportInput<'_>, name: &str) -> bool {
 }
 
 fn held_removals(of: &Membership) -> Option<String> {
-    let (leaving, new) = (of.removing.join(", "), of.awaited.join(", "));
+    let leaving = of.removing.join(", ");
+    let new = of.awaited.join(", ");
     (!new.is_empty()).then(|| {
         format!("the removal of {leaving} waits for the vote of {new}: to remove first, take {new} out of the spec until then")
     })

@@ -128,11 +128,12 @@ fn problem(input: &ReportInput<'_>, health: &Health<'_>) -> Option<Problem> {
 }
 
 fn unreachable(input: &ReportInput<'_>, key: &str) -> Problem {
-    let remedy = match input.cluster.spec.has_only_observers() {
-        true => format!(
+    let remedy = if input.cluster.spec.has_only_observers() {
+        format!(
             "check spec.observers.peers; a member's mesh port may be closed until it lists the key {key} in spec.admittedObservers"
-        ),
-        false => "bring back the validators that are missing, or the network to them".into(),
+        )
+    } else {
+        "bring back the validators that are missing, or the network to them".into()
     };
     ("ValidatorsUnreachable", format!("no quorum of validators answers: {remedy}"))
 }

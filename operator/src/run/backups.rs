@@ -147,8 +147,8 @@ impl BackupController {
             let status = schedule_status(state, schedule, why);
             let before = schedule.status.clone().unwrap_or_default();
             if status != before {
-                let (about, conditions) =
-                    (schedule.object_ref(&()), (&*before.conditions, &*status.conditions));
+                let about = schedule.object_ref(&());
+                let conditions = (&*before.conditions, &*status.conditions);
                 self.publish(BackupKind::Schedule, about, json!(status), conditions).await;
             }
             reasons
@@ -214,7 +214,8 @@ impl BackupController {
     async fn carry_out(&self, namespace: &str, writes: Vec<BackupWrite>) -> RefusedWrites {
         let mut refused = BTreeMap::new();
         for write in writes {
-            let (kind, name) = (write.kind.names().2, write.name.clone());
+            let kind = write.kind.names().2;
+            let name = write.name.clone();
             let key = (write.kind, name.clone());
             match self.write(namespace, write).await {
                 Ok(()) => info!(namespace, kind, name, "wrote an object of a backup"),
@@ -258,8 +259,8 @@ impl BackupController {
             kind,
             json!({ "metadata": { "uid": about.uid }, "status": status }),
         ));
-        let (api, parameters) =
-            (self.api(kind, about.namespace.as_deref()), PatchParams::apply(FIELD_MANAGER).force());
+        let api = self.api(kind, about.namespace.as_deref());
+        let parameters = PatchParams::apply(FIELD_MANAGER).force();
         if let Err(error) = api.patch_status(&name, &parameters, &patch).await {
             return warn!(name, %error, "could not publish the status of a backup");
         }

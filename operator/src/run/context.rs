@@ -118,7 +118,8 @@ impl Context {
         let event_publisher = EventPublisher::new(client.clone(), &settings.identity);
         let default_image = settings.default_image.clone();
         let pod_defaults = settings.pod_defaults.clone();
-        let (written, interval) = (Mutex::default(), settings.interval);
+        let written = Mutex::default();
+        let interval = settings.interval;
         let unchanged = UnchangedCache::default();
         Self {
             client,
@@ -261,9 +262,10 @@ impl Context {
         self.wrote(name, vec![written]);
         let events = condition_events(cluster.status.as_ref(), &status);
         for a in &events {
-            match a.warning {
-                true => warn!(reason = a.reason, action = a.action, note = a.note, "tells"),
-                false => info!(reason = a.reason, action = a.action, note = a.note, "tells"),
+            if a.warning {
+                warn!(reason = a.reason, action = a.action, note = a.note, "tells")
+            } else {
+                info!(reason = a.reason, action = a.action, note = a.note, "tells")
             }
         }
         self.event_publisher.publish(cluster, events).await;

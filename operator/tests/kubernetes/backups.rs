@@ -100,7 +100,8 @@ impl Objects<'_> {
             }],
         }});
         let name = pod.metadata.name.as_deref().unwrap();
-        let (pods, parameters) = (self.api("Pod"), PatchParams::default());
+        let pods = self.api("Pod");
+        let parameters = PatchParams::default();
         pods.patch_status(name, &parameters, &Patch::Merge(status)).await.unwrap();
         container["args"].clone()
     }
@@ -129,7 +130,8 @@ pub(crate) async fn exercise(client: &Client, namespace: &str, cluster: &str) {
 }
 
 async fn a_rehearsal_keeps_its_result_and_frees_its_volume(objects: &Objects<'_>, cluster: &str) {
-    let (kind, name) = ("LedgerRestoreRehearsal", "drill");
+    let kind = "LedgerRestoreRehearsal";
+    let name = "drill";
     let spec = json!({ "cluster": cluster, "from": { "url": "s3://a/b" } });
     objects.create(kind, name, json!({ "spec": spec })).await.unwrap();
     objects.end("drill-rehearsal-1", 0, r#"{"height": 20, "seconds": 4.5}"#).await;
@@ -152,7 +154,8 @@ async fn a_rehearsal_keeps_its_result_and_frees_its_volume(objects: &Objects<'_>
 }
 
 async fn a_schedule_keeps_its_newest_backups(objects: &Objects<'_>, cluster: &str) {
-    let (kind, name) = ("LedgerBackupSchedule", "nightly");
+    let kind = "LedgerBackupSchedule";
+    let name = "nightly";
     let backup = json!({ "cluster": cluster, "to": { "url": "s3://a/b" }, "serviceAccountName": "theirs", "podOverrides": { "spec": { "nodeSelector": { "pool": "theirs" } } } });
     let spec = json!({ "schedule": NEVER, "backup": backup, "keep": { "count": 1 } });
     objects.create(kind, name, json!({ "spec": spec })).await.unwrap();
@@ -220,7 +223,8 @@ async fn mistakes_in_backups_are_named() {
         (schedule(NEVER, json!({ "url": "s3://a", "claimName": "a" })),   "either url or claimName"),
         (schedule(NEVER, json!({})),                                      "either url or claimName"),
     ];
-    let (kind, name) = ("LedgerBackupSchedule", "nightly");
+    let kind = "LedgerBackupSchedule";
+    let name = "nightly";
     for (object, expected) in table {
         let refused = objects.create(kind, name, object).await.unwrap_err();
         assert!(refused.contains(expected), "{expected}: {refused}");
@@ -255,11 +259,13 @@ async fn the_schedule_of_a_rehearsal_has_values_in_range() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_namespace_with_the_roles_of_the_operator_can_be_deleted() {
-    let (home, watched) =
-        (Environment::new("backup-home").await, Environment::new("backup-roles").await);
-    let (servers, own, namespace) = (home.servers, &*home.namespace, &*watched.namespace);
-    let (chart, values) =
-        (crate::charts::folder("cairn-operator"), format!("--set=watchNamespaces={{{namespace}}}"));
+    let home = Environment::new("backup-home").await;
+    let watched = Environment::new("backup-roles").await;
+    let servers = home.servers;
+    let own = &*home.namespace;
+    let namespace = &*watched.namespace;
+    let chart = crate::charts::folder("cairn-operator");
+    let values = format!("--set=watchNamespaces={{{namespace}}}");
     let render = [
         "template",
         "cairn-operator",

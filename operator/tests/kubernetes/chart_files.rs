@@ -39,7 +39,8 @@ fn the_generated_files_of_the_charts_are_up_to_date() {
 /// Path and text of each file that a chart has from elsewhere. Helm reads nothing outside of a chart,
 /// and warns of symbolic links.
 fn copies() -> Vec<(String, String)> {
-    let (original, copy) = (folder("cairn-tikv"), folder("cairn-cluster/charts/cairn-tikv"));
+    let original = folder("cairn-tikv");
+    let copy = folder("cairn-cluster/charts/cairn-tikv");
     let mut files =
         Vec::from(["Chart.yaml", "values.yaml", "values.schema.json"].map(String::from));
     for (chart, part) in [(&original, "files"), (&original, "templates"), (&copy, "templates")] {

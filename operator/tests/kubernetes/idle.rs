@@ -28,7 +28,8 @@ async fn an_idle_operator_writes_nothing() {
     let from = looked();
     until("it is idle", async || if looked() >= from + 3 { Ok(()) } else { Err(String::new()) })
         .await;
-    let (writes, from) = (faults.log(), looked());
+    let writes = faults.log();
+    let from = looked();
     until("it has looked often", async || {
         let passes = looked() - from;
         if passes >= PASSES { Ok(()) } else { Err(format!("{passes}")) }

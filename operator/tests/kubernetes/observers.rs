@@ -22,8 +22,8 @@ async fn the_scale_subresource_scales_only_observers_and_their_volumes_grow() {
     environment.apply("demo", spec.clone()).await;
     environment.wait_for("demo", "validators decide", |it| it.is("Available", "True")).await;
 
-    let (clusters, three) =
-        (environment.clusters(), Patch::Merge(json!({ "spec": { "replicas": 3 } })));
+    let clusters = environment.clusters();
+    let three = Patch::Merge(json!({ "spec": { "replicas": 3 } }));
     clusters.patch_scale("demo", &PatchParams::default(), &three).await.unwrap();
     let selector = until("the scale has three pods", async || {
         let status = clusters.get_scale("demo").await.unwrap().status.unwrap();

@@ -75,7 +75,8 @@ async fn the_operator_waits_for_its_crd_and_survives_an_outage_of_the_api_server
 #[tokio::test(flavor = "multi_thread")]
 async fn an_edit_is_seen_after_all_connections_went_silent() {
     let environment = Environment::new("silent").await;
-    let (servers, namespace) = (environment.servers, environment.namespace.as_str());
+    let servers = environment.servers;
+    let namespace = environment.namespace.as_str();
     let (port, silence) = proxy(servers.api_port).await;
     let kubeconfig = servers.directory.join("silent.kubeconfig");
     let direct = fs::read_to_string(&servers.kubeconfig).unwrap();
@@ -93,7 +94,8 @@ async fn an_edit_is_seen_after_all_connections_went_silent() {
 /// Forwards connections to a port. Returns its own port, and a signal that makes the open ones silent.
 async fn proxy(to: u16) -> (u16, Arc<Notify>) {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
-    let (port, silence) = (listener.local_addr().unwrap().port(), Arc::new(Notify::new()));
+    let port = listener.local_addr().unwrap().port();
+    let silence = Arc::new(Notify::new());
     let signal = Arc::clone(&silence);
     tokio::spawn(async move {
         while let Ok((mut client, _)) = listener.accept().await {

@@ -207,9 +207,12 @@ async fn a_kind_that_may_not_be_listed_is_reported_and_hides_no_other() {
     let servers = tokio::task::spawn_blocking(|| Servers::start("kinds")).await.unwrap();
     install_optional_kinds(&servers);
     let environment = Environment::on(Box::leak(Box::new(servers)), "kinds").await;
-    let faults = Faults::new(|_, _, path| match path.contains("backendtlspolicies") {
-        true => RequestFault::Answer(403),
-        false => RequestFault::Pass,
+    let faults = Faults::new(|_, _, path| {
+        if path.contains("backendtlspolicies") {
+            RequestFault::Answer(403)
+        } else {
+            RequestFault::Pass
+        }
     });
     let _operator = environment.operator_with(faults);
     let tls = json!({"secretName": "public", "dnsNames": ["ledger.test"]});

@@ -69,9 +69,12 @@ async fn scale() {
     println!("first pass over all: {:?}", led.elapsed());
     println!("memory after it: {} KiB", memory(operator.pid()));
     tokio::time::sleep(SETTLE).await;
-    let (cpu, count, writes) = (cpu(operator.pid()), passes(), operator.writes());
+    let cpu = cpu(operator.pid());
+    let count = passes();
+    let writes = operator.writes();
     tokio::time::sleep(IDLE).await;
-    let (cpu, count) = (self::cpu(operator.pid()) - cpu, passes() - count);
+    let cpu = self::cpu(operator.pid()) - cpu;
+    let count = passes() - count;
     println!(
         "idle for {IDLE:?}: {cpu:?} of CPU, {count} passes, {} writes",
         operator.writes() - writes

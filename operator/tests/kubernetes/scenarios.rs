@@ -61,7 +61,8 @@ async fn four_validators_are_created_and_vote() {
 #[tokio::test(flavor = "multi_thread")]
 async fn an_object_of_the_same_name_continues_with_the_kept_volumes() {
     let (environment, _operator) = settled("adopt").await;
-    let (before, volumes) = (chain(&environment).await, claims(&environment).await);
+    let before = chain(&environment).await;
+    let volumes = claims(&environment).await;
     environment.kubelet.allow_downtime();
     environment.clusters().delete("demo", &DeleteParams::background()).await.unwrap();
     until("nothing is left but volumes and the genesis", async || {
@@ -317,7 +318,8 @@ async fn a_bad_image_halts_at_the_first_validator_and_can_be_reverted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_suspended_cluster_has_no_pods_and_resumes_its_chain() {
     let (environment, _operator) = settled("suspend").await;
-    let (before, volumes) = (chain(&environment).await, claims(&environment).await);
+    let before = chain(&environment).await;
+    let volumes = claims(&environment).await;
     environment.kubelet.allow_downtime();
     environment.apply("demo", four_with("suspend", json!(true))).await;
     until("there are no pods", async || {
@@ -462,9 +464,12 @@ async fn conflicts_throttling_and_errors_are_retried() {
 #[tokio::test(flavor = "multi_thread")]
 async fn delayed_watches_never_stop_a_second_validator() {
     let environment = Environment::new("late").await;
-    let faults = Faults::new(|_, _, path| match path.contains("watch=true") {
-        true => RequestFault::Slow(Duration::from_millis(700)),
-        false => RequestFault::Pass,
+    let faults = Faults::new(|_, _, path| {
+        if path.contains("watch=true") {
+            RequestFault::Slow(Duration::from_millis(700))
+        } else {
+            RequestFault::Pass
+        }
     });
     let _operator = environment.operator_with(faults);
     environment.settle("demo", four()).await;

@@ -175,7 +175,8 @@ impl Servers {
 
     /// Starts the API server again on the same port, and waits until it is ready.
     pub(crate) fn start_api_server(&self) {
-        let (pki, etcd) = (self.directory.join("pki"), self.etcd_port);
+        let pki = self.directory.join("pki");
+        let etcd = self.etcd_port;
         let file = |name: &str| pki.join(name).display().to_string();
         let child = self.spawn(
             "kube-apiserver",
@@ -224,8 +225,10 @@ impl Servers {
     /// A kubeconfig with a token of a ServiceAccount.
     pub(crate) fn kubeconfig_of_account(&self, namespace: &str, account: &str) -> PathBuf {
         let token = self.kubectl(&["-n", namespace, "create", "token", account]).unwrap();
-        let (token, authority) = (token.trim(), self.directory.join("pki/ca.crt"));
-        let (authority, port) = (authority.display(), self.api_port);
+        let token = token.trim();
+        let authority = self.directory.join("pki/ca.crt");
+        let authority = authority.display();
+        let port = self.api_port;
         let path = self.directory.join(format!("{account}.kubeconfig"));
         let text = format!(
             "apiVersion: v1\nkind: Config\ncurrent-context: test\n\
@@ -254,7 +257,8 @@ impl Servers {
     }
 
     fn start_etcd(&self) {
-        let (port, peers) = (self.etcd_port, free_port());
+        let port = self.etcd_port;
+        let peers = free_port();
         let child = self.spawn(
             "etcd",
             &[
@@ -339,7 +343,8 @@ impl Servers {
 
         fs::write(pki.join(format!("{stem}.crt")), certificate).unwrap();
         fs::write(pki.join(format!("{stem}.key")), key).unwrap();
-        let (pki, port) = (pki.display(), self.api_port);
+        let pki = pki.display();
+        let port = self.api_port;
         format!(
             "apiVersion: v1\nkind: Config\ncurrent-context: test\n\
              clusters: [{{name: test, cluster: {{server: 'https://127.0.0.1:{port}', certificate-authority: {pki}/ca.crt}}}}]\n\

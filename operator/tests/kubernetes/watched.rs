@@ -25,7 +25,8 @@ async fn operators_under_load() {
     let space = environment.namespace.as_str();
     let start =
         |name| Process::start(environment.servers, &[space], (space, "cairn-operator"), name);
-    let (first, second) = (start("first"), start("second"));
+    let first = start("first");
+    let second = start("second");
     until("one of them leads", async || {
         if first.leads() || second.leads() { Ok(()) } else { Err(first.log()) }
     })

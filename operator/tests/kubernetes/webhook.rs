@@ -81,7 +81,8 @@ async fn serve((certificate, key): (String, String), webhook: Webhook) -> u16 {
                     continue;
                 }
             }
-            let (tls, service) = (tls.clone(), service.clone());
+            let tls = tls.clone();
+            let service = service.clone();
             tokio::spawn(async move {
                 let stream = TokioIo::new(tls.accept(stream).await.ok()?);
                 http1::Builder::new().serve_connection(stream, service).await.ok()

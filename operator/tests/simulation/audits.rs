@@ -169,7 +169,8 @@ fn a_log_is_left_only_for_direct_and_only_in_protocol_3() {
             json!({ "validators": [{ "name": "alice" }], "chain": { "protocol": protocol } });
         let mut simulation = Simulation::new(spec);
         simulation.settle(|_, _| {}).expect("it settles");
-        let (kind, name) = (Kind::ConfigMap, "demo-alice".to_owned());
+        let kind = Kind::ConfigMap;
+        let name = "demo-alice".to_owned();
         let mut value = simulation.objects[&(kind, name.clone())].clone();
         value["data"]["cairn.toml"] = format!("order = \"{order}\"").into();
         let plan = of(&simulation, "alice", vec![PlanStep::Apply(Manifest { kind, name, value })]);

@@ -44,7 +44,8 @@ fn variable<'a>(container: &'a Value, name: &str) -> &'a str {
 
 /// Adds a Job whose pod has ended its command so many hours ago, while a sidecar runs on.
 fn add_job(state: &mut NamespaceBackups, mut job: Value, hours: i64, (code, message): (u8, &str)) {
-    let (uid, at) = (job["metadata"]["name"].clone(), ago(hours).to_string());
+    let uid = job["metadata"]["name"].clone();
+    let at = ago(hours).to_string();
     let name = &job["spec"]["template"]["spec"]["containers"][0]["name"];
     state.pods.push(json!({
         "metadata": { "creationTimestamp": at, "ownerReferences": [{ "uid": uid }] },
@@ -199,7 +200,8 @@ fn a_rehearsal_with_another_class_has_the_size_of_the_ledger() {
 #[test]
 fn a_rehearsal_neither_reaches_the_ledger_nor_looks_like_it() {
     let (state, job) = rehearsing();
-    let (pod, policy) = (&job["spec"]["template"], &state.policies[0]["spec"]);
+    let pod = &job["spec"]["template"];
+    let policy = &state.policies[0]["spec"];
     for forbidden in ["cairndb.io/cluster", "cairndb.io/backup-of", "members", "claimName"] {
         assert!(!pod.to_string().contains(forbidden), "{forbidden}: {pod}");
     }

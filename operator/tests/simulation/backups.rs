@@ -28,8 +28,8 @@ pub(crate) fn ago(hours: i64) -> Timestamp {
 
 /// A backup of the schedule `nightly` that finished so many hours ago; without a height it failed.
 fn backup(name: &str, height: Option<u64>, hours: i64) -> LedgerBackup {
-    let (phase, at) =
-        (if height.is_some() { "Completed" } else { "Failed" }, ago(hours).to_string());
+    let phase = if height.is_some() { "Completed" } else { "Failed" };
+    let at = ago(hours).to_string();
     let condition = json!({ "type": "Complete", "status": "False", "reason": phase, "message": "why", "lastTransitionTime": at });
     let backup = json!({
         "apiVersion": "cairndb.io/v1alpha1", "kind": "LedgerBackup",
@@ -155,8 +155,8 @@ fn a_job_whose_pod_does_not_start_is_given_up() {
     for (hours, container, expected, why) in table {
         let metadata = json!({ "name": "it", "uid": "1", "creationTimestamp": ago(hours).to_string(), "ownerReferences": [{ "uid": "1" }] });
         let pod = |state| json!({ "metadata": metadata, "status": { "initContainerStatuses": [injected, { "name": "create", "state": state }] } });
-        let (jobs, pods) =
-            (vec![json!({ "metadata": metadata })], Vec::from_iter(container.map(pod)));
+        let jobs = vec![json!({ "metadata": metadata })];
+        let pods = Vec::from_iter(container.map(pod));
         let writes = plan(
             &NamespaceBackups { now: ago(0), jobs, pods, ..NamespaceBackups::default() },
             false,

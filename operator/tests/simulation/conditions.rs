@@ -149,7 +149,8 @@ fn conditions_follow_events() {
                 .cloned()
                 .expect("it exists")
         };
-        let (was, is) = (find(&before.conditions), find(&after.conditions));
+        let was = find(&before.conditions);
+        let is = find(&after.conditions);
         let got = (is.status.as_str(), is.reason.as_str());
         assert_eq!(got, (*status, *reason), "row {row}, {name}: {}", is.message);
         let moved = was.last_transition_time != is.last_transition_time;

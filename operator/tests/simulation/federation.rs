@@ -158,7 +158,8 @@ fn a_founder_has_its_vote_before_any_validator_reports_it() {
 #[test]
 fn putting_a_name_back_cancels_its_removal() {
     let mut simulation = settled(json!({}));
-    let (objects, pods) = (simulation.objects.clone(), simulation.pods.clone());
+    let objects = simulation.objects.clone();
+    let pods = simulation.pods.clone();
     let is_pending = |simulation: &Simulation| {
         let conditions = &simulation.cluster.status.as_ref().expect("a status").conditions;
         conditions.iter().any(|it| it.type_ == "MembershipChangePending" && it.status == "True")

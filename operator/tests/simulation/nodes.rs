@@ -51,13 +51,14 @@ impl Simulation {
         let local =
             |name: &str| self.objects.contains_key(&(Kind::StatefulSet, format!("demo-{name}")));
         // A fault takes effect when the kubelet reports it: until then, a running validator votes.
-        let votes = |name: &str| match local(name) {
-            true => {
+        let votes = |name: &str| {
+            if local(name) {
                 let runs =
                     self.pods.get(name).is_some_and(|pod| pod["status"]["phase"] == "Running");
                 runs && self.fault(name).as_deref() != Some("silent")
+            } else {
+                !self.down.contains(name)
             }
-            false => !self.down.contains(name),
         };
         let validators =
             genesis.validators().iter().filter(|v| votes(&v.name) && self.has_its_key(v));

@@ -46,7 +46,9 @@ fn run(simulation: &mut Simulation, ordinal: u32, state: ObserverState) {
     });
     let sink =
         SinkStatus { name: "postgres".into(), state: SinkState::Running, ..SinkStatus::default() };
-    let (observer, member_key, sinks) = (Some(state), key("own"), vec![sink]);
+    let observer = Some(state);
+    let member_key = key("own");
+    let sinks = vec![sink];
     let report = NodeReport { ready, observer, member_key, sinks, ..NodeReport::default() };
     simulation.observers.pods.insert(ordinal, serde_json::from_value(pod).expect("a pod"));
     simulation.observers.nodes.insert(ordinal, Ok(report));

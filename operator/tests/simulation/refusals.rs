@@ -21,8 +21,8 @@ fn a_refused_object_holds_up_only_what_depends_on_it() {
         Manifest { kind, name: name.into(), value }
     };
     let apply = |kind, name| PlanStep::Apply(manifest(kind, name));
-    let (alice, bob) =
-        (apply(Kind::StatefulSet, "demo-alice"), apply(Kind::StatefulSet, "demo-bob"));
+    let alice = apply(Kind::StatefulSet, "demo-alice");
+    let bob = apply(Kind::StatefulSet, "demo-bob");
     let claim = apply(Kind::PersistentVolumeClaim, "data-demo-alice");
     let restart =
         PlanStep::RestartPod { validator: "alice".into(), pod: "it".into(), uid: "1".into() };

@@ -24,8 +24,8 @@ fn report(simulation: &mut Simulation, validators: &[&str], store: &str) {
 
 /// Store and prefix of alice, `status.store`, and the reason of `Ready`.
 fn state(simulation: &Simulation) -> Value {
-    let (config, status) =
-        (config_of(simulation, "alice"), simulation.cluster.status.as_ref().unwrap());
+    let config = config_of(simulation, "alice");
+    let status = simulation.cluster.status.as_ref().unwrap();
     json!([config["store"], config["tikv"]["prefix"], status.store, status.conditions[0].reason])
 }
 

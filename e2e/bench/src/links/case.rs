@@ -237,7 +237,8 @@ mod tests {
     #[test]
     fn roles_name_the_leader_and_the_validator_after_it() {
         let liar = |delay, victim| Some((3, Harm::ReplacedByLiar(Lie { delay, victim })));
-        let (whole, second) = (Network::default, Some(Duration::from_secs(1)));
+        let whole = Network::default;
+        let second = Some(Duration::from_secs(1));
         #[rustfmt::skip]
         let table = [
             ("slow:leader:2",          Network::slow(3, 2.0),               Some((3, Harm::Slowed))),

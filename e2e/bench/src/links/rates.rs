@@ -52,7 +52,8 @@ fn sustained(commits: &[Commit], sending: Duration) -> f64 {
 }
 
 fn longest_pause(commits: &[Commit], sending: Duration) -> Duration {
-    let (mut before, mut longest) = (Duration::ZERO, Duration::ZERO);
+    let mut before = Duration::ZERO;
+    let mut longest = Duration::ZERO;
     for at in commits.iter().map(|commit| commit.at).chain([sending]) {
         longest = longest.max(at.saturating_sub(before));
         before = at;

@@ -114,9 +114,10 @@ impl GeneratedChain {
     fn next_block(&mut self) -> Block {
         let body: Vec<Arc<[u8]>> =
             self.next_transactions().into_iter().map(|it| it.bytes.into()).collect();
-        let (federation, all) =
-            (FederationTip::founded(&self.genesis), candidates(&body, |_| None));
-        let (electorate, height) = (federation.electorate(), self.tip.height.next());
+        let federation = FederationTip::founded(&self.genesis);
+        let all = candidates(&body, |_| None);
+        let electorate = federation.electorate();
+        let height = self.tip.height.next();
         let execution =
             execute(self.view(reads_of(&all, &electorate)), &self.state, &electorate, &all);
         let (_, link) = federation.after(height, []);

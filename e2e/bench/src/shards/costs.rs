@@ -31,7 +31,8 @@ pub(super) struct Costs {
 
 impl Counters {
     pub(super) fn now(processes: Vec<Pid>) -> Self {
-        let (usage, threads) = (Usage::now(&processes), ThreadUsage::now(&processes));
+        let usage = Usage::now(&processes);
+        let threads = ThreadUsage::now(&processes);
         let written = processes.iter().filter_map(written_bytes).sum();
         let wire = number_after("/proc/net/dev", "lo:").unwrap_or(0);
         Self { processes, usage, threads, wire, written }
@@ -40,8 +41,8 @@ impl Counters {
     /// The costs since the start, when each shard has committed so many transactions.
     pub(super) fn costs(self, transactions: f64) -> Costs {
         let end = Self::now(self.processes);
-        let (shares, all) =
-            (end.usage.since(&self.usage), transactions * end.processes.len() as f64);
+        let shares = end.usage.since(&self.usage);
+        let all = transactions * end.processes.len() as f64;
         let mut threads_us = end.threads.busiest_since(&self.threads);
         threads_us.values_mut().for_each(|used| *used *= 1e6 / transactions);
         Costs {

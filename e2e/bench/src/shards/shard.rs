@@ -57,7 +57,8 @@ impl Shard {
 
     /// Waits until none of its moves is under way. `last` is one of the newest locks.
     pub(super) async fn drain(&self, last: TransactionId) -> anyhow::Result<()> {
-        let (mut connection, start) = (self.connect().await?, now());
+        let mut connection = self.connect().await?;
+        let start = now();
         settled(&mut connection, last).await?;
         loop {
             let LedgerLinks { links, .. } = read(&mut connection, "/api/v2/links").await?;

@@ -61,7 +61,8 @@ impl Receiver {
 
 /// Answers one request, and returns the id of its transaction.
 fn answer(mut stream: &TcpStream) -> anyhow::Result<String> {
-    let (mut reader, mut length) = (BufReader::new(stream), 0);
+    let mut reader = BufReader::new(stream);
+    let mut length = 0;
     for line in reader.by_ref().lines().map_while(Result::ok).take_while(|line| !line.is_empty()) {
         if let Some(value) = line.to_lowercase().strip_prefix("content-length: ") {
             length = value.parse()?;

@@ -71,7 +71,8 @@ fn goes_on(scenario: &Scenario, client: &Client) -> anyhow::Result<()> {
 /// Sends a request to a PD from its own node, to which the NetworkPolicy does not apply.
 fn ask(scenario: &Scenario, pd: &str, method: &str, path: &str) -> anyhow::Result<Value> {
     let pod = scenario.object("pod", pd)?;
-    let (node, address) = (text(&pod["spec"]["nodeName"])?, text(&pod["status"]["podIP"])?);
+    let node = text(&pod["spec"]["nodeName"])?;
+    let address = text(&pod["status"]["podIP"])?;
     let url = format!("http://{}/pd/api/v1/{path}", host_and_port(&address, 2379));
     let curl = ["exec", &node, "curl", "-fsS", "--noproxy", "*", "-m", "10", "-X", method, &url];
     Ok(serde_json::from_str(&scenario.cluster.node(&curl)?)?)

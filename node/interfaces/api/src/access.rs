@@ -325,7 +325,8 @@ impl AdmittedClient {
         let Self { access, address, client } = self;
         let count = u32::try_from(transactions).unwrap_or(u32::MAX);
         let now = access.since.elapsed();
-        let (settings, buckets) = (&access.settings, &access.buckets);
+        let settings = &access.settings;
+        let buckets = &access.buckets;
         if let Some(rate) = settings.address_rates.transactions {
             let taken =
                 buckets.transactions_by_address.take(network_of(*address), count, rate, now);
@@ -366,7 +367,8 @@ fn token_in_query(request: &mut Request) -> Option<String> {
     if !rights::is_stream(uri.path()) {
         return None;
     }
-    let (mut token, mut rest) = (None, Vec::new());
+    let mut token = None;
+    let mut rest = Vec::new();
     for pair in query.split('&') {
         match pair.strip_prefix("access_token=") {
             Some(value) => token = Some(value.to_owned()),

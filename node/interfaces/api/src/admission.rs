@@ -226,7 +226,8 @@ impl Admission {
         });
         checker.mempool.checks().register(Lane::Clients, &checker);
         tokio::spawn(enqueue(arriving, checker));
-        let (lists, catching_up) = (ListPlaces::default(), Semaphore::new(CATCH_UP_MAX));
+        let lists = ListPlaces::default();
+        let catching_up = Semaphore::new(CATCH_UP_MAX);
         Self { requests, query, metrics, lists, catching_up, quorum_height, status, input_timeout }
     }
 

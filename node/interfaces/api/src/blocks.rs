@@ -23,7 +23,8 @@ pub(super) async fn blocks(State(admin): State<Arc<Admin>>, uri: Uri) -> Respons
         return (StatusCode::BAD_REQUEST, "?from= must be a height of at least 1\n")
             .into_response();
     };
-    let (query, validators) = (Arc::clone(query), genesis.validators().len());
+    let query = Arc::clone(query);
+    let validators = genesis.validators().len();
     let read = move || query.records(Height(from), validators, BYTES);
     match tokio::task::spawn_blocking(read).await {
         Ok(Ok(read)) => {

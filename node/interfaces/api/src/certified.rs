@@ -255,7 +255,8 @@ async fn answer(api: &Arc<Api>, asked: &Question) -> Result<Response, ApiError> 
         let height = asked.parameter(name).map_or(Some(Height(0)), parameters::height);
         height.ok_or(ApiError::Parameter { name, text: "must be a height (a whole number)" })
     };
-    let (question, checkpoint) = (asked.signed(), height("checkpoint")?);
+    let question = asked.signed();
+    let checkpoint = height("checkpoint")?;
     uri_of(&question)?;
     stored(api, height("min_height")?.max(checkpoint)).await?;
     let certifier = api.certifier.get().ok_or_else(|| invalid("is not served here"))?;

@@ -309,9 +309,10 @@ impl Api {
     pub fn router(self: &Arc<Self>) -> Router {
         let router = v2::routes(v1::routes(Router::new()));
         let access = self.settings.access.settings();
-        self.finish(match access.explorer {
-            true => self.pages.routes(router, access),
-            false => router.route("/", get(v1::root)),
+        self.finish(if access.explorer {
+            self.pages.routes(router, access)
+        } else {
+            router.route("/", get(v1::root))
         })
     }
 
@@ -472,7 +473,8 @@ async fn answer(
     let answered = async {
         access.settings().origins.check(&request)?;
         let _place = access.admit(&mut request, request_log, Some(api.pages)).await?;
-        let (stands, route) = (api.query.height(), request_log.current().route());
+        let stands = api.query.height();
+        let route = request_log.current().route();
         if depends_on_height(route)
             && !api.pages.is_public(request.uri().path().trim_end_matches('/'))
         {

@@ -80,9 +80,10 @@ pub(super) async fn document(
     body: Bytes,
 ) -> Result<Json<Document>, Rejection> {
     // Earlier callers send the registrations of all validators, which this one collects itself.
-    let request = match body.trim_ascii_start().starts_with(b"[") {
-        true => RecoveryRequest::default(),
-        false => parse(&body, "request for a recovery")?,
+    let request = if body.trim_ascii_start().starts_with(b"[") {
+        RecoveryRequest::default()
+    } else {
+        parse(&body, "request for a recovery")?
     };
     recovery_of(&admin)?.document(request).await.map(Json).map_err(refused)
 }

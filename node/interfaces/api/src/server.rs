@@ -172,7 +172,9 @@ pub async fn serve(
         match accepted {
             Ok((stream, peer, slot)) => {
                 warned = false;
-                let (router, serving, stop) = (router.clone(), serving.clone(), stop.clone());
+                let router = router.clone();
+                let serving = serving.clone();
+                let stop = stop.clone();
                 let shutdown = ServerShutdown(Some(Arc::clone(&signals)));
                 connections.spawn(async move {
                     let handler = ConnectionHandler { peer, slot, serving, stop, shutdown };
@@ -302,7 +304,9 @@ impl ConnectionHandler {
 
     async fn serve_requests(&mut self, socket: Socket, router: Router) -> ConnectionEnd {
         let limits = self.serving.limits;
-        let (slot, peer, shutdown) = (Arc::clone(&self.slot), self.peer, self.shutdown.clone());
+        let slot = Arc::clone(&self.slot);
+        let peer = self.peer;
+        let shutdown = self.shutdown.clone();
         let serve = service_fn(move |mut request: hyper::Request<Incoming>| {
             let extensions = request.extensions_mut();
             extensions.insert(peer);

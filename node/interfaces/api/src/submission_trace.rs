@@ -115,7 +115,8 @@ impl SubmissionTrace {
 
     /// Logs when the last transaction is decided. Starts a task that waits for the outcomes.
     pub(super) fn log_when_decided(&self, outcomes: Vec<oneshot::Receiver<SubmitOutcome>>) {
-        let (request_id, since) = (self.request.id(), self.request.since());
+        let request_id = self.request.id();
+        let since = self.request.since();
         tokio::spawn(async move {
             let mut sum = OutcomeSummary::default();
             for outcome in outcomes {

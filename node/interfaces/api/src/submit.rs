@@ -45,7 +45,8 @@ pub(super) async fn submit(
     check_open(api)?;
     let count = admitted.len();
     submission.set_transactions(first, count);
-    let (client, trace) = (submission.client, submission.transaction_trace());
+    let client = submission.client;
+    let trace = submission.transaction_trace();
     let waiting = match admitted.as_slice() {
         [member] if can_wait_for_group(member) => {
             vec![hold(api, submission, Arc::clone(member)).await?]
@@ -100,7 +101,8 @@ async fn hold(
     submission: &SubmissionTrace,
     member: Arc<Admitted>,
 ) -> Result<oneshot::Receiver<SubmitOutcome>, ApiError> {
-    let (mempool, validators) = (Arc::clone(&api.mempool), validators(api));
+    let mempool = Arc::clone(&api.mempool);
+    let validators = validators(api);
     let client = submission.client;
     let hashes = submission.group_members.as_ref().map(member_hashes).transpose()?;
     let held =
@@ -125,7 +127,8 @@ pub(super) async fn outcomes(
 ) -> Vec<SubmitOutcome> {
     // One deadline for all, because they were submitted together.
     let mut deadline = pin!(give_up(api, commit_timeout));
-    let (mut outcomes, mut in_time) = (Vec::with_capacity(waiting.len()), true);
+    let mut outcomes = Vec::with_capacity(waiting.len());
+    let mut in_time = true;
     for mut outcome in waiting {
         if in_time {
             tokio::select! {

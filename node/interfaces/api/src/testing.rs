@@ -83,13 +83,15 @@ impl World {
     ) -> Self {
         let genesis = Arc::clone(&federation.genesis);
         let store = Arc::new(MemoryStore::new(&genesis));
-        let (federation, order) = (Arc::new(federation), ScriptedLog::new(Script::default()));
+        let federation = Arc::new(federation);
+        let order = ScriptedLog::new(Script::default());
         let metrics = Arc::new(Metrics::new());
         let lookup: Lookup = Box::new(|_| None);
         let log = Arc::clone(&order) as Arc<dyn Order>;
         let mempool = Mempool::start_with(Some(log), limits, Arc::clone(&metrics), lookup);
-        let (signers, blocks, pending) =
-            (Arc::clone(&federation), Arc::clone(&store), Arc::downgrade(&mempool));
+        let signers = Arc::clone(&federation);
+        let blocks = Arc::clone(&store);
+        let pending = Arc::downgrade(&mempool);
         order.script.lock().decide = Some(Arc::new(move |batch| {
             decide(batch, &signers, &blocks, &pending.upgrade().unwrap())
         }));

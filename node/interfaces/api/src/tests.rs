@@ -155,8 +155,10 @@ async fn an_asset_is_created_transferred_and_read() {
     let moved = given(&made, 2);
     world.commit(&made).await;
     world.commit(&moved).await;
-    let (a, b) = (text(&made), text(&moved));
-    let (one, two) = (key(1).public(), key(2).public());
+    let a = text(&made);
+    let b = text(&moved);
+    let one = key(1).public();
+    let two = key(2).public();
     let output = |of: &Signed| format!(r#"[{{"output_index":0,"transaction_id":"{}"}}]"#, of.id);
     let by = |rest: &str| format!("/api/v1/transactions?asset_id={}{rest}", made.id);
     #[rustfmt::skip]
@@ -209,8 +211,10 @@ async fn a_transaction_with_an_unknown_input_waits_for_the_quorums_height() {
         let reply = world.post(path, batch).await;
         reply.json().as_array().unwrap().iter().all(|item| item["status"] == "committed")
     };
-    let (first, second) = (asset("first"), asset("second"));
-    let (first_moves, second_moves) = (given(&first, 2), given(&second, 2));
+    let first = asset("first");
+    let second = asset("second");
+    let first_moves = given(&first, 2);
+    let second_moves = given(&second, 2);
     let soon = async |made: &Signed| {
         *world.others.0.lock() = Some(world.api.query.height().next());
         // By then the transfer has been submitted and is not refused yet.
@@ -239,7 +243,8 @@ async fn unknown_inputs_are_not_refused_without_a_quorum() {
     world.commit(&asset("here")).await;
     let lost = given(&asset("elsewhere"), 2);
     let stands = world.api.query.height();
-    let (sure, unsure) = ((400, "INPUT_NOT_FOUND"), (503, "NOT_CURRENT"));
+    let sure = (400, "INPUT_NOT_FOUND");
+    let unsure = (503, "NOT_CURRENT");
     let table = [
         (None, unsure, "no quorum answers"),
         (Some(Height(99)), unsure, "others decide what is not here"),
@@ -498,7 +503,8 @@ async fn recorded_refusals_are_returned_with_their_reason() {
     let world = World::new();
     let made = asset("a");
     world.commit(&made).await;
-    let (first, second) = (given(&made, 2), given(&made, 3));
+    let first = given(&made, 2);
+    let second = given(&made, 3);
     // Admission accepts both, because neither is decided while the other is checked.
     let body = format!("[{},{}]", text(&first), text(&second));
     let reply = world.post("/api/v2/transactions?wait=committed", body).await;
@@ -526,7 +532,8 @@ async fn recorded_refusals_are_returned_with_their_reason() {
 #[tokio::test]
 async fn each_transaction_of_a_batch_has_its_own_result() {
     let world = World::new();
-    let (a, b) = (asset("a"), asset("b"));
+    let a = asset("a");
+    let b = asset("b");
     let lines = format!("{}\n{{}}\n\n{}\n", text(&a), with_invalid_signature(&asset("c")));
     let reply = world
         .send("POST", "/api/v2/transactions/?wait=committed", "application/x-ndjson", lines)
@@ -744,7 +751,8 @@ async fn unknown_paths_have_the_error_format_of_their_version() {
 #[tokio::test]
 async fn v2_refusals_have_details() {
     let world = World::new();
-    let (made, other) = (asset("a"), asset("b"));
+    let made = asset("a");
+    let other = asset("b");
     world.commit(&made).await;
     world.commit(&other).await;
     let moved = given(&made, 2);
@@ -791,7 +799,8 @@ async fn v2_refusals_have_details() {
 #[tokio::test]
 async fn without_space_only_new_transactions_are_refused() {
     let world = World::new();
-    let (old, new) = (asset("old"), asset("new"));
+    let old = asset("old");
+    let new = asset("new");
     world.commit(&old).await;
     world.api.mempool.set_admission_mode(AdmissionMode::Closed);
     for path in ["/api/v1/transactions?mode=commit", "/api/v2/transactions"] {

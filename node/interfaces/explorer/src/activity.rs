@@ -71,7 +71,8 @@ pub(super) fn chart(reader: &Reader) -> Result<Markup, ApiError> {
 
 impl Bars {
     fn of(blocks: &[BlockActivity]) -> Option<Self> {
-        let (first, last) = (blocks.first()?, blocks.last()?);
+        let first = blocks.first()?;
+        let last = blocks.last()?;
         let fits = |(seconds, _): &(u64, &str)| {
             last.time_ms / (seconds * 1000) - first.time_ms / (seconds * 1000) < BARS_MAX
         };

@@ -154,7 +154,8 @@ pub(super) fn newest<'s>(
     reader: &Reader,
     all: impl IntoIterator<Item = Series<'s>>,
 ) -> Result<Vec<TransactionId>, ApiError> {
-    let (query, mut found) = (reader.query(), Vec::new());
+    let query = reader.query();
+    let mut found = Vec::new();
     for series in all {
         let last = query.last_numbered(series, reader.height)?.map_or(0, |it| it.number);
         for number in (1..=last).rev().take(NEWEST) {

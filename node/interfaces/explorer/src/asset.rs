@@ -40,7 +40,8 @@ pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters = QueryParameters::ask(api, uri, &["after", "from", "holders", "as_of"]).await?;
     let after = parameters.text("after").map(|text| place(text).ok_or(ApiError::Cursor));
-    let (after, from) = (after.transpose()?, skipped(&parameters)?);
+    let after = after.transpose()?;
+    let from = skipped(&parameters)?;
     let first_holder = parameters.height("holders")?.map_or(0, |it| it.0);
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
     let wanted = parameters.height("as_of")?;

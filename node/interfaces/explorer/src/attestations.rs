@@ -39,7 +39,8 @@ pub(super) async fn page(
 
 async fn further(api: &Arc<Api>, about: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters = QueryParameters::ask(api, uri, &["after", "class"]).await?;
-    let (after, class) = (filters::mark(&parameters)?, filters::class(&parameters)?);
+    let after = filters::mark(&parameters)?;
+    let class = filters::class(&parameters)?;
     let subject =
         about.parse().map(Subject::Asset).or_else(|_| key_in_path(about).map(Subject::Key))?;
     reader::page(api, api.query.height(), move |reader| {

@@ -114,7 +114,8 @@ pub(super) fn signers(query: &Query, block: &Block) -> String {
 }
 
 fn content(reader: &Reader, block: &Block, from: usize) -> Result<Markup, ApiError> {
-    let (query, mut events) = (reader.query(), Events::default());
+    let query = reader.query();
+    let mut events = Events::default();
     let Block { header, body, outcomes, .. } = block;
     let height = header.height;
     let from = from.min(body.len());

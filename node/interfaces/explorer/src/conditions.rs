@@ -36,7 +36,8 @@ pub(super) fn comparison(path: &str, operator: &str, typed: &str) -> String {
 pub(super) fn split(text: &str) -> Option<(&str, &'static str, &str)> {
     let (name, rest) = text.split_at(text.find(['=', '!', '^', '<', '>'])?);
     let (operator, _) = OPERATORS.into_iter().find(|(it, _)| rest.starts_with(it))?;
-    let (name, value) = (name.trim(), rest[operator.len()..].trim_start_matches('=').trim());
+    let name = name.trim();
+    let value = rest[operator.len()..].trim_start_matches('=').trim();
     let is_name = |it: char| it.is_alphanumeric() || matches!(it, '_' | '-' | '.');
     let has_more =
         [" and ", " or "].iter().any(|it| value.contains(it)) && value.contains(['=', '<', '>']);

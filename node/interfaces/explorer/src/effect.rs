@@ -85,7 +85,8 @@ impl Effect {
         });
         let place = Place { height: step.decided.height, index: step.decided.index };
         let asset = reader.revised(&step.asset, records::count_at(reader, step.asset, place)?)?;
-        let (decimals, act) = (reader.decimals(&asset.id)?, Act::of(reader, &asset)?);
+        let decimals = reader.decimals(&asset.id)?;
+        let act = Act::of(reader, &asset)?;
         let update = step.register.revision.as_ref().filter(|_| step.terms.retire.is_none());
         let update = update.map(|it| Update::of(reader, asset.id, it.number)).transpose()?;
         // The input of a plain CREATE can list keys that have not signed.
@@ -144,9 +145,10 @@ impl Effect {
         if let Some(it) = &self.step.erased {
             return Ok(vec![("Data", erased::notice(reader, it))]);
         }
-        let data = match self.asset.kind.is_binary() {
-            true => moves::notices(reader, id)?.map(|it| ("Notices", it)),
-            false => (!self.has_shares()).then(|| ("Data", reader.data(id, data, erased.as_ref()))),
+        let data = if self.asset.kind.is_binary() {
+            moves::notices(reader, id)?.map(|it| ("Notices", it))
+        } else {
+            (!self.has_shares()).then(|| ("Data", reader.data(id, data, erased.as_ref())))
         };
         let AssetTransaction { id, metadata, register, .. } = &self.step;
         let mut all = Vec::from_iter(data);

@@ -86,7 +86,8 @@ impl Events {
         if self.seen.contains(&(place.height.0, place.index)) {
             return Ok(Listed::Repeated);
         }
-        let (members, mut inputs) = (catalog::group_of(reader.query(), place)?, self.inputs);
+        let members = catalog::group_of(reader.query(), place)?;
+        let mut inputs = self.inputs;
         for member in &members {
             self.seen.insert((member.height.0, member.index));
             // A single input is always read, so that large transactions do not hide usual ones.

@@ -26,7 +26,8 @@ impl Period {
             parsed(parameters, "zone", "a zone such as Europe/Paris, or an offset such as +01:00")?;
         let [since, until] = ["since", "until"]
             .map(|name| given(parameters, name).map(|it| moment(name, it, zone)).transpose());
-        let (since, until) = (since?, until?);
+        let since = since?;
+        let until = until?;
         if since.zip(until).is_some_and(|(since, until)| until.last_ms < since.first_ms) {
             return Err(ApiError::Value {
                 name: "until",

@@ -152,7 +152,9 @@ fn block_named(asked: &str, tip: Height) -> Option<Height> {
 fn lines_of(reader: &Reader, places: &[Place], asked: &str) -> Result<Lines, ApiError> {
     let mut events = Events::default();
     let mut holders_by_class = HashMap::new();
-    let (mut holders, mut others, mut earlier) = (Vec::new(), Vec::new(), Vec::new());
+    let mut holders = Vec::new();
+    let mut others = Vec::new();
+    let mut earlier = Vec::new();
     for place in places {
         let (stored, _) = StoredTransaction::at(reader.query(), *place, None)?;
         let asset = stored.asset();
@@ -234,7 +236,8 @@ fn path_across(query: &Query, id: TransactionId) -> Result<Option<String>, Store
 /// The assets that `CLASS/VALUE` names.
 fn by_unique_value(query: &Query, asked: &str) -> Result<Vec<TransactionId>, StoreError> {
     let Some((name, value)) = asked.split_once('/') else { return Ok(Vec::new()) };
-    let (height, mut found) = (query.height(), Vec::new());
+    let height = query.height();
+    let mut found = Vec::new();
     let class = query.class(&name.to_lowercase(), None, height)?.and_then(|it| it.parse().ok());
     let Some(class) = class else { return Ok(found) };
     for field in &class.unique {

@@ -128,14 +128,15 @@ pub(super) fn of_key(
     key: &PublicKey,
     balances: &Listed<Balance>,
 ) -> Result<Markup, ApiError> {
-    let outputs = match balances.items.iter().any(|it| it.amounts.joint > 0) {
-        true => unspent::of_key(
+    let outputs = if balances.items.iter().any(|it| it.amounts.joint > 0) {
+        unspent::of_key(
             reader.query(),
             key,
             reader.height,
             reader.api.settings.unspent_outputs_max,
-        )?,
-        false => None,
+        )?
+    } else {
+        None
     };
     let mut shared = sums(&outputs.unwrap_or_default());
     shared.retain(|it| it.owners.is_joint() && it.escrow.is_none());
@@ -174,7 +175,8 @@ pub(super) fn more(reader: &Reader, parameter: &str, next: Option<u64>) -> Marku
 
 /// The holdings of a complete list of outputs, in the order of their first outputs.
 fn sums(outputs: &[Unspent]) -> Vec<Holding> {
-    let (mut holdings, mut known) = (Vec::new(), BTreeMap::new());
+    let mut holdings = Vec::new();
+    let mut known = BTreeMap::new();
     for Unspent { asset, amount, owners, escrow, .. } in outputs {
         let lock = escrow.map(|it| (it.receiver, it.until_ms));
         let at = *known.entry((*asset, owners.sorted(), lock)).or_insert(holdings.len());

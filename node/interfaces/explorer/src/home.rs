@@ -22,7 +22,8 @@ pub(super) async fn page(State(api): ApiState) -> Response {
 }
 
 fn home(reader: &Reader, time_ms: u64) -> Result<Page, ApiError> {
-    let (query, height) = (reader.query(), reader.height);
+    let query = reader.query();
+    let height = reader.height;
     let status = reader.api.status.borrow().clone();
     let lines = lines::latest(query, height, LATEST)?;
     let blocks = blocks::summaries(query, height, LATEST)?;
@@ -56,7 +57,8 @@ fn home(reader: &Reader, time_ms: u64) -> Result<Page, ApiError> {
 }
 
 fn summary(status: &NodeStatus, height: Height, time_ms: u64) -> Markup {
-    let (voting, all) = (status.voting_validators.len(), status.voting_power.len());
+    let voting = status.voting_validators.len();
+    let all = status.voting_power.len();
     html! {
         dl.summary {
             div { dt { "Blocks" } dd { (layout::grouped(&height.to_string())) } }

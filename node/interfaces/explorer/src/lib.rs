@@ -153,9 +153,10 @@ fn is_public(path: &str) -> bool {
 
 /// Adds the routes; those with which people write only `with_trial`.
 fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
-    let submit = match with_trial {
-        true => post(pages::submit_transactions),
-        false => post(|api: ApiState| async move { respond_failure(&api, &ApiError::NotFound) }),
+    let submit = if with_trial {
+        post(pages::submit_transactions)
+    } else {
+        post(|api: ApiState| async move { respond_failure(&api, &ApiError::NotFound) })
     };
     let mut pages: Vec<(&str, MethodRouter<Arc<Api>>)> = vec![
         ("/explorer", get(home::page)),

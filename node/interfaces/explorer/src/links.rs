@@ -128,8 +128,8 @@ pub(super) fn warning(reader: &Reader, link: &Link) -> Markup {
 
 async fn page(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError> {
     let parameters = QueryParameters::ask(api, uri, &["after", "as_of"]).await?;
-    let (after, height) =
-        (filters::mark(&parameters)?, as_of(api, parameters.height("as_of")?).await?);
+    let after = filters::mark(&parameters)?;
+    let height = as_of(api, parameters.height("as_of")?).await?;
     reader::page(api, height, move |reader| {
         let link = reader.query().in_registry(|registry, view| registry.link_named(view, &name))?;
         let link = link.ok_or(ApiError::NotFound)?;

@@ -42,7 +42,8 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
     let parameters =
         QueryParameters::ask(api, uri, &[&FILTERS[..], &["filter", "after", "as_of"]].concat())
             .await?;
-    let (period, class) = (Period::of(&parameters)?, filters::class(&parameters)?);
+    let period = Period::of(&parameters)?;
+    let class = filters::class(&parameters)?;
     let issuer = filters::key(&parameters, "issuer")?;
     let parent: Option<TransactionId> =
         filters::parsed(&parameters, "parent", "the id of an asset")?;

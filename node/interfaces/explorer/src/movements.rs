@@ -68,13 +68,14 @@ struct AccountStatement {
 impl Scope {
     async fn of(api: &Arc<Api>, key: &str, parameters: &QueryParameters) -> Result<Self, ApiError> {
         let owner = key_in_path(key)?;
-        let (asset, period) =
-            (filters::parsed(parameters, "asset", "the id of an asset")?, Period::of(parameters)?);
+        let asset = filters::parsed(parameters, "asset", "the id of an asset")?;
+        let period = Period::of(parameters)?;
         let as_of = assets::as_of(api, parameters.height("as_of")?).await?;
         let answer = api.read(move |query| {
             let last = |time_ms| query.heights_between(None, time_ms, as_of).map(|it| *it.end());
             let before = period.since_ms().unwrap_or_default().saturating_sub(1);
-            let (opening, closing) = (last(Some(before))?, last(period.until_ms())?);
+            let opening = last(Some(before))?;
+            let closing = last(period.until_ms())?;
             let found = match asset {
                 Some(id) if assets::made(query, &id, as_of)?.is_none() => {
                     Err(missing(query, id, as_of))
@@ -144,8 +145,8 @@ async fn statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiErro
     let parameters =
         QueryParameters::ask(api, uri, &["asset", "since", "until", "zone", "as_of", "from"])
             .await?;
-    let (scope, from) =
-        (Scope::of(api, key, &parameters).await?, parameters.height("from")?.map(|it| it.0));
+    let scope = Scope::of(api, key, &parameters).await?;
+    let from = parameters.height("from")?.map(|it| it.0);
     let mut statement = reader::available(scope.read(api, from, ROWS).await)?;
     let query = format!(
         "{}as_of={}",
@@ -280,15 +281,15 @@ fn heading(
 
 /// What has happened, with its details. Only the transaction says that it is a revision, or an act of an authority.
 fn in_words(reader: &Reader, entry: &StatementEntry) -> Result<Markup, ApiError> {
-    let (movement, decimals) = (&entry.movement, entry.decimals);
+    let movement = &entry.movement;
+    let decimals = entry.decimals;
     let rules = reader.rules(&movement.asset_id)?;
     let place = Place { height: movement.decided.height, index: movement.decided.index };
-    let (terms, signers) = match rules.records || rules.authority.is_some() {
-        true => {
-            let (stored, _) = StoredTransaction::at(reader.query(), place, None)?;
-            (stored.register.clone(), stored.signers())
-        }
-        false => Default::default(),
+    let (terms, signers) = if rules.records || rules.authority.is_some() {
+        let (stored, _) = StoredTransaction::at(reader.query(), place, None)?;
+        (stored.register.clone(), stored.signers())
+    } else {
+        Default::default()
     };
     let keys =
         |keys: &[PublicKey]| reader.keys(&Vec::from_iter(keys.iter().map(ToString::to_string)));

@@ -116,9 +116,10 @@ fn notice(reader: &Reader, notice: &Notice) -> Result<Markup, ApiError> {
         }
     };
     let decimals = reader.decimals(&record.asset_on(reader.query().genesis().chain()))?;
-    let shares = match decimals.is_zero() {
-        true => layout::count(record.amount, "share", "shares"),
-        false => layout::grouped(&decimals.text(record.amount)),
+    let shares = if decimals.is_zero() {
+        layout::count(record.amount, "share", "shares")
+    } else {
+        layout::grouped(&decimals.text(record.amount))
     };
     let id = record.id();
     Ok(html! {
@@ -128,8 +129,10 @@ fn notice(reader: &Reader, notice: &Notice) -> Result<Markup, ApiError> {
 }
 
 fn facts(reader: &Reader, record: &Move) -> Result<Markup, ApiError> {
-    let (id, chain) = (record.id(), reader.query().genesis().chain());
-    let (state, path) = (state(reader, id)?, format!("/moves/{id}"));
+    let id = record.id();
+    let chain = reader.query().genesis().chain();
+    let state = state(reader, id)?;
+    let path = format!("/moves/{id}");
     Ok(html! {
         dl.facts {
             dt { "Status" } dd { "It " (status(state)) "." }
@@ -164,9 +167,10 @@ fn provenance(
 
 /// One end of a move.
 fn end(reader: &Reader, chain: ChainId) -> Result<Markup, ApiError> {
-    match chain == reader.query().genesis().chain() {
-        true => Ok(html! { "this ledger" }),
-        false => links::ledger(reader, chain),
+    if chain == reader.query().genesis().chain() {
+        Ok(html! { "this ledger" })
+    } else {
+        links::ledger(reader, chain)
     }
 }
 

@@ -75,7 +75,8 @@ pub(super) fn forwarded(headers: &HeaderMap) -> Option<&str> {
 
 /// The URL at which the browser reaches this server, without a slash at its end.
 pub(super) fn root_url(settings: &ApiSettings, request: &Request) -> String {
-    let (own, headers) = (origin(settings, request), request.headers());
+    let own = origin(settings, request);
+    let headers = request.headers();
     let is_same_origin = text(headers, "sec-fetch-site") == Some("same-origin");
     let is_own = |from: &Referrer| {
         from.origin == own || is_same_origin && from.origin.len() <= PREFIX_BYTES_MAX

@@ -101,9 +101,10 @@ impl Drawing {
         for at in 0..LANES_MAX {
             let ends = made_here(&self.lanes[at]);
             let Some(lane) = &self.lanes[at] else { continue };
-            let path = match ends {
-                true => format!("M{0} 0C{0} 25 {1} 25 {1} 50", x(at), x(here)),
-                false => format!("M{0} 0V101", x(at)),
+            let path = if ends {
+                format!("M{0} 0C{0} 25 {1} 25 {1} 50", x(at), x(here))
+            } else {
+                format!("M{0} 0V101", x(at))
             };
             parts.push(Part { colour: lane.colour.clone(), width: lane.width, path });
             if ends {
@@ -114,7 +115,8 @@ impl Drawing {
             let Some(output) = &input.fulfills else { continue };
             let amount = input.amount.as_deref().unwrap_or_default();
             let lane = Lane::new(output.transaction_id, owners, amount, total);
-            let (colour, width) = (lane.colour.clone(), lane.width);
+            let colour = lane.colour.clone();
+            let width = lane.width;
             if let Some(at) = self.add(lane, Some(here).filter(|here| *here < LANES_MAX)) {
                 let path = format!("M{0} 50C{0} 75 {1} 75 {1} 100v1", x(here), x(at));
                 parts.push(Part { colour, width, path });
@@ -130,7 +132,8 @@ pub(super) fn picture(
     steps: Vec<AssetTransaction>,
     total: u128,
 ) -> Result<Markup, ApiError> {
-    let (mut drawing, mut events) = (Drawing::new(&steps, total), Events::default());
+    let mut drawing = Drawing::new(&steps, total);
+    let mut events = Events::default();
     let rows: Vec<_> = steps.iter().map(|step| drawing.row(step, total)).collect();
     let width = LANE * drawing.widest;
     Ok(html! {

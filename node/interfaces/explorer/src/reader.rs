@@ -157,9 +157,10 @@ impl Reader {
 
     /// What those rules say about an asset. It is empty if there are none.
     pub(super) fn standing(&self, asset: &TransactionId) -> Result<Standing, ApiError> {
-        match self.rules(asset)?.is_empty() {
-            true => Ok(Standing::default()),
-            false => Ok(self.query().standing(*asset, self.height)?),
+        if self.rules(asset)?.is_empty() {
+            Ok(Standing::default())
+        } else {
+            Ok(self.query().standing(*asset, self.height)?)
         }
     }
 

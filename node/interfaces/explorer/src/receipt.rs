@@ -140,7 +140,8 @@ fn content(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
 fn qr_code(address: &str) -> Markup {
     let code =
         QrCode::new(address).expect("an address has under 700 bytes, and a code takes 2,331");
-    let (width, mut path) = (code.width(), String::new());
+    let width = code.width();
+    let mut path = String::new();
     for (at, _) in code.to_colors().iter().enumerate().filter(|(_, it)| **it == Color::Dark) {
         let _ = write!(path, "M{} {}h1v1h-1z", at % width + QUIET_ZONE, at / width + QUIET_ZONE);
     }

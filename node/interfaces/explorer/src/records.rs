@@ -67,10 +67,8 @@ pub(super) fn count(reader: &Reader, id: TransactionId, height: Height) -> Resul
 
 /// The same up to a place.
 pub(super) fn count_at(reader: &Reader, id: TransactionId, place: Place) -> Result<u32, ApiError> {
-    let (mut early, mut most) = (
-        count(reader, id, Height(place.height.0.saturating_sub(1)))?,
-        count(reader, id, place.height)?,
-    );
+    let mut early = count(reader, id, Height(place.height.0.saturating_sub(1)))?;
+    let mut most = count(reader, id, place.height)?;
     while early < most {
         let middle = early + (most - early).div_ceil(2);
         if place_of(reader, id, middle)?.index <= place.index {
@@ -126,7 +124,9 @@ impl Update {
             let text = it.data.as_ref().map_or("{}", |it| it.get());
             json::parse(text.as_bytes(), Strictness::Lenient).ok().filter(|_| it.erased.is_none())
         });
-        let (before, after, mut changes) = (before?, after?, Vec::new());
+        let before = before?;
+        let after = after?;
+        let mut changes = Vec::new();
         compare(None, [Some(&before), Some(&after)], &mut changes);
         Some(show(&changes))
     }
@@ -207,8 +207,8 @@ pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri
 async fn revisions(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters =
         QueryParameters::ask(api, uri, &[&PERIOD[..], &["from", "as_of"]].concat()).await?;
-    let (period, from) =
-        (Period::of(&parameters)?, filters::parsed::<u32>(&parameters, "from", "a whole number")?);
+    let period = Period::of(&parameters)?;
+    let from = filters::parsed::<u32>(&parameters, "from", "a whole number")?;
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
     let height = as_of(api, parameters.height("as_of")?).await?;
     reader::page(api, height, move |reader| {

@@ -116,10 +116,7 @@ async fn accepted(api: &Api, request: Request) -> Result<String, ApiError> {
         )));
     }
     let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~+/=".contains(&byte);
-    match credential.bytes().all(fits) {
-        true => Ok(credential.to_owned()),
-        false => Err(REJECTED),
-    }
+    if credential.bytes().all(fits) { Ok(credential.to_owned()) } else { Err(REJECTED) }
 }
 
 const REJECTED: ApiError = ApiError::BadToken("it is neither an API key nor a token");

@@ -220,7 +220,8 @@ impl Table {
 
 impl Line {
     fn of(reader: &Reader, row: &Row) -> Result<Self, ApiError> {
-        let (query, height) = (reader.query(), reader.height);
+        let query = reader.query();
+        let height = reader.height;
         let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), height)?;
         let state = reader.state(&asset)?;
         let mut words = passport::words(&state, reader.now_ms);

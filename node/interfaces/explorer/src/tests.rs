@@ -74,11 +74,14 @@ async fn check_page(world: &World, path: &str, status: u16, part: &str) {
 async fn pages_show_the_ledger() {
     let world = world();
     let made = create(&key(1), "Roadster", &[(&[key(1).public()], 10)]);
-    let (sender, owner) = (key(1).public(), key(2).public());
+    let sender = key(1).public();
+    let owner = key(2).public();
     let moved = transfer(made.id, &[(&key(1), made.output(0))], &[(&[owner], 7), (&[sender], 3)]);
     world.commit(&made).await;
     world.commit(&moved).await;
-    let (asset, transfer, address) = (made.id, moved.id, address_of(&owner));
+    let asset = made.id;
+    let transfer = moved.id;
+    let address = address_of(&owner);
     #[rustfmt::skip]
     let table = [
         ("/explorer".to_owned(),                          200, "Latest transactions"),
@@ -190,7 +193,8 @@ async fn the_federation_page_shows_round_trips_and_how_batches_are_ordered() {
 async fn a_printed_receipt_has_the_outcome_and_the_address_that_the_browser_used() {
     let world = world();
     let made = asset("a");
-    let (first, second) = (given(&made, 2), given(&made, 3));
+    let first = given(&made, 2);
+    let second = given(&made, 3);
     let body = [&made, &first, &second].map(|signed| Arc::clone(&signed.bytes));
     world.federation.commit(&*world.store, &body);
     #[rustfmt::skip]

@@ -40,12 +40,12 @@ pub(crate) fn check_name(name: &str) -> Result<(), &'static str> {
     let is_part = |part: &str| {
         !part.is_empty() && part.chars().all(|it| is_plain(it) || "_-.@+".contains(it))
     };
-    match name.len() <= NAME_BYTES_MAX && name.starts_with(is_plain) && name.split(':').all(is_part)
-    {
-        true => Ok(()),
-        false => Err(
+    if name.len() <= NAME_BYTES_MAX && name.starts_with(is_plain) && name.split(':').all(is_part) {
+        Ok(())
+    } else {
+        Err(
             "must be a name such as `customers:4711`: at most 128 of a-z, 0-9 and `_-.@+`, with `:` between its parts, and a letter or digit first",
-        ),
+        )
     }
 }
 
@@ -133,7 +133,8 @@ mod tests {
     #[test]
     fn a_name_has_one_spelling_and_is_no_key() {
         let key = SigningKey::from_seed([1; 32]).public();
-        let (bare, address) = (key.to_string(), address_of(&key));
+        let bare = key.to_string();
+        let address = address_of(&key);
         let hashed = format!("customers:{}", "ab".repeat(32));
         for name in ["treasury", "customers:4711", "a:b:c", "users:ann+1@shop.example", &hashed] {
             assert_eq!(check_name(name), Ok(()), "{name}");
@@ -144,7 +145,8 @@ mod tests {
         {
             assert!(check_name(name).unwrap_err().starts_with("must be"), "{name}");
         }
-        let (lower, within) = (bare.to_lowercase(), format!("customers:{address}"));
+        let lower = bare.to_lowercase();
+        let within = format!("customers:{address}");
         for name in [bare.as_str(), &lower, &address, &address[..20], &within, &hashed[10..]] {
             assert!(check_name(name).unwrap_err().contains("to_address"), "{name}");
         }

@@ -52,8 +52,10 @@ pub(crate) fn run(
     request_id: &str,
 ) -> Result<Reply, Rejection> {
     let texts = parameter_texts(route, request)?;
-    let (parameters, body) = (parameter_values(route, &texts), parse_body(route, request.body())?);
-    let (parameters, body) = (Fields::of(&parameters), Fields::of(&body));
+    let parameters = parameter_values(route, &texts);
+    let body = parse_body(route, request.body())?;
+    let parameters = Fields::of(&parameters);
+    let body = Fields::of(&body);
     let mut mentions = Vec::new();
     parameters.check(route.parameters, &mut mentions).map_err(as_parameter)?;
     body.check(route.body.map_or(&[][..], |it| it.fields), &mut mentions)?;
@@ -84,7 +86,8 @@ pub(crate) fn run(
     let signers = mentions.iter().filter(|it| it.role == Role::Signer).filter_map(|it| it.name);
     let accounts = Vec::from_iter(signers).join(",");
     let credential = request.credential.as_ref().map(ToString::to_string);
-    let (accounts, credential) = (accounts.as_str(), credential.as_deref().unwrap_or("none"));
+    let accounts = accounts.as_str();
+    let credential = credential.as_deref().unwrap_or("none");
     tracing::info!(
         target: LOG_TARGET, request_id, credential, route = route.label, accounts, idempotency_key,
         "a write begins"

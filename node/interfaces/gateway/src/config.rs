@@ -121,8 +121,8 @@ impl Config {
         };
         let accounts =
             Accounts::open(secret, in_base(written.accounts), in_base(written.reader_keys))?;
-        let (admin, grants) =
-            (overrides.admin.or(written.admin), has_credentials.then_some(grants));
+        let admin = overrides.admin.or(written.admin);
+        let grants = has_credentials.then_some(grants);
         Ok(Self { accounts, listen, admin, api, grants })
     }
 }
@@ -133,7 +133,8 @@ impl Config {
 /// # Errors
 /// When a file cannot be written.
 pub fn init(directory: &Path) -> Result<PathBuf, Failure> {
-    let (config_file, secret_file) = (directory.join(CONFIG_FILE), directory.join(SECRET_FILE));
+    let config_file = directory.join(CONFIG_FILE);
+    let secret_file = directory.join(SECRET_FILE);
     // A new secret beside an existing configuration would hide that the old one is lost.
     if config_file.exists() {
         return Ok(config_file);
@@ -188,7 +189,8 @@ fn check_fingerprint(
     file: &Path,
     expected: Option<String>,
 ) -> Result<(), Failure> {
-    let (found, file) = (secret.fingerprint(), file.display());
+    let found = secret.fingerprint();
+    let file = file.display();
     match expected {
         Some(expected) if expected.trim().eq_ignore_ascii_case(&found) => Ok(()),
         Some(_) => Err(Failure::new(

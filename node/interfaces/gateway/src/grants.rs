@@ -255,8 +255,8 @@ mod tests {
             (&[(Signer, Some("fees")), (Holder, None)],                       false),
             (&[(Reader, Some("customers:1"))],                                false),
         ];
-        let (key, token) =
-            (Credential::Key("shop".to_owned()), Credential::Subject("shop".to_owned()));
+        let key = Credential::Key("shop".to_owned());
+        let token = Credential::Subject("shop".to_owned());
         for (fields, expected) in table {
             let mention = |&(role, name)| Mention { field: String::new(), role, name };
             let mentions = Vec::from_iter(fields.iter().map(mention));

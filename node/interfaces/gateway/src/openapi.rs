@@ -14,7 +14,8 @@ struct Components(Map<String, Value>);
 
 /// The document, as `node/interfaces/gateway/openapi.json` has it.
 pub fn openapi() -> String {
-    let (mut components, mut paths) = (Components::default(), json!({}));
+    let mut components = Components::default();
+    let mut paths = json!({});
     for route in ROUTES {
         paths[route.path][route.method.to_lowercase()] = components.operation(route);
     }
@@ -59,7 +60,8 @@ impl Components {
             );
             parameters.push(self.parameter(&field, "header"));
         }
-        let (answer, problem) = (self.schema(route.answer), self.schema(Kind::Object(&PROBLEM)));
+        let answer = self.schema(route.answer);
+        let problem = self.schema(Kind::Object(&PROBLEM));
         let mut operation = json!({
             "operationId": route.label.trim_start_matches("gateway/"),
             "summary": route.summary,

@@ -141,7 +141,8 @@ impl Gateway {
     /// # Errors
     /// When `signal` fails, or a thread cannot be started.
     pub fn serve(self, signal: &dyn Fn() -> io::Result<watch::Receiver<bool>>) -> io::Result<()> {
-        let (url, fingerprint) = (self.url(), self.service.accounts.fingerprint());
+        let url = self.url();
+        let fingerprint = self.service.accounts.fingerprint();
         let Self { service, api: (listener, serving), admin, stop, runtime } = self;
         // A rate needs a sample from before the first write.
         for route in ROUTES.iter().filter(|it| it.is_write()) {
@@ -184,7 +185,8 @@ impl Gateway {
 impl Health {
     fn watch_ledger(&self) {
         let Service { client, metrics, shards, stop, .. } = &*self.service;
-        let (gauge, mut was_up) = (metrics.gateway_ledger_up.with_label_values::<&str>(&[]), None);
+        let gauge = metrics.gateway_ledger_up.with_label_values::<&str>(&[]);
+        let mut was_up = None;
         while !*stop.borrow() {
             let error = client.current_height().and_then(|_| shards.ask(client)).err();
             let is_up = error.is_none();

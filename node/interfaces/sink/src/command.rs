@@ -141,8 +141,9 @@ async fn run_sinks<C: Args>(
 }
 
 fn summary(reporter: &Reporter) -> SinkReport {
-    let (name, height, delivered) =
-        (reporter.name(), reporter.status().height, reporter.total_delivered());
+    let name = reporter.name();
+    let height = reporter.status().height;
+    let delivered = reporter.total_delivered();
     let text = match height {
         Some(height) => format!("{name} is at block {height}; this run delivered {delivered}"),
         None => format!("{name} has settled {delivered}"),
@@ -208,8 +209,8 @@ fn interrupted() -> Failure {
 
 /// Becomes true at SIGTERM or Ctrl-C. Must be called within a tokio runtime.
 pub fn stop_on_signal() -> std::io::Result<Stop> {
-    let (mut terminate, mut interrupt) =
-        (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?);
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
     let (sender, stop) = watch::channel(false);
     tokio::spawn(async move {
         tokio::select! {

@@ -88,7 +88,8 @@ impl DevSql {
     pub fn instructions(&self) -> String {
         let file = self.sinks[0].directory.join(postgres::URL_FILE);
         let merged = self.merged.map(|schema| format!("     the schema {schema} has all shards\n"));
-        let (url, merged) = (&self.url, merged.unwrap_or_default());
+        let url = &self.url;
+        let merged = merged.unwrap_or_default();
         format!("SQL: psql {url}\n     {} has this URL\n{merged}\n", file.display())
     }
 
@@ -116,7 +117,8 @@ impl DevSql {
 
     fn start_sink(&mut self, index: usize) -> io::Result<()> {
         let sink = &self.sinks[index];
-        let (home, listen) = (sink.directory.join("sink"), format!("127.0.0.1:{}", sink.port()));
+        let home = sink.directory.join("sink");
+        let listen = format!("127.0.0.1:{}", sink.port());
         let mut command = Child::command(&std::env::current_exe()?);
         command.args(["sink", "postgres", "--profile", "/dev/null"]);
         command.args(["--url", &sink.urls.join(","), "--listen", &listen]);

@@ -75,8 +75,8 @@ impl SinkHost {
         let runtime = Builder::new_current_thread().thread_name("sinks").enable_all().build();
         let runtime =
             runtime.map_err(|error| Failure::general(format!("no runtime for sinks: {error}")))?;
-        let (api, config) =
-            (OwnApi { routes: self.api.clone(), runtime: Handle::current() }, config.clone());
+        let api = OwnApi { routes: self.api.clone(), runtime: Handle::current() };
+        let config = config.clone();
         Ok(Some(tokio::task::spawn_blocking(move || {
             runtime.block_on(self.run(api, config, stop));
             runtime.shutdown_background();
@@ -86,7 +86,8 @@ impl SinkHost {
     async fn run(self, api: OwnApi, config: SinksConfig, stop: watch::Receiver<bool>) {
         // The node has accepted the recoveries of its chain, by its own trust file.
         let ledger = Ledger::open(vec![Arc::new(api)], Trust::of(self.genesis), Recoveries::Signed);
-        let (mut running, mut reporters) = (JoinSet::new(), Vec::new());
+        let mut running = JoinSet::new();
+        let mut reporters = Vec::new();
         for (name, sink) in config.sinks {
             let reporter = Reporter::new(&name, Arc::clone(&self.metrics));
             let mut context = Context::new(ledger.clone(), reporter.clone(), stop.clone());
@@ -142,7 +143,8 @@ impl Transport for OwnApi {
     }
 
     async fn send(&self, request: Request) -> Result<(u16, Vec<u8>), TransportError> {
-        let (bytes_max, mut routes) = (request.bytes_max, self.routes.clone());
+        let bytes_max = request.bytes_max;
+        let mut routes = self.routes.clone();
         let mut request = request.to("").map_err(TransportError::new)?.map(Body::from);
         request.extensions_mut().insert(InProcess);
         let exchange = async move {

@@ -75,9 +75,10 @@ impl SinkSections {
 /// A name becomes a label of metrics, and part of the name of a directory.
 pub(crate) fn checked_name(name: &str) -> Result<String, String> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    match (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
-        true => Ok(name.to_owned()),
-        false => Err(format!("must be 1 to {NAME_BYTES_MAX} letters, digits, -, _ or .")),
+    if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
+        Ok(name.to_owned())
+    } else {
+        Err(format!("must be 1 to {NAME_BYTES_MAX} letters, digits, -, _ or ."))
     }
 }
 

@@ -75,7 +75,8 @@ impl Sink {
             return Ok(());
         }
         context.reporter.phase("");
-        let (mut task, context) = (JoinSet::new(), context.clone());
+        let mut task = JoinSet::new();
+        let context = context.clone();
         match self.clone() {
             Self::Postgres(it) => task.spawn(async move { crate::sql::run(&it, &context).await }),
             Self::Resolve(it) => task.spawn(async move { crate::outbox::run(&it, &context).await }),
@@ -97,7 +98,8 @@ where
 {
     let mut failures = 0;
     loop {
-        let (before, began) = (reporter.status().height, Stopwatch::start());
+        let before = reporter.status().height;
+        let began = Stopwatch::start();
         let why = match attempt().await {
             Err(SinkError::Retry(why)) => why,
             ended => return ended,
@@ -115,21 +117,25 @@ where
 }
 
 async fn log_progress(reporter: &Reporter) -> Infallible {
-    let (sink, mut was_behind, mut last_phase) = (reporter.name(), false, String::new());
+    let sink = reporter.name();
+    let mut was_behind = false;
+    let mut last_phase = String::new();
     loop {
         let before = reporter.total_delivered();
         sleep(PROGRESS_INTERVAL).await;
-        let (status, doing) = (reporter.status(), reporter.current_phase());
+        let status = reporter.status();
+        let doing = reporter.current_phase();
         let Some(height) = status.height.filter(|_| status.state == SinkState::Running) else {
             continue;
         };
-        let (to, transactions) = (height + status.behind_blocks, reporter.total_delivered());
+        let to = height + status.behind_blocks;
+        let transactions = reporter.total_delivered();
         if !doing.is_empty() && doing != last_phase {
             tracing::info!(target: LOG_TARGET, sink, doing, "a sink is busy");
         }
         if status.behind_seconds >= PROGRESS_INTERVAL.as_secs() {
-            let (percent, per_second) =
-                (height * 100 / to, (transactions - before) / PROGRESS_INTERVAL.as_secs());
+            let percent = height * 100 / to;
+            let per_second = (transactions - before) / PROGRESS_INTERVAL.as_secs();
             tracing::info!(target: LOG_TARGET, sink, percent, height, to, transactions, per_second, "a sink catches up");
             was_behind = true;
         } else if doing.is_empty() && std::mem::take(&mut was_behind) {

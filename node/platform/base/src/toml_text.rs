@@ -35,7 +35,8 @@ fn corrected(line: &str) -> String {
     let Some((key, value)) = line.split_once('=').filter(|_| !is_toml(line)) else {
         return unchanged();
     };
-    let (key, value) = (key.trim_matches(is_blank), value.trim_matches(is_blank));
+    let key = key.trim_matches(is_blank);
+    let value = value.trim_matches(is_blank);
     let respaced = format!("{key} = {value}");
     if is_toml(&respaced) {
         return respaced;

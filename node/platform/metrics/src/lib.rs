@@ -349,7 +349,8 @@ impl MetricList {
     /// The page that Prometheus scrapes.
     #[must_use]
     pub fn page(&self, format: Format) -> String {
-        let (mut families, omitted) = (self.registry.gather(), self.omitted.get().copied());
+        let mut families = self.registry.gather();
+        let omitted = self.omitted.get().copied();
         let omitted = omitted.unwrap_or_default();
         families.retain(|it| !omitted.iter().any(|prefix| it.name().starts_with(prefix)));
         match format {

@@ -134,7 +134,8 @@ impl Traces {
             stored: Mutex::default(),
             metrics,
         });
-        let (callers, sampler) = (settings.callers, Sampler::of(settings.sample));
+        let callers = settings.callers;
+        let sampler = Sampler::of(settings.sample);
         let resource = spans::resource(validator, chain);
         let collector =
             Collector::start(settings, authorities, resource, receiver, Arc::clone(&shared))?;

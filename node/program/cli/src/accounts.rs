@@ -107,8 +107,8 @@ pub(super) fn balance(
     sheet.add(pages, |sheet, entry: &BalanceEntry| {
         let balance = &entry.balance;
         note_stop(entry, &balance.asset_id, when);
-        let (name, id) =
-            (sheet.asset_name(&balance.asset_id, balance.home)?, balance.asset_id.to_string());
+        let name = sheet.asset_name(&balance.asset_id, balance.home)?;
+        let id = balance.asset_id.to_string();
         let cells = [&[name][..], &amount_cells(balance.amounts, entry.decimals), &[id]].concat();
         Ok((cells, merged([json!({ "owner": owner }), json!(entry), json!(cutoff)])))
     })?;
@@ -236,7 +236,8 @@ impl AssetArguments {
 
     fn supply(&self, ledgers: &Ledgers) -> Result<(Client, SupplyAt), Failure> {
         let client = ledgers.only("--as-of")?;
-        let (asset, query) = (self.asset.resolve(&client)?, self.when.select(Query::new(), "--at"));
+        let asset = self.asset.resolve(&client)?;
+        let query = self.when.select(Query::new(), "--at");
         let supply = when_indexed(|| client.library().supply(&asset, query.clone()))?;
         explain(supply.cutoff, self.when.last_ms());
         Ok((client, supply))

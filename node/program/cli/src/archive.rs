@@ -91,9 +91,10 @@ impl Monitor for Terminal {
 /// Reads a trust file, which must confirm every recovery, or a genesis.
 pub(super) fn read_trusted(path: &Path) -> Result<Trusted, Failure> {
     let (trust, text) = trust::read(path)?;
-    Ok(match is_trust_file(&text) {
-        true => Trusted::strictly(trust),
-        false => Trusted::of(Arc::clone(trust.genesis())),
+    Ok(if is_trust_file(&text) {
+        Trusted::strictly(trust)
+    } else {
+        Trusted::of(Arc::clone(trust.genesis()))
     })
 }
 
@@ -130,7 +131,8 @@ pub(super) fn summary(
     seconds: f64,
 ) -> Printed {
     let Totals { blocks, committed, refused, signatures } = audit.totals();
-    let (tip, genesis) = (audit.tip(), trusted.genesis());
+    let tip = audit.tip();
+    let genesis = trusted.genesis();
     let rate = (committed + refused) as f64 / seconds.max(1e-9);
     let mut fields = vec![
         (did, format!("{blocks} blocks of {}, every certificate and every rule", genesis.name())),
@@ -146,12 +148,14 @@ pub(super) fn summary(
     let mut recoveries = Vec::new();
     for recovery in audit.recoveries() {
         let is_confirmed = trusted.confirms(recovery);
-        let remark = match is_confirmed {
-            true => "which your trust file confirms",
-            false => "NOT CONFIRMED: only member keys prove it and all after it; see cairn trust",
+        let remark = if is_confirmed {
+            "which your trust file confirms"
+        } else {
+            "NOT CONFIRMED: only member keys prove it and all after it; see cairn trust"
         };
         fields.push(("recovery", format!("{recovery}, {remark}")));
-        let (height, block_id) = (recovery.height, recovery.block_id);
+        let height = recovery.height;
+        let block_id = recovery.block_id;
         recoveries.push(json!({"height": height, "block_id": block_id, "confirmed": is_confirmed}));
     }
     let json = json!({
@@ -170,7 +174,8 @@ fn add_erased(
     fields: &mut Vec<(&'static str, String)>,
 ) -> serde_json::Value {
     let ErasedTotals { committed, refused, erasures, .. } = audit.erased();
-    let (later, unproven) = (audit.open_marks().count(), trusted.unproven(audit).len());
+    let later = audit.open_marks().count();
+    let unproven = trusted.unproven(audit).len();
     if committed + refused > 0 {
         let limit =
             "their ids, signatures and data were not checked again, and rest on the certificates";

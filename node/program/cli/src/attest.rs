@@ -108,8 +108,8 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             attestation.make(|_| Ok(Subject::Key(*subject)), named.or(data.clone()), context)
         }
         Command::Revoke { id, signer, connection } => {
-            let (client, keys) =
-                (Ledgers::open(connection, context)?.having(id)?, signers(signer, context)?);
+            let client = Ledgers::open(connection, context)?.having(id)?;
+            let keys = signers(signer, context)?;
             let sent = client.library().revoke(id, &Vec::from_iter(&keys)).map_err(failure)?;
             Ok(sent_as(&sent, &[("revoked", json!(id))]))
         }
@@ -162,9 +162,10 @@ fn list(
             let numbered = Numbered::among(client, &query, usize::MAX)?;
             let row = |item: &Item| {
                 let mut statement = json_of(item);
-                match numbered.complete(client, &mut statement) {
-                    true => Row::line(line(&statement), &statement),
-                    false => Row::raw(item, |it| vec![line(it)]),
+                if numbered.complete(client, &mut statement) {
+                    Row::line(line(&statement), &statement)
+                } else {
+                    Row::raw(item, |it| vec![line(it)])
                 }
             };
             for page in client.library().pages("/api/v2/statements", query) {

@@ -192,9 +192,11 @@ fn set_frozen(
     context: &Context,
 ) -> Result<Printed, Failure> {
     let Decision { reason, signing, connection } = decision;
-    let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
+    let ledgers = Ledgers::open(connection, context)?;
+    let keys = signing.own_keys(context)?;
     let asset = target.asset.as_ref().map(|it| ledgers.resolve(it)).transpose()?;
-    let (what, own) = (target.with(asset), Vec::from_iter(&keys));
+    let what = target.with(asset);
+    let own = Vec::from_iter(&keys);
     let unchanged = match (frozen, asset) {
         (true, _) => "it is frozen already",
         (false, Some(_)) => {
@@ -327,8 +329,10 @@ fn left_with(
 fn take(taking: &Taking, to: Option<PublicKey>, context: &Context) -> Result<Printed, Failure> {
     let Taking { asset: name, from, amount, spend, idempotency, decision } = taking;
     let Decision { reason, signing, connection } = decision;
-    let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
-    let (asset, own) = (ledgers.resolve(name)?, Vec::from_iter(&keys));
+    let ledgers = Ledgers::open(connection, context)?;
+    let keys = signing.own_keys(context)?;
+    let asset = ledgers.resolve(name)?;
+    let own = Vec::from_iter(&keys);
     let mut act = match to {
         Some(to) => AuthorityAct::reassign(asset, *from, Condition::Ed25519(to), reason),
         None => AuthorityAct::withdraw(asset, *from, reason),
@@ -373,7 +377,8 @@ fn on_shards(all: Vec<OnShard<Sent>>) -> Vec<Done> {
 
 /// The result of an act, which takes no transaction, one, or several.
 fn report(subject: &[(&str, Value)], done: &[Done]) -> Printed {
-    let (mut fields, mut transactions) = (Vec::new(), Vec::new());
+    let mut fields = Vec::new();
+    let mut transactions = Vec::new();
     for (shard, Sent { id, height, index, resubmitted, .. }) in done {
         let block = String::from_iter(height.map(|it| format!(", block {it}")));
         let place = String::from_iter(shard.iter().map(|name| format!(" of {name}")));

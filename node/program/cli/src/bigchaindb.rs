@@ -85,10 +85,12 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let mut bulk = Bulk::new(&client, list)?;
     let interrupt = Interrupt::listen_while_sending()?;
     let progress = Progress::counted("importing", "blocks").alone();
-    let (mut read, mut next) = (Read::default(), arguments.from.max(1));
+    let mut read = Read::default();
+    let mut next = arguments.from.max(1);
     loop {
         let moved = interrupt.check().and_then(|()| {
-            let (blocks, mut transactions) = (source.blocks_from(next)?, Vec::new());
+            let blocks = source.blocks_from(next)?;
+            let mut transactions = Vec::new();
             for (from, text) in (next..).zip(&blocks) {
                 let content = block::read(text).map_err(|why| {
                     let url = &source.url;
@@ -117,10 +119,12 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     }
     progress.done();
     if read.blocks == 0 {
-        let (url, from) = (&source.url, arguments.from);
-        return Err(Failure::general(match source.is_bigchaindb() {
-            true => format!("{url} has no block {from}, and none after it"),
-            false => format!("{url} is not the API of a BigchainDB node"),
+        let url = &source.url;
+        let from = arguments.from;
+        return Err(Failure::general(if source.is_bigchaindb() {
+            format!("{url} has no block {from}, and none after it")
+        } else {
+            format!("{url} is not the API of a BigchainDB node")
         }));
     }
     summary(&read, &bulk.counts, arguments, context)

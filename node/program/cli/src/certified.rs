@@ -51,9 +51,10 @@ impl ReadSource {
         context: &Context,
         plain: fn(&Connection, &Context) -> Result<Ledgers, Failure>,
     ) -> Result<Ledgers, Failure> {
-        match self.certified {
-            true => self.client(context, Client::new).map(Ledgers::from),
-            false => plain(&self.connection, context),
+        if self.certified {
+            self.client(context, Client::new).map(Ledgers::from)
+        } else {
+            plain(&self.connection, context)
         }
     }
 
@@ -87,7 +88,8 @@ pub(crate) fn signers(
 fn print_first_proof(seen: &Notice<'_>) {
     static PRINTED: std::sync::Once = std::sync::Once::new();
     let Notice::Certified(proven) = seen else { return notice(seen) };
-    let (height, time) = (proven.claim.latest.height, dates::utc(proven.claim.time_ms));
+    let height = proven.claim.latest.height;
+    let time = dates::utc(proven.claim.time_ms);
     PRINTED.call_once(|| {
         note!("certified by {}; block {height} was the latest at {time}", signers(proven))
     });

@@ -313,7 +313,8 @@ fn await_shards(shards: &Shards, name: &str) {
         for shard in &shards.all()[1..] {
             scope.spawn(move || {
                 if let Err(error) = shard.newest_class(name) {
-                    let (shard, why) = (shard.shard_name().unwrap_or_default(), error.to_string());
+                    let shard = shard.shard_name().unwrap_or_default();
+                    let why = error.to_string();
                     note!("warning: this version may not hold on {shard} yet: {}", harmless(&why));
                 }
             });

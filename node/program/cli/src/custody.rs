@@ -39,9 +39,11 @@ pub(super) enum Command {
 
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     let Command::HandOver { asset, to, data, signer, connection } = command;
-    let (ledgers, keys) = (Ledgers::open(connection, context)?, signers(signer, context)?);
-    let (client, id, data) =
-        (ledgers.home(asset)?, ledgers.resolve(asset)?, json_text("--data", data)?);
+    let ledgers = Ledgers::open(connection, context)?;
+    let keys = signers(signer, context)?;
+    let client = ledgers.home(asset)?;
+    let id = ledgers.resolve(asset)?;
+    let data = json_text("--data", data)?;
     let sent = client.library().hand_over(&id, *to, &data, &Vec::from_iter(&keys));
     Ok(match sent.map_err(repeatable_failure)? {
         Some(sent) => sent_as(&sent, &[("asset_id", json!(id)), ("custodian", json!(to))]),

@@ -179,7 +179,8 @@ fn serve(arguments: &Arguments, ledgers: &[Ledger], output: Output) -> Result<()
 }
 
 fn addresses(first: &Ledger, homes: &[ValidatorHome], sql: Option<&DevSql>) -> String {
-    let (port, sql) = (homes[0].ports()[0].1, sql.map(DevSql::instructions).unwrap_or_default());
+    let port = homes[0].ports()[0].1;
+    let sql = sql.map(DevSql::instructions).unwrap_or_default();
     let shards = first.plan.shard.map_or_else(String::new, |_| {
         let file = shards::list_file(&first.directory);
         let file = std::path::absolute(&file).unwrap_or(file).display().to_string();

@@ -117,7 +117,8 @@ mod tests {
             (Problem::Certificate(Expiry::InDays(3)), "the certificate expires soon days=3 file=a/b"),
         ];
         for (problem, expected) in cases {
-            let (path, cause) = ("a/b".into(), "torn".to_owned());
+            let path = "a/b".into();
+            let cause = "torn".to_owned();
             let finding = Finding { problem, path, cause, is_repaired: false };
             assert_eq!(Wording::of(&finding).to_string(), expected);
         }

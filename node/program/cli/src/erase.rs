@@ -210,7 +210,8 @@ fn vote(
     plan: &ErasurePlan,
     member: &MemberKey,
 ) -> Result<(), Failure> {
-    let (chain, mut cast) = (client.chain_for_terms().map_err(failure)?, BTreeSet::new());
+    let chain = client.chain_for_terms().map_err(failure)?;
+    let mut cast = BTreeSet::new();
     for (erasure, planned) in
         planned_erasures(plan).map_err(failure)?.iter().zip(&plan.declarations)
     {
@@ -230,7 +231,9 @@ fn vote(
 fn open_election(plan: &ErasurePlan) -> Option<Printed> {
     plan.declarations.iter().find_map(|planned| {
         let count = VoteCount::of(&planned.voters);
-        let (power, needed, names) = (count.power(), count.needed(), count.voted());
+        let power = count.power();
+        let needed = count.needed();
+        let names = count.voted();
         let fields = [
             ("state", "proposed; nothing is erased yet".to_owned()),
             ("votes", format!("{power} of {needed} needed: {}", names.join(", "))),

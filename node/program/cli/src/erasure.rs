@@ -165,8 +165,8 @@ pub(crate) fn authority(ground: &str, signers: &str) -> String {
 }
 
 fn row(it: &ErasureEntry) -> Row {
-    let (time, by) =
-        (dates::utc(it.time_ms), authority(&it.ground, &names::all_shown(&it.signers)));
+    let time = dates::utc(it.time_ms);
+    let by = authority(&it.ground, &names::all_shown(&it.signers));
     Row::line(
         vec![it.id.to_string(), it.height.to_string(), time, it.targets.len().to_string(), by],
         &json!(it),

@@ -140,7 +140,8 @@ fn create(arguments: &Create, context: &Context) -> Result<Printed, Failure> {
         delivery,
         connection,
     } = arguments;
-    let (ledgers, key) = (Ledgers::open(connection, context)?, only_signer(signer, context)?);
+    let ledgers = Ledgers::open(connection, context)?;
+    let key = only_signer(signer, context)?;
     if key.public() == *to {
         return Err(Failure::general(TermsError::OneParty(*to)));
     }
@@ -170,9 +171,10 @@ fn take(arguments: &Take, ending: Ending<'_>, context: &Context) -> Result<Print
     let mut found = client.library().escrowed_for(id, &key.public()).map_err(failure)?;
     found.retain(|escrow| index.is_none_or(|index| index == escrow.output.index));
     let [escrow] = &found[..] else {
-        let (has, other) = match found.is_empty() {
-            true => ("no such output", ", and cairn asset reverse pays back a payment"),
-            false => ("several outputs", ""),
+        let (has, other) = if found.is_empty() {
+            ("no such output", ", and cairn asset reverse pays back a payment")
+        } else {
+            ("several outputs", "")
         };
         return Err(Failure::general(format!(
             "transaction {id} has {has} in escrow: cairn escrow list shows each as TX:INDEX{other}"
@@ -193,7 +195,8 @@ fn take(arguments: &Take, ending: Ending<'_>, context: &Context) -> Result<Print
     };
     let transfer =
         client.library().sign_escrow_end(&end, &sealed.seals()?, &key).map_err(failure)?.bytes;
-    let (until, asset) = (utc(escrow.until), escrow.asset);
+    let until = utc(escrow.until);
+    let asset = escrow.asset;
     send_advising(&client, &transfer, sending, |code| match code {
         ErrorCode::EscrowLocked => Some(format!(
             "a refund is possible from {until} on; before that, the receiver can run cairn escrow cancel"
@@ -232,7 +235,8 @@ fn list(
             let mut escrows: Vec<OpenEscrow> =
                 when_indexed(|| client.library().escrows(&owner, Query::new()).items().collect())?;
             escrows.retain(|escrow| asset.is_none_or(|id| id == escrow.asset_id));
-            let (mut known, mut page) = (BTreeMap::new(), Vec::new());
+            let mut known = BTreeMap::new();
+            let mut page = Vec::new();
             let has_registers = !escrows.is_empty() && has_registers(client.library())?;
             for mut escrow in escrows {
                 let local = escrow.asset_id;
@@ -290,9 +294,9 @@ fn row(escrow: &OpenEscrow, caveats: &Caveats, is_frozen: bool) -> Row {
 }
 
 fn reference(text: &str) -> Result<(TransactionId, Option<u32>), String> {
-    match text.contains(':') {
-        true => crate::asset::transfer::output_reference(text)
-            .map(|it| (it.transaction, Some(it.index))),
-        false => bare(text).parse().map(|id| (id, None)).map_err(|error| format!("{error}")),
+    if text.contains(':') {
+        crate::asset::transfer::output_reference(text).map(|it| (it.transaction, Some(it.index)))
+    } else {
+        bare(text).parse().map(|id| (id, None)).map_err(|error| format!("{error}"))
     }
 }

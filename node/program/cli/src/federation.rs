@@ -200,7 +200,8 @@ fn members(client: &Client, height: Option<u64>) -> Result<Printed, Failure> {
 
 fn chain(client: &Client) -> Result<ChainFields, Failure> {
     let status = client.library().status().map_err(failure)?;
-    let (chain_id, rules) = (status.chain_id.parse().map_err(Failure::general)?, status.rules());
+    let chain_id = status.chain_id.parse().map_err(Failure::general)?;
+    let rules = status.rules();
     let api::Status { voting_validators, joining, .. } = status;
     Ok(ChainFields { chain_id, rules, voting_validators, joining })
 }

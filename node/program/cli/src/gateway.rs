@@ -146,7 +146,8 @@ fn export(
             Failure::new(ExitCode::Key, format!("cannot write {}: {error}", path.display()))
         })?;
     }
-    let (public_key, address) = (key.public().to_string(), address_of(&key.public()));
+    let public_key = key.public().to_string();
+    let address = address_of(&key.public());
     let json = json!({ "public_key": public_key, "address": address });
     Ok(Printed::fields(&[("public key", public_key), ("address", address)], json))
 }

@@ -91,7 +91,8 @@ impl GroupFile {
     }
 
     pub(super) fn review(&self, context: &Context) -> Result<(Client, Review), Failure> {
-        let (ledgers, group) = (Ledgers::open(&self.connection, context)?, read(&self.file)?);
+        let ledgers = Ledgers::open(&self.connection, context)?;
+        let group = read(&self.file)?;
         let client = ledgers.choose(|shards| shards.of_chain(group.chain()))?;
         let review = client.library().review(group).map_err(in_file(&self.file))?;
         if let Some(shards) = ledgers.shards() {
@@ -108,13 +109,17 @@ impl GroupFile {
 
 /// The result for the members of a committed group. `json` has the command's further fields.
 pub(super) fn committed(members: &[Sent], mut json: Value) -> Printed {
-    let (height, resubmitted) = (members[0].height, members.iter().all(|it| it.resubmitted));
+    let height = members[0].height;
+    let resubmitted = members.iter().all(|it| it.resubmitted);
     let status = if resubmitted { "was there already" } else { "committed" };
     let mut fields = vec![("status", status.to_owned())];
     fields.extend(height.map(|height| ("block", height.to_string())));
-    fields.extend(members.iter().map(|Sent { id, asset, .. }| match id == asset {
-        true => ("created", id.to_string()),
-        false => ("transaction", format!("{id} of asset {asset}")),
+    fields.extend(members.iter().map(|Sent { id, asset, .. }| {
+        if id == asset {
+            ("created", id.to_string())
+        } else {
+            ("transaction", format!("{id} of asset {asset}"))
+        }
     }));
     json["outcome"] = "committed".into();
     json["resubmitted"] = resubmitted.into();

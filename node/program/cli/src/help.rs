@@ -71,7 +71,8 @@ pub fn sections() -> impl Iterator<Item = Section> {
 
 /// Adds groups, notes and examples to the definition that clap has derived.
 pub(crate) fn attach(program: Command) -> Command {
-    let (template, sections) = (template(&program), Vec::from_iter(sections()));
+    let template = template(&program);
+    let sections = Vec::from_iter(sections());
     let program = program.help_template(template).after_help(FOOTER);
     program.mut_subcommands(|command| explain(command, "cairn", &sections))
 }
@@ -92,14 +93,15 @@ fn explain(mut command: Command, parent: &str, sections: &[Section]) -> Command 
 
 /// clap gives all subcommands one heading, so the template has the list as text.
 fn template(program: &Command) -> StyledStr {
-    let (header, literal) = (program.get_styles().get_header(), program.get_styles().get_literal());
+    let header = program.get_styles().get_header();
+    let literal = program.get_styles().get_literal();
     let width = program.get_subcommands().map(|it| it.get_name().len()).max().unwrap_or(0);
     let mut text = String::from("{about-with-newline}\n{usage-heading} {usage}\n");
     for group in GROUPS {
         let _ = writeln!(text, "\n{header}{}:{header:#}", group.heading);
         for command in group.commands.iter().filter_map(|name| program.find_subcommand(name)) {
-            let (name, summary) =
-                (command.get_name(), command.get_about().cloned().unwrap_or_default());
+            let name = command.get_name();
+            let summary = command.get_about().cloned().unwrap_or_default();
             let _ = writeln!(text, "  {literal}{name:width$}{literal:#}  {summary}");
         }
     }

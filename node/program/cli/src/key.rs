@@ -124,7 +124,8 @@ mod tests {
     #[test]
     fn an_api_key_matches_its_line_in_the_file_of_keys() {
         let printed = api("alice").unwrap().json.unwrap();
-        let (key, line) = (printed["key"].as_str().unwrap(), printed["line"].as_str().unwrap());
+        let key = printed["key"].as_str().unwrap();
+        let line = printed["line"].as_str().unwrap();
         assert!(key.starts_with("cairn_") && line.starts_with("alice = "), "{printed}");
         assert!(!line.contains(key), "the file tells no key");
         for name in ["", "a b", "a\n", "é", &"a".repeat(65)] {

@@ -111,8 +111,8 @@ pub(super) fn note_outliving(
 fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed, Failure> {
     let library = client.library();
     library.chain_for_terms().and_then(|_| library.current_height()).map_err(failure)?;
-    let (own, before) =
-        (library.member_name(member.public()).map_err(failure)?, enrolments(client)?);
+    let own = library.member_name(member.public()).map_err(failure)?;
+    let before = enrolments(client)?;
     let Some(key) = key_of(observer, &own, &before)? else {
         let why = format!(
             "no observer is named {observer}, or it is revoked already: `cairn observer list` shows the admitted ones"
@@ -140,7 +140,8 @@ fn revoke(observer: &str, client: &Client, member: &MemberKey) -> Result<Printed
 
 /// The admitted key that a text names. Enrolments that the member `own` may revoke go first.
 fn key_of(text: &str, own: &str, all: &[ObserverFields]) -> Result<Option<PublicKey>, Failure> {
-    let (key, name) = (pasted_key(text).ok(), text.trim().to_lowercase());
+    let key = pasted_key(text).ok();
+    let name = text.trim().to_lowercase();
     let mut named = all.iter().filter(|it| Some(it.public_key) == key || it.name == name);
     let revocable = named.clone().filter(|it| it.member_left || it.member == own);
     let keys: BTreeSet<_> = revocable.map(|it| it.public_key).collect();

@@ -232,8 +232,9 @@ impl Transactions {
         if !count {
             return select(&listing, selection, context, format);
         }
-        let (parts, mut total, mut shards) =
-            (selection.ledgers(context)?.parts(parent)?, 0_u64, Vec::new());
+        let parts = selection.ledgers(context)?.parts(parent)?;
+        let mut total = 0_u64;
+        let mut shards = Vec::new();
         for part @ Part { client, .. } in &parts {
             let mut pairs = listing.pairs_on(part, selection)?;
             pairs.extend(selection.since.map(|time| ("since", format!("{:013}", time.start_ms()))));
@@ -356,13 +357,15 @@ fn select_on(
     (rows, show): (&mut Rows, RowFormat),
 ) -> Result<(), Failure> {
     let Selection { sort, limit, all, since, cursor, explain, .. } = selection;
-    let (client, path, mut pairs) =
-        (&part.client, listing.path, listing.pairs_on(part, selection)?);
+    let client = &part.client;
+    let path = listing.path;
+    let mut pairs = listing.pairs_on(part, selection)?;
     let since = since.map(|since| since.height_before(client)).transpose()?;
     let sort = sort.clone().or_else(|| since.map(|_| "-height".to_owned()));
     let mut left = if *all { u64::MAX } else { *limit };
     let of_asset = pairs.iter().find(|(name, _)| *name == "asset_id").map(|(_, id)| id.parse());
-    let (mut is_empty, scales) = (true, Scales::on(client)?);
+    let mut is_empty = true;
+    let scales = Scales::on(client)?;
     let mut stops = Stops::on(client);
     let mut noted = BTreeSet::new();
     pairs.extend(sort.map(|sort| ("sort", sort)));

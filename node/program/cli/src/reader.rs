@@ -92,8 +92,8 @@ pub(super) struct Open {
 pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failure> {
     match command {
         Command::Publish(own) | Command::Rotate(own) => {
-            let (client, file) =
-                (Ledgers::open(&own.connection, context)?.first()?, own.file(context)?);
+            let client = Ledgers::open(&own.connection, context)?.first()?;
+            let file = own.file(context)?;
             let signer = only_signer(&own.signer, context)?;
             let key = match command {
                 Command::Rotate(_) => client.library().rotate_reader_key(&signer, &file),
@@ -153,7 +153,8 @@ impl Own {
         context: &Context,
     ) -> Result<(Client, TransactionId, Vec<String>), Failure> {
         let ledgers = Ledgers::open(&self.connection, context)?;
-        let (id, fields) = (ledgers.resolve(name)?, fields.iter().map(|it| it.trim()));
+        let id = ledgers.resolve(name)?;
+        let fields = fields.iter().map(|it| it.trim());
         let client = ledgers.having(&id)?;
         let last = match client.library().standing(&id) {
             Err(Error::NotFound(_)) => None,
@@ -201,7 +202,8 @@ fn grant(
     Grant { transaction, field, readers, own }: &Grant,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let (keys, signer) = (own.keys(context)?, only_signer(&own.signer, context)?);
+    let keys = own.keys(context)?;
+    let signer = only_signer(&own.signer, context)?;
     let (client, id, mut fields) = own.find(transaction, field, context)?;
     if fields.is_empty() {
         let all = client.library().open(&id, &[], &keys).map_err(failure)?;
@@ -231,9 +233,10 @@ fn grant(
 /// A revision has the data of its record in the metadata.
 fn in_revision(name: &str) -> String {
     let name = name.strip_prefix("asset.").unwrap_or(name);
-    match name.starts_with("metadata.") {
-        true => name.to_owned(),
-        false => format!("metadata.{DOCUMENT}.{}", name.strip_prefix("data.").unwrap_or(name)),
+    if name.starts_with("metadata.") {
+        name.to_owned()
+    } else {
+        format!("metadata.{DOCUMENT}.{}", name.strip_prefix("data.").unwrap_or(name))
     }
 }
 

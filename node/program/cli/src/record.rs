@@ -121,11 +121,10 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 /// A record never leaves the shard that has created it.
 fn at_home(ledgers: &Ledgers, record: &AssetName) -> Result<(Client, TransactionId), Failure> {
     let id = ledgers.resolve(record).map_err(|it| {
-        match it.message.starts_with("there is no asset") {
-            true => {
-                it.advise("a deleted record, and one with another value now, is found by its id")
-            }
-            false => it,
+        if it.message.starts_with("there is no asset") {
+            it.advise("a deleted record, and one with another value now, is found by its id")
+        } else {
+            it
         }
     })?;
     Ok((ledgers.home(record)?, id))
@@ -173,8 +172,10 @@ fn get(client: &Client, id: &TransactionId, revision: Option<u32>) -> Result<Pri
 /// Without `data` it deletes the record.
 fn write(change: &Change, data: Option<String>, context: &Context) -> Result<Printed, Failure> {
     let Change { record, revision, metadata, keep_version, sealed, signing, connection } = change;
-    let (ledgers, keys) = (Ledgers::open(connection, context)?, signing.own_keys(context)?);
-    let ((client, id), is_deletion) = (to_change(&ledgers, record)?, data.is_none());
+    let ledgers = Ledgers::open(connection, context)?;
+    let keys = signing.own_keys(context)?;
+    let (client, id) = to_change(&ledgers, record)?;
+    let is_deletion = data.is_none();
     let given = data.as_ref().and_then(|it| Json::parse(it.as_bytes()).ok()).unwrap_or_default();
     if given["id"] == id.to_string().as_str() && !given["revision_id"].is_null() {
         return Err(Failure::general(

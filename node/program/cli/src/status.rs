@@ -44,7 +44,8 @@ const NO_VOTES: &str = "it takes no writes, because it does not vote and has no 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let all = context.profile.settings_by_shard(&arguments.connection)?;
     let mut rows = Rows::new(context.output, &HEAD);
-    let (mut not_ready, mut in_need) = (Vec::new(), Vec::new());
+    let mut not_ready = Vec::new();
+    let mut in_need = Vec::new();
     for ((shard, settings), url) in
         all.iter().flat_map(|it| it.1.urls.iter().map(move |url| (it, url)))
     {

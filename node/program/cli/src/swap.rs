@@ -95,7 +95,8 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 fn offer(arguments: &Offer, context: &Context) -> Result<Printed, Failure> {
     let ledgers = Ledgers::open(&arguments.connection, context)?;
     let key = only_signer(&arguments.signer, context)?;
-    let (gives, gets) = (resolved(&arguments.give, &ledgers)?, resolved(&arguments.get, &ledgers)?);
+    let gives = resolved(&arguments.give, &ledgers)?;
+    let gets = resolved(&arguments.get, &ledgers)?;
     let swap = Swap::with(arguments.with, arguments.until).seals(arguments.sealed.seals()?);
     let swap = gives.iter().fold(swap, |swap, (asset, amount)| swap.give(*asset, *amount));
     let mut swap = gets.iter().fold(swap, |swap, (asset, amount)| swap.get(*asset, *amount));
@@ -175,11 +176,10 @@ fn confirm() -> Result<(), Failure> {
 fn resolved(all: &[Quantity], ledgers: &Ledgers) -> Result<BTreeMap<TransactionId, u64>, Failure> {
     let amounts =
         all.iter().map(|it| it.resolve(ledgers)).collect::<Result<BTreeMap<_, _>, _>>()?;
-    match amounts.len() == all.len() {
-        true => Ok(amounts),
-        false => Err(Failure::general(
-            "--give or --get names an asset twice: name it once, with the sum",
-        )),
+    if amounts.len() == all.len() {
+        Ok(amounts)
+    } else {
+        Err(Failure::general("--give or --get names an asset twice: name it once, with the sum"))
     }
 }
 

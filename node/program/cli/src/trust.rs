@@ -86,8 +86,8 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
             Ok(printed(&trust, &[]))
         }
         Command::Checkpoint { file, height, own, connection } => {
-            let (mut trust, validators) =
-                (read_to_extend(file)?, Validators::new(connection, context)?);
+            let mut trust = read_to_extend(file)?;
+            let validators = Validators::new(connection, context)?;
             if !own && validators.names()?.len() < 2 {
                 return Err(Failure::general(
                     "one validator could name any checkpoint: give --url those of several members, or add --own if it is yours",
@@ -111,7 +111,8 @@ pub(super) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
         }
         Command::Show { file } => Ok(printed(&read(file)?.0, &[])),
         Command::Check { file, connection } => {
-            let ((trust, _), validators) = (read(file)?, Validators::new(connection, context)?);
+            let (trust, _) = read(file)?;
+            let validators = Validators::new(connection, context)?;
             validators.check(&trust)?;
             Ok(printed(&trust, &validators.urls()))
         }
@@ -173,7 +174,8 @@ fn write(
 
 /// `agreeing` are the URLs of the validators that were asked.
 fn printed(trust: &Trust, agreeing: &[&str]) -> Printed {
-    let (genesis, fingerprint) = (trust.genesis(), trust.fingerprint());
+    let genesis = trust.genesis();
+    let fingerprint = trust.fingerprint();
     let mut fields =
         vec![("chain", genesis.name().to_owned()), ("chain id", genesis.chain().to_string())];
     fields.extend(trust.recoveries().iter().map(|it| ("recovery", it.to_string())));

@@ -144,7 +144,8 @@ impl ReceiptCheck {
     fn of(source: String, read: Result<Vec<u8>, ReceiptFault>, trust: &Trust) -> Self {
         let receipt =
             read.as_ref().ok().and_then(|text| Json::parse(text).ok()).unwrap_or_default();
-        let (content, without_data) = (Content::of(&receipt), !receipt["data_hash"].is_null());
+        let content = Content::of(&receipt);
+        let without_data = !receipt["data_hash"].is_null();
         let verify = |text: Vec<u8>| trust.verify(&text).map_err(ReceiptFault::Invalid);
         Self { source, content, without_data, answer: read.and_then(verify) }
     }

@@ -77,7 +77,8 @@ impl Histogram {
         if self.count() <= 0.0 {
             return None;
         }
-        let (mut from, mut below) = (0.0, 0.0);
+        let mut from = 0.0;
+        let mut below = 0.0;
         for (bound, count) in &self.buckets {
             if *count >= rank && *count > below {
                 let within = (rank - below) / (count - below);

@@ -110,7 +110,8 @@ fn metric_increase(
     (before, now): (&Sample, &Sample),
     of: impl Fn(&ValidatorMetrics) -> Option<f64>,
 ) -> Option<f64> {
-    let (before, now) = (before.metrics.as_ref().ok()?, now.metrics.as_ref().ok()?);
+    let before = before.metrics.as_ref().ok()?;
+    let now = now.metrics.as_ref().ok()?;
     increase(of(now), of(before))
 }
 
@@ -287,7 +288,8 @@ fn blocks_between(samples: (&Sample, &Sample), last: Option<&NewBlocks>) -> Opti
         metric_increase(samples, of).filter(|_| exact).map(to_integer)
     };
     let histograms = || {
-        let (before, now) = (before.metrics.as_ref().ok()?, now.metrics.as_ref().ok()?);
+        let before = before.metrics.as_ref().ok()?;
+        let now = now.metrics.as_ref().ok()?;
         now.block_interval.as_ref()?.since(before.block_interval.as_ref()?)
     };
     Some(NewBlocks {

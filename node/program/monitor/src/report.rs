@@ -62,9 +62,10 @@ pub(crate) fn table(view: &View) -> String {
         ("answering", format!("{} of {all}", federation.answering)),
         ("state", view.quorum_words()),
         ("height", known(federation.height, |it| it.to_string())),
-        match federation.without_log {
-            true => ("order", "direct, without a log".to_owned()),
-            false => ("log led by", known(federation.leader.clone(), |it| it)),
+        if federation.without_log {
+            ("order", "direct, without a log".to_owned())
+        } else {
+            ("log led by", known(federation.leader.clone(), |it| it))
         },
         ("direct batches", known(federation.direct_batches_share, numbers::share)),
         ("committed", known(federation.committed_per_second, |it| format!("{}/s", rate(it)))),

@@ -414,7 +414,8 @@ impl Painter<'_> {
         self.y = self.area.bottom() - lines;
         let all = view.validators.len();
         if rows < all {
-            let (first, last) = (options.scrolled + 1, (options.scrolled + rows).min(all));
+            let first = options.scrolled + 1;
+            let last = (options.scrolled + rows).min(all);
             let text = format!("{first}–{last} of {all}");
             self.put(0, u16::MAX, true, &text, Style::new());
         }

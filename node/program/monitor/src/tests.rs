@@ -206,7 +206,8 @@ fn changed(change: fn(&mut NodeStatus)) -> View {
 
 /// Only its status is known.
 fn status_only(status: NodeStatus) -> Response {
-    let (started, at) = (Duration::ZERO, Timestamp::default());
+    let started = Duration::ZERO;
+    let at = Timestamp::default();
     Response { started, at, status, metrics: Ok(ValidatorMetrics::default()), members: None }
 }
 
@@ -434,7 +435,8 @@ fn the_quorum_uses_the_voting_power_if_the_genesis_is_known() {
         let of = world.run(3, faults).view().federation;
         (of.answering, of.answering_power, of.quorum_answers)
     };
-    let (one, two) = ([(0, silent)], [(0, silent), (1, silent)]);
+    let one = [(0, silent)];
+    let two = [(0, silent), (1, silent)];
     assert_eq!(quorum([1, 1, 1, 1], &one, true), (3, Some(3), true));
     assert_eq!(quorum([2, 1, 1, 1], &one, true), (3, Some(3), false), "the strongest is down");
     assert_eq!(quorum([1, 1, 5, 5], &two, true), (2, Some(10), true), "the weakest are down");

@@ -331,7 +331,8 @@ mod tests {
         fn any_text_is_parsed_without_a_panic(
             at in 0usize..60, cut in 0usize..60, junk in "[{}=\"\\\\,# 0-9.+\n\u{e9}-\u{eb}]{0,4}",
         ) {
-            let (page, size) = (PAGE.chars(), PAGE.chars().count());
+            let page = PAGE.chars();
+            let size = PAGE.chars().count();
             let rest: String = page.clone().skip((at + cut).min(size)).collect();
             let text: String = page.take(at).chain(junk.chars()).collect();
             let _ = read(&format!("{text}{rest}"), &WANTED);

@@ -496,7 +496,8 @@ fn window(history: &History, chain: Option<&str>) -> Federation {
     // Histograms of single validators are added up.
     let merged = |of: fn(&ValidatorMetrics) -> &Option<Histogram>| {
         let between = |(before, now): &(&Sample, &Sample)| {
-            let (before, now) = (before.metrics.as_ref().ok()?, now.metrics.as_ref().ok()?);
+            let before = before.metrics.as_ref().ok()?;
+            let now = now.metrics.as_ref().ok()?;
             of(now).as_ref()?.since(of(before).as_ref()?)
         };
         // Histograms with the buckets of another version are left out.
@@ -505,7 +506,8 @@ fn window(history: &History, chain: Option<&str>) -> Federation {
     let commit = merged(|metrics| &metrics.commit);
     let quantile = |histogram: Option<Histogram>, share| histogram?.quantile(share);
     let interval = |(before, now): &(&Sample, &Sample)| {
-        let (before, now) = (before.metrics.as_ref().ok()?, now.metrics.as_ref().ok()?);
+        let before = before.metrics.as_ref().ok()?;
+        let now = now.metrics.as_ref().ok()?;
         now.block_interval.as_ref()?.since(before.block_interval.as_ref()?)?.mean()
     };
     Federation {

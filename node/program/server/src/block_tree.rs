@@ -42,12 +42,14 @@ const RETRY_MAX: Duration = Duration::from_secs(60);
 
 /// Runs until it is aborted.
 pub(crate) async fn run(node: Arc<Node>, source: Arc<dyn BlockSource>) {
-    let (mut tips, mut failures) = (node.store.tips(), 0_u32);
+    let mut tips = node.store.tips();
+    let mut failures = 0_u32;
     let is_pruned = || node.store.pruned_to() > Height(0);
     loop {
         sleep(ROUND_EVERY).await;
         tips.mark_unchanged();
-        let (history, height) = (node.query.history(), node.query.height());
+        let history = node.query.history();
+        let height = node.query.height();
         let Err(why) = complete(&*node.store, &*source, &history.epoch().set, height).await else {
             failures = 0;
             if matches!(timeout(IDLE_ROUND_EVERY, tips.changed()).await, Ok(Err(_))) {
@@ -131,7 +133,8 @@ async fn repair_from_backup(node: &Node) {
 
 /// Whether the tree has all stored blocks. It blocks.
 pub(crate) fn is_whole(store: &dyn Store) -> bool {
-    let (tree, height) = (store.block_tree(), store.tip().0.height);
+    let tree = store.block_tree();
+    let height = store.tip().0.height;
     tree.follow(store).is_ok() && tree.frontier(height).is_ok()
 }
 

@@ -57,13 +57,12 @@ impl CatchingUp {
 
 /// The state of a validator whose journal knows more blocks than its store, while no peer offers them.
 pub(crate) fn lost_blocks_because(tip: Height, highest: Height, has_peers: bool) -> String {
-    let remedy = match has_peers {
-        true => "if its peers have lost them too, restore a backup, in TiKV under a new prefix",
-        false => {
-            "no other validator has them: stop it and put the files of its store back; or move its data directory \
+    let remedy = if has_peers {
+        "if its peers have lost them too, restore a backup, in TiKV under a new prefix"
+    } else {
+        "no other validator has them: stop it and put the files of its store back; or move its data directory \
              away, run `cairn backup restore`, which lacks the blocks after the backup, and recover the chain \
              (docs/guides/backup.md)"
-        }
     };
     format!("it has {tip} blocks of the {highest} that it had once; {remedy}")
 }
@@ -117,7 +116,8 @@ mod tests {
     #[test]
     fn a_node_has_caught_up_only_when_enough_peers_say_so() {
         let me = ValidatorIndex::of_peer(Federation::new(4).genesis.set(), 0).unwrap();
-        let (lost, voter) = (Role::WithoutKey(me), Role::Voter(me, ()));
+        let lost = Role::WithoutKey(me);
+        let voter = Role::Voter(me, ());
         #[rustfmt::skip]
         let cases = [
             ("no peer",              lost,  0, None,    vec![None, None, None],          false, false),

@@ -77,7 +77,8 @@ pub(crate) struct Certifier {
 impl Certifier {
     pub(crate) fn new(query: Arc<Query>, metrics: Arc<Metrics>, eraser: Arc<Eraser>) -> Arc<Self> {
         let signer = Arc::new(ReadSigner::new(Arc::clone(&query), Arc::clone(&metrics), eraser));
-        let (connections, collections) = (RwLock::default(), Semaphore::new(COLLECTIONS_MAX));
+        let connections = RwLock::default();
+        let collections = Semaphore::new(COLLECTIONS_MAX);
         Arc::new(Self { query, metrics, signer, connections, collections })
     }
 

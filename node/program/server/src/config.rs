@@ -570,7 +570,8 @@ impl WrittenJoin {
 fn checked_log_wait(ms: Option<u64>) -> Result<Duration, String> {
     let wait = ms.map_or(LOG_WAIT_DEFAULT, Duration::from_millis);
     if wait.is_zero() || wait > LOG_WAIT_MAX {
-        let (ms, most) = (wait.as_millis(), LOG_WAIT_MAX.as_millis());
+        let ms = wait.as_millis();
+        let most = LOG_WAIT_MAX.as_millis();
         return Err(format!("log_wait_ms: {ms} must be from 1 to {most}"));
     }
     Ok(wait)
@@ -840,7 +841,8 @@ mod tests {
         assert_eq!(traces.ca_file.unwrap(), Path::new("/etc/cairn/ca.pem"));
         let overrides = |endpoint: &str, sample: &str, headers: &str| {
             let some = |text: &str| Some(text.to_owned());
-            let (traces_endpoint, traces_sample) = (some(endpoint), some(sample));
+            let traces_endpoint = some(endpoint);
+            let traces_sample = some(sample);
             let traces_headers = some(headers);
             Overrides { traces_endpoint, traces_sample, traces_headers, ..Overrides::default() }
         };

@@ -65,7 +65,8 @@ impl Delegator {
     async fn keep_renewing(self, signer: Arc<Signer>, shared: SharedCredential, mut is_due: bool) {
         let mut logged = None;
         loop {
-            let (problem, metrics) = (signer.problem(), &self.metrics);
+            let problem = signer.problem();
+            let metrics = &self.metrics;
             let expires = shared.current().delegation.map_or(0, |it| it.expires);
             metrics.signer_failing.set(i64::from(problem.is_some()));
             metrics.delegation_expiry.set(value_of(expires));
@@ -120,7 +121,8 @@ pub(crate) fn check_signer(member: &MemberKey) -> Result<(), SignerError> {
 }
 
 fn retrying<T>(ask: impl Fn() -> Result<T, SignerError>) -> Result<T, SignerError> {
-    let (started, mut logged) = (Stopwatch::start(), None);
+    let started = Stopwatch::start();
+    let mut logged = None;
     loop {
         match ask() {
             Err(error) if error.is_transient() && started.elapsed() < SIGNER_WITHIN => {

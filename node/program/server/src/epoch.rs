@@ -111,7 +111,8 @@ impl Node {
     }
 
     fn consent_signer(&self) -> ConsentSigner {
-        let (query, store) = (Arc::clone(&self.query), Arc::clone(&self.store));
+        let query = Arc::clone(&self.query);
+        let store = Arc::clone(&self.store);
         ConsentSigner { member: self.member_key.clone(), query, store }
     }
 }
@@ -167,11 +168,12 @@ impl EpochOpener {
         listener: TcpListener,
         status: watch::Sender<NodeStatus>,
     ) -> Self {
-        let (data, ledger) =
-            (node.config.data.clone(), (Arc::clone(&node.query), Arc::clone(&node.store)));
+        let data = node.config.data.clone();
+        let ledger = (Arc::clone(&node.query), Arc::clone(&node.store));
         let recovery =
             Arc::new(ChainRecovery::new(data, node.member_key.clone(), ledger, status.subscribe()));
-        let (key, settings) = (node.member_key.public(), node.config.observer_port.clone());
+        let key = node.member_key.public();
+        let settings = node.config.observer_port.clone();
         Self {
             observers: ObserverPort::new(node.ledger(), key, settings, &node.config.peers),
             quorum_height: Arc::new(CurrentQuorumHeight::new(Arc::clone(&node.catching_up))),
@@ -194,7 +196,8 @@ impl EpochOpener {
         require_protocol(&history)?;
         self.joiner().add_past(&history).await?;
         let peers = Peers::of(config, &node.genesis, &history, &node.member_key)?;
-        let (me, tip) = (peers.me, store.tip().0);
+        let me = peers.me;
+        let tip = store.tip().0;
         node.metrics.height.set(value_of(tip.height.0));
         let signing = match signing {
             Some(signing) => signing,
@@ -239,7 +242,8 @@ impl EpochOpener {
         tasks.push(tokio::spawn(addresses.run()).abort_handle());
         let wants_snapshot = Arc::default();
         tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
-        let (mesh, wanted) = (Arc::clone(&epoch.mesh), Arc::clone(&wants_snapshot));
+        let mesh = Arc::clone(&epoch.mesh);
+        let wanted = Arc::clone(&wants_snapshot);
         let pruning =
             crate::pruning::run(Arc::clone(&self.node), mesh, self.status.sender(), wanted);
         tasks.push(tokio::spawn(pruning).abort_handle());
@@ -249,7 +253,8 @@ impl EpochOpener {
         let duties =
             Duties { node, status: &self.status, epoch: &epoch, shell: &shell, unknown_peers };
         tasks.extend(duties.start(&self.recovery, &self.fork));
-        let (OpenedEpoch { mesh, order, .. }, fork) = (epoch, Arc::clone(&self.fork));
+        let OpenedEpoch { mesh, order, .. } = epoch;
+        let fork = Arc::clone(&self.fork);
         Ok(EpochRuntime { shell, order, log_ended, wants_snapshot, fork, mesh, tasks })
     }
 
@@ -263,7 +268,8 @@ impl EpochOpener {
         if let (Some(signer), Some(promised)) = (role.signer(), self.recovery.promised()) {
             signer.from = signer.from.max(promised.next());
         }
-        let (node, consents) = (&self.node, self.node.consent_signer());
+        let node = &self.node;
+        let consents = self.node.consent_signer();
         let linker = Arc::clone(&node.linker);
         let parts = Parts {
             on_stored: Arc::new(move |stored| linker.stored(&stored.block, &stored.transactions)),
@@ -298,7 +304,8 @@ impl EpochOpener {
         signs_from: Option<Height>,
         unknown_peers: Arc<UnknownPeers>,
     ) {
-        let (mesh, set) = (Arc::clone(&epoch.mesh), Arc::clone(&epoch.history.epoch().set));
+        let mesh = Arc::clone(&epoch.mesh);
+        let set = Arc::clone(&epoch.history.epoch().set);
         let has_direct_path = epoch.history.rules().has_direct_path();
         self.node.mempool.set_order((!has_direct_path).then(|| Arc::clone(&epoch.order)));
         let reader =
@@ -376,7 +383,8 @@ impl EpochRuntime {
 pub(crate) fn require_protocol(history: &History) -> Result<(), Failure> {
     let protocol = history.rules();
     if !protocol.is_supported() {
-        let (from, newest) = (history.epoch().made.next(), Protocol::NEWEST);
+        let from = history.epoch().made.next();
+        let newest = Protocol::NEWEST;
         let why = format!(
             "the chain has protocol {protocol} from block {from} on, and this program supports up to {newest}: install a later version"
         );

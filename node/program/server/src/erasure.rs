@@ -47,7 +47,8 @@ impl ErasureHost for ErasingNode {
     }
 
     fn rank(&self) -> Option<u16> {
-        let (history, status) = (self.node.query.history(), self.status.borrow());
+        let history = self.node.query.history();
+        let status = self.status.borrow();
         let can_write =
             status.ready && status.voting && status.quorum && status.reads_only_because.is_none();
         let mut validators = (0..).zip(history.epoch().set.validators());

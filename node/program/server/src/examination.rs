@@ -112,8 +112,9 @@ struct Found {
 
 /// Reads everything, and repairs what needs no other validator.
 pub fn examine(config: &Config) -> Examination {
-    let (store, search, others) =
-        (Findings::recorded(), Findings::recorded(), Findings::recorded());
+    let store = Findings::recorded();
+    let search = Findings::recorded();
+    let others = Findings::recorded();
     let found = Found { store, search, others };
     let outcome = check(config, &found);
     let store = found.store.take().into_iter().map(|it| it.map(Problem::Store));
@@ -136,9 +137,11 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     }
     let store = &opened.store;
     let irreparable = scrub_store(config, &opened, &found.store)?;
-    let (height, damaged) = (store.tip().0.height, store.damaged());
+    let height = store.tip().0.height;
+    let damaged = store.damaged();
     if config.search_off.is_none() && store.pruned_to().0 == 0 {
-        let (directory, metrics) = (config.data.join("search"), opened.http.api.metrics.clone());
+        let directory = config.data.join("search");
+        let metrics = opened.http.api.metrics.clone();
         let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
         // A missing block delays the search index, but not the check of its files.
         let has_all = damaged.is_empty() && store.incomplete_because().is_none();

@@ -69,7 +69,9 @@ impl RunningObserver {
             catching_up: Arc::clone(&node.catching_up),
         };
         let store = Arc::new(RetryingStore::new(Arc::clone(&node.store)));
-        let (vital, pruning, mut others) = (JoinSet::new(), JoinSet::new(), JoinSet::new());
+        let vital = JoinSet::new();
+        let pruning = JoinSet::new();
+        let mut others = JoinSet::new();
         others.spawn(status::publish(
             Arc::clone(node),
             Arc::clone(&upstream),
@@ -82,14 +84,16 @@ impl RunningObserver {
         if settings.forward_writes {
             others.spawn(forward(Arc::clone(&upstream)));
         }
-        let (freshness, node) = (Arc::new(freshness), Arc::clone(node));
+        let freshness = Arc::new(freshness);
+        let node = Arc::clone(node);
         let mut observer = Self { freshness, store, vital, others, node, status, pruning };
         observer.start_following();
         observer
     }
 
     fn start_following(&mut self) {
-        let (node, upstream) = (|| Arc::clone(&self.node), || Arc::clone(&self.freshness.upstream));
+        let node = || Arc::clone(&self.node);
+        let upstream = || Arc::clone(&self.freshness.upstream);
         self.vital.spawn(follow(node(), upstream(), Arc::clone(&self.store) as _));
         self.vital.spawn(check_branches(node(), upstream()));
         self.pruning.spawn(crate::pruning::run(
@@ -103,7 +107,8 @@ impl RunningObserver {
     /// Continues from a snapshot, because the validators have pruned the next block.
     async fn join(&mut self) -> Result<(), Failure> {
         self.vital.shutdown().await;
-        let (node, upstream) = (&*self.node, &self.freshness.upstream);
+        let node = &*self.node;
+        let upstream = &self.freshness.upstream;
         let connect = |history: &Arc<History>| {
             node.query.set_history(Arc::clone(history));
             Ok(Arc::clone(upstream) as _)

@@ -39,7 +39,8 @@ impl<'a> Past<'a> {
 
     /// Adds the past if the next block needs it. Returns what the node has to wait for, if anything.
     pub(crate) fn try_add(&self) -> Result<Option<String>, Failure> {
-        let (store, (tip, state)) = (self.store, self.store.tip());
+        let store = self.store;
+        let (tip, state) = self.store.tip();
         if !self.history.rules().commits_to_past() || state.blocks().is_some() {
             return Ok(None);
         }
@@ -84,7 +85,8 @@ impl<'a> Past<'a> {
             }
             report(why);
             sleep(RETRY_AFTER).await;
-            let (set, height) = (&self.history.epoch().set, self.store.tip().0.height);
+            let set = &self.history.epoch().set;
+            let height = self.store.tip().0.height;
             // The next attempt finds out whether ids are still missing.
             let _ = block_tree::complete(self.store, source, set, height).await;
         }
@@ -139,7 +141,8 @@ mod tests {
 
     #[tokio::test(flavor = "multi_thread")]
     async fn a_validator_repairs_blocks_while_it_waits_and_a_single_one_does_not_wait() {
-        let (federation, upgraded) = (Federation::new(4), Federation::newest(4));
+        let federation = Federation::new(4);
+        let upgraded = Federation::newest(4);
         let memory = Arc::new(MemoryStore::new(&federation.genesis));
         let store: Arc<dyn Store> = Arc::<MemoryStore>::clone(&memory);
         let [_, _, last] = [(); 3].map(|()| federation.commit(&*store, &[]));
@@ -153,8 +156,8 @@ mod tests {
         let with_backup = Past { pruner: Some(&pruner), ..past(true) };
         assert_eq!(with_backup.try_add().unwrap().as_deref(), Some(FETCHES_IDS));
 
-        let (repaired, voters) =
-            (Arc::new(Notify::new()), Arc::new(History::founded(&federation.genesis)));
+        let repaired = Arc::new(Notify::new());
+        let voters = Arc::new(History::founded(&federation.genesis));
         let written = Arc::clone(&repaired);
         let repair = Repair {
             source: Arc::new(Holder(last)),

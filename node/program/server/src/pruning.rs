@@ -64,11 +64,13 @@ pub(crate) async fn run(
 ) {
     let takes_snapshots =
         node.config.snapshot_min_outputs.is_some() && node.store.snapshots().is_some();
-    let (mut stuck, mut scarce) = (0, 0);
+    let mut stuck = 0;
+    let mut scarce = 0;
     loop {
         let before = node.query.height();
         sleep(ROUND_EVERY).await;
-        let (tip, history) = (node.query.height(), node.query.history());
+        let tip = node.query.height();
+        let history = node.query.history();
         stuck = if tip == before && status.borrow().best_peer > tip.0 { stuck + 1 } else { 0 };
         let is_behind = stuck > 0
             || history.rules().has_erasure() && status.borrow().best_peer > tip.0 + KEPT_BLOCKS;
@@ -87,8 +89,8 @@ pub(crate) async fn run(
         let ranges: Vec<_> = answers.into_iter().flatten().collect();
         let is_offered = ranges.iter().any(|(_, it)| it.after <= tip);
         let Round { status: pruning, is_left_behind, is_next_scarce } = block_in_place(|| {
-            let (all_answered, sinks) =
-                (ranges.len() == others.len(), status.borrow().sinks.clone());
+            let all_answered = ranges.len() == others.len();
+            let sinks = status.borrow().sinks.clone();
             node.pruner.round(&Facts {
                 history: &history,
                 ranges,

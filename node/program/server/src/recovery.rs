@@ -164,7 +164,8 @@ impl ChainRecovery {
     }
 
     fn register(&self, key: &PublicKey) -> Result<Option<Vec<u8>>, SignerError> {
-        let (federation, height) = (self.query.history().tip(), self.query.height());
+        let federation = self.query.history().tip();
+        let height = self.query.height();
         self.member.sign_with(|it| federation.record().registration_for_recovery(key, height, it))
     }
 
@@ -181,7 +182,8 @@ impl ChainRecovery {
 
     /// What a document has to take into account of this validator.
     fn report(&self, without: &[String]) -> Result<Report, String> {
-        let (epoch, (tip, _)) = (self.epoch()?, self.store.tip());
+        let epoch = self.epoch()?;
+        let (tip, _) = self.store.tip();
         let promised = self.promise.read(tip.height.next())?;
         let mut precommitted = epoch.chain.precommitted().map_err(|error| error.to_string())?;
         precommitted.extend(&promised.precommitted);
@@ -212,9 +214,10 @@ impl ChainRecovery {
     }
 
     fn check_no_quorum(&self, without: &[String]) -> Result<(), String> {
-        match self.sees_quorum(without) {
-            true => Err("it sees a quorum: the federation goes on without a recovery".to_owned()),
-            false => Ok(()),
+        if self.sees_quorum(without) {
+            Err("it sees a quorum: the federation goes on without a recovery".to_owned())
+        } else {
+            Ok(())
         }
     }
 

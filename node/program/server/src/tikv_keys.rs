@@ -65,7 +65,8 @@ impl TikvKeys {
     /// When TiKV does not answer, or no chain has the prefix.
     pub fn open(config: &TikvConfig) -> Result<Self, Failure> {
         let client = client_of(config)?;
-        let (prefix, name) = (config.prefix.clone(), config.prefix.clone());
+        let prefix = config.prefix.clone();
+        let name = config.prefix.clone();
         let found = client.wait(|client| async move { Space::inspect(client, &name).await });
         let (space, chain) = found.map_err(|error| claim_failure(&error))?.ok_or_else(|| {
             Failure::general(format!("TiKV has no ledger with the prefix {prefix:?}")).advise(
@@ -114,7 +115,8 @@ impl TikvKeys {
     ) -> Result<usize, Failure> {
         let ranges = self.list(part)?;
         if let Some(used) = ranges.iter().find(|range| range.is_in_use()) {
-            let (path, age) = (&used.path, used.unused_for.unwrap_or_default().as_secs());
+            let path = &used.path;
+            let age = used.unused_for.unwrap_or_default().as_secs();
             return Err(Failure::general(format!(
                 "a node used {path} {age} s ago, so nothing was deleted: keys can be deleted {} s after their node has stopped",
                 presence::LIFETIME.as_secs()
@@ -157,7 +159,8 @@ async fn ranges_of(space: Space) -> Result<Vec<KeyRange>, CallError> {
             paths.push(part);
         }
     }
-    let (ages, now) = (presence::ages(&space).await?, space.client().now_ms().await?);
+    let ages = presence::ages(&space).await?;
+    let now = space.client().now_ms().await?;
     let mut ranges = vec![];
     for path in paths {
         let keys = space.below(&path);

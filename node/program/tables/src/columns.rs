@@ -120,7 +120,8 @@ pub(super) fn decide(
     options: &Options,
     doubts: &mut Vec<String>,
 ) -> Result<Vec<Column>, String> {
-    let (stated, mut columns) = (stated(table, options)?, Vec::new());
+    let stated = stated(table, options)?;
+    let mut columns = Vec::new();
     let common = options.date.iter().rfind(|it| it.column.is_none()).map(|it| it.style);
     let (date_columns, has_codes) = survey_dates(table, &stated);
     let names_column = date_columns > 1 || common.is_some() || table.grid.sheet.is_some();
@@ -206,9 +207,10 @@ fn without_currency(
 ) -> Stated {
     let had_currency = stated.choice == Some(Choice::Number)
         && currencies::remove(rows, at).map_err(|why| whys.push(why)).unwrap_or(false);
-    match had_currency && stated.wanted == Some(FieldType::Decimal) {
-        true => Stated { choice: None, ..stated.clone() },
-        false => stated.clone(),
+    if had_currency && stated.wanted == Some(FieldType::Decimal) {
+        Stated { choice: None, ..stated.clone() }
+    } else {
+        stated.clone()
     }
 }
 
@@ -224,7 +226,8 @@ fn kind_with_flags(cells: &[(u64, &Cell)], stated: &Stated, hints: Hints) -> Res
 fn warning(kind: Kind, cells: &[(u64, &Cell)], meaning: Meaning, name: &str) -> Option<String> {
     match kind {
         Kind::Text => {
-            let (text, flag) = (unread_date(cells, meaning)?, quoted(&format!("{name}=ORDER")));
+            let text = unread_date(cells, meaning)?;
+            let flag = quoted(&format!("{name}=ORDER"));
             Some(format!(
                 "values such as {text:?} stay text: --date {flag} makes dates or says why not"
             ))
@@ -245,7 +248,8 @@ fn warning(kind: Kind, cells: &[(u64, &Cell)], meaning: Meaning, name: &str) -> 
 
 /// How many columns have dates as texts, and whether one of them may have codes instead.
 fn survey_dates(table: &Table, stated: &[Stated]) -> (usize, bool) {
-    let (mut count, mut has_codes) = (0, false);
+    let mut count = 0;
+    let mut has_codes = false;
     for (at, name) in table.names.iter().enumerate() {
         let texts = table.grid.rows.iter().filter_map(|row| match row.cell(at) {
             Cell::Text(text, _) => Some((row.number, text.as_str())),
@@ -379,9 +383,11 @@ fn name_for_flags(table: &Table, at: usize) -> String {
 
 /// The field of a column that `--field` does not name.
 fn own_field(table: &Table, at: usize, stated: &[Stated]) -> Result<String, String> {
-    let (name, flag) = (&table.names[at], name_for_flags(table, at));
+    let name = &table.names[at];
+    let flag = name_for_flags(table, at);
     let flags = |field: &str| {
-        let (rename, omit) = (quoted(&format!("{flag}={field}")), quoted(&format!("{flag}=")));
+        let rename = quoted(&format!("{flag}={field}"));
+        let omit = quoted(&format!("{flag}="));
         format!("--field {rename} names its field, --field {omit} leaves it out")
     };
     let allowed = name.replace(['.', '\0'], " ").trim_start_matches('$').replace('=', " ");
@@ -420,8 +426,10 @@ fn settle(
     (meaning, hidden): (Meaning, Option<Hidden>),
     name: &str,
 ) -> Vec<String> {
-    let (flag, omit) = (quoted(name), quoted(&format!("{name}=")));
-    let (mut lost, mut undecided) = (BTreeMap::<String, Vec<u64>>::new(), None);
+    let flag = quoted(name);
+    let omit = quoted(&format!("{name}="));
+    let mut lost = BTreeMap::<String, Vec<u64>>::new();
+    let mut undecided = None;
     for row in rows {
         let number = row.number;
         let mut cell = match row.cell(at) {
@@ -463,7 +471,8 @@ fn settle(
         row.set(at, cell);
     }
     let message = |(why, rows): (String, Vec<u64>)| {
-        let (named, list) = (named_rows(&rows), row_list(&rows));
+        let named = named_rows(&rows);
+        let list = row_list(&rows);
         format!("{named}: {why}; --field {omit} leaves the column out, --skip {list} the rows")
     };
     lost.into_iter().map(message).chain(undecided).collect()
@@ -490,10 +499,14 @@ fn reading_doubt(value: &Cell, reading: &Reading, flag: &str) -> String {
 
 /// `names_column` says that `--date` needs the column, because it would also affect others.
 fn with_flags(doubt: &Doubt, name: &str, names_column: bool, wanted: Option<FieldType>) -> String {
-    let (flag, mut message) = (quoted(name), doubt.why.clone());
-    let date = |order: &DateOrder| match names_column || doubt.needs_column {
-        true => format!("--date {}", quoted(&format!("{name}={}", order.name()))),
-        false => format!("--date {}", order.name()),
+    let flag = quoted(name);
+    let mut message = doubt.why.clone();
+    let date = |order: &DateOrder| {
+        if names_column || doubt.needs_column {
+            format!("--date {}", quoted(&format!("{name}={}", order.name())))
+        } else {
+            format!("--date {}", order.name())
+        }
     };
     if !doubt.orders.is_empty() {
         let flags: Vec<String> = doubt.orders.iter().map(date).collect();

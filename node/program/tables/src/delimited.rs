@@ -88,7 +88,8 @@ pub(super) fn read(text: &str, options: &Options) -> Result<Grid, String> {
     };
     let dialect = Dialect { separator, quotes: options.quotes };
     let width = usual_width(text, dialect, 1).map_or(1, |(_, width)| width);
-    let (mut grid, mut has_bare_cells) = (Grid::default(), false);
+    let mut grid = Grid::default();
+    let mut has_bare_cells = false;
     for Record { line, fields } in records(text, dialect) {
         let number = line + first_line;
         if let Some(fault) = dialect.fault(&fields, width) {
@@ -141,7 +142,8 @@ fn separator(text: &str, options: &Options) -> Result<Separator, String> {
         *it != best && score(*it).is_some_and(|it| it.0 == alike && (best == ',' || it.1 == width))
     };
     if let Some(rival) = USUAL.into_iter().find(is_rival).filter(|_| alike > 1) {
-        let (best, rival) = (flag(best), flag(rival));
+        let best = flag(best);
+        let rival = flag(rival);
         return Err(format!(
             "two characters may separate its columns: --separator {best} or --separator {rival} says which"
         ));
@@ -151,16 +153,17 @@ fn separator(text: &str, options: &Options) -> Result<Separator, String> {
     let is_stated = options.header.is_some() || options.no_header;
     let is_list = lines.iter().all(is_prose) && !lines[0].contains(best);
     let is_quoted = lines.iter().any(|line| line.contains(&format!("{best} \"")));
-    match is_list
+    if is_list
         && !is_stated
         && !is_quoted
         && text.trim_start().lines().nth(1) == lines.get(1).copied()
     {
-        true => Err(format!(
+        Err(format!(
             "its first row may be a title, or name its only column: --separator {} or --separator none says which",
             flag(best)
-        )),
-        false => Ok(Separator(Some(best))),
+        ))
+    } else {
+        Ok(Separator(Some(best)))
     }
 }
 
@@ -233,9 +236,11 @@ impl Dialect {
 
     /// The text up to the closing mark, and what follows that.
     fn enclosed(self, inner: &str) -> Option<(String, &str)> {
-        let (mut text, mut characters) = (String::new(), inner.chars());
+        let mut text = String::new();
+        let mut characters = inner.chars();
         loop {
-            let (character, rest) = (characters.next()?, characters.as_str());
+            let character = characters.next()?;
+            let rest = characters.as_str();
             match character {
                 '\\' if self.quotes == Some(Quotes::Backslash) && rest.starts_with(['"', '\\']) => {
                     text.extend(characters.next());
@@ -300,7 +305,8 @@ impl Dialect {
         };
         let count = |text: &str| text.matches(separator).count();
         let is_tight = |(at, mark): (usize, &str)| {
-            let (front, rest) = (&text[..at], &text[at + mark.len()..]);
+            let front = &text[..at];
+            let rest = &text[at + mark.len()..];
             !(rest.starts_with([' ', '\n']) || (separator == ',' && is_in_amount(front, rest)))
         };
         at + count(first) < width
@@ -313,7 +319,8 @@ impl Dialect {
 /// Whether the comma between two texts is that of `$1,200` or of `about 1,200 pieces`.
 fn is_in_amount(front: &str, rest: &str) -> bool {
     let is_digit = |c: char| c.is_ascii_digit();
-    let (before, after) = (front.trim_end_matches(is_digit), rest.trim_start_matches(is_digit));
+    let before = front.trim_end_matches(is_digit);
+    let after = rest.trim_start_matches(is_digit);
     (1..=3).contains(&(front.len() - before.len()))
         && rest.len() - after.len() == 3
         && (before.ends_with(['$', '£', '€', '¥', '₹'])

@@ -31,7 +31,8 @@ pub(super) fn find(rows: &[Row], stated: Option<u64>) -> Result<usize, String> {
         }
         None => Ok(head),
         Some(other) => {
-            let (one, other) = (rows[head.min(other)].number, rows[head.max(other)].number);
+            let one = rows[head.min(other)].number;
+            let other = rows[head.max(other)].number;
             Err(format!("row {one} or row {other} may name the columns: --header ROW says which"))
         }
     }

@@ -124,7 +124,9 @@ impl<R: BufRead> Items<R> {
     /// The rest of an object, up to its closing brace.
     fn object(&mut self) -> Result<Vec<u8>, ItemError> {
         let mut item = vec![b'{'];
-        let (mut depth, mut quoted, mut escaped) = (1_usize, false, false);
+        let mut depth = 1_usize;
+        let mut quoted = false;
+        let mut escaped = false;
         while depth > 0 {
             let Some(byte) = self.byte()? else {
                 return Err(self.wrong("the transaction has no end: the file was cut short"));

@@ -112,9 +112,10 @@ impl Serialize for Json {
 /// Compact, or with `{:#}` over several lines.
 impl fmt::Display for Json {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let text = match f.alternate() {
-            true => serde_json::to_string_pretty(self),
-            false => serde_json::to_string(self),
+        let text = if f.alternate() {
+            serde_json::to_string_pretty(self)
+        } else {
+            serde_json::to_string(self)
         };
         f.write_str(&text.map_err(|_| fmt::Error)?)
     }

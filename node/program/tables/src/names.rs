@@ -69,7 +69,8 @@ pub(super) fn is_usual_name(text: &str) -> bool {
 
 /// The words of `Unit price`, `unit_price` or `unitPrice`, in lower case.
 pub(super) fn words(text: &str) -> Vec<String> {
-    let (mut spaced, mut before) = (String::new(), ' ');
+    let mut spaced = String::new();
+    let mut before = ' ';
     for character in text.chars() {
         if character.is_uppercase() && before.is_lowercase() {
             spaced.push(' ');

@@ -100,9 +100,10 @@ pub(super) fn in_digits(number: &str) -> String {
     let (sign, front) = front.strip_prefix('-').map_or(("", front), |rest| ("-", rest));
     let (whole, fraction) = front.split_once('.').unwrap_or((front, ""));
     let places = usize::from(exponent.unsigned_abs());
-    let (digits, point) = match exponent < 0 {
-        true => (format!("{}{whole}{fraction}", "0".repeat(places)), whole.len()),
-        false => (format!("{whole}{fraction:0<places$}"), whole.len() + places),
+    let (digits, point) = if exponent < 0 {
+        (format!("{}{whole}{fraction}", "0".repeat(places)), whole.len())
+    } else {
+        (format!("{whole}{fraction:0<places$}"), whole.len() + places)
     };
     let (whole, fraction) = digits.split_at(point);
     let mark = if fraction.is_empty() { "" } else { "." };
@@ -153,19 +154,19 @@ fn written(sign: &str, whole: &str, fraction: Option<&str>) -> String {
 fn without_exponent(value: &str, decimal: Decimal) -> Option<String> {
     let (front, exponent) =
         value.split_once(['E', 'e']).filter(|it| it.1.starts_with(['+', '-']) && it.1.len() > 2)?;
-    let (exponent, mark) = (exponent.parse::<i8>().ok()?, decimal.char());
+    let exponent = exponent.parse::<i8>().ok()?;
+    let mark = decimal.char();
     let (sign, front) = front.strip_prefix('-').map_or(("", front), |rest| ("-", rest));
     let (whole, fraction) = front.split_once(mark).unwrap_or((front, ""));
     if whole.len() != 1 || !whole.bytes().chain(fraction.bytes()).all(|it| it.is_ascii_digit()) {
         return None;
     }
     let places = usize::from(exponent.unsigned_abs());
-    let plain = match exponent < 0 {
-        true => format!("{sign}0{mark}{}{whole}{fraction}", "0".repeat(places - 1)),
-        false => {
-            let (moved, rest) = fraction.split_at_checked(places)?;
-            format!("{sign}{whole}{moved}{mark}{rest}")
-        }
+    let plain = if exponent < 0 {
+        format!("{sign}0{mark}{}{whole}{fraction}", "0".repeat(places - 1))
+    } else {
+        let (moved, rest) = fraction.split_at_checked(places)?;
+        format!("{sign}{whole}{moved}{mark}{rest}")
     };
     // The format fills the decimals with zeros.
     Some(plain.trim_end_matches('0').trim_end_matches(mark).to_owned())

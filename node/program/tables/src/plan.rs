@@ -158,7 +158,8 @@ impl Plan {
         if table.grid.rows.is_empty() && doubts.is_empty() {
             return Err("--last, --skip or --hidden leaves no row with an asset".to_owned());
         }
-        let (mut assets, mut empty) = (Vec::with_capacity(table.grid.rows.len()), Vec::new());
+        let mut assets = Vec::with_capacity(table.grid.rows.len());
+        let mut empty = Vec::new();
         for row in &table.grid.rows {
             let data = columns::data(&columns, row);
             let data = data.map_err(|why| format!("row {}: {why}", row.number))?.to_string();
@@ -174,7 +175,8 @@ impl Plan {
             assets.push(Asset { earlier, ..asset });
         }
         if doubts.is_empty() && !empty.is_empty() {
-            let (rows, list) = (named_rows(&empty), row_list(&empty));
+            let rows = named_rows(&empty);
+            let list = row_list(&empty);
             doubts.push(format!(
                 "{rows}: all values are in columns that are left out: --skip {list} leaves out the rows, \
                  --keep {list} makes empty assets"

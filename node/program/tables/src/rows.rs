@@ -75,8 +75,10 @@ pub(super) fn select(table: &mut Table, options: &Options) -> Vec<String> {
 
 fn doubtful<'a>(table: &'a Table, options: &Options) -> Vec<(&'a Row, Reason)> {
     let rows = &table.grid.rows;
-    let (usual, merged) = (Usual::of(table), merged(table));
-    let (mut totals, mut found) = (Totals::new(table.names.len()), Vec::<(&Row, Reason)>::new());
+    let usual = Usual::of(table);
+    let merged = merged(table);
+    let mut totals = Totals::new(table.names.len());
+    let mut found = Vec::<(&Row, Reason)>::new();
     let shifted = shifted_payments(table, options);
     for (at, row) in rows.iter().enumerate() {
         let before = at.checked_sub(1).map(|at| rows[at].number);
@@ -270,9 +272,10 @@ impl<'a> Usual<'a> {
         let mut words = text.trim_matches(['(', ')']).split(' ');
         let is_count = words.next().is_some_and(|it| it.parse::<u64>().is_ok())
             && words.next().is_some_and(|it| matches!(it, "row" | "rows" | "row(s)"));
-        let is_unusual = match self.has_codes[at] {
-            true => !is_code(cell),
-            false => (self.is_dense && !is_entry) || (is_apart && self.names.len() > 1),
+        let is_unusual = if self.has_codes[at] {
+            !is_code(cell)
+        } else {
+            (self.is_dense && !is_entry) || (is_apart && self.names.len() > 1)
         };
         filled.next().is_none() && (is_count || is_unusual)
     }
@@ -294,7 +297,8 @@ impl Reason {
         };
         let numbers: Vec<u64> = rows.iter().map(|row| row.number).collect();
         let example = rows[0].filled().next().map_or("", |(_, cell)| cell.shown());
-        let (list, them) = (row_list(&numbers), if rows.len() == 1 { "it" } else { "them" });
+        let list = row_list(&numbers);
+        let them = if rows.len() == 1 { "it" } else { "them" };
         let or_last =
             last.filter(|last| *last < numbers[0]).map(|last| format!(" or --last {last}"));
         format!(

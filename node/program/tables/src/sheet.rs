@@ -107,9 +107,10 @@ impl Sheet {
         if text.chars().all(is_blank) {
             return Err("it is empty".to_owned());
         }
-        match options.separator.is_none() && is_json(text)? {
-            true => objects(text, options).map(Self::Objects),
-            false => Table::of(delimited::read(text, options)?, options).map(Self::Table),
+        if options.separator.is_none() && is_json(text)? {
+            objects(text, options).map(Self::Objects)
+        } else {
+            Table::of(delimited::read(text, options)?, options).map(Self::Table)
         }
     }
 }
@@ -124,12 +125,14 @@ impl Table {
         grid.fill_merged();
         let rows = grid.rows.split_off(head.map_or(0, |head| head + 1));
         let head = std::mem::replace(&mut grid.rows, rows).pop();
-        let (mut names, mut lost_names) = (Vec::new(), Vec::new());
+        let mut names = Vec::new();
+        let mut lost_names = Vec::new();
         for (at, cell) in head.iter().flat_map(Row::filled) {
             names.resize(at + 1, String::new());
-            match cell.lacks_value() {
-                true => lost_names.push(at),
-                false => cell.shown().clone_into(&mut names[at]),
+            if cell.lacks_value() {
+                lost_names.push(at)
+            } else {
+                cell.shown().clone_into(&mut names[at])
             }
         }
         let head = head.map(|row| row.number);
@@ -210,13 +213,14 @@ fn is_json(text: &str) -> Result<bool, String> {
         matches!(line, "{" | "[") || matches!(value, Ok(Json::Object(_) | Json::Array(_)))
     };
     let next: Vec<&str> = lines.take(FIRST_ROWS).collect();
-    match next.first().is_some_and(|line| is_object(line))
+    if next.first().is_some_and(|line| is_object(line))
         || 2 * next.iter().filter(|it| is_object(it)).count() > next.len()
     {
-        true => Err(format!(
+        Err(format!(
             "it seems to be JSON below the line {first:?}: remove that line, or --separator none reads a column of texts"
-        )),
-        false => Ok(false),
+        ))
+    } else {
+        Ok(false)
     }
 }
 
@@ -224,8 +228,10 @@ fn is_json(text: &str) -> Result<bool, String> {
 /// file that has several on a line.
 fn objects(text: &str, options: &Options) -> Result<Vec<(u64, String)>, String> {
     let text = json_lines(text).collect::<Vec<_>>().join("\n");
-    let (mut items, mut found) = (Items::new(text.as_bytes()), Vec::new());
-    let (mut line, mut end) = (1, 0);
+    let mut items = Items::new(text.as_bytes());
+    let mut found = Vec::new();
+    let mut line = 1;
+    let mut end = 0;
     let lines = |bytes: &[u8]| memchr::memchr_iter(b'\n', bytes).count() as u64;
     while let Some(item) = items
         .next_item()

@@ -89,9 +89,12 @@ fn check(cases: &[Case<'_>], content: impl Fn(&str) -> Vec<u8>) {
 fn without_marks(json: &str) -> String {
     let json = json.replace("\\\"", "”");
     let parts: Vec<&str> = json.split('"').collect();
-    let piece = |(at, part): (usize, &&str)| match at % 2 == 1 && !parts[at + 1].starts_with(':') {
-        true => format!("'{part}'"),
-        false => (*part).to_owned(),
+    let piece = |(at, part): (usize, &&str)| {
+        if at % 2 == 1 && !parts[at + 1].starts_with(':') {
+            format!("'{part}'")
+        } else {
+            (*part).to_owned()
+        }
     };
     parts.iter().enumerate().map(piece).collect()
 }

@@ -70,7 +70,8 @@ impl Totals {
         for sums in [&mut self.all, &mut self.section] {
             sums.rows += 1;
             for (at, values, has_digit) in &cells {
-                let (column, [point, comma]) = (&mut sums.columns[*at], values.unwrap_or_default());
+                let column = &mut sums.columns[*at];
+                let [point, comma] = values.unwrap_or_default();
                 column.filled += 1;
                 column.with_digits += usize::from(*has_digit);
                 column.sums = [column.sums[0] + point, column.sums[1] + comma];
@@ -147,8 +148,8 @@ impl Totals {
                 .is_some_and(|(at, _)| self.all.columns[..at].iter().any(is_usual));
             let are_sums = |rows| !numbers.is_empty() && sums_of(rows) == numbers.len();
 
-            let (large, are_words) =
-                (self.large_sums(&numbers), texts.iter().all(|it| !it.1.has_digit()));
+            let large = self.large_sums(&numbers);
+            let are_words = texts.iter().all(|it| !it.1.has_digit());
             // A small quantity within a list is often the sum of those above it.
             let is_chance = !is_last && !is_rare && numbers.len() == 1;
             return match texts[..] {

@@ -444,9 +444,10 @@ fn identifiers(texts: &[Text<'_>], decimal: Decimal, hints: Hints) -> Option<Dou
 fn equal_numbers(texts: &[Text<'_>], decimal: Decimal) -> Option<Doubt> {
     let mut spellings = HashMap::new();
     texts.iter().find_map(|(row, text)| {
-        let shortest = match text.contains(decimal.char()) {
-            true => text.trim_end_matches('0').trim_end_matches(decimal.char()),
-            false => *text,
+        let shortest = if text.contains(decimal.char()) {
+            text.trim_end_matches('0').trim_end_matches(decimal.char())
+        } else {
+            *text
         };
         let other = *spellings.entry(shortest).or_insert(*text);
         let what = || format!("and {other:?} would be the same number");

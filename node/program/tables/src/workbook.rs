@@ -44,12 +44,14 @@ pub(super) fn read(bytes: Vec<u8>, wanted: Option<&str>) -> Result<Grid, String>
     let names: Vec<&str> = sheets.iter().map(|sheet| sheet.name.as_str()).collect();
     let names = names.join(", ");
     if let Some(wanted) = wanted {
-        return match sheets.iter().any(|sheet| sheet.name == wanted) {
-            true => workbook.read(wanted)?.into_grid(wanted),
-            false => Err(format!("there is no sheet {wanted:?}, only {names}")),
+        return if sheets.iter().any(|sheet| sheet.name == wanted) {
+            workbook.read(wanted)?.into_grid(wanted)
+        } else {
+            Err(format!("there is no sheet {wanted:?}, only {names}"))
         };
     }
-    let (mut used, mut first) = (Vec::new(), None);
+    let mut used = Vec::new();
+    let mut first = None;
     for sheet in sheets.iter().filter(|sheet| sheet.visible == SheetVisible::Visible) {
         let stored = workbook.read(&sheet.name);
         let stored = stored.map_err(|why| format!("sheet {:?}: {why}", sheet.name))?;

@@ -160,9 +160,10 @@ impl Executed {
     /// Whether the header says what executing the block gives.
     fn matches(&self, header: &Header) -> Result<(), HeaderFault> {
         block::matches_on(&AllCores, header, self.decided())?;
-        match is_named(header, self.link.as_ref()) {
-            true => Ok(()),
-            false => Err(HeaderFault::Outcome("federation")),
+        if is_named(header, self.link.as_ref()) {
+            Ok(())
+        } else {
+            Err(HeaderFault::Outcome("federation"))
         }
     }
 }
@@ -322,7 +323,9 @@ impl Executor {
         if !self.has_work() {
             return Ok(None);
         }
-        let (mut candidates, mut bytes, mut to) = (Vec::new(), 0, None);
+        let mut candidates = Vec::new();
+        let mut bytes = 0;
+        let mut to = None;
         for entry in &self.log {
             let count = candidates.len() + entry.candidates.len();
             bytes += entry.bytes;
@@ -540,7 +543,8 @@ impl Executor {
     /// Starts the rest of the work on a valid block. It reads nothing more from the store, and changes nothing.
     fn accept(&self, executed: Executed) -> ValidBlock {
         let Executed { candidates, decisions, federation, link: _ } = executed;
-        let (transactions, (_, state)) = (Arc::clone(&candidates), self.tip());
+        let transactions = Arc::clone(&candidates);
+        let (_, state) = self.tip();
         let storable = Job::start(candidates.len(), move || Storable {
             body: transactions.iter().map(|one| Arc::clone(one.bytes())).collect(),
             ids: transactions.iter().map(id_of).collect(),

@@ -244,7 +244,10 @@ impl Journal {
             guard: Guard::default(),
         };
         let owner = Owner { chain, key };
-        let (page, page_is_dirty, pending, synced) = (0, true, Vec::new(), 0);
+        let page = 0;
+        let page_is_dirty = true;
+        let pending = Vec::new();
+        let synced = 0;
         let maybe_torn = Height(0);
         let mut journal = Self {
             disk,

@@ -73,7 +73,8 @@ impl Repair {
 
     /// Requests all damaged blocks from one peer.
     async fn replace_damaged(&self, peer: Peer, has_failed: &mut bool) {
-        let (mut next, mut unanswered) = (Height(0), 0);
+        let mut next = Height(0);
+        let mut unanswered = 0;
         while unanswered < UNANSWERED_MAX {
             let damaged = self.store.damaged().into_iter().find(|height| *height >= next);
             let Some(height) = damaged else { return };
@@ -105,7 +106,8 @@ impl Repair {
     /// Requests blocks before the snapshot from one peer, for [`LOOK_EVERY`] at most. Returns whether the peer has
     /// provided any.
     async fn backfill(&self, peer: Peer, has_failed: &mut bool) -> bool {
-        let (watch, first) = (Stopwatch::start(), first_absent(&*self.store));
+        let watch = Stopwatch::start();
+        let first = first_absent(&*self.store);
         let mut next = first;
         while let Some(height) = next.filter(|_| watch.elapsed() < LOOK_EVERY) {
             let blocks = self.fetch(peer, height).await;
@@ -136,7 +138,8 @@ impl Repair {
         &self,
         mut groups: impl Iterator<Item = &'a [Block]>,
     ) -> (usize, Option<StoreError>) {
-        let (history, mut count) = ((self.history)(), 0);
+        let history = (self.history)();
+        let mut count = 0;
         let store = |group: &[Block]| {
             let mut verified = 0;
             let verdict = group.iter().try_for_each(|block| {
@@ -212,8 +215,8 @@ mod tests {
         forged.certificate.signatures.truncate(2);
         store.faults.write().damaged = [1, 2, 3].map(Height).into();
         let written = Arc::new(Mutex::new(Vec::new()));
-        let (heights, history) =
-            (Arc::clone(&written), Arc::new(History::founded(&federation.genesis)));
+        let heights = Arc::clone(&written);
+        let history = Arc::new(History::founded(&federation.genesis));
         let repair = Repair {
             source: Arc::new(Holder(vec![forged, sound])),
             store,

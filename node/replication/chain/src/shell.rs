@@ -173,7 +173,8 @@ pub struct BlockInbox {
 impl BlockInbox {
     /// Offers a block. It is verified, and stored if it is the next one.
     pub fn put(&self, block: Block) {
-        let (from, height) = (self.me, block.header.height);
+        let from = self.me;
+        let height = block.header.height;
         self.inbox.put(Event::Blocks { from, height, blocks: vec![block] });
     }
 }
@@ -440,7 +441,8 @@ impl Shell {
         };
         parts.mesh.serve(Channel::Blocks, Arc::new(blocks));
 
-        let (mesh, events) = (parts.mesh.clone(), parts.mesh.events());
+        let mesh = parts.mesh.clone();
+        let events = parts.mesh.events();
         let history = parts.history.clone();
         let repair = Repair {
             source: parts.mesh.clone(),
@@ -595,7 +597,9 @@ impl<H: Host> Chain<H> {
         let (signing, signer) = SigningState::new(role, &mut start);
         let ChainStart { history, set, tip, log_wait, executor, clock, metrics } = start;
         let direct = me.filter(|_| history.rules().has_direct_path()).map(|me| {
-            let (set, me, epoch) = (set.clone(), me.peer(), history.epoch().made);
+            let set = set.clone();
+            let me = me.peer();
+            let epoch = history.epoch().made;
             DirectPath::new(&cairn_consensus::direct::Start {
                 set,
                 me,

@@ -68,7 +68,8 @@ impl Report {
             1 => true,
             _ => return Err(malformed),
         };
-        let (height, voted) = (Height(reader.u64()?), Height(reader.u64()?));
+        let height = Height(reader.u64()?);
+        let voted = Height(reader.u64()?);
         // Earlier programs end here.
         let has_key = !reader.is_done() && reader.u8()? == 1;
         let key = has_key.then(|| reader.array().map(PublicKey)).transpose()?;

@@ -61,7 +61,8 @@ impl Turns {
     /// The validators that lose their turns. They have less than a third of the power, so that a correct
     /// validator remains whoever is blamed.
     pub fn passed_over(&self, set: &ValidatorSet) -> Vec<Peer> {
-        let (mut passed_over, mut power) = (Vec::new(), 0);
+        let mut passed_over = Vec::new();
+        let mut power = 0;
         for (peer, _) in self.worst_first().into_iter().filter(|(_, score)| *score > FAILURE) {
             let Some(validator) = set.validators().get(usize::from(peer)) else { continue };
             if !reaches_thirds(power + validator.power, set.total_power(), 1) {
@@ -77,7 +78,8 @@ impl Turns {
     pub fn proposers(&self, set: &ValidatorSet, height: Height) -> Vec<Peer> {
         let count = set.validators().len();
         let mut order: Vec<_> = (0..).take(count).map(|at| proposer(height.0, at, count)).collect();
-        let (first, cycle) = (order[0], height.0 / count as u64);
+        let first = order[0];
+        let cycle = height.0 / count as u64;
         let is_tried = |peer: &Peer| {
             *peer == first && cycle.is_multiple_of(4 << self.0[peer].div_ceil(FAILURE))
         };
@@ -123,7 +125,8 @@ mod tests {
 
     #[test]
     fn a_proposer_that_keeps_failing_is_tried_ever_less_and_returns_with_one_block() {
-        let (set, mut turns) = (set(&[1; 4]), Turns::default());
+        let set = set(&[1; 4]);
+        let mut turns = Turns::default();
         assert_eq!(run(&mut turns, &set, [1, 4], &[2]), 1);
         assert!(turns.passed_over(&set).is_empty(), "once is no reason");
         assert_eq!(run(&mut turns, &set, [5, 8], &[2]), 1);
@@ -148,7 +151,8 @@ mod tests {
             (&[1; 40],      &[0, 2, 4, 6, 8, 10, 12, 14, 16, 18], SCORES_MAX),
         ];
         for (powers, failing, expected) in table {
-            let (set, mut turns) = (set(powers), Turns::default());
+            let set = set(powers);
+            let mut turns = Turns::default();
             run(&mut turns, &set, [1, 200], failing);
             let passed_over = turns.passed_over(&set);
             assert_eq!(passed_over.len(), expected, "{powers:?}, {failing:?}");

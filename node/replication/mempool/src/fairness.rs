@@ -124,7 +124,8 @@ mod tests {
 
     /// Each item is the letter of its client, and its cost. A `-` serves one item.
     fn served(script: &[(char, usize)]) -> String {
-        let (mut queue, mut order) = (FairQueue::default(), String::new());
+        let mut queue = FairQueue::default();
+        let mut order = String::new();
         for &(client, cost) in script {
             match client {
                 '-' => order.extend(queue.pop()),
@@ -138,7 +139,9 @@ mod tests {
 
     #[test]
     fn clients_get_equal_work() {
-        let (a, b, serve) = (('a', 1), ('b', 1), ('-', 0));
+        let a = ('a', 1);
+        let b = ('b', 1);
+        let serve = ('-', 0);
         #[rustfmt::skip]
         let table: [(&[_], _, _); _] = [
             (&[a, a, a, b, b],                     "ababa",  "they take turns"),

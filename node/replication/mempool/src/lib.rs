@@ -417,7 +417,8 @@ impl Mempool {
     /// Appends queued transactions: immediately if no append is in progress, else in larger
     /// batches.
     async fn flush(self: Arc<Self>) {
-        let (mut mode, mut stopping) = (self.mode.subscribe(), self.stopping.subscribe());
+        let mut mode = self.mode.subscribe();
+        let mut stopping = self.stopping.subscribe();
         let mut orders = self.order.subscribe();
         loop {
             let permit = Arc::clone(&self.appends).acquire_owned().await;
@@ -451,7 +452,8 @@ impl Mempool {
 
     /// Appends one batch; retries until the log accepts it or none of its transactions is pending.
     async fn append(self: Arc<Self>, mut taken: TakenBatch, permit: OwnedSemaphorePermit) {
-        let (mut orders, mut stopping) = (self.order.subscribe(), self.stopping.subscribe());
+        let mut orders = self.order.subscribe();
+        let mut stopping = self.stopping.subscribe();
         let mut backoff = BACKOFF;
         while !taken.batch.transactions.is_empty() && !*stopping.borrow() {
             let order = orders.borrow_and_update().clone();

@@ -370,9 +370,10 @@ impl MempoolState {
     /// Queues an entry in the turn of its client, and after its prerequisites from other clients.
     fn enqueue(&mut self, entry_id: EntryId) {
         let pending = &self.pending[&entry_id.0];
-        let after = match self.queue.ends_with(pending.client) {
-            true => None,
-            false => self.pending_prerequisites(pending).map(|id| self.pending[&id].turn).max(),
+        let after = if self.queue.ends_with(pending.client) {
+            None
+        } else {
+            self.pending_prerequisites(pending).map(|id| self.pending[&id].turn).max()
         };
         let pending = self.pending.get_mut(&entry_id.0).expect("it was found above");
         pending.turn =
@@ -382,7 +383,8 @@ impl MempoolState {
     /// What each entry takes of the limit on bytes; `None` if it is pending already. A group has its own copy
     /// of every member, so its first new member counts for all.
     fn sizes_of(&self, entries: &[Insertion]) -> Vec<Option<usize>> {
-        let (mut members, mut counted) = (HashSet::new(), None);
+        let mut members = HashSet::new();
+        let mut counted = None;
         let sizes = entries.iter().map(|Insertion { transaction, group, .. }| match group {
             _ if self.is_pending(&transaction.id()) => None,
             None => Some(transaction.bytes().len()),
@@ -424,7 +426,8 @@ impl MempoolState {
         if let Some(trace) = &trace {
             trace.reach(TraceStage::Admitted);
         }
-        let (id, is_checked) = (transaction.id(), certifier.is_none());
+        let id = transaction.id();
+        let is_checked = certifier.is_none();
         // A member that is submitted alone, as by an observer, does not replace the one that is held.
         let mut waiters = if group.is_some() { self.held.remove(&id) } else { Waiters::new() };
         waiters.extend(waiter);
@@ -456,7 +459,8 @@ impl MempoolState {
         self.by_age.push_back((now, entry_id));
         let certifiers = certifier.into_iter().collect();
         let serial = self.serial;
-        let (appends, since) = (0, now);
+        let appends = 0;
+        let since = now;
         let pending = Pending {
             transaction,
             group,
@@ -495,7 +499,8 @@ impl MempoolState {
     pub(super) fn take_within(&mut self, count: usize, room: usize, overhead: usize) -> TakenBatch {
         let mut batch = Batch::default();
         let mut entry_ids = Vec::new();
-        let (mut bytes, mut previous) = (0, None);
+        let mut bytes = 0;
+        let mut previous = None;
         let mut steps = StepSum::default();
         while let Some(entry_id) = self.queue.front().copied() {
             let (id, serial) = entry_id;
@@ -537,7 +542,8 @@ impl MempoolState {
 
     /// The transactions of a batch that are still pending, with their whole groups.
     pub(super) fn transactions_of(&self, taken: &TakenBatch) -> Vec<Arc<Admitted>> {
-        let (mut transactions, mut previous) = (Vec::with_capacity(taken.entry_ids.len()), None);
+        let mut transactions = Vec::with_capacity(taken.entry_ids.len());
+        let mut previous = None;
         for pending in self.entries_of(taken) {
             transactions.extend_from_slice(pending.added_after(previous));
             previous = pending.group.as_ref();
@@ -617,7 +623,8 @@ impl MempoolState {
         seen: &DecisionTimes,
         now: Instant,
     ) -> BlockEffect {
-        let (mut decided, pending_before) = (BlockEffect::default(), self.pending.len());
+        let mut decided = BlockEffect::default();
+        let pending_before = self.pending.len();
         let duplicate = Refusal::Duplicate(TransactionId::default()).number();
         for ((outcome, id), index) in block.outcomes.iter().zip(ids).zip(0..) {
             let Some(id) = id else { continue };

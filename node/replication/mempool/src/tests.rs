@@ -108,7 +108,9 @@ async fn submitters_get_the_place_of_a_committed_transaction() {
 
 #[tokio::test(start_paused = true)]
 async fn the_load_of_a_block_is_forgotten_when_no_other_follows() {
-    let (mempool, first, latency) = (open(&hanging_log()), one("a"), Duration::from_millis(30));
+    let mempool = open(&hanging_log());
+    let first = one("a");
+    let latency = Duration::from_millis(30);
     mempool.submit_all(CLIENT, vec![Arc::clone(&first), one("b")], None).unwrap();
     sleep(latency).await;
     let block = block(1, 1, &[committed(&first)]);
@@ -121,7 +123,8 @@ async fn the_load_of_a_block_is_forgotten_when_no_other_follows() {
 /// The runtime with workers runs a task that was just woken before all others.
 #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
 async fn transactions_that_are_submitted_at_once_leave_in_one_batch() {
-    let (limits, metrics) = (MempoolLimits::default(), Arc::new(Metrics::new()));
+    let limits = MempoolLimits::default();
+    let metrics = Arc::new(Metrics::new());
     let mempool = Mempool::start_with(None, limits, metrics, Box::new(|_| None));
     let taken = tokio::spawn(async move {
         for transaction in ["a", "b", "c"].map(one) {
@@ -233,7 +236,8 @@ async fn omitted_transactions_are_appended_again_a_limited_number_of_times() {
 async fn transactions_after_a_blocks_end_are_not_appended_again() {
     let log = working_log();
     let mempool = open(&log);
-    let (first, second) = (one("a"), one("b"));
+    let first = one("a");
+    let second = one("b");
     let _first = mempool.submit(Arc::clone(&first), None).unwrap();
     log.reaches(1).await;
     let _second = mempool.submit(Arc::clone(&second), None).unwrap();
@@ -248,7 +252,8 @@ async fn transactions_after_a_blocks_end_are_not_appended_again() {
 
 /// An asset and transfers, each of which spends the transaction before it.
 fn chain_of(length: usize) -> Vec<Arc<Admitted>> {
-    let (owner, mut chain) = (key(1), vec![one("a")]);
+    let owner = key(1);
+    let mut chain = vec![one("a")];
     while chain.len() < length {
         let spent = OutputReference { transaction: chain[chain.len() - 1].id(), index: 0 };
         let next = transfer(chain[0].id(), &[(&owner, spent)], &[(&[owner.public()], 1)]);
@@ -270,7 +275,8 @@ impl Ledger<'_> {
         loop {
             sleep(Duration::from_millis(1)).await;
             let Some(batch) = log.batches().get(self.height).cloned() else { return };
-            let (mut outcomes, mut ids) = (Vec::new(), Vec::new());
+            let mut outcomes = Vec::new();
+            let mut ids = Vec::new();
             for bytes in &batch.transactions {
                 let at = self.chain.iter().position(|it| it.bytes() == bytes).unwrap();
                 ids.push(Some(self.chain[at].id()));
@@ -290,7 +296,8 @@ impl Ledger<'_> {
 
 #[tokio::test(start_paused = true)]
 async fn transfers_that_overtake_their_input_are_appended_again_once_it_is_decided() {
-    let (log, chain) = (working_log(), chain_of(20));
+    let log = working_log();
+    let chain = chain_of(20);
     let mempool = open(&log);
     log.script.lock().delays.push_back(Duration::from_secs(10));
     let mut ledger = Ledger { chain: &chain, committed: 0, height: 0 };
@@ -312,7 +319,8 @@ async fn transfers_that_overtake_their_input_are_appended_again_once_it_is_decid
 #[tokio::test(start_paused = true)]
 async fn a_transfer_that_overtakes_its_input_is_appended_again_after_a_refusal_of_the_input() {
     let chain = chain_of(2);
-    let (asset, transfer) = (&chain[0], &chain[1]);
+    let asset = &chain[0];
+    let transfer = &chain[1];
     for why in [Refusal::AssetMismatch, Refusal::Duplicate(asset.id())] {
         let log = working_log();
         let mempool = open(&log);
@@ -389,7 +397,8 @@ async fn transactions_that_wait_for_appends_are_sent_in_full_batches() {
 async fn transactions_that_arrive_during_an_append_are_batched() {
     for (takes_ms, all_in_after_ms) in [(20, 80), (500, 600)] {
         let log = log_with_latency(Duration::from_millis(takes_ms));
-        let (mempool, start) = (open(&log), Instant::now());
+        let mempool = open(&log);
+        let start = Instant::now();
         for (note, next_after_ms) in [("a", 10), ("b", 1), ("c", 49), ("d", 0)] {
             mempool.submit_all(CLIENT, vec![one(note)], None).unwrap();
             sleep(Duration::from_millis(next_after_ms)).await;
@@ -468,7 +477,8 @@ async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
 
 #[tokio::test]
 async fn nothing_builds_on_a_transaction_that_is_only_certified() {
-    let (mempool, transaction) = (open(&hanging_log()), one("expired"));
+    let mempool = open(&hanging_log());
+    let transaction = one("expired");
     let wanted = Prerequisite::Transaction(transaction.id());
     let _outcome = mempool.certify(CLIENT, Arc::clone(&transaction), None).unwrap();
     assert!(mempool.prerequisite(wanted).is_none());
@@ -479,7 +489,8 @@ async fn nothing_builds_on_a_transaction_that_is_only_certified() {
 #[tokio::test]
 async fn a_group_with_one_member_signed_anew_counts_with_all_its_bytes() {
     use transaction::build::{Share, prepare_create};
-    let (mempool, own) = (open(&hanging_log()), key(1).public());
+    let mempool = open(&hanging_log());
+    let own = key(1).public();
     let terms = format!(r#"{{"$cairn":{{"chain":"{}","until":9}}}}"#, Hash::default());
     let member = prepare_create("null", &terms, &[Share::to(own, 1)], &[own]).unwrap();
     let members = transaction::group::bind(&[member.clone(), member]);

@@ -198,7 +198,8 @@ mod tests {
 
     #[test]
     fn a_report_has_one_valid_address_for_each_peer_and_is_not_passed_on() {
-        let (long, many) = (format!("carol {}:1", "x".repeat(260)), "carol a:1\n".repeat(7000));
+        let long = format!("carol {}:1", "x".repeat(260));
+        let many = "carol a:1\n".repeat(7000);
         #[rustfmt::skip]
         let table = [
             (1, "carol a:1\ncarol b:1\nmallory c:1", "carol:1 b:1", "two addresses, and a stranger"),
@@ -223,7 +224,9 @@ mod tests {
 
     #[test]
     fn a_liar_that_keeps_announcing_addresses_takes_every_second_turn_at_most() {
-        let (book, mut rotation, mut right) = (book(), Rotation::default(), 0);
+        let book = book();
+        let mut rotation = Rotation::default();
+        let mut right = 0;
         for port in 1..=100 {
             book.receive(2, format!("{TAG}carol wrong:{port}").as_bytes());
             right += u32::from(rotation.current(&book.all(2)).unwrap() == "carol:1");

@@ -185,7 +185,8 @@ impl Connection {
 
     /// Sends a request and waits for the answer.
     pub(super) async fn ask(&self, channel: Channel, request: Payload, within: Duration) -> Reply {
-        let (peer, size) = (self.peer, request.plain.len());
+        let peer = self.peer;
+        let size = request.plain.len();
         let reads_packed = self.reads_packed.load(Relaxed);
         let request = match channel {
             Channel::Order if reads_packed => packing::pack_async(request.plain).await,
@@ -370,7 +371,8 @@ impl Connection {
             count(&self.tally.overloaded);
             return self.decline(channel, id, "too many requests at once; ask again later");
         };
-        let (this, service) = (Arc::clone(self), Arc::clone(service));
+        let this = Arc::clone(self);
+        let service = Arc::clone(service);
         let is_small_batch = channel == Channel::Batches && size <= SMALL_BATCH_BYTES;
         tokio::spawn(async move {
             // Stops when the connection ends before the answer is there.

@@ -109,9 +109,10 @@ impl Connections {
     ) -> Arc<Self> {
         let tally = Arc::new(Tally::new());
         let index = if members.has_fixed_indexes { me } else { hello::ANY_INDEX };
-        let version = match members.excludes_released {
-            true => hello::VERSION_WITHOUT_RELEASED,
-            false => hello::VERSION,
+        let version = if members.excludes_released {
+            hello::VERSION_WITHOUT_RELEASED
+        } else {
+            hello::VERSION
         };
         let addresses = AddressBook::new(members.names.clone(), me, addresses);
         Arc::new(Self {
@@ -208,7 +209,8 @@ impl Connections {
         remote: Remote,
         stream: impl AsyncRead + AsyncWrite + Send + Unpin,
     ) {
-        let (services, tally) = (Arc::clone(&self.services), Arc::clone(&self.tally));
+        let services = Arc::clone(&self.services);
+        let tally = Arc::clone(&self.tally);
         let connection = Arc::new(Connection::new(&remote, services, tally));
         // Also when this task is aborted.
         let _remove = RemoveOnDrop { connections: self, connection: &connection };
@@ -298,7 +300,8 @@ impl Connections {
         connector: &TlsConnector,
         peer: Peer,
     ) -> Result<(Remote, TlsStream<TcpStream>), HandshakeError> {
-        let (began, address) = (Stopwatch::start(), stream.peer_addr()?.ip());
+        let began = Stopwatch::start();
+        let address = stream.peer_addr()?.ip();
         stream.set_nodelay(true)?;
         let mut stream = connector.connect(tls::any_name(), stream).await?;
         let secret = tls::secret(stream.get_ref().1);
@@ -316,7 +319,8 @@ impl Connections {
     ) -> Result<(Hello, Option<PublicKey>), HandshakeError> {
         let theirs = hello::exchange(stream, &self.hello, peer).await?;
         let Some(secret) = secret else { return Ok((theirs, None)) };
-        let (chain, own_member_key) = (self.members.chain, self.member_key(self.me));
+        let chain = self.members.chain;
+        let own_member_key = self.member_key(self.me);
         let session = Session { chain, secret, own_member_key, their_member_key };
         let own = self.consensus_keys.get().map(|keys| &keys.own);
         Ok((theirs, session.exchange(stream, own).await?))
@@ -491,7 +495,8 @@ async fn finish_handshake(
 async fn dial(connections: Arc<Connections>, peer: Peer, connector: TlsConnector) {
     let mut addresses = Rotation::default();
     let dial_now = &connections.dial_now[usize::from(peer)];
-    let (mut backoff, mut has_dialled) = (DIAL_BACKOFF, false);
+    let mut backoff = DIAL_BACKOFF;
+    let mut has_dialled = false;
     loop {
         if std::mem::replace(&mut has_dialled, true) && is_planted("mesh-dials-once") {
             return;

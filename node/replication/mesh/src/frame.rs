@@ -141,7 +141,9 @@ pub fn take(arrived: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
     }
     let mut frame = arrived.split_to(whole);
     frame.advance(LENGTH_BYTES);
-    let (channel, kind, id) = (frame.get_u8(), frame.get_u8(), frame.get_u64());
+    let channel = frame.get_u8();
+    let kind = frame.get_u8();
+    let id = frame.get_u64();
     let (Some(channel), Some(known)) = (channel_of(channel), kind_of(kind)) else {
         return Err(FrameError::Kind { channel, kind });
     };
@@ -195,7 +197,8 @@ mod tests {
         let sent = [frame(b""), frame(b"small"), frame(&vec![7; COPIED_BYTES_MAX + 1])];
         let bytes: Vec<u8> = sent.iter().flat_map(|frame| wire(frame).to_vec()).collect();
         for step in [1, 3, 4096, bytes.len()] {
-            let (mut arrived, mut taken) = (BytesMut::new(), Vec::new());
+            let mut arrived = BytesMut::new();
+            let mut taken = Vec::new();
             for piece in bytes.chunks(step) {
                 arrived.extend_from_slice(piece);
                 while let Some(frame) = take(&mut arrived).unwrap() {

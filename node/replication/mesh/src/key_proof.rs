@@ -84,8 +84,10 @@ impl Session {
         if reader.u8().expect(FIXED) == 0 {
             return Ok(None);
         }
-        let (key, signature) = (reader.array().expect(FIXED), reader.array().expect(FIXED));
-        let (key, message) = (PublicKey(key), self.sign_bytes(&self.their_member_key));
+        let key = reader.array().expect(FIXED);
+        let signature = reader.array().expect(FIXED);
+        let key = PublicKey(key);
+        let message = self.sign_bytes(&self.their_member_key);
         let holds = signature::holds(&Claim { key, message: &message, signature });
         if holds { Ok(Some(key)) } else { Err(HelloError::Key(key)) }
     }

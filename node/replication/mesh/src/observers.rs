@@ -95,7 +95,8 @@ impl ObserverConnection {
         let Self { mut stream, hello } = self;
         stream.write_u8(ACCEPTED).await?;
         timeout(HANDSHAKE, exchange_hello(&mut stream, hello)).await??;
-        let (mut arrived, mut answers) = (BytesMut::new(), JoinSet::new());
+        let mut arrived = BytesMut::new();
+        let mut answers = JoinSet::new();
         loop {
             let has_room = answers.len() < REQUESTS_MAX;
             tokio::select! {

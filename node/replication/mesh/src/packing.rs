@@ -64,7 +64,8 @@ impl From<Bytes> for Payload {
 pub fn pack(plain: &[u8]) -> Option<Bytes> {
     let total = u32::try_from(plain.len()).ok()?;
     let mut next = Some(find_text(plain, 0)?);
-    let (mut writer, mut done) = (Writer::with_capacity(plain.len() / 2), 0);
+    let mut writer = Writer::with_capacity(plain.len() / 2);
+    let mut done = 0;
     let mut packed = Vec::new();
     writer.u32(total);
     while let Some(text) = next {
@@ -139,7 +140,8 @@ fn restore(packed: &[u8]) -> Result<Vec<u8>, DecodeError> {
     if !is_allowed(total, packed.len()) {
         return Err(reader.malformed());
     }
-    let (mut plain, mut text) = (Writer::with_capacity(total), Vec::new());
+    let mut plain = Writer::with_capacity(total);
+    let mut text = Vec::new();
     loop {
         let other = reader.bytes(total - plain.len())?;
         plain.raw(other);
@@ -212,7 +214,8 @@ pub(crate) mod tests {
             writer.u32(total as u32).bytes(&[]).u32(length as u32).bytes(packed).bytes(&[]);
             writer.finish()
         };
-        let (length, most) = (text.len(), STORED_TRANSACTION_BYTES_MAX);
+        let length = text.len();
+        let most = STORED_TRANSACTION_BYTES_MAX;
         let whole = form(4 + length, length, &packed);
         assert_eq!(unpack(&whole).unwrap()[4..], text[..]);
         #[rustfmt::skip]

@@ -317,7 +317,8 @@ async fn a_peer_gets_packed_frames_only_after_it_has_said_that_it_reads_them() {
     let mut stream = connector.connect(tls::any_name(), stream).await.unwrap();
     let mine = Hello { version: hello::VERSION, chain: ChainId([1; 32]), index: 0, incarnation: 1 };
     hello::exchange(&mut stream, &mine, 1).await.unwrap();
-    let (plain, mut arrived) = (packing::tests::payload(3), bytes::BytesMut::new());
+    let plain = packing::tests::payload(3);
+    let mut arrived = bytes::BytesMut::new();
     let packed = packing::pack(&plain).unwrap();
     let table = [
         (Frame { id: 0, ..Frame::ping() }, Answer, Request, &plain),
@@ -340,7 +341,8 @@ async fn a_peer_gets_packed_frames_only_after_it_has_said_that_it_reads_them() {
 #[tokio::test]
 async fn services_and_callers_read_plain_bytes_that_were_sent_packed() {
     let (nodes, _) = connected(2).await;
-    let (mesh, plain) = (&nodes[0].mesh, packing::tests::payload(100));
+    let mesh = &nodes[0].mesh;
+    let plain = packing::tests::payload(100);
     let reversed: Bytes = plain.iter().rev().copied().collect();
     assert_eq!(mesh.ask(1, Channel::Blocks, reversed.clone(), DEADLINE).await.unwrap(), plain);
     assert!(mesh.counters().bytes_received < plain.len() as u64 * 2 / 3);
@@ -452,7 +454,8 @@ async fn two_validators_that_have_moved_find_each_other_and_not_by_one_peers_wor
     at[3] = left_address().await;
     let node = |(n, listener): (u8, _)| node(members(4, 1), n.into(), &key(n), listener, &at);
     let nodes: Vec<Node> = (0..).zip(listeners).map(node).collect();
-    let (none, mesh) = (Addresses::new(), &nodes[2].mesh);
+    let none = Addresses::new();
+    let mesh = &nodes[2].mesh;
     let book = &mesh.connections.services.addresses;
 
     // A liar names an address at which the handshake would succeed, as at a proxy of its own.

@@ -42,7 +42,8 @@ impl AddressBook {
         answering: &[(String, String)],
         hints: &[Addresses],
     ) -> BTreeMap<String, String> {
-        let (mut wanted, before) = (BTreeMap::new(), std::mem::take(&mut self.proven));
+        let mut wanted = BTreeMap::new();
+        let before = std::mem::take(&mut self.proven);
         let configured = (self.configured)();
         for member in federation.members() {
             let name = member.validator.name;

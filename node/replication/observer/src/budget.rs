@@ -105,7 +105,8 @@ impl Allowance {
         let mut throttle = Arc::clone(&self.all.work).lock_owned().await;
         throttle.wait().await;
         let done = spawn_blocking(move || {
-            let (began, watch) = (Instant::now(), Stopwatch::start());
+            let began = Instant::now();
+            let watch = Stopwatch::start();
             let result = work();
             throttle.spend(began, 2 * watch.elapsed());
             result
@@ -144,7 +145,8 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn the_observers_of_one_member_share_its_bandwidth() {
-        let (budget, began) = (Budget::new(NonZeroU32::new(2).unwrap()), Instant::now());
+        let budget = Budget::new(NonZeroU32::new(2).unwrap());
+        let began = Instant::now();
         let send = async |key, member| {
             budget.connect(PublicKey([key; 32]), member).unwrap().send(6 << 20).await;
             (began.elapsed() + BURST).as_secs()
@@ -154,7 +156,8 @@ mod tests {
 
     #[test]
     fn connections_are_limited_for_a_key_for_a_member_and_in_all() {
-        let (budget, mut held) = (Budget::new(NonZeroU32::MIN), Vec::new());
+        let budget = Budget::new(NonZeroU32::MIN);
+        let mut held = Vec::new();
         let mut connect = |keys: std::ops::Range<u8>, member: &str| {
             let before = held.len();
             let attempts = keys.flat_map(|key| [PublicKey([key; 32]); 100]);

@@ -121,13 +121,17 @@ impl Cursor {
     /// The blocks of an answer, as far as the current validators vote on them. At least one.
     fn verify(&self, answer: &[u8]) -> Result<Vec<Block>, Undelivered> {
         let query = &self.upstream.ledger.query;
-        let (history, tip) = (query.history(), query.tip());
-        let (height, mut parent, mut verified) = (tip.height.next(), tip.reference(), Vec::new());
+        let history = query.history();
+        let tip = query.tip();
+        let height = tip.height.next();
+        let mut parent = tip.reference();
+        let mut verified = Vec::new();
         let blocks = decode_blocks(answer, history.epoch().set.founders());
         let malformed =
             format!("its blocks from {height} on are malformed, or differ from their headers");
         for block in blocks.map_err(|_| Undelivered::Lie(malformed))? {
-            let (header, height) = (&block.header, parent.height.next());
+            let header = &block.header;
+            let height = parent.height.next();
             check_next(parent, &block, history.at(height))
                 .map_err(|fault| Undelivered::Lie(format!("its block {height}: {fault}")))?;
             // The signatures of a recovery alone do not make it valid. It is checked on the tip.

@@ -91,7 +91,8 @@ impl ObserverPort {
         peers: &BTreeMap<String, String>,
     ) -> Arc<Self> {
         let addresses = Mutex::default();
-        let (budget, epoch) = (Budget::new(mib_per_second), Mutex::default());
+        let budget = Budget::new(mib_per_second);
+        let epoch = Mutex::default();
         let port = Arc::new(Self { ledger, member_key, writers, addresses, budget, epoch });
         port.set_addresses(peers);
         port
@@ -218,7 +219,8 @@ impl ObserverPort {
         if first <= store.pruned_to() {
             return Err(format!("it has pruned block {first}"));
         }
-        let (mut writer, watch) = (encoding::Writer::default(), Stopwatch::start());
+        let mut writer = encoding::Writer::default();
+        let watch = Stopwatch::start();
         for height in (first.0..=last.0).take(most.into()).map(Height) {
             // The observer checks the block.
             let Ok(Some(block)) = store.block_to_index(height) else { break };
@@ -241,7 +243,8 @@ impl ObserverPort {
     /// The state rejects nothing here: the observer has checked it, and only a block can answer its client.
     fn submit(&self, observer: &PublicKey, body: &Body) -> Result<(), String> {
         let LocalLedger { query, mempool, .. } = &self.ledger;
-        let (tip, next) = (query.history().tip(), query.height().next());
+        let tip = query.history().tip();
+        let next = query.height().next();
         let mut admitted = Vec::with_capacity(body.len());
         for candidate in candidates(body, |bytes| mempool.admitted(bytes)) {
             match candidate {

@@ -43,10 +43,12 @@ impl ObserverReporter {
             let by_name: BTreeMap<_, _> = upstream.validators(select).into_iter().collect();
             by_name.into_keys().collect::<Vec<_>>()
         };
-        let (peers, voting_validators) = (names(|_| true), names(|it| it.votes));
-        let reads_only_because = match self.forwards {
-            false => Some(NO_FORWARDING),
-            true => names(|it| it.takes_writes).is_empty().then_some(NO_TAKER),
+        let peers = names(|_| true);
+        let voting_validators = names(|it| it.votes);
+        let reads_only_because = if self.forwards {
+            names(|it| it.takes_writes).is_empty().then_some(NO_TAKER)
+        } else {
+            Some(NO_FORWARDING)
         };
         let (sources, now) = (upstream.sources.lock(), upstream.now());
         if sources.height() > self.progress.0 {
@@ -54,11 +56,13 @@ impl ObserverReporter {
         }
         let is_current = sources.is_current(self.max_staleness + READY_GRACE, now);
         let listed = self.list(&sources, is_current, now);
-        let (state, why) = match is_current {
-            true => (ObserverState::Current, None),
-            false => self.why_not_current(&sources, &listed, now),
+        let (state, why) = if is_current {
+            (ObserverState::Current, None)
+        } else {
+            self.why_not_current(&sources, &listed, now)
         };
-        let (quorum, best) = (sources.reaches_quorum(now), sources.best_height());
+        let quorum = sources.reaches_quorum(now);
+        let best = sources.best_height();
         let observer = ObserverStatus { key: upstream.key(), state, sources: listed };
         self.measure(&sources, &observer, now);
         drop(sources);
@@ -87,8 +91,8 @@ impl ObserverReporter {
             let name = name.or(expected.get(address).filter(|_| source.last.is_none()));
             let name = name.unwrap_or(address).clone();
             let (state, why) = sources.fault(source, now).unzip();
-            let (state, height) =
-                (state.unwrap_or(SourceState::Serving), source.last.map(|it| it.report.height.0));
+            let state = state.unwrap_or(SourceState::Serving);
+            let height = source.last.map(|it| it.report.height.0);
             let new =
                 SourceStatus { name, address: address.clone(), state, why, height, blocks: 0 };
             let entry = listed.entry(new.name.clone()).or_insert_with(|| new.clone());
@@ -118,12 +122,14 @@ impl ObserverReporter {
         listed: &[SourceStatus],
         now: Duration,
     ) -> (ObserverState, Option<String>) {
-        let (height, best) = (sources.height(), sources.best_height());
+        let height = sources.height();
+        let best = sources.best_height();
         let refusing = listed.iter().filter(|it| it.state == SourceState::Refusing);
         let refusing: Vec<_> = refusing.map(|it| it.name.as_str()).collect();
         let answering = listed.iter().filter(|it| it.height.is_some()).count();
         let (state, why) = if refusing.len() > answering {
-            let (names, key) = (refusing.join(", "), self.upstream.key());
+            let names = refusing.join(", ");
+            let key = self.upstream.key();
             let chain = sources.set.chain();
             let why = format!(
                 "it is not admitted, according to {names}: a member admits it, also after a revocation, with `cairn observer admit NAME {key} --key member.key`. That needs protocol 3 or later. Validators of another chain than {chain} refuse it too"

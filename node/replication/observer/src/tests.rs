@@ -157,7 +157,8 @@ impl World {
 
     fn fetch(&mut self, now: u64) {
         for request @ (at, earliest, asked) in std::mem::take(&mut self.requests) {
-            let (address, conduct) = (&*at.to_string(), self.conducts[at]);
+            let address = &*at.to_string();
+            let conduct = self.conducts[at];
             let has = self.height_of(at, now).saturating_sub(self.sources.height().0);
             let mut fail = |why| self.turns.failed(&mut self.sources, (address, why), ms(now));
             if now < earliest || conduct == Withholds || has == 0 && now < asked + 2000 {
@@ -168,7 +169,8 @@ impl World {
                 fail(Undelivered::Lie(String::new()));
             } else {
                 let most = if conduct == Drips { 1 } else { Turns::blocks_per_turn(&self.sources) };
-                let (count, set) = (has.min(most.into()), Arc::clone(&self.sources.set));
+                let count = has.min(most.into());
+                let set = Arc::clone(&self.sources.set);
                 self.turns.delivered(&mut self.sources, (address, count), ms(now));
                 for _ in 0..count {
                     self.sources.stored(id(self.sources.height().0 + 1), &set, ms(now));
@@ -249,7 +251,8 @@ fn only_a_planted_bug_lets_an_observer_seem_current() {
 
 #[test]
 fn only_a_third_validator_that_votes_on_this_branch_completes_a_quorum() {
-    let (report, set) = (claim(5, 0).report, connected().set);
+    let report = claim(5, 0).report;
+    let set = connected().set;
     let key = |at: usize| set.validators()[at].member_key;
     #[rustfmt::skip]
     let table = [
@@ -275,9 +278,10 @@ fn only_a_third_validator_that_votes_on_this_branch_completes_a_quorum() {
 
 #[test]
 fn a_replaced_machine_completes_no_quorum() {
-    let (mut sources, old) = (connected(), Federation::new(4).keys);
-    let (new, mut validators) =
-        (SigningKey::from_seed([77; 32]), sources.set.validators().to_vec());
+    let mut sources = connected();
+    let old = Federation::new(4).keys;
+    let new = SigningKey::from_seed([77; 32]);
+    let mut validators = sources.set.validators().to_vec();
     validators[2].consensus_key = new.public();
     let set = Arc::new(sources.set.with(validators).unwrap());
     sources.stored(id(1), &set, ms(1));
@@ -304,7 +308,8 @@ fn a_replaced_machine_completes_no_quorum() {
 #[test]
 fn another_member_cannot_grant_writes_by_its_choice_of_a_name() {
     let key = PublicKey([1; 32]);
-    let (name, member) = ("shop".to_owned(), "alice".to_owned());
+    let name = "shop".to_owned();
+    let member = "alice".to_owned();
     let admission = Observer { name, key, member, since: Height(1), member_left: false };
     #[rustfmt::skip]
     let table = [

@@ -69,7 +69,8 @@ impl Turns {
         self.attempts.retain(|it| it.failed.is_none_or(|at| now < at + RETRY_AFTER));
         let open = || self.attempts.iter().filter(|it| it.failed.is_none());
         let is_hedged = open().any(|it| !it.is_hedged);
-        let (asked, grace) = (open().map(|it| it.asked).max().unwrap_or_default(), self.grace());
+        let asked = open().map(|it| it.asked).max().unwrap_or_default();
+        let grace = self.grace();
         let is_due = |source: &Source| match (source.ahead_since(), self.known_since) {
             (None, _) => !is_hedged && sources.validator(source).is_some(),
             (Some(_), _) if !is_hedged => true,
@@ -134,7 +135,9 @@ impl Turns {
         (address, blocks): (&str, u64),
         now: Duration,
     ) {
-        let (grace, next, known) = (self.grace(), sources.height().next(), self.known_since.take());
+        let grace = self.grace();
+        let next = sources.height().next();
+        let known = self.known_since.take();
         for attempt in self.attempts.drain(..).filter(|it| it.failed.is_none()) {
             let Some(source) = sources.all.get_mut(&attempt.address) else { continue };
             // The word of one other source does not make a source late. Its own does.

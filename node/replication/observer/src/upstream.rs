@@ -67,7 +67,8 @@ pub struct Upstream {
 impl Upstream {
     /// Connects nothing before [`Upstream::connect`].
     pub fn new(ledger: LocalLedger, credential: SharedCredential) -> Arc<Self> {
-        let (tip, set) = (ledger.query.tip(), Arc::clone(&ledger.query.history().epoch().set));
+        let tip = ledger.query.tip();
+        let set = Arc::clone(&ledger.query.history().epoch().set);
         Arc::new(Self {
             ledger,
             sources: Mutex::new(Sources::new((tip.height, tip.block), set)),
@@ -82,9 +83,11 @@ impl Upstream {
 
     /// Keeps a connection to each known address, until the future is dropped.
     pub async fn connect(self: Arc<Self>, mut book: AddressBook) {
-        let (mut tasks, mut dialled) = (JoinSet::new(), BTreeMap::<String, AbortHandle>::new());
+        let mut tasks = JoinSet::new();
+        let mut dialled = BTreeMap::<String, AbortHandle>::new();
         loop {
-            let (answering, tip) = (self.validators(|_| true), self.ledger.query.history().tip());
+            let answering = self.validators(|_| true);
+            let tip = self.ledger.query.history().tip();
             let hints_of =
                 |(_, at): &(String, String)| Some(self.connections.lock().get(at)?.1.clone());
             let hints: Vec<_> = answering.iter().filter_map(hints_of).collect();
@@ -165,7 +168,8 @@ impl Upstream {
         let query = &self.ledger.query;
         let set = Arc::clone(&query.history().epoch().set);
         let ask = |peer: Peer, address: Option<String>| async move {
-            let (address, request) = (address?, Request::Report(Height(0)));
+            let address = address?;
+            let request = Request::Report(Height(0));
             let answer = self.ask(&address, &request, PROMPTLY).await?.ok()?;
             let report = Report::decode(&answer).ok().filter(|it| it.votes)?;
             Some((peer, Height(report.height.0.saturating_add(report.is_deciding.into()))))
@@ -200,7 +204,8 @@ impl Upstream {
 
     /// Continues after the last block of a snapshot.
     pub fn skip_to_tip(&self) {
-        let (tip, history) = (self.ledger.query.tip(), self.ledger.query.history());
+        let tip = self.ledger.query.tip();
+        let history = self.ledger.query.history();
         let mut sources = self.sources.lock();
         let all = std::mem::take(&mut sources.all);
         *sources = Sources::new((tip.height, tip.block), Arc::clone(&history.epoch().set));
@@ -341,7 +346,8 @@ impl Upstream {
         self.sources.lock().connected(address, connection.member_key);
         let mut wanted = Height(0);
         loop {
-            let (asked, pause) = (self.now(), sleep(REPORT_EVERY));
+            let asked = self.now();
+            let pause = sleep(REPORT_EVERY);
             let answer = connection.ask(Request::Report(wanted).encode(), ANSWER_WITHIN).await;
             let Some(report) = answer.and_then(|it| Report::decode(&it.ok()?).ok()) else {
                 return (SourceState::Unreachable, "the connection has ended".to_owned());

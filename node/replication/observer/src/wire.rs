@@ -113,7 +113,8 @@ impl Report {
     /// Ignores further bytes, which a later version may add.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("report", bytes);
-        let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
+        let height = Height(reader.u64()?);
+        let block = BlockId(reader.array()?);
         let [votes, is_deciding, takes_writes] = reader.array::<3>()?.map(|flag| flag != 0);
         Ok(Self { height, block, votes, is_deciding, takes_writes })
     }
@@ -148,7 +149,8 @@ impl SignedConfirmation {
 
     /// Whether the consensus key of this validator has signed it.
     pub fn is_by(&self, set: &ValidatorSet, validator: Peer) -> bool {
-        let (message, signature) = (self.statement.sign_bytes(&set.chain().0), self.signature);
+        let message = self.statement.sign_bytes(&set.chain().0);
+        let signature = self.signature;
         let validator = set.validators().get(usize::from(validator));
         validator
             .is_some_and(|it| holds(&Claim { key: it.consensus_key, message: &message, signature }))

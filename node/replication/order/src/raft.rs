@@ -200,9 +200,10 @@ impl Member {
         }
         // Checked even if it does not lead, because it may have been elected just now.
         if self.is_behind_blocks() {
-            return match leads {
-                true => Forwarded::Unavailable,
-                false => Forwarded::NotLeader(leader.and_then(peer_of)),
+            return if leads {
+                Forwarded::Unavailable
+            } else {
+                Forwarded::NotLeader(leader.and_then(peer_of))
             };
         }
         // An isolated leader neither answers nor steps down, so a time limit is needed.
@@ -281,7 +282,8 @@ impl Raft {
             };
             // The cell is new, so it is empty.
             drop(receiver.member.set(Arc::clone(&member)));
-            let (transport, raft) = (forwarder.transport, member.raft.clone());
+            let transport = forwarder.transport;
+            let raft = member.raft.clone();
             forwarder.transport = Arc::new(UntilReplaced { transport, raft });
             let log =
                 SupervisedMember { member: Arc::clone(&member), forwarder: forwarder.clone() };
@@ -320,7 +322,8 @@ impl Raft {
         while let Some(member) = &self.member {
             tokio::time::sleep(period).await;
             let look = || {
-                let (directory, log) = (self.directory.clone(), member.log.clone());
+                let directory = self.directory.clone();
+                let log = member.log.clone();
                 log::blocking(move || directory::damage(&directory, &log))
             };
             // A small file may be read while it is written, but not twice.
@@ -412,7 +415,8 @@ async fn join(
         acknowledged: Arc::clone(&acknowledged),
         supervisor: Arc::clone(&supervisor),
     };
-    let (storage, state) = (log.clone(), machine.clone());
+    let storage = log.clone();
+    let state = machine.clone();
     // In a task of its own, because openraft panics at some logs that a liar can cause.
     let raft = tokio::spawn(openraft::Raft::new(node_of(me), raft_config, network, storage, state));
     let raft = raft.await.unwrap_or(Err(Fatal::Panicked));
@@ -521,7 +525,8 @@ impl Order for Raft {
                 Lead::There,
             );
         };
-        let (all, here) = (usize::from(self.forwarder.validators), reachable.len() + 1);
+        let all = usize::from(self.forwarder.validators);
+        let here = reachable.len() + 1;
         if here <= all / 2 {
             return Lead::Unknown(format!(
                 "{here} of {all} validators are not a majority for the log"

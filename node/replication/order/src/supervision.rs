@@ -73,7 +73,8 @@ impl Supervisor {
         let powers = (0..forwarder.validators).map(|peer| forwarder.transport.power(peer));
         let complaints = Mutex::new(Complaints::new(powers.collect()));
         let (trials, receiver) = mpsc::channel(1);
-        let (opened, accused) = (Instant::now(), Mutex::default());
+        let opened = Instant::now();
+        let accused = Mutex::default();
         (Arc::new(Self { forwarder, opened, complaints, accused, trials }), receiver)
     }
 
@@ -190,7 +191,8 @@ struct Watchdog<'a> {
 
 impl<'a> Watchdog<'a> {
     fn new(supervisor: &'a Supervisor, log: Arc<dyn Supervised>) -> Self {
-        let (wait, next_suspicion) = (Wait::default(), Instant::now());
+        let wait = Wait::default();
+        let next_suspicion = Instant::now();
         Self {
             supervisor,
             log,
@@ -215,7 +217,8 @@ impl<'a> Watchdog<'a> {
     }
 
     async fn tick(&mut self) {
-        let (supervisor, leader) = (self.supervisor, self.log.leader());
+        let supervisor = self.supervisor;
+        let leader = self.log.leader();
         supervisor.complaints.lock().observe(leader, supervisor.opened.elapsed());
         let accused = std::mem::take(&mut *supervisor.accused.lock());
         let Some(leader) = leader.filter(|leader| !supervisor.is_deposed(*leader)) else { return };

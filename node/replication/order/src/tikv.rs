@@ -477,7 +477,8 @@ impl Receiver {
         let malformed = reader.malformed();
         match reader.u8()? {
             HINT => {
-                let (term, end) = (reader.u64()?, reader.u64()?);
+                let term = reader.u64()?;
+                let end = reader.u64()?;
                 reader.finish()?;
                 if term > NUMBER_MAX || end > NUMBER_MAX {
                     return Err(malformed.into());
@@ -485,7 +486,8 @@ impl Receiver {
                 Ok(Hint { term, end, at: Some(Instant::now()) })
             }
             SLOT => {
-                let (first, value) = (reader.u64()?, reader.bytes(SLOT_BYTES_MAX)?);
+                let first = reader.u64()?;
+                let value = reader.bytes(SLOT_BYTES_MAX)?;
                 reader.finish()?;
                 Ok(self.receive_slot(from, Slot::decode(self.0.chain(), first, value.to_vec())?))
             }
@@ -499,7 +501,8 @@ impl Receiver {
     /// writer continues at the end of the log in TiKV.
     fn receive_slot(&self, from: Peer, slot: Slot) -> Hint {
         let Inner { known, view, .. } = &*self.0;
-        let (term, end) = (slot.term, slot.last());
+        let term = slot.term;
+        let end = slot.last();
         let known = *known.lock();
         let by_the_writer = known.holder == Some(from) && slot.writer == from && !known.leading;
         if by_the_writer && known.term == term && view.term() == term {

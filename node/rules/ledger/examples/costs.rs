@@ -64,7 +64,9 @@ fn step_execute(
 #[inline(never)]
 fn step_seal(tip: &Tip, block: &[Candidate], execution: &Execution) {
     // Without a link, the leaves would be those of protocol 1.
-    let (current, next, changed) = (Hash([0; 32]), Hash([0; 32]), Height(0));
+    let current = Hash([0; 32]);
+    let next = Hash([0; 32]);
+    let changed = Height(0);
     let link = FederationLink { current, next, changed, extension: [0; 16], lineage: None };
     black_box(seal_with(Some(link), (tip, Position(1)), (block, execution), 0, 1));
 }
@@ -141,7 +143,8 @@ fn block(
 
 /// The declaration of a class, and the metadata of its assets.
 fn class(genesis: &Genesis, issuer: &SigningKey) -> Result<(Arc<[u8]>, String), BuildError> {
-    let (key, chain) = (issuer.public(), Some(genesis.chain()));
+    let key = issuer.public();
+    let chain = Some(genesis.chain());
     let text = serde_json::json!({"type": "string", "minLength": 1, "maxLength": PAYLOAD});
     let data = serde_json::json!({
         "name": "costs", "version": 1, "administrators": [key], "issuers": [key], "unique": ["serial"],
@@ -168,7 +171,8 @@ fn noise(seed: u64) -> String {
 }
 
 fn main() -> Result<(), BuildError> {
-    let (from, to) = (SigningKey::from_seed([1; 32]), SigningKey::from_seed([2; 32]));
+    let from = SigningKey::from_seed([1; 32]);
+    let to = SigningKey::from_seed([2; 32]);
     let founder = Validator {
         name: "alone".to_owned(),
         consensus_key: SigningKey::from_seed([3; 32]).public(),
@@ -180,7 +184,8 @@ fn main() -> Result<(), BuildError> {
         Genesis::of_protocol(Protocol::V3.number(), "costs".to_owned(), [0; 16], vec![founder])
             .expect("one is enough");
     let shares = |key: &SigningKey| [Share::to(key.public(), 1)];
-    let (mut state, mut allocations) = (State::default(), Allocations::default());
+    let mut state = State::default();
+    let mut allocations = Allocations::default();
     let class =
         std::env::args().any(|it| it == "class").then(|| class(&genesis, &from)).transpose()?;
     if let Some((declaration, _)) = &class {

@@ -239,7 +239,8 @@ impl Audit {
         decisions: &Decisions,
         unspent: &Shares,
     ) -> Result<(Block, Changes), AuditError> {
-        let (header, outcomes) = (&block.header, &decisions.outcomes);
+        let header = &block.header;
+        let outcomes = &decisions.outcomes;
         let fault = |fault| AuditError::Fault { height: header.height.0, fault };
         // The header's root commits to the outcomes, so this compares the recorded outcomes too.
         block::matches_on(cores, header, (&candidates, outcomes)).map_err(fault)?;
@@ -283,7 +284,8 @@ impl Audit {
         let mut excess: HashMap<TransactionId, i128> = HashMap::new();
         let mut add = |asset, amount: i128| *excess.entry(asset).or_default() += amount;
         for transaction in committed {
-            let (asset, outputs) = (transaction.asset(), transaction.outputs());
+            let asset = transaction.asset();
+            let outputs = transaction.outputs();
             if transaction.operation().makes_asset() {
                 outputs.iter().for_each(|output| add(asset, -i128::from(output.amount)));
             }
@@ -342,7 +344,8 @@ pub(crate) mod tests {
     /// A ledger of three blocks: an asset; its transfer and a double spend; bytes that are no
     /// transaction.
     pub(crate) fn ledger() -> (Arc<Genesis>, Vec<Vec<u8>>) {
-        let (alice, bob) = (key(1), key(2));
+        let alice = key(1);
+        let bob = key(2);
         let asset = create(&alice, &[5], 1);
         let id = crate::transaction::claimed_id(&asset).unwrap();
         let spent = OutputReference { transaction: id, index: 0 };

@@ -283,7 +283,8 @@ impl Block {
         self.outcomes.iter().for_each(|outcome| write_outcome(&mut outcomes, outcome));
         let length = |bytes: &[u8]| u32::try_from(bytes.len()).expect("every limit is below 4 GiB");
         let lengths: Vec<_> = self.body.iter().map(|bytes| length(bytes).to_be_bytes()).collect();
-        let (front, outcomes) = (front.finish(), outcomes.finish());
+        let front = front.finish();
+        let outcomes = outcomes.finish();
         let body = lengths.iter().zip(&self.body).flat_map(|(length, bytes)| [&length[..], bytes]);
         take(&[&front[..]].into_iter().chain(body).chain([&outcomes[..]]).collect::<Vec<_>>())
     }
@@ -341,7 +342,8 @@ impl Block {
         if count > BLOCK_TRANSACTIONS_MAX {
             return Err(malformed);
         }
-        let (mut body, mut size) = (Body::with_capacity(count), 0);
+        let mut body = Body::with_capacity(count);
+        let mut size = 0;
         for _ in 0..count {
             let transaction = reader.bytes(STORED_TRANSACTION_BYTES_MAX)?;
             size += transaction.len();

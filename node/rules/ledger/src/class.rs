@@ -79,7 +79,8 @@ impl Class {
     pub fn parse_by(text: &[u8], rules: Protocol) -> Result<(Self, RegisterRules), Refusal> {
         let data = json::parse(text, Strictness::Strict).map_err(Refusal::Json)?;
         let data = Field::root(&data, "asset.data");
-        let (size, most) = (text.len(), bytes_max(rules));
+        let size = text.len();
+        let most = bytes_max(rules);
         // A declaration has the canonical text, which others may have given white space.
         if size > most && canonical_size(data.value) > most {
             return Err(data.must_be(format_args!("at most {most} bytes long, and has {size}")));
@@ -198,7 +199,8 @@ impl Class {
 
     /// What the CREATE of an asset says about this version.
     pub fn reference(&self) -> ClassReference {
-        let (name, unique) = (self.name.clone(), self.unique.clone());
+        let name = self.name.clone();
+        let unique = self.unique.clone();
         ClassReference { name, version: self.version, unique }
     }
 }

@@ -42,7 +42,8 @@ impl Delegation {
 
     /// Reads the layout of [`Self::write`], without verifying it.
     pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (member_key, delegate) = (PublicKey(reader.array()?), PublicKey(reader.array()?));
+        let member_key = PublicKey(reader.array()?);
+        let delegate = PublicKey(reader.array()?);
         Ok(Self { member_key, delegate, expires: reader.u64()?, signature: reader.array()? })
     }
 

@@ -53,7 +53,8 @@ fn middle(node: &Range<u64>) -> u64 {
 
 /// The nodes whose roots prove that an entry is in the tree of `size` entries (RFC 9162 §2.1.3.1).
 pub fn inclusion(entry: u64, size: u64) -> Vec<Range<u64>> {
-    let (mut node, mut path) = (0..size, Vec::new());
+    let mut node = 0..size;
+    let mut path = Vec::new();
     while node.end - node.start > 1 {
         path.push(descend(&mut node, entry));
     }
@@ -67,7 +68,8 @@ pub fn inclusion(entry: u64, size: u64) -> Vec<Range<u64>> {
 /// Unless `from` is between 1 and `to`.
 pub fn consistency(from: u64, to: u64) -> Vec<Range<u64>> {
     assert!((1..=to).contains(&from), "the earlier tree has entries, and no more than the later");
-    let (mut node, mut path) = (0..to, Vec::new());
+    let mut node = 0..to;
+    let mut path = Vec::new();
     while node.end > from {
         path.push(descend(&mut node, from - 1));
     }
@@ -79,7 +81,8 @@ pub fn consistency(from: u64, to: u64) -> Vec<Range<u64>> {
 
 /// Replaces a node by its child that has the entry, and returns the other child.
 fn descend(node: &mut Range<u64>, entry: u64) -> Range<u64> {
-    let (left, right) = (node.start..middle(node), middle(node)..node.end);
+    let left = node.start..middle(node);
+    let right = middle(node)..node.end;
     let (own, sibling) = if entry < left.end { (left, right) } else { (right, left) };
     *node = own;
     sibling
@@ -115,7 +118,8 @@ impl Frontier {
     pub fn up_to(&self, block: BlockReference, path: &[Hash]) -> Option<Self> {
         let entry = block.height.0.checked_sub(1).filter(|it| *it < self.size)?;
         let nodes = inclusion(entry, self.size);
-        let (mut root, mut earlier) = (leaf(block.block_id), Vec::new());
+        let mut root = leaf(block.block_id);
+        let mut earlier = Vec::new();
         for (node, hash) in nodes.iter().zip(path) {
             // The nodes to the left of the entry are the subtrees of the entries before it.
             if node.start < entry {

@@ -101,12 +101,13 @@ pub fn replayed(block: &Block, known: impl Fn(&[u8]) -> Option<Arc<Admitted>>) -
 pub(crate) fn with_erased(block: &Block, mut all: Vec<Candidate>) -> Vec<Candidate> {
     let mut lacks_refused = false;
     let certified = |at: usize| {
-        let (bytes, outcome) = (Arc::clone(&block.body[at]), &block.outcomes[at]);
+        let bytes = Arc::clone(&block.body[at]);
+        let outcome = &block.outcomes[at];
         match outcome {
             Outcome::Committed => Admitted::erased(&bytes).map(|it| Candidate::Admitted(it.into())),
             Outcome::Refused(why) => {
-                let (claimed_id, refusal) =
-                    (refused_id(&bytes, outcome), Refusal::Certified(why.clone()));
+                let claimed_id = refused_id(&bytes, outcome);
+                let refusal = Refusal::Certified(why.clone());
                 Some(Candidate::Refused { bytes, claimed_id, refusal })
             }
         }
@@ -190,7 +191,8 @@ pub fn decide_within<E>(
     transactions: &[Candidate],
     meter: Meter,
 ) -> Result<Result<Decisions, Overrun>, E> {
-    let (view, time) = (read(&reads_of(transactions, electorate))?, Time::of_block(time_ms));
+    let view = read(&reads_of(transactions, electorate))?;
+    let time = Time::of_block(time_ms);
     Registry::with(read, |registry| {
         registry.meter = meter;
         run(view, Checker { electorate, registry, time }, transactions)

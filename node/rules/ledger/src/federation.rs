@@ -277,7 +277,8 @@ impl Federation {
         height: Height,
         committed: impl IntoIterator<Item = &'a Parsed>,
     ) -> (Option<Self>, Vec<Election>) {
-        let (mut next, mut concluded) = (None, Vec::new());
+        let mut next = None;
+        let mut concluded = Vec::new();
         for transaction in committed {
             if self.concerns(transaction) {
                 let next = next.get_or_insert_with(|| self.clone());

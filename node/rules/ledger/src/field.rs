@@ -62,7 +62,8 @@ impl<'f> Field<'f> {
         let Some((name, _)) = self.members()?.find(|(name, _)| !is_known(name)) else {
             return Ok(());
         };
-        let (name, known) = (truncated(name, 100), lists.concat().join(", "));
+        let name = truncated(name, 100);
+        let known = lists.concat().join(", ");
         let why = format_args!("has no member `{name}`: it can have {known}");
         Err(self.fault(SchemaFault::Unknown, why))
     }
@@ -138,7 +139,8 @@ impl<'f> Field<'f> {
     {
         let text = self.value.as_str().filter(|it| *it == "0" || !it.starts_with(['0', '+']));
         let number = text.and_then(|it| it.parse().ok()).filter(|it| range.contains(it));
-        let (least, most) = (range.start(), range.end());
+        let least = range.start();
+        let most = range.end();
         number
             .ok_or_else(|| self.must_be(format_args!("a string of digits, from {least} to {most}")))
     }

@@ -127,7 +127,8 @@ impl Genesis {
         validators: Vec<Validator>,
     ) -> Result<Self, GenesisError> {
         if !FORMATS.contains(&format) {
-            let (first, last) = (FORMATS.start(), FORMATS.end());
+            let first = FORMATS.start();
+            let last = FORMATS.end();
             return invalid(format!(
                 "format is {format}: this version reads {first} to {last}; run a later one"
             ));

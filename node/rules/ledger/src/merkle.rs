@@ -44,8 +44,10 @@ pub fn path(leaves: &[Hash], index: usize) -> Vec<Hash> {
 
 /// The root to which a path leads from the leaf at `index`, of `count` leaves. `None` if it does not fit that place.
 pub fn climb(leaf: Hash, index: u32, count: u32, path: &[Hash]) -> Option<Hash> {
-    let (mut hash, mut siblings) = (leaf, path.iter());
-    let (mut at, mut last) = (index, count.checked_sub(1).filter(|last| index <= *last)?);
+    let mut hash = leaf;
+    let mut siblings = path.iter();
+    let mut at = index;
+    let mut last = count.checked_sub(1).filter(|last| index <= *last)?;
     while last > 0 {
         if at % 2 == 1 {
             hash = hash_children(siblings.next()?, &hash);

@@ -45,7 +45,8 @@ mod tests {
             assert_eq!((least_quorum(total), tolerated(total)), (least, faulty), "{total}");
         }
         for total in (1..200).chain(u64::MAX - 3..=u64::MAX) {
-            let (least, faulty) = (least_quorum(total), tolerated(total));
+            let least = least_quorum(total);
+            let faulty = tolerated(total);
             assert!(is_quorum(least, total) && !is_quorum(least - 1, total), "{total}");
             assert!(!includes_correct(faulty, total), "{total}");
             assert!(reaches_thirds(faulty + 1, total, 1) && !reaches_thirds(faulty, total, 1));

@@ -77,11 +77,10 @@ pub(crate) fn check(
 ) -> Result<(), RecoveryError> {
     let both = before.validators().iter().zip(after.validators());
     let kept = both.filter(|(old, new)| old.consensus_key == new.consensus_key);
-    let (kept, total) = (kept.map(|(old, _)| old.power).sum(), before.total_power());
-    let keeps_too_many = match rules.recovers_with_kept_keys() {
-        true => kept == total,
-        false => is_quorum(kept, total),
-    };
+    let kept = kept.map(|(old, _)| old.power).sum();
+    let total = before.total_power();
+    let keeps_too_many =
+        if rules.recovers_with_kept_keys() { kept == total } else { is_quorum(kept, total) };
     if keeps_too_many { Err(RecoveryError::Quorum { kept, total }) } else { Ok(()) }
 }
 

@@ -293,7 +293,8 @@ impl Registry<'_> {
         view: &View,
         key: impl Fn(u64) -> OutputReference,
     ) -> u64 {
-        let (mut present, mut absent) = (0, 1_u64);
+        let mut present = 0;
+        let mut absent = 1_u64;
         while self.get(view, key(absent)).is_some() {
             (present, absent) = (absent, absent.saturating_mul(2));
         }

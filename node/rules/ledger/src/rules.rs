@@ -218,7 +218,8 @@ impl Checker<'_, '_> {
     /// Checks that this chain can still commit it. Duplicates come before the deadline, and the times of
     /// blocks only grow: so `EXPIRED` proves that its body was never committed, and never will be.
     fn check_open(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
-        let (electorate, terms) = (self.electorate, transaction.terms());
+        let electorate = self.electorate;
+        let terms = transaction.terms();
         if let Some(refusal) = refusal_until_upgrade(transaction, electorate) {
             return Err(refusal);
         }

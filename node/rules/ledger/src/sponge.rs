@@ -119,7 +119,8 @@ where
     I: Iterator<Item = PendingText<'s, 't, T>>,
 {
     fn call_once<B: Backend>(self) {
-        let (permute, permute_all) = (B::get_f1600(), B::get_par_f1600());
+        let permute = B::get_f1600();
+        let permute_all = B::get_par_f1600();
         let mut texts = self.0;
         let mut states = ParState1600::<B>::default();
         let mut under_way: Vec<Option<PendingText<'s, 't, T>>> =

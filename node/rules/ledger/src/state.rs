@@ -44,7 +44,9 @@ pub struct Changes {
 impl Changes {
     /// No changes to `state`.
     pub fn none(state: StateHash) -> Self {
-        let (committed, spent, created) = (Vec::new(), Vec::new(), Vec::new());
+        let committed = Vec::new();
+        let spent = Vec::new();
+        let created = Vec::new();
         Self { committed, spent, created, entries: Vec::new(), state }
     }
 }
@@ -178,8 +180,10 @@ impl StateHash {
             return Ok(Self { outputs, past: None });
         }
         outputs.rows &= !HAS_PAST;
-        let (rows, before) = (RowSum::read(reader)?, Hash(reader.array()?));
-        let (sums, blocks) = ([hash_of_sums(&outputs, &rows), before], Frontier::read(reader)?);
+        let rows = RowSum::read(reader)?;
+        let before = Hash(reader.array()?);
+        let sums = [hash_of_sums(&outputs, &rows), before];
+        let blocks = Frontier::read(reader)?;
         Ok(Self { outputs, past: Some(Box::new(Past { rows, blocks, sums })) })
     }
 }
@@ -275,7 +279,8 @@ mod tests {
         ];
         let mut seen = std::collections::HashSet::from([StateHash::default().root()]);
         for (number, mutate) in mutations.iter().enumerate() {
-            let (mut at, mut row) = (at, original.clone());
+            let mut at = at;
+            let mut row = original.clone();
             mutate(&mut at, &mut row);
             let mut state = StateHash::default();
             state.add(&at, &row);
@@ -286,7 +291,8 @@ mod tests {
     #[test]
     fn every_part_of_the_past_changes_the_root_and_is_saved() {
         let (at, _) = row(1);
-        let (id, other) = (TransactionId([5; 32]), TransactionId([6; 32]));
+        let id = TransactionId([5; 32]);
+        let other = TransactionId([6; 32]);
         let state = |(id, index, is_asset), spender, block: u8| {
             let mut state = with([1]).with_past(RowSum::default(), Frontier::default());
             state.add_past_rows(|height| {

@@ -372,7 +372,8 @@ pub fn parse(bytes: Arc<[u8]>, strictness: Strictness) -> Result<Parsed, Refusal
 /// Does the same as [`parse`] for many transactions, in less time per transaction. The results are
 /// in the order of `many`.
 pub fn parse_all(many: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, Refusal>> {
-    let (mut parsed, mut scratch) = (Vec::with_capacity(many.len()), Vec::new());
+    let mut parsed = Vec::with_capacity(many.len());
+    let mut scratch = Vec::new();
     for some in many.chunks(PARSED_TOGETHER) {
         let documents = some.iter().map(|bytes| {
             let scanned = scan::scan(bytes, strictness, &mut scratch);
@@ -469,7 +470,8 @@ fn check(
     strictness: Strictness,
     rules: Protocol,
 ) -> Result<Parsed, Refusal> {
-    let (value, scanned) = (&document.value, document.scanned);
+    let value = &document.value;
+    let scanned = document.scanned;
     let operation = scanned.as_ref().map_or_else(|| schema::check(value), |it| Ok(it.operation))?;
     let reserved = reserved::member(value);
     match reserved {

@@ -41,7 +41,8 @@ impl Consent {
     }
 
     fn is_signed_by(&self, key: PublicKey, chain: ChainId, protocol: u16) -> bool {
-        let (message, mut signature) = (sign_bytes(chain, protocol, self.approves), [0; 64]);
+        let message = sign_bytes(chain, protocol, self.approves);
+        let mut signature = [0; 64];
         hex::decode_to_slice(&self.signature, &mut signature).is_ok()
             && signature::holds(&Claim { key, message: &message, signature })
     }
@@ -92,7 +93,8 @@ impl Upgrade {
     /// # Errors
     /// What is missing.
     pub fn check(&self, set: &ValidatorSet) -> Result<(), UpgradeError> {
-        let (mut approving, total) = (0, set.total_power());
+        let mut approving = 0;
+        let total = set.total_power();
         for (at, validator) in set.validators().iter().enumerate() {
             let is_signed =
                 |it: &&Consent| it.is_signed_by(validator.member_key, set.chain(), self.protocol);
@@ -101,9 +103,10 @@ impl Upgrade {
                 approving += validator.power;
             }
         }
-        match is_quorum(approving, total) {
-            true => Ok(()),
-            false => Err(UpgradeError::Unapproved { approving, total }),
+        if is_quorum(approving, total) {
+            Ok(())
+        } else {
+            Err(UpgradeError::Unapproved { approving, total })
         }
     }
 

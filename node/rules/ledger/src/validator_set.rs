@@ -69,7 +69,8 @@ impl ValidatorSet {
     }
     /// Reads the binary form of another ledger's validators, which count as its founders.
     pub fn read(reader: &mut Reader<'_>, chain: ChainId) -> Result<Self, DecodeError> {
-        let (is_tagged, mut validators) = (reader.raw(TAG.len())? == TAG, Vec::new());
+        let is_tagged = reader.raw(TAG.len())? == TAG;
+        let mut validators = Vec::new();
         for _ in 0..reader.count(VALIDATORS_MAX)? {
             validators.push(Validator {
                 name: String::from_utf8_lossy(reader.bytes(NAME_BYTES_MAX)?).into_owned(),
@@ -102,7 +103,9 @@ pub(crate) fn check(validators: &[Validator]) -> Result<(), String> {
         let count = validators.len();
         return Err(format!("{count} validators: a chain has 1 to {VALIDATORS_MAX}"));
     }
-    let (mut names, mut keys, mut total) = (HashSet::new(), HashSet::new(), 0_u64);
+    let mut names = HashSet::new();
+    let mut keys = HashSet::new();
+    let mut total = 0_u64;
     for Validator { name, consensus_key, member_key, power } in validators {
         if !is_dns_label(name) {
             return Err(format!(

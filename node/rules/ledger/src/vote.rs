@@ -117,9 +117,10 @@ impl Certificate {
         header: &Header,
         set: &ValidatorSet,
     ) -> Result<(), CertificateError> {
-        match recovery::is_recovery(header) {
-            true => self.verify_with(set, |validator| validator.member_key),
-            false => self.verify_by(set),
+        if recovery::is_recovery(header) {
+            self.verify_with(set, |validator| validator.member_key)
+        } else {
+            self.verify_by(set)
         }
     }
     /// The order is signers, power, signatures: cheap checks come before the expensive ones, and no
@@ -138,7 +139,8 @@ impl Certificate {
             Some(self.block),
         );
         let mut claims = Vec::with_capacity(validators.len());
-        let (mut have, mut previous) = (0, None);
+        let mut have = 0;
+        let mut previous = None;
         for &(index, signature) in &self.signatures {
             let validator =
                 validators.get(usize::from(index)).ok_or(CertificateError::Signer(index))?;
@@ -191,7 +193,8 @@ impl Certificate {
     pub fn decode(bytes: &[u8], validators: usize) -> Result<Self, DecodeError> {
         assert!(validators <= VALIDATORS_MAX, "a chain has at most {VALIDATORS_MAX} validators");
         let mut reader = Reader::new("certificate", bytes);
-        let (height, round) = (Height(reader.u64()?), reader.u32()?);
+        let height = Height(reader.u64()?);
+        let round = reader.u32()?;
         let block = BlockId(reader.array()?);
         let bitmap = reader.raw(validators.div_ceil(8))?;
         let is_set = |index: usize| bitmap[index / 8] >> (index % 8) & 1 == 1;

@@ -30,8 +30,8 @@ fn keys() -> Vec<SigningKey> {
 #[test]
 fn texts_have_the_same_canonical_form_and_idempotency_key() {
     for vector in vectors("canonical") {
-        let (value, mut written) =
-            (json::parse(text(&vector["json"]).as_bytes(), Strictness::Strict), Vec::new());
+        let value = json::parse(text(&vector["json"]).as_bytes(), Strictness::Strict);
+        let mut written = Vec::new();
         json::write_canonical(&value.unwrap(), &mut written);
         assert_eq!(String::from_utf8(written).unwrap(), vector["canonical"]);
     }

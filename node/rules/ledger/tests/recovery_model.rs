@@ -138,7 +138,8 @@ impl Federation {
         let round = next_round(promises.clone().map(|promise| promise.round()));
         let locked = promises.clone().filter_map(|promise| promise.locked).max_by_key(|it| it.0);
         let locked = locked.filter(|_| self.bug != Some(Bug::NotCarriedForward));
-        let (proven, block) = (locked.map(|it| it.0), locked.map_or(id(0), |it| it.1));
+        let proven = locked.map(|it| it.0);
+        let block = locked.map_or(id(0), |it| it.1);
         let mut promises = promises;
         promises.all(|mut it| it.approve(round, block, proven).and(it.sign(round, block)).is_ok())
     }
@@ -171,7 +172,8 @@ impl Model for Federation {
         let mut state = before.clone();
         let (Action::Vote(place, _) | Action::Approve(place, ..) | Action::Sign(place, ..)) =
             action;
-        let (own, bit) = (&mut state.volumes[place.0][place.1], 1 << place.0);
+        let own = &mut state.volumes[place.0][place.1];
+        let bit = 1 << place.0;
         let is_vote = matches!(action, Action::Vote(..));
         if own.voted && (is_vote || self.bug != Some(Bug::PrecommitUnnoticed)) {
             return None;

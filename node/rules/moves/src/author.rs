@@ -86,11 +86,12 @@ impl<'a> Author<'a> {
 
     /// An arrival if the chain is the destination of the move, and otherwise a refund.
     pub fn pay(&self, payout: Payout) -> Vec<u8> {
-        let (record, mut terms) =
-            (&payout.record, Terms { chain: Some(self.chain), ..Terms::default() });
-        let (term, owner) = match record.to == self.chain {
-            true => (&mut terms.arrival, &record.receiver),
-            false => (&mut terms.refund, &record.refund),
+        let record = &payout.record;
+        let mut terms = Terms { chain: Some(self.chain), ..Terms::default() };
+        let (term, owner) = if record.to == self.chain {
+            (&mut terms.arrival, &record.receiver)
+        } else {
+            (&mut terms.refund, &record.refund)
         };
         let outputs = [Share { amount: record.amount, condition: owner.clone() }];
         *term = Some(Box::new(payout));

@@ -62,7 +62,9 @@ pub fn evidence_of_receipt(json: &[u8]) -> Option<Evidence> {
         let own = signatures.iter().find(|it| it.validator == voter.name)?;
         Some((index, hex::decode(&own.signature).ok()?.try_into().ok()?))
     });
-    let (height, block, signatures) = (header.height, header.id(), signatures.collect());
+    let height = header.height;
+    let block = header.id();
+    let signatures = signatures.collect();
     let certificate = Certificate { height, round, block, signatures };
     let transaction = parse_stored(receipt.transaction.as_bytes().into()).ok()?;
     let notices = ProvenNotice::all_of(&transaction, receipt.index, &receipt.path);

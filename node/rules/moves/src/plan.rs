@@ -96,7 +96,8 @@ impl Author<'_> {
     /// Plans up to 512 refunds over a closed link, for moves past their deadlines. A move whose shares have come home
     /// waits for ever: its refund would be refused, and would void the tallies of those after it.
     pub fn refund_all(&self, records: &[Move], state: &mut impl State) -> Plan {
-        let (mut plan, mut tallies) = (Plan::default(), HashMap::<_, Tallies>::new());
+        let mut plan = Plan::default();
+        let mut tallies = HashMap::<_, Tallies>::new();
         for record in records {
             if plan.transactions.len() == REFUNDS_MAX {
                 break;
@@ -104,7 +105,8 @@ impl Author<'_> {
             if !state.move_state(record).is_open() {
                 continue;
             }
-            let (other, asset) = (record.to, record.asset_on(self.chain));
+            let other = record.to;
+            let asset = record.asset_on(self.chain);
             let tallies =
                 tallies.entry((other, asset)).or_insert_with(|| state.tallies(other, asset));
             if record.counted && tallies.excess(Direction::Out) < u128::from(record.amount) {
@@ -140,7 +142,8 @@ struct Planner<'p> {
 impl Planner<'_> {
     /// The notices that need a delivery and can have one, each once. Locks past their deadline are answered here.
     fn needed<'e>(&mut self, evidence: &'e [Evidence], now_ms: u64) -> Vec<Item<'e>> {
-        let (link, chain) = (self.link, self.author.chain);
+        let link = self.link;
+        let chain = self.author.chain;
         let mut all: Vec<_> = evidence
             .iter()
             .filter(|it| it.block.header.chain == link.chain)
@@ -153,7 +156,9 @@ impl Planner<'_> {
         all.sort_by_key(|(block, _)| !link.accepts(&block.header));
         let records: Vec<_> = all.iter().filter_map(|(_, it)| it.notice.record()).collect();
         self.state.prepare(link.chain, &records);
-        let (mut seen, mut needed, mut expired) = (HashSet::new(), Vec::new(), Vec::new());
+        let mut seen = HashSet::new();
+        let mut needed = Vec::new();
+        let mut expired = Vec::new();
         for (block, proven) in all {
             match &proven.notice {
                 notice if !seen.insert(notice.encode()) || self.is_done(notice) => {}
@@ -213,7 +218,9 @@ impl Planner<'_> {
 
     /// Plans one delivery of notices of one block, and the payouts that follow it.
     fn carry(&mut self, items: &[Item<'_>]) {
-        let (mut notices, mut settles, mut payouts) = (Vec::new(), Vec::new(), Vec::new());
+        let mut notices = Vec::new();
+        let mut settles = Vec::new();
+        let mut payouts = Vec::new();
         for (_, proven) in items {
             match &proven.notice {
                 Notice::Arrived(it) if it.counted => {}
@@ -242,7 +249,8 @@ impl Planner<'_> {
         notices: Vec<ProvenNotice>,
         settles: Vec<Tally>,
     ) -> Option<TransactionId> {
-        let (link, evidence) = (self.link.number, Evidence { block: block.clone(), notices });
+        let link = self.link.number;
+        let evidence = Evidence { block: block.clone(), notices };
         self.plan.transactions.push(self.author.deliver(&Delivery { link, evidence, settles }));
         claimed_id(self.plan.transactions.last()?)
     }
@@ -270,7 +278,8 @@ impl Planner<'_> {
     }
 
     fn payout(&mut self, record: &Move) -> Payout {
-        let (arrives, asset) = (record.to == self.author.chain, record.asset_on(self.author.chain));
+        let arrives = record.to == self.author.chain;
+        let asset = record.asset_on(self.author.chain);
         let is_voucher = arrives && !record.goes_home();
         Payout {
             record: record.clone(),

@@ -45,7 +45,8 @@ impl State for Registry<'_> {
         self.version(&View::default(), name)
     }
     fn has_own_class(&mut self, name: &str) -> bool {
-        let (view, first) = (View::default(), class_key(name, 1));
+        let view = View::default();
+        let first = class_key(name, 1);
         !self.is_shared_class(&view, first) && self.get(&view, first).is_some()
     }
     fn policy(&mut self) -> Policy {

@@ -5,7 +5,8 @@ const BASE64: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz
 
 /// The value of each base64url digit, and 255 for other bytes.
 static BASE64_VALUES: [u8; 256] = {
-    let (mut values, mut value) = ([u8::MAX; 256], 0);
+    let mut values = [u8::MAX; 256];
+    let mut value = 0;
     while value < BASE64.len() {
         values[BASE64[value] as usize] = value as u8;
         value += 1;

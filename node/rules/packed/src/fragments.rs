@@ -81,7 +81,8 @@ const _: () = assert!(FIRST_FRAGMENT as usize + FRAGMENTS.len() <= 256);
 
 /// For each hash of four bytes, a bit for each fragment that may begin with them.
 static CANDIDATES: [u128; 256] = {
-    let (mut candidates, mut index) = ([0; 256], 0);
+    let mut candidates = [0; 256];
+    let mut index = 0;
     while index < FRAGMENTS.len() {
         let first = FRAGMENTS[index].first_chunk().expect("a fragment has four bytes or more");
         candidates[hash(*first)] |= 1 << index;
@@ -96,7 +97,8 @@ const fn hash(first: [u8; 4]) -> usize {
 
 /// The code and the length of the longest fragment with which a text begins.
 pub(crate) fn longest_at(text: &[u8]) -> Option<(u8, usize)> {
-    let (mut candidates, mut longest) = (CANDIDATES[hash(*text.first_chunk()?)], (0, 0));
+    let mut candidates = CANDIDATES[hash(*text.first_chunk()?)];
+    let mut longest = (0, 0);
     while candidates != 0 {
         let index = candidates.trailing_zeros() as u8;
         candidates &= candidates - 1;

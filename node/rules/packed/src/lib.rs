@@ -57,7 +57,8 @@ pub fn unpack(packed: &[u8], most: usize, text: &mut Vec<u8>) -> Result<(), Malf
             Ok(())
         }
         [CODED, high, low, codes @ ..] => {
-            let (start, length) = (text.len(), usize::from(u16::from_be_bytes([*high, *low])));
+            let start = text.len();
+            let length = usize::from(u16::from_be_bytes([*high, *low]));
             if length > most {
                 return Err(Malformed);
             }

@@ -109,7 +109,8 @@ impl<'a> Packer<'a> {
     /// Writes the fingerprint with which a text begins.
     fn fingerprint(&mut self, text: &[u8]) -> Option<()> {
         // A zero digit completes the last group.
-        let (mut digits, mut bytes) = ([b'A'; FINGERPRINT_DIGITS + 1], [0; 33]);
+        let mut digits = [b'A'; FINGERPRINT_DIGITS + 1];
+        let mut bytes = [0; 33];
         digits[..FINGERPRINT_DIGITS].copy_from_slice(text.get(..FINGERPRINT_DIGITS)?);
         decode_base64(&digits, &mut bytes).then_some(())?;
         let hash = bytes.strip_suffix(&[0])?;
@@ -119,7 +120,8 @@ impl<'a> Packer<'a> {
     }
 
     fn base64(&mut self, value: &[u8]) -> Option<()> {
-        let (start, groups) = (self.codes.len(), value.len() / 4);
+        let start = self.codes.len();
+        let groups = value.len() / 4;
         self.code_with_length(BASE64, groups);
         if !decode_base64(value, self.extend_by(3 * groups)) {
             self.codes.truncate(start);
@@ -132,7 +134,8 @@ impl<'a> Packer<'a> {
     /// Writes the long runs of hexadecimal digits as bytes, and the rest in clear.
     fn free_form(&mut self, value: &[u8]) {
         let is_hex_chunk = |at: usize| value.get(at..at + CHUNK).is_some_and(are_hex);
-        let (mut written, mut at) = (0, 0);
+        let mut written = 0;
+        let mut at = 0;
         while at < value.len() {
             if !is_hex_chunk(at) {
                 at += CHUNK;

@@ -20,7 +20,8 @@ static EXAMPLES: LazyLock<Vec<(&str, Vec<u8>, usize)>> = LazyLock::new(|| {
     let pay = |metadata: &str, spend: Spend, shares: &[Share]| {
         transfer(TransactionId([0x3C; 32]), metadata, &[spend], shares, &keys.each_ref()).unwrap()
     };
-    let (own, to_bob) = (Spend::of(alice.public(), output), [Share::to(bob.public(), 1)]);
+    let own = Spend::of(alice.public(), output);
+    let to_bob = [Share::to(bob.public(), 1)];
     let note =
         |digits: usize| format!(r#"{{"note":" {}"}}"#, &"0123456789abcdef".repeat(40)[..digits]);
     let padding = 1100 - pay(&note(0), own.clone(), &to_bob).len();
@@ -44,7 +45,8 @@ static EXAMPLES: LazyLock<Vec<(&str, Vec<u8>, usize)>> = LazyLock::new(|| {
 
 /// Packs and unpacks behind other bytes, and returns the packed form.
 fn round_trip(text: &[u8]) -> Vec<u8> {
-    let (mut packed, mut unpacked) = (vec![7], vec![9]);
+    let mut packed = vec![7];
+    let mut unpacked = vec![9];
     pack(text, &mut packed);
     assert_eq!(packed.remove(0), 7);
     assert!(packed.len() <= text.len() + 1);
@@ -104,7 +106,8 @@ fn the_format_stays_the_same() {
 #[test]
 fn a_cut_or_extended_form_is_malformed() {
     for (_, text, _) in &*EXAMPLES {
-        let (packed, mut text) = (round_trip(text), Vec::new());
+        let packed = round_trip(text);
+        let mut text = Vec::new();
         for length in 0..packed.len() {
             assert_eq!(unpack(&packed[..length], usize::MAX, &mut text), Err(Malformed));
         }

@@ -73,7 +73,8 @@ impl<'a> Unpacker<'a> {
     }
 
     fn fulfillment(&mut self) -> Option<()> {
-        let (key, signature) = (self.take::<32>()?, self.take::<64>()?);
+        let key = self.take::<32>()?;
+        let signature = self.take::<64>()?;
         self.recent.add(key);
         let mut der = [0; FULFILLMENT_BYTES];
         let mut rest = &mut der[..];
@@ -86,7 +87,8 @@ impl<'a> Unpacker<'a> {
 
     fn fingerprint(&mut self) -> Option<()> {
         // A zero byte completes the last group.
-        let (mut bytes, mut digits) = ([0; 33], [0; FINGERPRINT_DIGITS + 1]);
+        let mut bytes = [0; 33];
+        let mut digits = [0; FINGERPRINT_DIGITS + 1];
         bytes[..32].copy_from_slice(self.take::<32>()?);
         encode_base64(&bytes, &mut digits);
         self.write(&digits[..FINGERPRINT_DIGITS])

@@ -106,7 +106,8 @@ pub(crate) fn signers(
     })?;
     let signers = check(&voters)?;
     let trusted_power = |name: &String| {
-        let ((_, then), (_, now)) = (trusted.find(name)?, voters.find(name)?);
+        let (_, then) = trusted.find(name)?;
+        let (_, now) = voters.find(name)?;
         (then.key_for(header) == now.key_for(header)).then_some(then.power)
     };
     let have = signers.names.iter().filter_map(trusted_power).fold(0, u64::saturating_add);

@@ -92,7 +92,8 @@ impl Digest {
         let header = receipt.header()?;
         self.check_chain("receipt.chain_id", receipt.chain_id)?;
         self.check_chain("receipt.header", header.chain_id)?;
-        let (height, size) = (header.height, self.size);
+        let height = header.height;
+        let size = self.size;
         if height > size {
             let wanted = format!(
                 "block {height} is later than the digest, which ends with block {size}: take a later digest"
@@ -126,7 +127,8 @@ impl Digest {
         if chain_id == self.chain_id {
             return Ok(());
         }
-        let (theirs, ours) = (hex::encode(chain_id), hex::encode(self.chain_id));
+        let theirs = hex::encode(chain_id);
+        let ours = hex::encode(self.chain_id);
         let wanted = format!("of chain {theirs}, and the digest is of chain {ours}");
         Err(VerifyError::field(field, wanted))
     }
@@ -180,7 +182,8 @@ impl Trust {
         self.check_chain("old", old.chain_id)?;
         let file = CertifiedFile::read(proof)?;
         let certified = self.check_certified(&file)?;
-        let (from, to) = (old.size, certified.digest.size);
+        let from = old.size;
+        let to = certified.digest.size;
         if to < from {
             let wanted = format!(
                 "the chain is shorter than the old digest: it ends with block {to}, and the old digest with block {from}. The node is behind, or the chain has lost blocks"

@@ -121,7 +121,8 @@ pub(crate) fn read_validators(list: Field) -> Result<Validators, VerifyError> {
         return Err(few);
     }
     let mut validators: Vec<Validator> = Vec::new();
-    let (mut keys, mut total) = (BTreeSet::new(), 0_u64);
+    let mut keys = BTreeSet::new();
+    let mut total = 0_u64;
     for field in list {
         let names = ["name", "consensus_key", "member_key", "power"];
         let [name_field, consensus, member, power_field] = field.members(names)?;
@@ -129,7 +130,8 @@ pub(crate) fn read_validators(list: Field) -> Result<Validators, VerifyError> {
         if validators.iter().any(|known| known.name == name) {
             return Err(name_field.wrong("another validator has this name: names must differ"));
         }
-        let (consensus_key, member_key) = (read_key(&consensus)?, read_key(&member)?);
+        let consensus_key = read_key(&consensus)?;
+        let member_key = read_key(&member)?;
         // Validators that share a key are one party.
         for (field, key) in [(&consensus, consensus_key), (&member, member_key)] {
             if !keys.insert(key) {

@@ -77,7 +77,8 @@ impl Header {
         let _committed = take::<4>(rest)?;
         let outcomes_root = take::<32>(rest)?;
         let state_root = take::<32>(rest)?;
-        let (mut next_federation, mut is_recovery) = (None, false);
+        let mut next_federation = None;
+        let mut is_recovery = false;
         if version >= 2 {
             let _current = take::<32>(rest)?;
             next_federation = Some(take::<32>(rest)?);

@@ -136,7 +136,8 @@ impl Trust {
         if chain_id == self.genesis.chain_id() {
             return Ok(());
         }
-        let (theirs, ours) = (hex::encode(chain_id), hex::encode(self.genesis.chain_id()));
+        let theirs = hex::encode(chain_id);
+        let ours = hex::encode(self.genesis.chain_id());
         let wanted = format!(
             "of chain {theirs}, and the genesis is of chain {ours}: take the genesis of that chain"
         );

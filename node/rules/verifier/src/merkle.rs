@@ -63,7 +63,8 @@ pub(crate) fn root_from_path(
     if index >= count {
         return None;
     }
-    let (mut at, mut last) = (index, count - 1);
+    let mut at = index;
+    let mut last = count - 1;
     let mut hash = leaf;
     let mut siblings = path.iter();
     while last > 0 {
@@ -103,10 +104,12 @@ pub(crate) fn is_consistent(
     }
     // Begin at the last complete subtree of the old tree. The path omits it if it is the whole tree.
     let level = old_count.trailing_zeros();
-    let (mut at, mut last) = ((old_count - 1) >> level, (new_count - 1) >> level);
+    let mut at = (old_count - 1) >> level;
+    let mut last = (new_count - 1) >> level;
     let mut hashes = (at == 0).then_some(&old_root).into_iter().chain(path);
     let Some(&first) = hashes.next() else { return false };
-    let (mut old, mut new) = (first, first);
+    let mut old = first;
+    let mut new = first;
     while last > 0 {
         if at % 2 == 1 {
             let Some(left) = hashes.next() else { return false };
@@ -190,7 +193,8 @@ mod tests {
 
     #[test]
     fn a_tree_is_consistent_without_a_path_only_with_itself() {
-        let (root, other) = ([7; 32], [8; 32]);
+        let root = [7; 32];
+        let other = [8; 32];
         assert!(is_consistent((3, root), (3, root), &[]));
         assert!(!is_consistent((3, root), (3, root), &[root]));
         assert!(!is_consistent((3, root), (3, other), &[]));

@@ -75,7 +75,8 @@ impl Parts {
         let start = transaction.as_ptr().addr();
         let mut places = values.map(|value| (value.as_ptr().addr().wrapping_sub(start), value));
         places.sort_unstable_by_key(|(at, _)| *at);
-        let (mut rest, mut from) = (Vec::new(), 0);
+        let mut rest = Vec::new();
+        let mut from = 0;
         for (at, value) in places.into_iter().filter(|(_, value)| !value.is_empty()) {
             rest.extend_from_slice(&transaction[from..at]);
             rest.extend_from_slice(b"null");

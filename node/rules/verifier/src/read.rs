@@ -163,7 +163,8 @@ fn check_signed<T>(
     thirds: u128,
     sign_bytes: impl Fn(&T) -> Vec<u8>,
 ) -> Result<u64, VerifyError> {
-    let (mut remaining, mut have) = (validators.list.iter(), 0_u64);
+    let mut remaining = validators.list.iter();
+    let mut have = 0_u64;
     for (at, SignedBy { validator, statement, signature }) in list.iter().enumerate() {
         // The search consumes the iterator, so no signer counts twice.
         let Some(known) = remaining.find(|it| it.name == *validator) else {

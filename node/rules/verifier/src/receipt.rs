@@ -135,7 +135,8 @@ impl Receipt {
 
     /// Checks that the transaction, with this outcome and index, leads to the root in the header.
     pub(crate) fn check_path(&self, header: &Header) -> Result<(), VerifyError> {
-        let (index, count) = (self.index.into(), header.transactions.into());
+        let index = self.index.into();
+        let count = header.transactions.into();
         let root = merkle::root_from_path(parts::leaf(self)?, index, count, &self.path);
         if root != Some(header.outcomes_root) {
             let wanted = "the transaction with this outcome is not in the block at that index";

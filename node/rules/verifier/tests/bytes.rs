@@ -39,7 +39,8 @@ fn meaning(text: &[u8]) -> Value {
 fn no_other_is_proof(text: &str, verify: impl Fn(&[u8]) -> Option<Proven>) {
     let (text, proven) = (text.as_bytes(), verify(text.as_bytes()).unwrap());
     let original = meaning(text);
-    let (mut tried, mut failed) = (0, 0);
+    let mut tried = 0;
+    let mut failed = 0;
     for at in 0..text.len() {
         for changed in changes_at(text, at) {
             tried += 1;

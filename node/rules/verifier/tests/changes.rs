@@ -38,7 +38,8 @@ fn a_receipt_is_valid_after_10_000_changes_of_powers_or_addresses() {
         for at in 0..10_000_u64 {
             // Each validator in turn gains most of the power and loses it. A new address leaves the
             // validators as they are, as every second of these changes does.
-            let (validator, phase) = (at / 40 % 4, at / 2 % 20);
+            let validator = at / 40 % 4;
+            let phase = at / 2 % 20;
             chain.first_signer = validator as usize;
             chain.set_power(validator as usize, 1 + phase.min(19 - phase));
         }
@@ -57,7 +58,8 @@ fn replaced_keys_cost_at_most_a_step_each_or_a_checkpoint() {
     for protocol in [2, 3] {
         let mut chain = Changing::new(protocol);
         (0..12).for_each(|at| chain.register(at % 4));
-        let (checkpoint, height) = (chain.checkpoint(), chain.height());
+        let checkpoint = chain.checkpoint();
+        let height = chain.height();
         let whole = chain.receipt();
         assert!((3..=12).contains(&steps(&whole)), "{whole}");
         verified(&whole, &chain.trust()).unwrap();
@@ -73,7 +75,8 @@ fn replaced_keys_cost_at_most_a_step_each_or_a_checkpoint() {
 fn keys_from_before_the_checkpoint_prove_nothing() {
     for protocol in [2, 3] {
         let mut chain = Changing::new(protocol);
-        let (mut forger, early) = (chain.clone(), chain.receipt());
+        let mut forger = chain.clone();
+        let early = chain.receipt();
         (0..2).for_each(|at| chain.register(at));
         let (recent, _) = (chain.receipt(), chain.decide());
         let checkpoint = chain.checkpoint();
@@ -145,7 +148,8 @@ fn verifier_and_validators_accept_the_same_trust_files() {
 
 /// Whether the code of the nodes, and the verifier, accept the next block of a chain.
 fn verdicts(chain: &Changing, trust: &Trust, lacks_a_signature: bool) -> [bool; 2] {
-    let (mut block, set) = (chain.clone().decide(), chain.set());
+    let mut block = chain.clone().decide();
+    let set = chain.set();
     if lacks_a_signature {
         block.certificate.signatures.pop();
     }
@@ -161,12 +165,15 @@ fn verdicts(chain: &Changing, trust: &Trust, lacks_a_signature: bool) -> [bool; 
 fn verifier_and_nodes_accept_the_same_chains() {
     for protocol in [2, 3] {
         let mut chain = Changing::new(protocol);
-        let (mut old_keys, mut member_keys) = (chain.clone(), chain.clone());
+        let mut old_keys = chain.clone();
+        let mut member_keys = chain.clone();
         member_keys.recover(&[0, 1, 2, 3]);
         (0..2).for_each(|at| chain.register(at));
-        let (mut abandoned, checkpoint) = (chain.clone(), chain.checkpoint());
+        let mut abandoned = chain.clone();
+        let checkpoint = chain.checkpoint();
         chain.recover(&[0, 1, 2, 3]);
-        let (confirmed, later) = (chain.trust(), chain.checkpoint());
+        let confirmed = chain.trust();
+        let later = chain.checkpoint();
         for _ in 0..4 {
             for forger in [&mut old_keys, &mut member_keys, &mut abandoned] {
                 forger.decide();

@@ -50,7 +50,8 @@ fn check(
     abandoned: Option<&mut Changing>,
     verify: Verify<'_>,
 ) -> Option<&'static str> {
-    let (trust, receipt) = (chain.trust(), chain.receipt());
+    let trust = chain.trust();
+    let receipt = chain.receipt();
     let shown = verify(&receipt, &trust).map(|it| it.recoveries.len());
     if shown != Some(chain.recoveries.len()) {
         return Some("a receipt is valid, and shows every recovery");

@@ -160,7 +160,8 @@ fn a_certificate_needs_valid_signatures_of_a_quorum() {
 fn a_signature_of_another_vote_is_invalid() {
     use cairn_ledger::vote::{VoteKind::*, vote_sign_bytes};
     let (chain, mut block) = four();
-    let (id, id_of_chain) = (block.header.id(), chain.genesis.chain());
+    let id = block.header.id();
+    let id_of_chain = chain.genesis.chain();
     let height = block.header.height;
     let other = Chain::new("other", &[1, 1, 1, 1]).genesis.chain();
     #[rustfmt::skip]
@@ -309,7 +310,8 @@ fn every_transaction_of_a_block_is_proven_at_its_index_only() {
         for index in 0..count {
             let receipt = chain.receipt(&block, index);
             assert_eq!(verify(receipt.as_bytes(), &trusted).unwrap().index, index);
-            let (from, to) = (format!("\"index\": {index},"), format!("\"index\": {},", index ^ 1));
+            let from = format!("\"index\": {index},");
+            let to = format!("\"index\": {},", index ^ 1);
             let elsewhere = receipt.replacen(&from, &to, 1);
             assert!(verify(elsewhere.as_bytes(), &trusted).is_err(), "{index} of {count}");
         }
@@ -340,9 +342,10 @@ fn a_receipt_proves_a_transaction_without_its_data() {
 
         let mut forged: serde_json::Value = serde_json::from_str(&short).unwrap();
         let shown = forged["transaction"].as_str().unwrap();
-        let shown = match is_committed {
-            true => shown.replace(r#""metadata":null"#, r#""metadata":"mine""#),
-            false => "{}".to_owned(),
+        let shown = if is_committed {
+            shown.replace(r#""metadata":null"#, r#""metadata":"mine""#)
+        } else {
+            "{}".to_owned()
         };
         forged["transaction"] = shown.into();
         let error = verify(forged.to_string().as_bytes(), &trusted).unwrap_err().to_string();

@@ -26,7 +26,8 @@ fn directory() -> PathBuf {
 
 /// The files: name and contents.
 fn vector_files() -> Vec<(&'static str, String)> {
-    let ((chain, block), (heavy, heavy_block)) = (four(), weighted());
+    let (chain, block) = four();
+    let (heavy, heavy_block) = weighted();
     let (changing, last, after_change) = changed();
     let (erasing, whole, erased) = erased();
     let receipts = [
@@ -76,7 +77,8 @@ const ERASED: &str = "genesis-erased.json";
 fn erased() -> (Chain, Block, Block) {
     let chain = Chain::of_protocol(3, "registry", &[1; 4]);
     let metadata = json!({"$cairn": {"chain": chain.genesis.chain(), "salt": "5a".repeat(32)}});
-    let (key, id) = (&chain.keys[0], Default::default());
+    let key = &chain.keys[0];
+    let id = Default::default();
     let bytes = build::create(
         r#"{"customer":"4711"}"#,
         &metadata.to_string(),
@@ -127,7 +129,8 @@ fn recovered() -> Recovered {
     older["format"] = 2.into();
     older.as_object_mut().unwrap().remove("voters");
     (0..2).for_each(|at| chain.register(at));
-    let (checkpoint, receipt) = (chain.checkpoint().to_json(), chain.receipt());
+    let checkpoint = chain.checkpoint().to_json();
+    let receipt = chain.receipt();
     (0..3).for_each(|_| drop((abandoned.decide(), former.decide())));
     #[rustfmt::skip]
     let invalid = vec![
@@ -138,7 +141,8 @@ fn recovered() -> Recovered {
         case("an abandoned branch",               TRUST,      "trust.recoveries", abandoned.receipt()),
         case("keys from before the checkpoint",   CHECKPOINT, SIGNATURES,         former.receipt()),
     ];
-    let (genesis, trust) = (chain.genesis.to_json(), chain.trust().to_json());
+    let genesis = chain.genesis.to_json();
+    let trust = chain.trust().to_json();
     Recovered { genesis, trust, checkpoint, receipt, invalid }
 }
 
@@ -152,7 +156,8 @@ fn proof((file, genesis_file, chain, block, receipt): &Valid<'_>) -> Value {
     let verdict: Value =
         serde_json::from_str(&verdict(receipt.as_bytes(), genesis.as_bytes())).unwrap();
     assert_eq!(verdict["valid"], true, "{file}");
-    let (id, height) = (block.header.id(), block.header.height);
+    let id = block.header.id();
+    let height = block.header.height;
     let round = block.certificate.round;
     let message =
         vote_sign_bytes(&chain.genesis.chain(), VoteKind::Precommit, height, round, Some(id));
@@ -291,7 +296,8 @@ fn signatures(receipt: &mut Value) -> &mut Vec<Value> {
 
 /// Valid receipts with the wrong genesis or too little voting power.
 fn of_others() -> Vec<Value> {
-    let ((chain, block), (heavy, mut heavy_block)) = (four(), weighted());
+    let (chain, block) = four();
+    let (heavy, mut heavy_block) = weighted();
     let other = chain.receipt(&block, 0);
     heavy_block.certificate = heavy.certify(&heavy_block.header, &[0, 1, 2, 3, 4, 5]);
     let few = heavy.receipt(&heavy_block, 0);
@@ -319,7 +325,8 @@ fn the_vector_files_are_up_to_date() {
 
 #[test]
 fn every_invalid_vector_fails_at_the_named_field() {
-    let (files, cases) = (vector_files(), broken());
+    let files = vector_files();
+    let cases = broken();
     assert!(cases.len() > 20);
     for case in cases {
         let receipt = case["receipt"].as_str().unwrap();

@@ -239,7 +239,10 @@ impl StatementEntry {
 
 impl From<Movement> for StatementEntry {
     fn from(movement: Movement) -> Self {
-        let (metadata, erased, moved, authority) = (None, None, None, None);
+        let metadata = None;
+        let erased = None;
+        let moved = None;
+        let authority = None;
         Self { movement, metadata, erased, moved, decimals: Decimals(0), authority }
     }
 }

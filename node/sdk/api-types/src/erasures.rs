@@ -143,12 +143,14 @@ impl ConfirmationRequest {
         answer: Result<ErasureConfirmation, String>,
     ) -> ErasureValidator {
         let verified = answer.and_then(|it| {
-            let (message, mut signature) = (&self.sign_bytes(it.height, it.time_ms), [0; 64]);
+            let message = &self.sign_bytes(it.height, it.time_ms);
+            let mut signature = [0; 64];
             let is_valid = hex::decode_to_slice(&it.signature, &mut signature).is_ok()
                 && holds(&Claim { key: consensus_key, message, signature });
             is_valid.then_some(it).ok_or_else(|| "its signature is invalid".to_owned())
         });
-        let (reason, confirmation) = (verified.clone().err(), verified.ok());
+        let reason = verified.clone().err();
+        let confirmation = verified.ok();
         ErasureValidator { name: name.to_owned(), consensus_key, confirmation, reason }
     }
 
@@ -269,7 +271,9 @@ mod tests {
     #[test]
     fn a_confirmation_answers_one_request_and_is_of_one_key() {
         let [key, other] = [1, 2].map(|seed| SigningKey::from_seed([seed; 32]));
-        let (chain, erasure, challenge) = (ChainId([1; 32]), TransactionId([2; 32]), Hash([3; 32]));
+        let chain = ChainId([1; 32]);
+        let erasure = TransactionId([2; 32]);
+        let challenge = Hash([3; 32]);
         let asked = ConfirmationRequest { chain, erasure, challenge };
         let by = |request: ConfirmationRequest, key| request.confirm(Height(7), 9, key);
         #[rustfmt::skip]

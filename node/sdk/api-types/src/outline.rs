@@ -99,7 +99,8 @@ fn either(mut all: Vec<Value>) -> Value {
     }
     let decimal = all.iter().find(|it| it["format"] == "decimal").map(|it| it["format"].clone());
     all.retain(|it| it["type"] != "null");
-    let (is_single, mut merged) = (all.len() == 1, Map::new());
+    let is_single = all.len() == 1;
+    let mut merged = Map::new();
     for mut alternative in all {
         if let Some(keywords) = alternative.as_object_mut().filter(|_| !is_single) {
             keywords.retain(|keyword, _| ["properties", "items"].contains(&keyword.as_str()));

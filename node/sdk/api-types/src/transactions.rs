@@ -103,7 +103,10 @@ pub struct Report {
 impl Report {
     /// A report without a block and without a reason.
     pub fn new(id: Option<TransactionId>, status: TransactionStatus, as_of: Height) -> Self {
-        let (height, index, reason, transaction) = (None, None, None, None);
+        let height = None;
+        let index = None;
+        let reason = None;
+        let transaction = None;
         Self {
             id,
             status,

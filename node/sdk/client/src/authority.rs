@@ -227,7 +227,8 @@ impl Client {
     }
 
     fn act_if_held(&self, act: &AuthorityAct, keys: &[&SigningKey]) -> Result<Vec<Sent>> {
-        let (signers, mut all) = (public_keys(keys)?, Vec::new());
+        let signers = public_keys(keys)?;
+        let mut all = Vec::new();
         if let Some(earlier) = self.earlier_act(act, signers[0])? {
             return Ok(vec![earlier]);
         }
@@ -264,7 +265,8 @@ impl Client {
         let Some(earlier) = Earlier::find(self, &key, self.current_height()?)? else {
             return Ok(None);
         };
-        let (made, first) = (&earlier.transaction, &earlier.transaction.outputs()[0]);
+        let made = &earlier.transaction;
+        let first = &earlier.transaction.outputs()[0];
         let term = made.register_terms().and_then(|it| it.authority.as_ref());
         let is_same = made.asset() == act.asset
             && term.is_some_and(|it| it.act == act.power() && it.from.contains(&act.from))
@@ -280,7 +282,8 @@ impl Client {
     /// `None` if the owner has nothing left.
     fn next_act(&self, act: &AuthorityAct, signers: &[PublicKey]) -> Result<Option<Prepared>> {
         self.chain_for_registers()?;
-        let (standing, power) = (self.standing(&act.asset)?, act.power());
+        let standing = self.standing(&act.asset)?;
+        let power = act.power();
         if standing.authority.is_none_or(|it| !it.may.contains(&power)) {
             return Err(TermsError::NoPower(power, act.asset).into());
         }
@@ -292,7 +295,8 @@ impl Client {
         }
         let spent = self.taken(act, SIGNATURES_MAX / signers.len())?;
         let Some(Unspent { spend: owned, .. }) = spent.first() else { return Ok(None) };
-        let (held, amount) = (sum(&spent), act.amount.unwrap_or(sum(&spent)));
+        let held = sum(&spent);
+        let amount = act.amount.unwrap_or(sum(&spent));
         let mut outputs =
             vec![Share { amount, condition: act.to.clone().unwrap_or(owned.condition.clone()) }];
         outputs.extend(
@@ -433,7 +437,8 @@ impl Shards {
 
     /// Reassigns or withdraws shares on every shard. An amount is taken on one shard, which must have all of it.
     pub fn act(&self, act: &AuthorityAct, keys: &[&SigningKey]) -> Result<Vec<OnShard<Sent>>> {
-        let (signer, mut holding) = (public_keys(keys)?[0], Vec::new());
+        let signer = public_keys(keys)?[0];
+        let mut holding = Vec::new();
         for shard in self.all() {
             let local = AuthorityAct { asset: self.id_on(shard, &act.asset)?, ..act.clone() };
             if let Some(earlier) =

@@ -45,7 +45,9 @@ impl Client {
 
 /// Divides transactions into requests. No group is divided.
 pub fn batches<T: AsRef<[u8]>>(transactions: &[T]) -> Vec<&[T]> {
-    let (mut batches, mut from, mut bytes) = (Vec::new(), 0, 0);
+    let mut batches = Vec::new();
+    let mut from = 0;
+    let mut bytes = 0;
     for (at, line) in transactions.iter().map(T::as_ref).enumerate() {
         if at - from == BATCH_MAX || (bytes + line.len() > BATCH_BYTES_MAX && at > from) {
             let before = group_member(line).map(|it| it.index).filter(|index| *index < at - from);

@@ -17,7 +17,8 @@ const LENGTH_MAX: u64 = 65_536;
 impl Transfer {
     /// Its merge metadata, if it has any, and those of its seals that apply to it.
     pub(crate) fn for_merges(&self) -> Result<Option<(String, Seals)>> {
-        let (what, text) = ("merge metadata", &self.merge_metadata);
+        let what = "merge metadata";
+        let text = &self.merge_metadata;
         if !has_members(what, text)? {
             return Ok(None);
         }

@@ -146,9 +146,10 @@ impl Builder {
 fn root(url: &str) -> Result<String> {
     let root = url.trim().trim_end_matches('/');
     let host = root.strip_prefix("http://").or_else(|| root.strip_prefix("https://"));
-    match host.is_some_and(|host| !host.contains(['?', '#', '@', ' '])) {
-        true => Ok(root.to_owned()),
-        false => Err(SettingsError::Url(url.to_owned()).into()),
+    if host.is_some_and(|host| !host.contains(['?', '#', '@', ' '])) {
+        Ok(root.to_owned())
+    } else {
+        Err(SettingsError::Url(url.to_owned()).into())
     }
 }
 

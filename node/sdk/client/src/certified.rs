@@ -52,7 +52,8 @@ impl Client {
             return self.request(self.current(), &Request { path: target, body: None });
         };
         let (ProvenRead { claim, .. }, answer) = self.fetch_certified(target, trust, *max_age)?;
-        let (status, height) = (claim.status(), Some(claim.height));
+        let status = claim.status();
+        let height = Some(claim.height);
         let body = claim.result.unwrap_or_default().into_bytes();
         Ok(Response { status, height, body, is_incomplete: false, ..answer })
     }
@@ -77,8 +78,8 @@ impl Client {
         let verify = |answer: Response| -> Result<_> {
             // An absence needs its proof too.
             let answer = if answer.status == 404 { answer } else { answer.success()? };
-            let (question, max_age) =
-                (Some(question.clone()), Some(MaxAge { ms, now_ms: unix_ms() }));
+            let question = Some(question.clone());
+            let max_age = Some(MaxAge { ms, now_ms: unix_ms() });
             let (min_height, max_age) = if is_planted("client-takes-old-proofs") {
                 (0, None)
             } else {

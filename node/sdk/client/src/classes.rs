@@ -91,7 +91,8 @@ pub struct ErasureDefinition {
 impl ClassDefinition {
     /// The first version of a class whose only administrator and issuer is `owner`.
     pub fn new(name: impl Into<String>, owner: PublicKey) -> Self {
-        let (administrators, issuers) = (vec![owner], vec![owner]);
+        let administrators = vec![owner];
+        let issuers = vec![owner];
         Self { name: name.into(), version: 1, administrators, issuers, ..Self::default() }
     }
 
@@ -112,7 +113,8 @@ impl ClassDefinition {
 
     /// The same with the rules of a register.
     pub fn to_json_with(&self, rules: &RegisterRules) -> String {
-        let (own, mut rules) = (self.to_json(), rules.clone());
+        let own = self.to_json();
+        let mut rules = rules.clone();
         if let Some(authority) = &mut rules.authority {
             make_set(&mut authority.keys);
             make_set(&mut authority.may);
@@ -163,9 +165,10 @@ impl Client {
     /// The rules of a register in a version of a class: none if the validator reports an earlier protocol, and
     /// otherwise those that are certified, or that two of several validators have.
     pub fn register_rules(&self, name: &str, version: u32) -> Result<RegisterRules> {
-        match self.has_registers()? {
-            true => self.agreed_rules(name, version),
-            false => Ok(RegisterRules::default()),
+        if self.has_registers()? {
+            self.agreed_rules(name, version)
+        } else {
+            Ok(RegisterRules::default())
         }
     }
 
@@ -242,7 +245,8 @@ impl Client {
         signers: &[PublicKey],
     ) -> Result<Prepared> {
         let rules = &self.rules_to_declare(&class.name, rules)?;
-        let (data, mut signers) = (class.to_json_with(rules), signers.to_vec());
+        let data = class.to_json_with(rules);
+        let mut signers = signers.to_vec();
         Class::parse(data.as_bytes()).map_err(Error::refused)?;
         if let Err(error) = class.check_fields(None, rules) {
             class
@@ -392,9 +396,10 @@ impl Client {
             !self.is_certified()
                 && self.proven(|node| node.fetch(path)).is_some_and(|it| agrees(&it))
         };
-        match self.is_confirmed(path, agrees) || is_proven() {
-            true => Ok(()),
-            false => Err(TermsError::Unconfirmed(name.to_owned()).into()),
+        if self.is_confirmed(path, agrees) || is_proven() {
+            Ok(())
+        } else {
+            Err(TermsError::Unconfirmed(name.to_owned()).into())
         }
     }
 
@@ -468,7 +473,8 @@ mod tests {
     #[test]
     fn a_version_keeps_its_rules_whatever_protocol_one_validator_reports() {
         let class = ClassDefinition::new("a", SigningKey::from_seed([1; 32]).public());
-        let (none, mut rules) = (RegisterRules::default(), RegisterRules::default());
+        let none = RegisterRules::default();
+        let mut rules = RegisterRules::default();
         rules.one_share = true;
         let version = |rules: &RegisterRules| {
             let definition = RawValue::from_string(class.to_json_with(rules)).unwrap();
@@ -486,7 +492,8 @@ mod tests {
             Stub::start(answers)
         };
         let kept = |stubs: &[Stub]| client_of(&Vec::from_iter(stubs)).rules_before("a", 2);
-        let (denying, honest) = (|| node(3, version(&none)), || node(4, version(&rules)));
+        let denying = || node(3, version(&none));
+        let honest = || node(4, version(&rules));
         let busy = |protocol| node(protocol, (429, "{}".to_owned()));
         assert_eq!(kept(&[node(3, version(&rules))]).unwrap(), rules);
         assert_eq!(kept(&[denying(), honest(), honest()]).unwrap(), rules);
@@ -497,7 +504,8 @@ mod tests {
         assert_eq!(kept(&[busy(3), Stub::silent()]).unwrap(), none);
 
         // The node lacks version 2, also when it has caught up. Its first 404 makes the client check the URL.
-        let (status, (_, first)) = (status_of(4, true), version(&rules));
+        let status = status_of(4, true);
+        let (_, first) = version(&rules);
         let (status, absent) =
             ((200, status.as_str()), (404, r#"{"status":404,"code":"NOT_FOUND"}"#));
         let stub = Stub::start(vec![status, absent, status, status, absent, (200, &first)]);

@@ -134,7 +134,8 @@ impl Client {
     }
 
     fn alone(&self, at: usize, timeout: Duration, certified: Option<(Trust, Duration)>) -> Self {
-        let (request_timeout, decision_timeout) = (timeout, timeout);
+        let request_timeout = timeout;
+        let decision_timeout = timeout;
         Self(
             Arc::new(Shared {
                 agent: self.0.agent.clone(),
@@ -155,9 +156,10 @@ impl Client {
             return Ok(None);
         };
         let token = token.trim();
-        match token.bytes().all(|byte| (32..127).contains(&byte)) {
-            true => Ok(Some(format!("Bearer {token}"))),
-            false => Err(SettingsError::ApiKey.into()),
+        if token.bytes().all(|byte| (32..127).contains(&byte)) {
+            Ok(Some(format!("Bearer {token}")))
+        } else {
+            Err(SettingsError::ApiKey.into())
         }
     }
 

@@ -263,9 +263,10 @@ impl Client {
         let Some(id) = asset.terms.issue else {
             let Some(name) = &asset.class else { return Ok(None) };
             let listed = self.newest_class(name)?;
-            return match cairn_seal::has_data(&asset.content()) {
-                true => self.confirmed_current_class(name, listed).map(Some),
-                false => Ok(Some(listed)),
+            return if cairn_seal::has_data(&asset.content()) {
+                self.confirmed_current_class(name, listed).map(Some)
+            } else {
+                Ok(Some(listed))
             };
         };
         self.chain_for_terms()?;
@@ -302,10 +303,8 @@ impl<'a> Creation<'a> {
     fn given(asset: &'a Create, issuer: PublicKey, secret: Option<&'a SigningKey>) -> Result<Self> {
         has_members("data", &asset.data)?;
         let metadata = checked_metadata(&asset.metadata)?.to_owned();
-        let shares = match asset.shares.is_empty() {
-            true => vec![Share::to(issuer, 1)],
-            false => asset.shares.clone(),
-        };
+        let shares =
+            if asset.shares.is_empty() { vec![Share::to(issuer, 1)] } else { asset.shares.clone() };
         let protection = Protection::default();
         Ok(Self {
             asset,
@@ -346,15 +345,16 @@ impl<'a> Creation<'a> {
         };
         // After the protection, which refuses a unique value that is to be sealed.
         if let Some(class) = class.as_ref().filter(|_| terms.issue.is_none()) {
-            let (rules, mut own) = (client.listed_rules(class)?, RegisterTerms::default());
+            let rules = client.listed_rules(class)?;
+            let mut own = RegisterTerms::default();
             (own.register, own.unchanged) = (rules.repeated(), asset.unchanged.clone());
             if rules.records {
                 own.claims = client.claims((&class.reference(), &rules), None, &asset.data)?;
             }
             metadata = own.add_to(&metadata).map_err(PaymentError::Build)?;
         }
-        let (has_terms, is_sealed) =
-            (terms != Terms::default() || client.1.is_some(), protection.seals(&asset.content()));
+        let has_terms = terms != Terms::default() || client.1.is_some();
+        let is_sealed = protection.seals(&asset.content());
         let derives = asset.is_deterministic && protection.salting == Salting::On;
         let has_unsalted_key = asset.is_deterministic && has_terms && !is_sealed;
         let unsalted_key = has_unsalted_key.then(|| self.key_of_fields()).transpose()?;

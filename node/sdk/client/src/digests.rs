@@ -152,7 +152,8 @@ mod tests {
 
     #[test]
     fn the_next_validator_is_asked_after_a_false_proof() {
-        let (trust, short) = (Trust::read(GENESIS).unwrap(), vector("digests", "proof"));
+        let trust = Trust::read(GENESIS).unwrap();
+        let short = vector("digests", "proof");
         let (_stubs, client) = validators([&[FALSE], &[short.as_str()]]);
         assert_eq!(client.digest(&trust).unwrap().proven.digest.size, 1);
         let (_stubs, client) = validators([&[FALSE], &[FALSE]]);
@@ -166,7 +167,9 @@ mod tests {
 
         let [old, long] = ["digest", "proof"].map(|it| vector("extensions", it));
         let path = serde_json::from_str::<Value>(&long).unwrap()["consistency"].to_string();
-        let (short, long, path) = (short.as_str(), long.as_str(), path.as_str());
+        let short = short.as_str();
+        let long = long.as_str();
+        let path = path.as_str();
         let table: [[&[&str]; 2]; 2] = [[&[long, FALSE], &[path]], [&[short], &[long, path]]];
         for answers in table {
             let (_stubs, client) = validators(answers);

@@ -48,7 +48,8 @@ impl Client {
         if self.urls().len() == 1 {
             return ask(self);
         }
-        let (mut seen, mut errors) = (Vec::new(), Vec::new());
+        let mut seen = Vec::new();
+        let mut errors = Vec::new();
         for alone in self.in_turn().map(|at| self.only(at, timeout)) {
             alone.advance_to(self.seen_height());
             match ask(&alone) {
@@ -84,9 +85,10 @@ impl Client {
             other.is_some_and(|it| kept(&it) == kept(&erased) && it.entries() == erased.entries())
         };
         let path = format!("/api/v2/transactions/{id}?min_height={}", self.seen_height());
-        match self.is_confirmed(&path, agrees) {
-            true => Ok(erased),
-            false => Err(Error::invalid(self.url(), Fault::UnconfirmedErasure(id))),
+        if self.is_confirmed(&path, agrees) {
+            Ok(erased)
+        } else {
+            Err(Error::invalid(self.url(), Fault::UnconfirmedErasure(id)))
         }
     }
 

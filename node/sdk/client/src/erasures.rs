@@ -53,7 +53,9 @@ impl Client {
             let reason = item.reason.clone().unwrap_or_default();
             return Err(TermsError::NotErasable(item.transaction_id, reason).into());
         }
-        let (chain, mut signed, mut committed) = (self.chain_for_terms()?, Vec::new(), Vec::new());
+        let chain = self.chain_for_terms()?;
+        let mut signed = Vec::new();
+        let mut committed = Vec::new();
         for erasure in planned_erasures(plan)? {
             signed.push(erasure.declaration(chain, keys).map_err(PaymentError::Build)?);
         }
@@ -105,9 +107,10 @@ impl Client {
     /// covers a new challenge, and is verified with the keys of [`Client::validators`], which a client with
     /// certified reads has proven. `None` if no erasure has this id.
     pub fn erasure_status(&self, id: &TransactionId) -> Result<Option<ErasureStatus>> {
-        let (chain, challenge) = (self.chain_for_terms()?, Hash(random()));
-        let (path, query) =
-            (format!("/api/v2/erasures/{id}"), Query::new().parameter("challenge", challenge));
+        let chain = self.chain_for_terms()?;
+        let challenge = Hash(random());
+        let path = format!("/api/v2/erasures/{id}");
+        let query = Query::new().parameter("challenge", challenge);
         let read =
             || Ok(Some(self.read(&path, query.clone(), Height(0))?).filter(|it| it.status != 404));
         let Some(answer) = self.current_if_absent(read)? else { return Ok(None) };
@@ -142,15 +145,15 @@ pub fn planned_erasures(plan: &ErasurePlan) -> Result<Vec<Erasure>> {
 /// false asset erases nothing. No transaction has the id of one of the `vouchers`.
 fn answers(plan: &ErasurePlan, request: &PlanRequest, vouchers: &[TransactionId]) -> bool {
     let Ok(erasures) = planned_erasures(plan) else { return false };
-    let (named, assets) =
-        (BTreeSet::from_iter(&request.transactions), BTreeSet::from_iter(&request.assets));
+    let named = BTreeSet::from_iter(&request.transactions);
+    let assets = BTreeSet::from_iter(&request.assets);
     let listed: BTreeSet<_> = plan.items.iter().map(|it| &it.transaction_id).collect();
     let in_states = |states: &[PlanState]| -> BTreeSet<_> {
         let items = plan.items.iter().filter(|it| states.contains(&it.state));
         items.map(|it| (it.asset_id.unwrap_or(it.transaction_id), it.transaction_id)).collect()
     };
-    let (open, all) =
-        (in_states(&[PlanState::Erasable]), in_states(&[PlanState::Erasable, PlanState::Erased]));
+    let open = in_states(&[PlanState::Erasable]);
+    let all = in_states(&[PlanState::Erasable, PlanState::Erased]);
     let declared: BTreeSet<_> =
         erasures.iter().flat_map(|it| &it.targets).map(|it| (it.asset, it.transaction)).collect();
     let is_exact = if request.ground.as_deref() == Some(Ground::Election.name()) {

@@ -100,9 +100,10 @@ impl Escrowed {
 
     /// The return of everything to the sender: by the receiver before the deadline, or by the sender from then on.
     pub fn cancel_draft(&self, party: &PublicKey, metadata: &str) -> EscrowEnd {
-        match *party == self.sender {
-            true => self.refund_draft(metadata),
-            false => self.partial_claim_draft(0, metadata),
+        if *party == self.sender {
+            self.refund_draft(metadata)
+        } else {
+            self.partial_claim_draft(0, metadata)
         }
     }
 

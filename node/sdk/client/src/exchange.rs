@@ -66,7 +66,8 @@ impl Group {
     fn of(members: Vec<Prepared>) -> Result<Self> {
         let texts: Vec<_> = members.iter().map(Prepared::to_json).collect();
         let hash = group::hash(&texts.iter().map(Vec::as_slice).collect::<Vec<_>>());
-        let (hash, size) = (hash.map_err(|_| TermsError::Unbound)?, members.len());
+        let hash = hash.map_err(|_| TermsError::Unbound)?;
+        let size = members.len();
         let members = members.into_iter().enumerate().map(|(at, it)| Member::read(at, it));
         let members = members.collect::<Result<Vec<_>>>()?;
         let chain = members[0].terms.chain;

@@ -39,9 +39,8 @@ impl Client {
     fn post_group(&self, members: &[Parsed], wait: Wait) -> Result<Vec<Sent>> {
         let texts: Vec<&[u8]> = members.iter().map(|member| &**member.bytes()).collect();
         let body = [b"[", texts.join(&b',').as_slice(), b"]"].concat();
-        let ending = |error: Error, is_lost| match is_lost {
-            true => error.leaves_unknown(members[0].id()),
-            false => error,
+        let ending = |error: Error, is_lost| {
+            if is_lost { error.leaves_unknown(members[0].id()) } else { error }
         };
         let mut is_lost = false;
         let first = self.request_noting_loss(self.current(), &posting(&body, wait), &mut is_lost);
@@ -117,7 +116,9 @@ fn outcome(answer: &Response, members: &[Parsed]) -> Result<Vec<Sent>> {
     let is_settled = code == ErrorCode::BodyDuplicate
         || reports.iter().all(|report| report.status == TransactionStatus::Refused);
     let status = code.description().map_or(400, |code| code.status);
-    let (url, code, detail) = (answer.url.clone(), Some(code), Some(message));
+    let url = answer.url.clone();
+    let code = Some(code);
+    let detail = Some(message);
     let said = Box::new(ErrorAnswer { url, status, code, detail, field, spent_by: None });
     let error = match status {
         500.. => Transient::Unavailable(said).into(),
@@ -138,7 +139,8 @@ mod tests {
     fn pair() -> Vec<Vec<u8>> {
         let key = SigningKey::from_seed([1; 32]);
         let metadata = json!({"$cairn": {"chain": "ab".repeat(32), "until": 5}}).to_string();
-        let (shares, issuers) = ([Share::to(key.public(), 1)], [key.public()]);
+        let shares = [Share::to(key.public(), 1)];
+        let issuers = [key.public()];
         let member = build::prepare_create("null", &metadata, &shares, &issuers).unwrap();
         let sign = |mut member: Prepared| {
             member.sign(&[&key]);
@@ -164,8 +166,10 @@ mod tests {
 
     #[test]
     fn a_group_is_called_refused_only_if_no_other_validator_may_commit_it() {
-        let (committed, unknown) = ([""; 2], ["NO_QUORUM"; 2]);
-        let (refused, half) = (["GROUP_REFUSED", "DOUBLE_SPEND"], ["", "DOUBLE_SPEND"]);
+        let committed = [""; 2];
+        let unknown = ["NO_QUORUM"; 2];
+        let refused = ["GROUP_REFUSED", "DOUBLE_SPEND"];
+        let half = ["", "DOUBLE_SPEND"];
         let table = [
             ([refused, committed], "committed"),
             ([unknown, committed], "committed"),

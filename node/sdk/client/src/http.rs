@@ -76,7 +76,9 @@ impl Client {
         request: &Request<'_>,
         is_lost: &mut bool,
     ) -> Result<Response> {
-        let (mut silent, mut retries, mut others) = (Vec::new(), 0, 1..self.urls().len());
+        let mut silent = Vec::new();
+        let mut retries = 0;
+        let mut others = 1..self.urls().len();
         loop {
             let answer = match self.exchange(at, request, self.authorization()?.as_deref()) {
                 Ok(answer) => answer,
@@ -135,8 +137,10 @@ impl Client {
         Request { path, body }: &Request<'_>,
         authorization: Option<&str>,
     ) -> Result<Response, ureq::Error> {
-        let (root, limits) = (&self.urls()[at], self.0.limits);
-        let (agent, url) = (&self.0.agent, format!("{root}{path}"));
+        let root = &self.urls()[at];
+        let limits = self.0.limits;
+        let agent = &self.0.agent;
+        let url = format!("{root}{path}");
         let response = match body {
             None => {
                 let request = authorized(agent.get(url), authorization);
@@ -234,7 +238,8 @@ mod tests {
 
     #[test]
     fn a_request_goes_on_to_the_validator_that_answers_and_later_ones_begin_there() {
-        let (silent, busy) = (Stub::silent(), Stub::start(vec![(429, "")]));
+        let silent = Stub::silent();
+        let busy = Stub::start(vec![(429, "")]);
         let serving = Stub::start(vec![(200, "1"), (200, "2")]);
         let client = client_of(&[&silent, &busy, &serving]);
         assert_eq!(client.clone().get("/x").unwrap().body, b"1");

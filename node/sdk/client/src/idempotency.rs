@@ -93,7 +93,8 @@ impl Earlier {
         draft: &[u8],
         signer: Option<&SigningKey>,
     ) -> bool {
-        let (own, is_erased) = (self.transaction.bytes(), self.transaction.mark().is_some());
+        let own = self.transaction.bytes();
+        let is_erased = self.transaction.mark().is_some();
         let (equal, is_certain) =
             Sealed::read(own).compare(draft, signer.filter(|it| !it.is_external()));
         if !is_certain {

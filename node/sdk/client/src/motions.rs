@@ -256,7 +256,8 @@ impl Ballot for MotionBallot<'_> {
     }
 
     fn signed_result(&self, client: &Client, member: &dyn Sign) -> Result<Vec<u8>> {
-        let (chain, version) = (client.chain_for_terms()?, (self.version)()?);
+        let chain = client.chain_for_terms()?;
+        let version = (self.version)()?;
         Ok(self.motion.declaration(chain, &version, member).map_err(PaymentError::Build)?)
     }
 }

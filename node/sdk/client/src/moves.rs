@@ -123,7 +123,8 @@ impl Move {
 
     /// With a key, signing again is safe whatever a validator has said.
     fn transfer(&self) -> Transfer {
-        let (transfer, condition) = (Transfer::of(self.asset), self.receiver.clone());
+        let transfer = Transfer::of(self.asset);
+        let condition = self.receiver.clone();
         let transfer = match self.amount {
             Some(amount) => transfer.share(Share { amount, condition }),
             None => transfer.everything_to(condition),
@@ -152,8 +153,8 @@ impl Client {
         let owners = public_keys(keys)?;
         self.chain_for_terms()?;
         let link = self.confirmed_link(&wanted.to_ledger)?;
-        let (mut term, mut transfer) =
-            (self.move_term(wanted, link.chain, &owners)?, wanted.transfer());
+        let mut term = self.move_term(wanted, link.chain, &owners)?;
+        let mut transfer = wanted.transfer();
         let mut counts_itself = link.cap.is_some() && term.home_asset.is_none();
         for _ in 0..TALLIES_MAX {
             if counts_itself {
@@ -170,9 +171,10 @@ impl Client {
                 Ok(lock) => {
                     let unknown = |error: Error| error.leaves_unknown(lock.id);
                     let moved = self.moved_by(lock, link).map_err(unknown)?;
-                    return match lock.resubmitted && self.is_refunded(&moved.id).map_err(unknown)? {
-                        true => Err(MoveError::Refunded(moved.id).into()),
-                        false => Ok(moved),
+                    return if lock.resubmitted && self.is_refunded(&moved.id).map_err(unknown)? {
+                        Err(MoveError::Refunded(moved.id).into())
+                    } else {
+                        Ok(moved)
                     };
                 }
                 Err(error) if error.code() == Some(&ErrorCode::MoveTally) => counts_itself = true,
@@ -191,7 +193,8 @@ impl Client {
     /// [`MoveError::Refunded`], or [`MoveError::UnderWay`] after the timeout.
     pub fn await_move(&self, moved: &Moved, timeout: Duration) -> Result<()> {
         self.notify(&Notice::Locked(moved));
-        let (id, since) = (moved.id, Stopwatch::start());
+        let id = moved.id;
+        let since = Stopwatch::start();
         loop {
             let wait = timeout
                 .saturating_sub(since.elapsed())
@@ -318,7 +321,8 @@ mod tests {
 
     #[test]
     fn a_pruned_voucher_goes_to_the_home_that_its_id_proves() {
-        let (chain, asset) = (ChainId([1; 32]), TransactionId([2; 32]));
+        let chain = ChainId([1; 32]);
+        let asset = TransactionId([2; 32]);
         let owners = [3, 4].map(|it| SigningKey::from_seed([it; 32]).public());
         let wanted = Move::of(voucher_id(chain, asset), "home", owners[0]);
         let term = |claimed: TransactionId| {

@@ -196,7 +196,8 @@ impl Client {
 
     fn voucher_origin(&self, id: TransactionId, home: AssetHome) -> Result<Origin> {
         let at_home = |shards: Shards| shards.of_chain(home.chain_id)?.origin(&home.asset_id);
-        let (origin, home) = (self.shards().map(at_home), Some(home));
+        let origin = self.shards().map(at_home);
+        let home = Some(home);
         // Vouchers can be spent while their home is down.
         if let Some(Ok(origin)) = origin {
             return Ok(Origin { id, home, ..origin });
@@ -295,9 +296,10 @@ impl Client {
                 }
             }
         };
-        match has_value && origin.class.is_some_and(|it| it.name == class.name) {
-            true => Ok(id),
-            false => Err(Error::invalid(self.url(), Fault::OtherName(id))),
+        if has_value && origin.class.is_some_and(|it| it.name == class.name) {
+            Ok(id)
+        } else {
+            Err(Error::invalid(self.url(), Fault::OtherName(id)))
         }
     }
 }

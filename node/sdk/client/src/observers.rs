@@ -61,7 +61,8 @@ impl Client {
         member: &dyn Sign,
         next: impl Fn(&[Observer], &str) -> Option<ObserverAction>,
     ) -> Result<Vec<Sent>> {
-        let (chain, mut sent) = (self.chain_for_terms()?, Vec::new());
+        let chain = self.chain_for_terms()?;
+        let mut sent = Vec::new();
         for _ in 0..ATTEMPTS_MAX {
             // A validator that is behind would report a revocation as needless.
             self.current_height()?;

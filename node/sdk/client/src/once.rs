@@ -174,7 +174,8 @@ impl Client {
         if terms.is_empty() {
             return Ok(None);
         }
-        let (height, mut found) = (self.current_height()?, Vec::new());
+        let height = self.current_height()?;
+        let mut found = Vec::new();
         for term in terms {
             let Some(earlier) = Earlier::find(self, &term.key, height)? else { continue };
             if !term.is_in(&earlier) {
@@ -269,10 +270,11 @@ impl Term {
 
 /// A secret that is the same for a key in a file and in a signer: the seed that [`SigningKey::external`] derives.
 fn request_secret(signer: &SigningKey) -> Vec<u8> {
-    match signer.is_external() {
-        true => signer.seed().to_vec(),
+    if signer.is_external() {
+        signer.seed().to_vec()
+    } else {
         // The given key may have entropy.
-        false => SigningKey::from_seed(signer.seed()).sign(b"cairn/secret/1")[32..].to_vec(),
+        SigningKey::from_seed(signer.seed()).sign(b"cairn/secret/1")[32..].to_vec()
     }
 }
 

@@ -183,7 +183,9 @@ impl Outbox {
             height: Option<u64>,
             is_late: bool,
         }
-        let (mut cause, mut sent, mut pause_ms) = (None, None::<Stopwatch>, 10);
+        let mut cause = None;
+        let mut sent = None::<Stopwatch>;
+        let mut pause_ms = 10;
         let mut at = self.client.current();
         loop {
             let Progress { state, id, height, is_late } =
@@ -244,8 +246,8 @@ impl Outbox {
         if let Some(earlier) = claim.get("earlier") {
             return Ok(Claimed { entry: Entry::deserialize(earlier)?, claim, members });
         }
-        let (key, parsed) =
-            (String::deserialize(&claim["key"])?, signed_unit(&members).map_err(Error::refused)?);
+        let key = String::deserialize(&claim["key"])?;
+        let parsed = signed_unit(&members).map_err(Error::refused)?;
         claim["transactions"] = members.iter().map(|it| String::from_utf8_lossy(it)).collect();
         claim["body_hash"] = json!(parsed[0].body_hash());
         let entry = Entry { key, id: parsed[0].id(), state: EntryState::Pending, is_new: true };

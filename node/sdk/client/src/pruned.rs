@@ -46,8 +46,11 @@ impl Client {
         let listed = self.outputs(Query::new().owner(party).spent(false).page_size(1000));
         let listed = listed.items().collect::<Result<Vec<_>>>()?.into_iter();
         let open = listed.filter(|it| it.output.transaction_id == *id).filter_map(|it| {
-            let (escrow, amount) = (it.escrow?, it.amount.parse().ok()?);
-            let (sender, receiver, until) = (escrow.sender, escrow.receiver, escrow.until_ms);
+            let escrow = it.escrow?;
+            let amount = it.amount.parse().ok()?;
+            let sender = escrow.sender;
+            let receiver = escrow.receiver;
+            let until = escrow.until_ms;
             Some(Escrowed {
                 output: it.output.into(),
                 asset: it.asset_id,
@@ -118,9 +121,10 @@ impl Client {
         let read = |node: Self| {
             node.advance_to(self.seen_height());
             // A node that lags would confirm that the asset has no class.
-            match self.can_confirm() {
-                true => node.current_if_absent(|| listed(&node)).ok(),
-                false => listed(&node).ok(),
+            if self.can_confirm() {
+                node.current_if_absent(|| listed(&node)).ok()
+            } else {
+                listed(&node).ok()
             }
         };
         let mut seen = Vec::new();

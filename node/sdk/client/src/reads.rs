@@ -299,7 +299,8 @@ mod tests {
     fn a_validator_that_lags_is_asked_to_wait_for_a_transaction() {
         let key = SigningKey::from_seed([1; 32]);
         let made = build::create("null", "null", &[Share::to(key.public(), 1)], &key).unwrap();
-        let (id, text) = (claimed_id(&made).unwrap(), str::from_utf8(&made).unwrap());
+        let id = claimed_id(&made).unwrap();
+        let text = str::from_utf8(&made).unwrap();
         let report = format!(r#"{{"status":"committed","as_of":7,"transaction":{text}}}"#);
         let stub = Stub::start(vec![(404, ""), (200, r#"{"chain_id":"a"}"#), (200, &report)]);
         let client = client_of(&[&stub]);

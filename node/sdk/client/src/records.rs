@@ -69,7 +69,8 @@ impl Update {
 
     /// Deletes a record whose last revision has this number. Its history stays, and its unique values are free again.
     pub fn deletion(record: TransactionId, revision: u32) -> Self {
-        let (metadata, seals) = ("null".to_owned(), Seals::default());
+        let metadata = "null".to_owned();
+        let seals = Seals::default();
         Self {
             record,
             replaces: revision,
@@ -140,9 +141,10 @@ impl Client {
             return answer.json();
         }
         self.chain_for_registers()?;
-        match self.standing(id)?.rules.records {
-            true => read()?.success()?.json(),
-            false => Err(TermsError::NoRecord(*id).into()),
+        if self.standing(id)?.rules.records {
+            read()?.success()?.json()
+        } else {
+            Err(TermsError::NoRecord(*id).into())
         }
     }
 
@@ -271,7 +273,8 @@ impl Client {
             check_stays_sealed(earlier, *replaces, &prepared)?;
         }
         if let Some((earlier, data)) = earlier.as_ref().zip(data.as_ref()) {
-            let (earlier, data) = (value_of("data", earlier)?, value_of("data", data)?);
+            let earlier = value_of("data", earlier)?;
+            let data = value_of("data", data)?;
             for path in dropped_paths(&earlier, Some(&data)) {
                 self.notify(&Notice::SealedFieldDropped(&path, *replaces));
             }
@@ -377,7 +380,8 @@ fn editor_among(keys: &[PublicKey], editors: &[PublicKey]) -> Result<PublicKey> 
 /// Fails if a revision has a field in clear that is sealed in `earlier`, the data of the revision with this number.
 fn check_stays_sealed(earlier: &str, revision: u32, prepared: &Prepared) -> Result<()> {
     let text = String::from_utf8_lossy(&prepared.to_json()).into_owned();
-    let (earlier, transaction) = (value_of("data", earlier)?, value_of("data", &text)?);
+    let earlier = value_of("data", earlier)?;
+    let transaction = value_of("data", &text)?;
     let document = transaction.get("metadata").and_then(|it| it.get(DOCUMENT));
     let Some(path) = document.and_then(|it| unsealed_path(&earlier, it)) else { return Ok(()) };
     let why = format!(
@@ -505,7 +509,8 @@ mod tests {
         .to_string();
         let uncertified = (503, r#"{"status":503,"code":"NOT_CERTIFIED"}"#);
         let pruned = [(410, r#"{"status":410,"code":"PRUNED"}"#); 2];
-        let (kept, data) = ([uncertified, (200, &revision)], Some(r#"{"n":1}"#.to_owned()));
+        let kept = [uncertified, (200, &revision)];
+        let data = Some(r#"{"n":1}"#.to_owned());
         assert_eq!(read(&[&pruned, &pruned]).unwrap(), None);
         assert_eq!(read(&[&kept]).unwrap(), data);
         assert_eq!(read(&[&kept, &pruned]).unwrap(), data);

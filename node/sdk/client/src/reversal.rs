@@ -135,9 +135,10 @@ impl Client {
         let signer = signers.iter().find(|it| received.contains_key(it));
         let only = received.keys().next().filter(|_| received.len() == 1);
         let Some(receiver) = reversal.receiver.or(signer.or(only).copied()) else {
-            return Err(reversal.impossible(match received.is_empty() {
-                true => "it has paid no other key; an open escrow is cancelled instead",
-                false => "it has several receivers: name the one that pays back",
+            return Err(reversal.impossible(if received.is_empty() {
+                "it has paid no other key; an open escrow is cancelled instead"
+            } else {
+                "it has several receivers: name the one that pays back"
             }));
         };
         let nothing = || reversal.impossible(format_args!("{receiver} has received nothing in it"));
@@ -172,7 +173,8 @@ impl Client {
         let of_authority = authority.iter().map(|key| IdempotencyKey::of_text(*key, &name));
         for key in of_authority.chain([IdempotencyKey::of_text(debt.receiver, &reversal.name())]) {
             let Some(earlier) = Earlier::find(self, &key, height)? else { continue };
-            let (made, first) = (&earlier.transaction, &earlier.transaction.outputs()[0]);
+            let made = &earlier.transaction;
+            let first = &earlier.transaction.outputs()[0];
             if made.asset() == debt.asset
                 && made.withdrawn().is_none()
                 && first.amount == debt.share.amount
@@ -207,9 +209,10 @@ impl Client {
         members.sort_by(|(left, _), (right, _)| left.cmp(right));
         let named = Value::Object(members);
         let schema = self.class_of_asset(asset)?.and_then(|it| it.metadata_schema);
-        Ok(match schema.is_none_or(|it| it.check(&named, "metadata").is_ok()) {
-            true => text_of(&named),
-            false => given.to_owned(),
+        Ok(if schema.is_none_or(|it| it.check(&named, "metadata").is_ok()) {
+            text_of(&named)
+        } else {
+            given.to_owned()
         })
     }
 }
@@ -217,7 +220,8 @@ impl Client {
 /// The only signer of a transfer that cannot be the end of an escrow. That has one input, and pays either its signer first or
 /// only the sender.
 fn plain_payer(payment: &Parsed) -> Option<Condition> {
-    let (inputs, outputs) = (payment.inputs(), payment.outputs());
+    let inputs = payment.inputs();
+    let outputs = payment.outputs();
     let [key] = inputs[0].owners_before[..] else { return None };
     let signer = Condition::Ed25519(key);
     let is_plain = outputs[0].condition != signer && (inputs.len() > 1 || outputs.len() > 1);

@@ -308,9 +308,10 @@ impl Client {
         let Some(current) = self.recent_later_version(&first)? else {
             return Ok(Versions::only(first));
         };
-        let named = match self.listed_rules(&current)?.records {
-            true => self.accepted_class(asset, first, &self.standing(asset)?)?,
-            false => first,
+        let named = if self.listed_rules(&current)?.records {
+            self.accepted_class(asset, first, &self.standing(asset)?)?
+        } else {
+            first
         };
         let later = Some(current).filter(|it| it.version > named.version);
         Ok(Versions { named, later, takes_later_seals: false })

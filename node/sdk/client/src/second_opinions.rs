@@ -35,7 +35,8 @@ impl<'a> SecondOpinions<'a> {
         let mut unasked: Vec<_> = client.others(first).collect();
         unasked.sort_by_key(|at| Some(*at) == slow);
         let (sender, receiver) = channel();
-        let (transaction, unasked) = (transaction.into(), unasked.into());
+        let transaction = transaction.into();
+        let unasked = unasked.into();
         Self { client, transaction, unasked, open: 0, is_lost: false, sender, receiver }
     }
 
@@ -46,7 +47,8 @@ impl<'a> SecondOpinions<'a> {
 
     /// The thread ends with its request, which may outlast the call.
     fn ask(&mut self, at: usize) {
-        let (client, sender) = (self.client.clone(), self.sender.clone());
+        let client = self.client.clone();
+        let sender = self.sender.clone();
         let transaction = Arc::clone(&self.transaction);
         self.open += 1;
         thread::spawn(move || {

@@ -103,9 +103,10 @@ impl Client {
             return Ok(Earlier::shown(self, &answer.success()?, |it| it.id() == id)?.sent);
         }
         let answer = self.submit(transaction, wait)?;
-        match answer.is_success() {
-            true => self.sent(&answer, transaction),
-            false => Err(rejection(&answer, transaction)),
+        if answer.is_success() {
+            self.sent(&answer, transaction)
+        } else {
+            Err(rejection(&answer, transaction))
         }
     }
 
@@ -131,9 +132,10 @@ impl Client {
         self.notify(&Notice::Sending(id));
         let answer = self.post_in_company(transaction, wait, &mut is_lost).and_then(|answer| {
             let is_conflict = || answer.error_answer().code == Some(ErrorCode::DoubleSpend);
-            match believes_conflict && !is_lost && !answer.is_success() && is_conflict() {
-                true => Ok(answer),
-                false => self.cross_check(answer, transaction, &mut is_lost),
+            if believes_conflict && !is_lost && !answer.is_success() && is_conflict() {
+                Ok(answer)
+            } else {
+                self.cross_check(answer, transaction, &mut is_lost)
             }
         });
         self.notify(&Notice::SendingEnded(id));
@@ -210,8 +212,8 @@ impl Client {
             let agrees =
                 |it: &&Response| it.status == said.status && it.error_answer().code == said.code;
             if let Some(agreed) = rejections.iter().find(agrees) {
-                let (confirmation, follows_lost_attempt) =
-                    (Some(Box::new(said)), *is_lost || opinions.may_be_taken());
+                let confirmation = Some(Box::new(said));
+                let follows_lost_attempt = *is_lost || opinions.may_be_taken();
                 return Ok(Response { confirmation, follows_lost_attempt, ..agreed.clone() });
             }
             rejections.push(next);
@@ -258,8 +260,9 @@ pub(crate) fn until_decided<T>(
     first: &[u8],
     send: impl Fn() -> Result<T>,
 ) -> Result<T> {
-    let (id, mut rival, mut was_pending) =
-        (claimed_id(first).unwrap_or_default(), RivalWait::start(), false);
+    let id = claimed_id(first).unwrap_or_default();
+    let mut rival = RivalWait::start();
+    let mut was_pending = false;
     loop {
         match send() {
             Err(error) if error.code() == Some(&ErrorCode::InputPending) => {
@@ -318,9 +321,10 @@ pub(crate) fn rejection(answer: &Response, transaction: &[u8]) -> Error {
     // These are about the request at one validator, and say nothing about an earlier attempt.
     let is_local = matches!(answer.status, 401 | 403 | 408 | 429)
         || answer.error_answer().code == Some(ErrorCode::InputPending);
-    match answer.follows_lost_attempt && is_local {
-        true => answer.error().leaves_unknown(claimed_id(transaction).unwrap_or_default()),
-        false => answer.error(),
+    if answer.follows_lost_attempt && is_local {
+        answer.error().leaves_unknown(claimed_id(transaction).unwrap_or_default())
+    } else {
+        answer.error()
     }
 }
 
@@ -376,7 +380,8 @@ mod tests {
         assert!(is_overtaken(&error), "{error}");
         assert_eq!(stub.asked().len(), 3);
 
-        let (stuck, other) = (Stub::start(vec![rival; 20]), Stub::start(vec![spent; 2]));
+        let stuck = Stub::start(vec![rival; 20]);
+        let other = Stub::start(vec![spent; 2]);
         let client = client_of(&[&stuck, &other]);
         let _ = send(&client);
         assert!(

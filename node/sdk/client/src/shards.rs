@@ -151,7 +151,8 @@ impl Client {
 impl Membership {
     /// The chain of the shard. The first call asks for it, and compares it with the list.
     pub(crate) fn chain(&self, ask: impl FnOnce() -> Result<ChainId>) -> Result<ChainId> {
-        let (known, entry) = (&self.set.chains[self.index], &self.set.list.shards[self.index]);
+        let known = &self.set.chains[self.index];
+        let entry = &self.set.list.shards[self.index];
         let chain = known.get().copied().map_or_else(ask, Ok)?;
         if let Some(listed) = entry.chain_id.filter(|listed| *listed != chain) {
             let why = format!("it has chain {listed} for {}, whose URLs serve {chain}", entry.name);

@@ -176,7 +176,8 @@ impl Client {
         self.chain_for_registers()?;
         self.current_height()?;
         has_members("data", data)?;
-        let (standing, signers) = (self.standing(asset)?, public_keys(keys)?);
+        let standing = self.standing(asset)?;
+        let signers = public_keys(keys)?;
         let is_custodian = |node: &Self| Ok(node.standing(asset)?.custodian == Some(custodian));
         if standing.custodian == Some(custodian)
             && self.agreed_or_proven("the custodian", is_custodian)?

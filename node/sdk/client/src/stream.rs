@@ -200,7 +200,8 @@ impl Stream {
                 return Err(cause);
             }
             let last = self.last.map(|id| id.to_string());
-            let (after, url) = (last.as_deref(), &self.client.urls()[self.at]);
+            let after = last.as_deref();
+            let url = &self.client.urls()[self.at];
             self.client.notify(&Notice::Reconnecting { cause: &cause, after, url });
             thread::sleep(self.backoff.next_pause());
         }
@@ -299,7 +300,8 @@ impl Iterator for Stream {
 
 impl fmt::Debug for Stream {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (url, last) = (&self.url(), &self.last);
+        let url = &self.url();
+        let last = &self.last;
         f.debug_struct("Stream").field("url", url).field("last", last).finish_non_exhaustive()
     }
 }

@@ -28,7 +28,8 @@ pub fn attachment(path: &Path) -> io::Result<File> {
     let name = path.file_name().and_then(|name| name.to_str());
     let name = name.ok_or_else(|| io::Error::other("its name is not UTF-8"))?.to_owned();
     let mut reader = io::BufReader::with_capacity(1 << 16, fs::File::open(path)?);
-    let (mut hash, mut size) = (Sha256::new(), 0);
+    let mut hash = Sha256::new();
+    let mut size = 0;
     while let piece @ [_, ..] = reader.fill_buf()? {
         let length = piece.len();
         hash.update(piece);
@@ -98,7 +99,8 @@ pub(crate) fn repeatable(metadata: &Value<'_>, is_erased: bool) -> Vec<u8> {
             _ => {}
         }
     }
-    let (mut metadata, mut text) = (metadata.clone(), Vec::new());
+    let mut metadata = metadata.clone();
+    let mut text = Vec::new();
     if let Value::Object(members) = &mut metadata {
         members.retain(|(name, _)| !is_erased || name == "$cairn");
         for (_, terms) in members.iter_mut().filter(|(name, _)| name == "$cairn") {

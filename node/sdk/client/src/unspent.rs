@@ -115,10 +115,11 @@ impl Client {
         min_height: Height,
     ) -> impl Iterator<Item = Result<Vec<Listed>>> + use<> {
         let query = Query::new().owner(owner).spent(false).page_size(1000);
-        let (query, client) = (asset.into_iter().fold(query, Query::asset), self.clone());
+        let query = asset.into_iter().fold(query, Query::asset);
+        let client = self.clone();
         self.outputs_or_state(query, min_height).map(move |page| {
-            let (mut outputs, invalid) =
-                (Vec::new(), || Error::invalid(client.url(), Fault::InvalidOutput));
+            let mut outputs = Vec::new();
+            let invalid = || Error::invalid(client.url(), Fault::InvalidOutput);
             for listed in page?.items {
                 let output = unspent(&listed).ok_or_else(invalid)?;
                 let has_condition = !listed.pruned

@@ -39,7 +39,8 @@ pub struct Context {
 impl Context {
     /// The context of a sink that runs until `stop` is true or its sender is dropped.
     pub fn new(ledger: Ledger, reporter: Reporter, stop: watch::Receiver<bool>) -> Self {
-        let (name, was_on_chain) = (reporter.name().to_owned(), Arc::default());
+        let name = reporter.name().to_owned();
+        let was_on_chain = Arc::default();
         Self {
             ledger,
             reporter,
@@ -56,7 +57,8 @@ impl Context {
     pub fn follow(&self, after: &Position) -> Feed {
         self.reporter.resumed(after);
         let (sender, batches) = mpsc::channel(1);
-        let (context, after) = (self.clone(), after.clone());
+        let context = self.clone();
+        let after = after.clone();
         let reader = tokio::spawn(async move {
             let end = context.read(after, &sender).await;
             let _ = sender.send(end.map(|()| None)).await;

@@ -95,14 +95,16 @@ impl Cursor {
 
     /// The next blocks; `None` at the end.
     pub(crate) async fn next(&mut self) -> Result<Option<Batch>, SinkError> {
-        let (mut failures, mut is_cut_off) = (0, false);
+        let mut failures = 0;
+        let mut is_cut_off = false;
         loop {
             self.judge_tips().await?;
             // Without a source that has served the last request, the end is not known.
             if self.current.is_some() && self.end().is_some_and(|end| self.position.height >= end) {
                 return Ok(None);
             }
-            let (at, asked) = (self.choose(), Instant::now());
+            let at = self.choose();
+            let asked = Instant::now();
             let waits = self.current == Some(at) && self.end().is_none();
             let wait = if is_cut_off { CUT_OFF_WAIT } else { WAIT };
             match self.fetch(at, if waits { wait } else { Duration::ZERO }).await {
@@ -164,9 +166,10 @@ impl Cursor {
         if self.is_abandoned(at) {
             return Err(Fault::OtherBranch);
         }
-        let (ledger, from) = (self.ledger.clone(), self.position.height.next());
-        let (source, known) =
-            (&ledger.sources[at], self.greatest_height(&ledger.tips.borrow(), Some(at)));
+        let ledger = self.ledger.clone();
+        let from = self.position.height.next();
+        let source = &ledger.sources[at];
+        let known = self.greatest_height(&ledger.tips.borrow(), Some(at));
         // Former validators can certify blocks before the checkpoint.
         if ledger.trust.checkpoint().is_some_and(|it| from <= it.block.height) {
             source.check_checkpoint().await?;
@@ -212,7 +215,8 @@ impl Cursor {
 
     /// Gives up if another source has had the next block for a while.
     async fn download(&mut self, at: usize, wait: Duration) -> Result<Vec<u8>, Fault> {
-        let (from, asked) = (self.position.height.next(), Instant::now());
+        let from = self.position.height.next();
+        let asked = Instant::now();
         let overtaken = async {
             let mut tips = self.ledger.tips.subscribe();
             drop(tips.wait_for(|tips| self.greatest_height(tips, Some(at)) >= from).await);
@@ -343,7 +347,8 @@ impl Cursor {
     /// Whether more sources have replaced the position's block, as `forked` has, than have kept it. So one
     /// source with the old blocks cannot hide a restore.
     async fn is_lost_by_most(&self, forked: usize) -> bool {
-        let (mut lost, mut kept) = (1, 0);
+        let mut lost = 1;
+        let mut kept = 0;
         for at in (0..self.faults.len()).filter(|at| *at != forked) {
             let branch = self.ledger.tip_of(at).map(|tip| self.position.branch_of(&tip));
             match self.ledger.sources[at].position_at(self.position.height).await {
@@ -356,7 +361,8 @@ impl Cursor {
     }
 
     fn pass_over(&mut self, at: usize, fault: Fault) {
-        let (sink, kind) = (self.reporter.name(), fault.label());
+        let sink = self.reporter.name();
+        let kind = fault.label();
         let is_new = self.faults[at].as_ref().is_none_or(|(_, last)| last.label() != kind);
         if is_new && self.faults.len() > 1 {
             let why = self.ledger.sources[at].describe(&fault);

@@ -34,7 +34,8 @@ impl Transaction {
     }
 
     fn erase(&mut self, header: &Header, erasures: &ErasureSet) -> Option<()> {
-        let (mark, outcome) = (erasures.covering(&self.erasable(header)?).next()?, self.outcome());
+        let mark = erasures.covering(&self.erasable(header)?).next()?;
+        let outcome = self.outcome();
         match self {
             Self::Committed(it) => {
                 *it = parse_stored(erased_form(it.bytes(), &outcome, mark).ok()?).ok()?
@@ -148,7 +149,9 @@ impl MarkChecker {
             self.known.clear();
         }
         self.add(blocks);
-        let (mut asked, mut unproven, mut abandoned) = (HashSet::new(), None, None);
+        let mut asked = HashSet::new();
+        let mut unproven = None;
+        let mut abandoned = None;
         for Block { header, transactions, .. } in blocks {
             for transaction in transactions {
                 let Some(mark) = transaction.mark() else { continue };

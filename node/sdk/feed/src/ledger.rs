@@ -173,12 +173,14 @@ impl Ledger {
         height: Height,
         time_ms: u64,
     ) -> Result<Position, SinkError> {
-        let (mut common, mut most) = (self.beginning(), self.tip().await?.height.min(height).0);
+        let mut common = self.beginning();
+        let mut most = self.tip().await?.height.min(height).0;
         while common.height.0 < most {
             let middle = self.position_at(Height(most.midpoint(common.height.0 + 1))).await?;
-            match middle.time_ms <= time_ms {
-                true => common = middle,
-                false => most = middle.height.0 - 1,
+            if middle.time_ms <= time_ms {
+                common = middle;
+            } else {
+                most = middle.height.0 - 1;
             }
         }
         // A recovery is dated right after its parent, whenever it was made.
@@ -196,7 +198,8 @@ impl Ledger {
     ) -> Result<T, SinkError> {
         let mut faults = Vec::new();
         for at in self.sources_from(self.preferred.load(Relaxed)) {
-            let (source, asked) = (&self.sources[at], Instant::now());
+            let source = &self.sources[at];
+            let asked = Instant::now();
             let why = match source.transport.send(request(path, None)).await {
                 Ok((200, body)) => match verify(&body) {
                     Some(verified) => {
@@ -236,7 +239,8 @@ impl Ledger {
     }
 
     async fn send(&self, request: Request, last: Option<&str>) -> Result<Answer, SinkError> {
-        let (mut unserved, mut silent) = (None, Vec::new());
+        let mut unserved = None;
+        let mut silent = Vec::new();
         let mut order = self.sources_from(self.turn.fetch_add(1, Relaxed));
         order.sort_by_key(|at| Some(self.sources[*at].transport.name()) == last);
         for at in order {
@@ -352,7 +356,8 @@ fn best(tips: impl Iterator<Item = Position>) -> Option<Position> {
 
 /// The first answer, and those that follow it within [`GRACE`].
 async fn gather<T: 'static>(mut asked: JoinSet<Result<T, String>>) -> Result<Vec<T>, SinkError> {
-    let (mut answers, mut faults) = (Vec::new(), Vec::new());
+    let mut answers = Vec::new();
+    let mut faults = Vec::new();
     while answers.is_empty() {
         let Some(answer) = asked.join_next().await else {
             faults.sort_unstable();

@@ -65,8 +65,8 @@ pub(crate) enum Branch {
 impl Position {
     /// The position before the first block.
     pub fn beginning(genesis: &Genesis) -> Self {
-        let (chain, membership) =
-            (genesis.chain(), Membership::of(&FederationTip::founded(genesis)));
+        let chain = genesis.chain();
+        let membership = Membership::of(&FederationTip::founded(genesis));
         Self { chain, height: Height(0), block: BlockId(chain.0), time_ms: 0, membership }
     }
 
@@ -97,7 +97,8 @@ impl Position {
     /// The same, where `differs` says whether the chains are known to differ. A recovery counts more than
     /// any ordinary block at its height.
     pub(crate) fn branch_if(&self, differs: bool, other: &Self) -> Branch {
-        let (ours, theirs) = (&*self.membership, &*other.membership);
+        let ours = &*self.membership;
+        let theirs = &*other.membership;
         let shared =
             ours.recoveries.iter().zip(&theirs.recoveries).take_while(|(a, b)| a == b).count();
         let [our, their] = [ours, theirs].map(|it| {
@@ -127,7 +128,8 @@ impl Position {
 
     /// Whether the validators of `other` have signed on after this chain replaced them.
     fn has_replaced_validators_of(&self, other: &Self) -> bool {
-        let (ours, theirs) = (&*self.membership, &*other.membership);
+        let ours = &*self.membership;
+        let theirs = &*other.membership;
         (theirs.changed.next()..=other.height).contains(&ours.changed)
             && theirs.validators != ours.validators
     }

@@ -173,7 +173,8 @@ impl Reporter {
     /// Measures how far the sink is behind. This needs neither the sink nor its target.
     pub async fn measure_lag(&self, ledger: &Ledger) -> Infallible {
         loop {
-            let (tip, mut undated) = (ledger.known_tip().map(|tip| tip.height), None);
+            let tip = ledger.known_tip().map(|tip| tip.height);
+            let mut undated = None;
             self.update(|state| {
                 if let Some(tip) = tip {
                     state.chain = Some((state.chain.map_or(tip, |(first, _)| first), tip));

@@ -197,8 +197,8 @@ impl Source {
     }
 
     fn decode<'a>(&self, page: &'a [u8]) -> Result<FeedPage<'a>, Fault> {
-        let (page, trusted) =
-            (FeedPage::decode(page).map_err(Fault::invalid)?, self.trust.genesis().chain());
+        let page = FeedPage::decode(page).map_err(Fault::invalid)?;
+        let trusted = self.trust.genesis().chain();
         match &page.head {
             Some((Header { chain, .. }, _)) if *chain != trusted => Err(Fault::invalid(format!(
                 "it has chain {chain}, and the genesis is of chain {trusted}"

@@ -34,14 +34,16 @@ impl TestSink {
     fn trusting(nodes: &[&Arc<Node>], trust: Trust, recoveries: Recoveries) -> Self {
         let ledger =
             Ledger::open(nodes.iter().map(|it| Arc::clone(it) as _).collect(), trust, recoveries);
-        let (metrics, (_stop, stop)) = (Arc::new(Metrics::new()), watch::channel(false));
+        let metrics = Arc::new(Metrics::new());
+        let (_stop, stop) = watch::channel(false);
         let context = Context::new(ledger, Reporter::new("test", Arc::clone(&metrics)), stop);
         Self { context, metrics, _stop }
     }
 
     /// Catches up from a position, by default the beginning.
     async fn read(&self, after: Option<&Position>) -> (Vec<Block>, Option<SinkError>) {
-        let (mut context, mut blocks) = (self.context.clone(), Vec::new());
+        let mut context = self.context.clone();
+        let mut blocks = Vec::new();
         context.once = true;
         let mut feed = context.follow(after.unwrap_or(&context.ledger.beginning()));
         loop {
@@ -132,10 +134,12 @@ async fn a_source_that_lies_or_withholds_delivers_nothing_and_is_passed_over() {
 async fn replaced_keys_neither_continue_nor_restore_the_chain() {
     let before = Chain::new(3).grown(1);
     let chain = before.with_new_keys();
-    let (position, mut continued) = (end_of(&chain).await, chain.clone());
+    let position = end_of(&chain).await;
+    let mut continued = chain.clone();
     continued.keys = before.keys;
     for forged in [continued.grown(5), before.later().grown(5)] {
-        let (forger, chain) = (Node::honest(&forged), chain.grown(1));
+        let forger = Node::honest(&forged);
+        let chain = chain.grown(1);
         let (blocks, error) = TestSink::of(&[&forger]).read(Some(&position)).await;
         assert!(blocks.is_empty() && matches!(error, Some(SinkError::Retry(_))), "{error:?}");
         for after in [None, Some(&position)] {
@@ -147,7 +151,8 @@ async fn replaced_keys_neither_continue_nor_restore_the_chain() {
 #[tokio::test(start_paused = true)]
 async fn it_waits_at_the_tip_and_leaves_a_source_that_falls_behind() {
     let chain = Chain::new(3).grown(1);
-    let (first, second) = (Node::honest(&chain), Node::honest(&chain));
+    let first = Node::honest(&chain);
+    let second = Node::honest(&chain);
     let sink = TestSink::of(&[&first, &second]);
     let mut feed = sink.context.follow(&end_of(&chain).await);
     assert!(timeout(MINUTE, feed.next()).await.is_err());
@@ -179,7 +184,8 @@ async fn a_restored_chain_of_any_length_is_noticed_with_its_last_common_block() 
 #[tokio::test(start_paused = true)]
 async fn a_source_that_only_lags_is_no_restored_chain() {
     let chain = Chain::new(3).grown(2);
-    let (node, whole) = (Node::honest(&chain), chain.recovered().grown(2));
+    let node = Node::honest(&chain);
+    let whole = chain.recovered().grown(2);
     let sink = TestSink::of(&[&node]);
     let mut feed = sink.context.follow(&end_of(&whole).await);
     for state in [SinkState::Failing, SinkState::Running] {
@@ -192,7 +198,8 @@ async fn a_source_that_only_lags_is_no_restored_chain() {
 #[tokio::test(start_paused = true)]
 async fn a_source_on_the_abandoned_branch_neither_hides_nor_undoes_a_recovery() {
     let kept = Chain::new(3).grown(2);
-    let (old, new) = (kept.grown(9), kept.recovered().grown(1));
+    let old = kept.grown(9);
+    let new = kept.recovered().grown(1);
     let sink = TestSink::of(&[&Node::honest(&old), &Node::honest(&new)]);
     assert!(matches!(
         sink.read(Some(&end_of(&old).await)).await.1,
@@ -206,7 +213,8 @@ async fn a_source_on_the_abandoned_branch_neither_hides_nor_undoes_a_recovery() 
 #[tokio::test(start_paused = true)]
 async fn a_fork_of_one_source_is_no_restore_while_another_keeps_the_chain() {
     let kept = Chain::new(3).grown(2);
-    let (position, chain) = (end_of(&kept.grown(2)).await, kept.grown(3));
+    let position = end_of(&kept.grown(2)).await;
+    let chain = kept.grown(3);
     for blocks in [1, 2, 9] {
         let sink =
             TestSink::of(&[&Node::honest(&kept.later().grown(blocks)), &Node::honest(&chain)]);
@@ -221,14 +229,15 @@ async fn a_trust_file_decides_which_recoveries_and_branches_count() {
     let sink = |chain, trust: &Trust| {
         TestSink::trusting(&[&Node::honest(chain)], trust.clone(), Recoveries::Confirmed)
     };
-    let (mut named, recovery) =
-        (Trust::of(Arc::clone(&chain.genesis)), chain.blocks[2].header.reference());
+    let mut named = Trust::of(Arc::clone(&chain.genesis));
+    let recovery = chain.blocks[2].header.reference();
     let (blocks, error) = sink(&chain, &named).read(None).await;
     assert_eq!(blocks.len(), 2);
     assert!(
         matches!(error, Some(SinkError::Stop(it)) if it.message.contains(&recovery.to_string()))
     );
-    let (mut passed, validators) = (named.clone(), Arc::clone(chain.federation.set()));
+    let mut passed = named.clone();
+    let validators = Arc::clone(chain.federation.set());
     passed.set_checkpoint(Checkpoint { block: recovery, validators }).unwrap();
     named.add_recovery(recovery).unwrap();
     let abandoned = kept.grown(3);
@@ -254,15 +263,18 @@ fn checkpoint_at_end(chain: &Chain) -> Trust {
 async fn a_source_that_leaves_the_chain_before_the_checkpoint_is_passed_over() {
     let early = Chain::new(3).grown(1);
     let changed = early.grown(2).with_new_keys();
-    let (trust, chain) = (checkpoint_at_end(&changed.grown(1)), changed.grown(3));
-    let (position, end) = (end_of(&changed.grown(2)).await, end_of(&chain).await);
+    let trust = checkpoint_at_end(&changed.grown(1));
+    let chain = changed.grown(3);
+    let position = end_of(&changed.grown(2)).await;
+    let end = end_of(&chain).await;
     for (forged, kind) in [
         (early.later().recovered().grown(1), "invalid"),
         (early.later().recovered().grown(9), "invalid"),
         (early.later().grown(1), "lagging"),
         (changed.later().grown(9), "invalid"),
     ] {
-        let (forger, honest) = (Node::honest(&forged), Node::honest(&chain));
+        let forger = Node::honest(&forged);
+        let honest = Node::honest(&chain);
         for after in [None, Some(&position)] {
             let sink =
                 TestSink::trusting(&[&forger, &honest], trust.clone(), Recoveries::Confirmed);
@@ -284,7 +296,8 @@ async fn a_source_that_leaves_the_chain_before_the_checkpoint_is_passed_over() {
 #[tokio::test(start_paused = true)]
 async fn a_restore_after_the_checkpoint_is_noticed() {
     let kept = Chain::new(3).grown(2);
-    let (lost, node) = (end_of(&kept.grown(2)).await, Node::honest(&kept.later().grown(1)));
+    let lost = end_of(&kept.grown(2)).await;
+    let node = Node::honest(&kept.later().grown(1));
     let sink = TestSink::trusting(&[&node], checkpoint_at_end(&kept), Recoveries::Confirmed);
     let restored = SinkError::Restored { height: Height(4), common: Some(Height(2)) };
     assert_eq!(sink.read(Some(&lost)).await.1, Some(restored));
@@ -317,7 +330,8 @@ async fn one_source_with_the_old_blocks_does_not_hide_a_restore_without_a_recove
 #[tokio::test(start_paused = true)]
 async fn a_source_that_shows_the_new_tip_delivers_no_abandoned_block() {
     let kept = Chain::new(3).grown(2);
-    let (old, new) = (kept.grown(3), kept.recovered().grown(2));
+    let old = kept.grown(3);
+    let new = kept.recovered().grown(2);
     let sink = TestSink::of(&[&Node::with_blocks_of(&new, &old), &Node::honest(&new)]);
     sink.assert_reads(None, &new).await;
     let position = sink.context.ledger.position_at(Height(4)).await.unwrap();
@@ -327,7 +341,8 @@ async fn a_source_that_shows_the_new_tip_delivers_no_abandoned_block() {
 #[tokio::test(start_paused = true)]
 async fn it_fails_while_all_sources_are_cut_off() {
     let chain = Chain::new(3).grown(1);
-    let (first, second) = (Node::honest(&chain), Node::honest(&chain));
+    let first = Node::honest(&chain);
+    let second = Node::honest(&chain);
     let sink = TestSink::of(&[&first, &second]);
     let mut feed = sink.context.follow(&end_of(&chain).await);
     for (node, is_cut_off, state) in [

@@ -161,9 +161,10 @@ impl Remote {
             request.headers_mut().insert(http::header::AUTHORIZATION, value);
         }
         let request = self.agent.configure_request(request).timeout_global(Some(timeout)).build();
-        let mut response = match request.method() == http::Method::GET {
-            true => self.agent.run(request.map(drop))?,
-            false => self.agent.run(request)?,
+        let mut response = if request.method() == http::Method::GET {
+            self.agent.run(request.map(drop))?
+        } else {
+            self.agent.run(request)?
         };
         let body = response.body_mut().with_config().limit(bytes_max as u64).read_to_vec()?;
         Ok((response.status().as_u16(), body))

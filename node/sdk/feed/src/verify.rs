@@ -66,7 +66,8 @@ pub(crate) struct Voters {
 
 impl Voters {
     pub(crate) fn of(federation: FederationTip) -> Self {
-        let (set, membership) = (Arc::clone(federation.set()), Membership::of(&federation));
+        let set = Arc::clone(federation.set());
+        let membership = Membership::of(&federation);
         Self { set, membership, federation: Some(federation) }
     }
 
@@ -77,7 +78,8 @@ impl Voters {
         certificate: &Certificate,
         trust: &Trust,
     ) -> Result<(), Fault> {
-        let (height, Membership { changed, recoveries, .. }) = (header.height, &*self.membership);
+        let height = header.height;
+        let Membership { changed, recoveries, .. } = &*self.membership;
         let ancestry = Ancestry::new(trust, (&*self.set, *changed), recoveries);
         ancestry.check(header, certificate).map_err(|why| Fault::in_block(height, why))?;
         if is_planted("sink-leaves-its-checkpoint") {
@@ -114,7 +116,8 @@ impl Voters {
             },
         });
         let position = Position::after(&header, Arc::clone(&self.membership));
-        let (transactions, next_voters) = (decided.collect(), Arc::clone(&self.set));
+        let transactions = decided.collect();
+        let next_voters = Arc::clone(&self.set);
         Ok(Block { header, certificate, transactions, position, voters, next_voters })
     }
 }

@@ -212,9 +212,12 @@ impl FoundingFile {
             genesis.set().with(listed(current))?;
         }
         let mut entries = self.members.values().chain(self.validators().values());
-        entries.try_for_each(|entry| match with_port(&entry.address)? == entry.address {
-            true => Ok(()),
-            false => Err(format!("the address {:?} is not HOST:PORT", entry.address)),
+        entries.try_for_each(|entry| {
+            if with_port(&entry.address)? == entry.address {
+                Ok(())
+            } else {
+                Err(format!("the address {:?} is not HOST:PORT", entry.address))
+            }
         })
     }
 
@@ -234,7 +237,8 @@ impl FoundingFile {
                 return Err(format!("{name} has other keys or another address in it"));
             }
         }
-        let (founders, there) = (self.founders, self.members.len());
+        let founders = self.founders;
+        let there = self.members.len();
         if there as u64 > founders {
             let names: Vec<&str> = self.members.keys().map(String::as_str).collect();
             return Err(format!(

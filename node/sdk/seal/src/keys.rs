@@ -96,7 +96,8 @@ impl ReaderKeys {
             file.lock()?;
             let before = String::from_utf8(content(&file)?).map_err(io::Error::other)?;
             Self::parse(before.trim_start_matches('\u{feff}'))?;
-            let (start, secret) = (if before.is_empty() { HEADING } else { "\n" }, clock::random());
+            let start = if before.is_empty() { HEADING } else { "\n" };
+            let secret = clock::random();
             let line = format!("{start}{SECRET_PREFIX}{}\n", Hash(secret));
             if let Err(error) = file.write_all(line.as_bytes()) {
                 // Half a line would make the earlier keys unreadable.

@@ -128,7 +128,9 @@ impl Sealed {
     /// The fields that do not differ from a draft in clear, with its values, and whether each of them could be
     /// compared. Only the key that was given to [`crate::protect`] can compare.
     pub fn compare(&self, draft: &[u8], signer: Option<&SigningKey>) -> (Vec<Field>, bool) {
-        let (mut draft, mut fields, mut is_certain) = (tree::parse(draft), Vec::new(), true);
+        let mut draft = tree::parse(draft);
+        let mut fields = Vec::new();
+        let mut is_certain = true;
         for (path, envelope) in &self.envelopes {
             let (Ok(envelope), Some(value)) = (envelope, tree::field(&mut draft, path)) else {
                 continue;
@@ -151,7 +153,8 @@ impl Sealed {
         grants: &[Grant],
     ) -> Result<([u8; 32], String), OpenError> {
         let envelope = self.envelopes.get(path).ok_or(OpenError::NotAReader)?;
-        let (envelope, info) = (envelope.as_ref().map_err(|it| *it)?, info(self.context, path));
+        let envelope = envelope.as_ref().map_err(|it| *it)?;
+        let info = info(self.context, path);
         let granted = grants.iter().filter(|it| it.transaction == self.id && it.field == path);
         let mut slots = envelope.readers.iter().chain(granted.map(|grant| &grant.slot));
         match slots.find_map(|slot| envelope.field_key(slot, keys, &info)) {

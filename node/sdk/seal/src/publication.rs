@@ -45,7 +45,8 @@ impl Publication {
         let about = Some(Subject::Key(self.reader));
         let terms = Terms { chain: Some(self.chain), about, ..Terms::default() };
         let metadata = self.idempotency_key().add_to(&terms.add_to("null").ok()?);
-        let (data, output) = (format!(r#"{{"reader_key":"{key}"}}"#), [Share::to(self.reader, 1)]);
+        let data = format!(r#"{{"reader_key":"{key}"}}"#);
+        let output = [Share::to(self.reader, 1)];
         let draft = build::prepare_create(&data, &metadata, &output, &[self.reader]).ok()?;
         let salt = Derived::of(&draft.to_json(), signer, 0).salt;
         let mut statement = protect(&draft, salt, &Fields::new(), None).ok()?;

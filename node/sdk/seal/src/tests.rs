@@ -51,7 +51,8 @@ fn create(data: &str, metadata: &str) -> Prepared {
 /// A CREATE and a TRANSFER with sealed fields.
 fn sealed() -> [Prepared; 2] {
     let metadata = format!(r#"{{"$cairn":{{"chain":"{CHAIN}"}},"deal":{{"note":{NOTE}}}}}"#);
-    let (signer, asset) = (key(1), TransactionId([7; 32]));
+    let signer = key(1);
+    let asset = TransactionId([7; 32]);
     let creation = create(DATA, &IdempotencyKey::of_text(signer.public(), "1").add_to(&metadata));
     let spend = Spend::of(signer.public(), OutputReference { transaction: asset, index: 0 });
     let transfer = build::prepare(asset, &metadata, &[spend], &[Share::to(reader(2).id, 1)]);
@@ -86,7 +87,8 @@ fn opening([creation, transfer]: &[Prepared; 2]) -> Vec<Value> {
     let mut forged = grant.clone();
     let slot = Slot::new(&reader(4), &[9; 32], &info(made.context, "data.price")).unwrap();
     forged["grant"]["wrapped"] = json!(slot)["wrapped"].take();
-    let (price, note) = (json!({"data.price": "9000.5"}), json!({"metadata.deal.note": NOTE}));
+    let price = json!({"data.price": "9000.5"});
+    let note = json!({"metadata.deal.note": NOTE});
     let both = json!({"data.price": "9000.5", "metadata.deal.note": NOTE});
     #[rustfmt::skip]
     let table = [
@@ -109,7 +111,8 @@ fn opening([creation, transfer]: &[Prepared; 2]) -> Vec<Value> {
 /// Each is signed anew and keeps the salt, so only the envelope shows the change.
 fn refused([creation, transfer]: &[Prepared; 2]) -> Vec<Value> {
     let whole: Value = serde_json::from_slice(&creation.to_json()).unwrap();
-    let (price, note) = (&whole["asset"]["data"]["price"], &whole["metadata"]["deal"]["note"]);
+    let price = &whole["asset"]["data"]["price"];
+    let note = &whole["metadata"]["deal"]["note"];
     let flipped = |value: &Value| {
         let (first, rest) = text(value).split_at(1);
         (text(value).to_owned(), format!("{}{rest}", if first == "0" { 1 } else { 0 }))
@@ -119,7 +122,8 @@ fn refused([creation, transfer]: &[Prepared; 2]) -> Vec<Value> {
     let mut uncommitted = Envelope::read(&price.to_string()).unwrap();
     uncommitted.readers[0] = Slot::new(&reader(2), &[9; 32], &info).unwrap();
     let uncommitted = uncommitted.with_value("1".to_owned(), &[9; 32], &info).to_json();
-    let (terms, ciphertext) = (&whole["metadata"]["$cairn"], text(&price["ciphertext"]));
+    let terms = &whole["metadata"]["$cairn"];
+    let ciphertext = text(&price["ciphertext"]);
     #[rustfmt::skip]
     let table = [
         ("another ciphertext",         flipped(&price["ciphertext"])),
@@ -167,7 +171,8 @@ fn fresh_vectors() -> Value {
             "salt": salt, "idempotency_key": idempotency_key,
         })
     });
-    let (sealed, buyer) = (sealed(), reader(2));
+    let sealed = sealed();
+    let buyer = reader(2);
     let statement =
         Publication { chain: CHAIN, reader: buyer.id, number: 2 }.sign(buyer.key, &key(2));
     json!({

@@ -37,8 +37,9 @@ pub fn similar_fields(transaction: &[u8], path: &str) -> Vec<String> {
             collect(member, &format!("{path}.{name}"), paths);
         }
     }
-    let (root, part, mut paths) =
-        (parse(transaction), path.split('.').next().unwrap_or_default(), Vec::new());
+    let root = parse(transaction);
+    let part = path.split('.').next().unwrap_or_default();
+    let mut paths = Vec::new();
     if let Some(start) = root.get(part).or_else(|| root.get("asset")?.get(part)) {
         collect(start, part, &mut paths);
     }

@@ -55,7 +55,9 @@ pub fn protect(
     signer: Option<&SigningKey>,
 ) -> Result<Prepared, SealError> {
     check(fields)?;
-    let (text, mut values, mut envelopes) = (draft.to_json(), Vec::new(), Vec::new());
+    let text = draft.to_json();
+    let mut values = Vec::new();
+    let mut envelopes = Vec::new();
     let mut transaction = tree::parse(&text);
     if needs_salt(&transaction) {
         let salt = Value::String(salt.to_string().into());
@@ -87,7 +89,8 @@ pub fn protect(
 /// Adds the terms of this metadata that a draft lacks.
 pub fn with_terms(draft: &Prepared, metadata: &str) -> Result<Prepared, SealError> {
     let text = draft.to_json();
-    let (mut transaction, metadata) = (tree::parse(&text), tree::parse(metadata.as_bytes()));
+    let mut transaction = tree::parse(&text);
+    let metadata = tree::parse(metadata.as_bytes());
     for (name, value) in metadata.get(RESERVED).and_then(Value::as_object).unwrap_or_default() {
         tree::add(&mut transaction, &["metadata", RESERVED, name], value.clone());
     }

@@ -232,9 +232,10 @@ fn open(directory: Option<&Path>, store: &dyn StoreReader) -> Result<(Table, Hei
     }
     let Some(last) = table.get::<LastBlock>(LAST_BLOCK)? else {
         // Every flush writes the last block.
-        return match directory.is_some_and(Path::exists) {
-            true => Err(table.unusable("it names no block")),
-            false => Ok((table, Height(0))),
+        return if directory.is_some_and(Path::exists) {
+            Err(table.unusable("it names no block"))
+        } else {
+            Ok((table, Height(0)))
         };
     };
     if store.header(last.height)?.is_none_or(|it| (it.chain, it.id()) != (last.chain, last.block)) {

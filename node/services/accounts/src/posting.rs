@@ -73,7 +73,8 @@ impl Posting {
     /// `None` for elections, statements and declarations, whose outputs are not shares. The caller sets
     /// `simple_inputs` and `complex_outputs`.
     pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
-        let (operation, terms) = (transaction.operation(), transaction.terms());
+        let operation = transaction.operation();
+        let terms = transaction.terms();
         if operation.makes_asset() && operation != Operation::Create
             || !terms.is_none_or(Terms::has_shares)
         {
@@ -203,9 +204,10 @@ impl Posting {
                     // If both sign, the destination of the shares decides.
                     let gains = |key| parts.get(key).is_some_and(Part::gains);
                     let returns = gains(&sender) && !gains(&receiver);
-                    match signers.contains(&sender) && (returns || !signers.contains(&receiver)) {
-                        true => MovementKind::Refunded,
-                        false => MovementKind::Claimed,
+                    if signers.contains(&sender) && (returns || !signers.contains(&receiver)) {
+                        MovementKind::Refunded
+                    } else {
+                        MovementKind::Claimed
                     }
                 });
             for key in &owners.keys {

@@ -154,7 +154,8 @@ impl AccountsAt {
         let key = |asset: u64, place: u64| Family::Movement.key(&((owner, asset), place));
         let posted = |place: u64| table.required::<Posted>(&Family::Transaction.key(&place));
         // One more row is the start of the next part.
-        let (rows, mut items) = (most.saturating_add(1), Vec::new());
+        let rows = most.saturating_add(1);
+        let mut items = Vec::new();
         if let Some(asset) = asset {
             let Some(asset) = number_of(table, &asset.0)? else { return Ok(Listed::empty()) };
             let keys = key(asset, first)..=key(asset, last);

@@ -239,7 +239,8 @@ impl Row for u64 {
         to.u8((8 - zeros) as u8).raw(&self.to_be_bytes()[zeros..]);
     }
     fn read(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (length, mut bytes) = (usize::from(from.u8()?), [0; 8]);
+        let length = usize::from(from.u8()?);
+        let mut bytes = [0; 8];
         let zeros = bytes.len().checked_sub(length).ok_or_else(|| from.malformed())?;
         bytes[zeros..].copy_from_slice(from.raw(length)?);
         Ok(Self::from_be_bytes(bytes))
@@ -254,7 +255,8 @@ impl Row for i128 {
         to.u8(length as u8).raw(&zigzag.to_le_bytes()[..length]);
     }
     fn read(from: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (length, mut bytes) = (usize::from(from.u8()?), [0; 16]);
+        let length = usize::from(from.u8()?);
+        let mut bytes = [0; 16];
         bytes.get_mut(..length).ok_or_else(|| from.malformed())?.copy_from_slice(from.raw(length)?);
         let zigzag = u128::from_le_bytes(bytes);
         Ok((zigzag >> 1).cast_signed() ^ -(zigzag & 1).cast_signed())

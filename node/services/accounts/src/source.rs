@@ -69,7 +69,9 @@ pub(crate) fn outlines(store: &dyn StoreReader, block: &Block) -> Result<Vec<Out
     let mut created = rows.created.iter().peekable();
     let mut outlines = Vec::with_capacity(rows.committed.len());
     for committed in &rows.committed {
-        let (index, id, asset) = (committed.index, committed.id, committed.asset);
+        let index = committed.index;
+        let id = committed.id;
+        let asset = committed.asset;
         let text = block.body.get(index as usize).ok_or(StoreError::Damaged { height })?;
         let inputs: Vec<_> = iter::from_fn(|| spent.next_if(|((_, spender), _)| *spender == id))
             .map(|((at, _), row)| (*at, simple_shares(row)))

@@ -99,9 +99,12 @@ impl Table {
     pub(crate) fn open(directory: Option<&Path>) -> Result<Self> {
         let table = Self { directory: directory.map(Path::to_owned), ..Self::default() };
         if let Some(directory) = directory.filter(|it| it.exists()) {
-            let failed = |error: fjall::Error| match sorted::is_transient(&error) {
-                true => IndexError::Transient(sorted::failed("opening", directory, error)),
-                false => table.unusable(error),
+            let failed = |error: fjall::Error| {
+                if sorted::is_transient(&error) {
+                    IndexError::Transient(sorted::failed("opening", directory, error))
+                } else {
+                    table.unusable(error)
+                }
             };
             let (rows, _) = table.open_tree(directory).map_err(failed)?;
             sorted::check(rows, &Pace::at_once()).map_err(|error| failed(error.into()))?;
@@ -220,9 +223,10 @@ impl Table {
     fn in_memory(&self, key: &[u8]) -> Option<Slice> {
         #[cfg(test)]
         self.reads.fetch_add(1, Relaxed);
-        match Family::is_scanned(key) {
-            true => self.recent.read().get(key).cloned(),
-            false => self.cache.read().get(key).map(|it| it.value.clone()),
+        if Family::is_scanned(key) {
+            self.recent.read().get(key).cloned()
+        } else {
+            self.cache.read().get(key).map(|it| it.value.clone())
         }
     }
 
@@ -235,9 +239,10 @@ impl Table {
 
     fn insert(&self, key: &[u8], row: Cached) {
         let bytes = key.len() + row.value.len() + ROW_OVERHEAD_BYTES;
-        let is_added = match Family::is_scanned(key) {
-            true => self.recent.write().insert(key.into(), row.value).is_none(),
-            false => self.cache.write().insert(key.into(), row).is_none(),
+        let is_added = if Family::is_scanned(key) {
+            self.recent.write().insert(key.into(), row.value).is_none()
+        } else {
+            self.cache.write().insert(key.into(), row).is_none()
         };
         if is_added {
             self.recent_bytes.fetch_add(bytes, Relaxed);

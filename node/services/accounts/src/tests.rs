@@ -164,7 +164,8 @@ async fn movements_name_their_kind_and_counterparties_and_change_is_none() {
 
 #[test]
 fn only_transfers_of_simple_outputs_without_terms_are_not_parsed() {
-    let (chain, owner) = (Chain::new(), Arc::new(key(1)));
+    let chain = Chain::new();
+    let owner = Arc::new(key(1));
     let commit = |draft: Draft| {
         let signed = chain.commit(draft.sign());
         let block = chain.store.block_to_follow(chain.store.tip().0.height).unwrap();
@@ -184,7 +185,8 @@ fn only_transfers_of_simple_outputs_without_terms_are_not_parsed() {
 
 #[tokio::test]
 async fn a_key_that_has_not_signed_is_not_named_as_a_payer() {
-    let (chain, forger) = (Chain::new(), Arc::new(key(1)));
+    let chain = Chain::new();
+    let forger = Arc::new(key(1));
     let issue = |output| Draft { outputs: vec![output], ..Draft::create(&forger, Value::Null) };
     let mut either = share(&[1, 2], 1);
     let Condition::Threshold { threshold, .. } = &mut either.condition else { unreachable!() };
@@ -205,7 +207,8 @@ async fn a_key_that_has_not_signed_is_not_named_as_a_payer() {
 
 #[tokio::test]
 async fn an_act_of_the_authority_is_a_loss_of_the_owners_and_nothing_for_the_authority() {
-    let (chain, [issuer, authority]) = (Chain::new(), [1, 7].map(|it| Arc::new(key(it))));
+    let chain = Chain::new();
+    let [issuer, authority] = [1, 7].map(|it| Arc::new(key(it)));
     let commit = |draft: Draft| {
         chain.commit(draft.with(|it| it.chain = Some(chain.federation.genesis.chain())).sign())
     };
@@ -261,7 +264,8 @@ async fn an_act_of_the_authority_is_a_loss_of_the_owners_and_nothing_for_the_aut
 
 #[tokio::test]
 async fn issues_add_up_beyond_64_bits_and_declarations_and_statements_are_no_holdings() {
-    let (chain, issuer) = (Chain::new(), Arc::new(key(1)));
+    let chain = Chain::new();
+    let issuer = Arc::new(key(1));
     let draft = |data| {
         Draft::create(&issuer, data).with(|it| it.chain = Some(chain.federation.genesis.chain()))
     };
@@ -369,7 +373,8 @@ async fn no_changed_cut_or_missing_file_changes_an_answer() {
 #[tokio::test]
 async fn a_read_that_meets_damage_fails_and_starts_a_rebuild() {
     let chain = Chain::new();
-    let (asset, accounts) = (chain.give(7).id, chain.open());
+    let asset = chain.give(7).id;
+    let accounts = chain.open();
     let now = chain.now(&accounts).await;
     let number = |name: [u8; 32]| names::number_of(&now.table, &name).unwrap().unwrap();
     now.table.put(&Family::Account.key(&(number(public(1).0), number(asset.0))), &0_u8);
@@ -382,7 +387,8 @@ async fn a_read_that_meets_damage_fails_and_starts_a_rebuild() {
 async fn after_a_join_from_a_snapshot_it_waits_for_the_earlier_blocks_and_says_so() {
     let chain = Chain::new();
     let [source, joined] = ["source", "joined"].map(|name| -> Arc<dyn Store> {
-        let (path, genesis) = (chain.directory.join(name), Arc::clone(&chain.federation.genesis));
+        let path = chain.directory.join(name);
+        let genesis = Arc::clone(&chain.federation.genesis);
         fs::create_dir_all(&path).unwrap();
         Arc::new(Embedded::open(&path, genesis, DamagedBlocks::Fetch).unwrap())
     });

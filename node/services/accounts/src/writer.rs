@@ -26,7 +26,8 @@ pub(crate) fn add_block(
     header: &Header,
     postings: Vec<(u32, Posting)>,
 ) -> Result<()> {
-    let (height, time_ms) = (header.height, header.time_ms);
+    let height = header.height;
+    let time_ms = header.time_ms;
     if table.get::<LastBlock>(LAST_BLOCK)?.is_some_and(|last| last.block != header.parent) {
         return Err(table.unusable(format_args!("block {height} is of another branch")));
     }
@@ -40,7 +41,8 @@ pub(crate) fn add_block(
 
 /// Adds one transaction.
 pub(crate) fn post(table: &Table, mut posting: Posting, decided: DecisionTime) -> Result<()> {
-    let (asset, height) = (assign(table, &posting.asset.0)?, decided.height);
+    let asset = assign(table, &posting.asset.0)?;
+    let height = decided.height;
     let supply = Series(table, Family::Supply.key(&asset));
     let is_create = posting.inputs.is_empty();
     let before = if posting.asset == posting.id { None } else { supply.newest::<Totals>()? };
@@ -67,7 +69,8 @@ pub(crate) fn post(table: &Table, mut posting: Posting, decided: DecisionTime) -
         totals.moved_out += i128::from(posting.locked);
         Ok(Totals { home, ..totals })
     })?;
-    let (place, movements) = (ordinal(height, decided.index), posting.movements(&spent, decided));
+    let place = ordinal(height, decided.index);
+    let movements = posting.movements(&spent, decided);
     if !movements.is_empty() {
         let posted =
             Posted { id: posting.id, asset, time_ms: decided.time_ms, group: posting.group };
@@ -113,7 +116,8 @@ impl PostingWriter<'_> {
             let Some([sender, receiver]) = shares.owners.parties() else { continue };
             let terms = posting.escrows.iter().find(|it| it.output == *index);
             let until_ms = terms.expect("the receiver is from these terms").until;
-            let (asset_id, amount) = (posting.asset, shares.amount);
+            let asset_id = posting.asset;
+            let amount = shares.amount;
             let escrow = OpenEscrow { output, asset_id, home, amount, sender, receiver, until_ms };
             for key in [sender, receiver] {
                 let number = Roster(table, Family::Escrows.key(&key)).enter(escrow, height)?;

@@ -69,7 +69,8 @@ impl Eraser {
         }
         let is_partial =
             self.lacks_expiring_to().is_some() || self.scan.lock().notes.is_handover_partial;
-        let (mut page, mut ids) = (ExpiringPage { last: after, blocks: Vec::new(), is_partial }, 0);
+        let mut page = ExpiringPage { last: after, blocks: Vec::new(), is_partial };
+        let mut ids = 0;
         for _ in 0..PAGE_BLOCKS_MAX {
             let mut next_of_each = Vec::new();
             for period in self.periods() {

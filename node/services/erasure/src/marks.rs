@@ -88,7 +88,8 @@ impl Eraser {
         height: Height,
         timeout: Duration,
     ) -> Result<ProvenMarks, String> {
-        let (pruned_to, rules) = (self.store.pruned_to(), self.query.history().rules());
+        let pruned_to = self.store.pruned_to();
+        let rules = self.query.history().rules();
         let check = |scan: &Scan| {
             let unproven = scan.unproven.keys().find(|it| pruned_to < **it && **it <= height);
             if let Some(block) = unproven.filter(|_| rules.proves_all_marks()) {
@@ -120,7 +121,8 @@ impl Eraser {
 
     /// Checks the marks of a peer's copy, and removes the data that is erased.
     fn accept_copy(&self, block: &Block, files: &Files) -> Result<Block, StoreError> {
-        let (height, mut block) = (block.header.height, block.clone());
+        let height = block.header.height;
+        let mut block = block.clone();
         self.catalog.erase_in(&mut block, &mut Vec::new()).inspect_err(|_| self.notice_damage())?;
         // The scan has yet to come to a later block.
         if height <= self.scan.lock().notes.scanned {
@@ -208,7 +210,8 @@ impl Eraser {
 
     /// Decides the claims whose erasures would be known by now.
     pub(crate) fn review_claims(&self, is_current: bool) {
-        let (mut due, tip) = (Vec::new(), self.query.height());
+        let mut due = Vec::new();
+        let tip = self.query.height();
         {
             let scan = &mut *self.scan.lock();
             let is_read = |height: Height| {
@@ -250,7 +253,8 @@ impl Eraser {
     }
 
     fn decide(&self, block: &Arc<Block>) -> Result<(), StoreError> {
-        let (height, unproven) = (block.header.height, self.unproven(block)?);
+        let height = block.header.height;
+        let unproven = self.unproven(block)?;
         if unproven.is_empty() {
             return Ok(());
         }

@@ -40,7 +40,8 @@ pub(crate) fn has_had_period(
     if period <= first {
         return period == first;
     }
-    let (view, series) = (View::default(), Series::Acceptances(asset));
+    let view = View::default();
+    let series = Series::Acceptances(asset);
     (1..=registry.length(&view, series)).any(|number| {
         let acceptance = registry.get(&view, series.key(number));
         let accepted = acceptance.and_then(|it| registry.named_version(&view, it));
@@ -64,7 +65,8 @@ mod tests {
     #[test]
     fn few_short_steps_lead_to_the_longest_period() {
         for first in [1, 9, 86_400] {
-            let (mut period, mut steps) = (first, 0);
+            let mut period = first;
+            let mut steps = 0;
             while period < ENDLESS {
                 let next = step_after(period).min(ENDLESS);
                 assert!(period < next && next <= period + (period / 4).max(1), "{period}");

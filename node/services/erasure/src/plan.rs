@@ -61,7 +61,8 @@ impl Eraser {
             invalid("must have issuer, owner, administrator, retention or election as its ground")
         };
         let ground = request.ground.as_deref().map(|it| Ground::named(it).ok_or_else(unknown));
-        let (ground, ids) = (ground.transpose()?, self.transactions_in(request, as_of)?);
+        let ground = ground.transpose()?;
+        let ids = self.transactions_in(request, as_of)?;
         let (owned, groups) = Default::default();
         let mut planner =
             Planner { eraser: self, signers: &request.signers, ground, as_of, owned, groups };
@@ -113,7 +114,8 @@ impl Eraser {
         assets: &[TransactionId],
         as_of: Height,
     ) -> Result<BTreeSet<TransactionId>, StoreError> {
-        let (assets, mut found) = (BTreeSet::from_iter(assets), BTreeSet::new());
+        let assets = BTreeSet::from_iter(assets);
+        let mut found = BTreeSet::new();
         let mut heights = BTreeSet::new();
         for asset in &assets {
             heights.extend(self.catalog.refused_transfers(**asset)?);
@@ -202,9 +204,10 @@ impl Planner<'_> {
             self.add(Ground::Election, target, None);
             item.ground = Some(Ground::Election.to_string());
         } else if item.state == PlanState::Erasable {
-            let chosen = match item.refused {
-                true => Err("it was refused, so no rule of a class applies".to_owned()),
-                false => self.choose(&target, header.time_ms, registry)?,
+            let chosen = if item.refused {
+                Err("it was refused, so no rule of a class applies".to_owned())
+            } else {
+                self.choose(&target, header.time_ms, registry)?
             };
             match chosen {
                 Ok(ground) => item.ground = Some(ground.to_string()),
@@ -221,7 +224,8 @@ impl Planner<'_> {
         block_ms: u64,
         registry: &mut Registry<'_>,
     ) -> Result<Result<Ground, String>, StoreError> {
-        let (view, time_ms) = (View::default(), self.eraser.query.tip().next_time(unix_ms()));
+        let view = View::default();
+        let time_ms = self.eraser.query.tip().next_time(unix_ms());
         let Some(class) = registry.erasing_class(&view, target.asset, Ground::Issuer) else {
             return Ok(Err("its asset has no class".to_owned()));
         };
@@ -247,15 +251,15 @@ impl Planner<'_> {
                 .zip(before_ms)
                 .is_some_and(|(seconds, before_ms)| before_ms + 1000 * seconds > time_ms);
             if is_retained || request.check(registry, &view, &target).is_err() {
-                let is_allowed = match ground == Ground::Retention {
-                    true => period.is_some(),
-                    false => class.erasure.allows(ground),
+                let is_allowed = if ground == Ground::Retention {
+                    period.is_some()
+                } else {
+                    class.erasure.allows(ground)
                 };
-                reasons.push(match is_allowed {
-                    true => obstacle(ground).to_owned(),
-                    false => {
-                        format!("the class `{}` does not allow the ground `{ground}`", class.name)
-                    }
+                reasons.push(if is_allowed {
+                    obstacle(ground).to_owned()
+                } else {
+                    format!("the class `{}` does not allow the ground `{ground}`", class.name)
                 });
                 continue;
             }
@@ -304,7 +308,8 @@ impl Planner<'_> {
         block_ms: u64,
         registry: &mut Registry<'_>,
     ) -> Result<Option<u64>, StoreError> {
-        let (query, series) = (&self.eraser.query, Series::Revisions(target.asset));
+        let query = &self.eraser.query;
+        let series = Series::Revisions(target.asset);
         if registry.is_present_revision(&View::default(), target.asset, target.transaction) {
             return Ok(None);
         }
@@ -370,7 +375,8 @@ impl Planner<'_> {
 
     fn outputs_of(&mut self, asset: TransactionId) -> Result<Vec<OutputReference>, StoreError> {
         if self.owned.is_none() {
-            let (store, owned) = (&self.eraser.store, self.owned.insert(HashMap::new()));
+            let store = &self.eraser.store;
+            let owned = self.owned.insert(HashMap::new());
             for signer in BTreeSet::from_iter(self.signers) {
                 let outputs = store.outputs_of(signer, Spent::No, LIST_MAX)?;
                 for (at, state) in store.view(&Reads { transactions: Vec::new(), outputs })?.outputs
@@ -392,9 +398,10 @@ impl Planner<'_> {
         let needed = all.filter(|it| it.targets.iter().any(|it| open.contains(&it.transaction)));
         let planned = needed.map(|erasure| {
             let data = RawValue::from_string(erasure.to_json()).expect("it was written as JSON");
-            let voters = match erasure.ground == Ground::Election {
-                true => self.eraser.query.voters(|member| erasure.vote_key(member), self.as_of)?,
-                false => Vec::new(),
+            let voters = if erasure.ground == Ground::Election {
+                self.eraser.query.voters(|member| erasure.vote_key(member), self.as_of)?
+            } else {
+                Vec::new()
             };
             Ok(PlannedErasure { ground: erasure.ground.to_string(), data, voters })
         });
@@ -404,7 +411,8 @@ impl Planner<'_> {
 
 fn impossible(transaction_id: TransactionId, why: impl ToString) -> PlanItem {
     let (asset_id, ground, erasure, salted, refused, fields, unique) = Default::default();
-    let (state, reason) = (PlanState::Impossible, Some(why.to_string()));
+    let state = PlanState::Impossible;
+    let reason = Some(why.to_string());
     PlanItem {
         transaction_id,
         asset_id,
@@ -421,7 +429,8 @@ fn impossible(transaction_id: TransactionId, why: impl ToString) -> PlanItem {
 
 fn described(id: TransactionId, bytes: Arc<[u8]>, outcome: &Outcome) -> PlanItem {
     let fields = Contents::of(&bytes).fields().into_iter().take(FIELDS_MAX).collect();
-    let (parsed, refused) = (parse_stored(bytes).ok(), *outcome != Outcome::Committed);
+    let parsed = parse_stored(bytes).ok();
+    let refused = *outcome != Outcome::Committed;
     let committed = parsed.as_ref().filter(|_| !refused);
     // The unique values of a revision stay as hashes, like those of a CREATE. A deletion has none.
     let class = committed.filter(|it| it.retired().is_none()).and_then(|it| {

@@ -142,12 +142,14 @@ impl Eraser {
         let mut last = (*heights.end(), u32::MAX);
         if let Some(id) = after {
             let Some(after) = self.catalog.erasures.get(id)? else { return Ok(None) };
-            match newest_first {
-                true => last = last.min(slot_before(slot_of(&after))),
-                false => first = first.max(slot_after(slot_of(&after))),
+            if newest_first {
+                last = last.min(slot_before(slot_of(&after)));
+            } else {
+                first = first.max(slot_after(slot_of(&after)));
             }
         }
-        let (mut page, mut targets) = (Vec::new(), 0);
+        let mut page = Vec::new();
+        let mut targets = 0;
         for slot in
             self.catalog.erasures.slots(first..=last, *newest_first, most.saturating_add(1))?
         {

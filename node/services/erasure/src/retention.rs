@@ -86,7 +86,8 @@ impl Eraser {
         }
         let kept_before = self.scan.lock().notes.kept_to.clone();
         for period in self.periods() {
-            let (watch, mut goes_on) = (Stopwatch::start(), true);
+            let watch = Stopwatch::start();
+            let mut goes_on = true;
             loop {
                 let Ok(next) = self.first_unkept(period) else {
                     self.notice_damage();
@@ -135,7 +136,9 @@ impl Eraser {
         let files = self.files.lock();
         let Some(first) = self.first_unkept(period)? else { return Ok(()) };
         let heights = self.catalog.expiring_near(period, first)?;
-        let (mut found, mut last, tip) = (ExpiringFile::new(), first, self.query.height());
+        let mut found = ExpiringFile::new();
+        let mut last = first;
+        let tip = self.query.height();
         for height in heights.into_iter().filter(|it| (first..=tip).contains(it)) {
             match self.expiring_at(height, period) {
                 Ok(expiring) => drop(found.insert(height.0, expiring)),
@@ -271,7 +274,8 @@ impl Eraser {
     /// The uncovered transactions of one period in blocks before a time. A block leaves the notes only when
     /// committed erasures cover all of them.
     fn expired(&self, period: u64, before_ms: u64) -> Vec<Target> {
-        let (mut targets, mut height) = (Vec::new(), Height(0));
+        let mut targets = Vec::new();
+        let mut height = Height(0);
         let mut has_forgotten = false;
         for _ in 0..BLOCKS_MAX {
             let next = self.expiring_after(period, height).ok().flatten();
@@ -365,7 +369,8 @@ impl Eraser {
         // A kept file may be of an abandoned branch.
         let place = self.query.committed_at(&noted.transaction, height)?;
         let Some(place) = place.filter(|it| it.height == height) else { return Ok(Vec::new()) };
-        let (asset, mut open) = (noted.asset, Vec::new());
+        let asset = noted.asset;
+        let mut open = Vec::new();
         let revision = last_of(&*self.store, Series::Revisions(asset), place)?;
         let expiring = match revision.filter(|it| it.id == noted.transaction) {
             Some(revision) => self.expiring_with(asset, revision.number, period)?,
@@ -412,7 +417,8 @@ impl Eraser {
             has_had_period(registry, asset, period).then_some(period)
         })?;
         all.retain(|(_, index, _)| {
-            let (bytes, outcome) = (&block.body[*index as usize], &block.outcomes[*index as usize]);
+            let bytes = &block.body[*index as usize];
+            let outcome = &block.outcomes[*index as usize];
             self.query.erasable(&block.header, bytes, outcome).is_ok()
         });
         let transactions = all.into_iter().map(|(.., it)| (it.asset, it.transaction)).collect();

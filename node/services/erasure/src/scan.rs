@@ -155,7 +155,8 @@ impl Eraser {
         if self.catalog.erasures.rows().is_damaged() {
             self.begin_again();
         }
-        let (read, located) = (self.read_blocks(), self.locate_targets());
+        let read = self.read_blocks();
+        let located = self.locate_targets();
         self.review_unproven();
         self.review_claims(is_current);
         let has_more = matches!(read, Ok(true)) || self.catalog.erasures.rows().is_damaged();
@@ -286,8 +287,11 @@ impl Eraser {
 
     /// Neither a damaged block nor a backup that is away holds up the other blocks.
     pub(crate) fn read_blocks(&self) -> Result<bool, StoreError> {
-        let (mut watch, tip) = (Stopwatch::start(), self.query.height());
-        let (mut damaged, mut height, mut result) = (None, Height(0), Ok(false));
+        let mut watch = Stopwatch::start();
+        let tip = self.query.height();
+        let mut damaged = None;
+        let mut height = Height(0);
+        let mut result = Ok(false);
         loop {
             let files = self.files.lock();
             self.skip_pruned();

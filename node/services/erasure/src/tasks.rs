@@ -33,7 +33,8 @@ impl Eraser {
     }
 
     async fn keep_scanning(self: &Arc<Self>, host: &Arc<dyn ErasureHost>) {
-        let (mut tips, mut expire_at_ms) = (self.store.tips(), 0);
+        let mut tips = self.store.tips();
+        let mut expire_at_ms = 0;
         loop {
             tips.mark_unchanged();
             let has_more = self.round(host, |it, host| it.scan_round(host.is_current())).await;
@@ -81,7 +82,8 @@ impl Eraser {
         host: &Arc<dyn ErasureHost>,
         round: fn(&Self, &dyn ErasureHost) -> T,
     ) -> T {
-        let (eraser, its_host) = (Arc::clone(self), Arc::clone(host));
+        let eraser = Arc::clone(self);
+        let its_host = Arc::clone(host);
         let result = match spawn_blocking(move || round(&eraser, &*its_host)).await {
             Ok(result) => result,
             Err(error) if error.is_panic() => resume_unwind(error.into_panic()),

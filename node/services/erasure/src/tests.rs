@@ -119,8 +119,8 @@ impl World {
 
     fn on(store: Arc<dyn Store>, federation: Federation, data: PathBuf, rule: &Value) -> Self {
         let eraser = eraser_on(store, &federation, data.clone());
-        let (world, keys) =
-            (Self { federation, eraser, host: Host::default(), data }, [key(1).public()]);
+        let world = Self { federation, eraser, host: Host::default(), data };
+        let keys = [key(1).public()];
         let class = json!({"name": "order", "version": 1, "administrators": keys, "issuers": keys, "erasure": rule});
         world.commit(
             &world.draft(class).with(|it| it.declares = Some(Declares::Class)).sign().bytes,
@@ -146,8 +146,8 @@ impl World {
     }
 
     fn declaration(&self, ground: Ground, target: Target) -> Vec<u8> {
-        let (erasure, chain) =
-            (&Erasure::split(ground, vec![target], None)[0], self.federation.genesis.chain());
+        let erasure = &Erasure::split(ground, vec![target], None)[0];
+        let chain = self.federation.genesis.chain();
         if ground == Ground::Election {
             self.commit(&erasure.vote(chain, &self.federation.member(0)).unwrap());
         }
@@ -212,7 +212,8 @@ impl World {
 
     async fn confirms(&self, Mark { erasure, .. }: Mark) -> bool {
         self.scan();
-        let (chain, challenge) = (self.federation.genesis.chain(), Hash([0; 32]));
+        let chain = self.federation.genesis.chain();
+        let challenge = Hash([0; 32]);
         self.eraser.carried_out(&ConfirmationRequest { chain, erasure, challenge }).await.is_ok()
     }
 }
@@ -289,7 +290,8 @@ async fn a_new_copy_holds_up_only_its_own_erasure_and_those_after_it() {
         assert_eq!(world.eraser.entry(&mark.erasure).unwrap().unwrap().done, is_done);
     }
     assert_eq!(world.eraser.progress().unwrap().pending, 2);
-    let (chain, challenge) = (world.federation.genesis.chain(), Hash([0; 32]));
+    let chain = world.federation.genesis.chain();
+    let challenge = Hash([0; 32]);
     let request = ConfirmationRequest { chain, erasure: of_bob.erasure, challenge };
     assert_eq!(world.eraser.carried_out(&request).await, Ok(of_bob.height), "not up to the copy");
     world.work();
@@ -299,7 +301,8 @@ async fn a_new_copy_holds_up_only_its_own_erasure_and_those_after_it() {
 #[test]
 fn a_block_with_a_false_mark_is_replaced_only_by_a_true_copy() {
     let world = World::new("marks", &json!({"by": ["issuer"]}));
-    let (ann, store) = (world.order("Ann Lee"), &world.eraser.store);
+    let ann = world.order("Ann Lee");
+    let store = &world.eraser.store;
     let whole = world.commit(&world.order("Bob Lee").bytes);
     world.commit(&ann.bytes);
     let of_ann = world.erase(Ground::Issuer, ann.id);
@@ -325,7 +328,8 @@ async fn no_read_is_signed_from_a_false_mark_until_the_search_index_has_the_repa
         world.scan();
         let ann = world.order("Ann Lee");
         let whole = world.commit(&ann.bytes);
-        let (mut censored, erasure) = (Block::clone(&whole), TransactionId([9; 32]));
+        let mut censored = Block::clone(&whole);
+        let erasure = TransactionId([9; 32]);
         censored.erase(0, Mark { erasure, height: Height(999), time_ms: 999_000 }).unwrap();
         world.put(&censored);
         assert!(world.doubt(2).await.contains("not yet checked block 2"));
@@ -427,14 +431,16 @@ fn data_is_erased_when_its_period_has_ended_and_not_before() {
 #[test]
 fn the_period_of_a_revision_begins_when_it_is_replaced() {
     let world = World::new("revisions", &json!({}));
-    let (chain, issuer) = (world.federation.genesis.chain(), key(1));
+    let chain = world.federation.genesis.chain();
+    let issuer = key(1);
     let keys = [issuer.public()];
     let class = json!({
         "name": "car", "version": 1, "administrators": keys, "issuers": keys, "records": true,
         "erasure": {"retention_seconds": 5},
     });
     world.commit(&world.draft(class).with(|it| it.declares = Some(Declares::Class)).sign().bytes);
-    let (class, own) = (json!({"name": "car", "version": 1}), [Share::to(keys[0], 1)]);
+    let class = json!({"name": "car", "version": 1});
+    let own = [Share::to(keys[0], 1)];
     let terms = json!({"chain": chain, "register": {"records": true}, "salt": chain});
     let mut metadata = json!({"$cairn": terms});
     metadata["$cairn"]["class"] = class.clone();
@@ -495,7 +501,8 @@ fn the_period_of_a_revision_begins_when_it_is_replaced() {
 #[test]
 fn plan_and_admission_say_who_can_erase_what() {
     let world = World::new("plan", &json!({"by": ["issuer", "owner"]}));
-    let (ann, owner) = (world.order("Ann Lee"), [key(3).public()]);
+    let ann = world.order("Ann Lee");
+    let owner = [key(3).public()];
     let plain = create(&key(1), "plain", &[(&owner, 1)]);
     let sale = transfer(ann.id, &[(&key(2), ann.output(0))], &[(&owner, 1)]);
     let second = Draft::transfer(&Arc::new(key(2)), ann.id, ann.output(0)).to(&key(4), 1);
@@ -518,7 +525,8 @@ fn plan_and_admission_say_who_can_erase_what() {
         (TransactionId([9; 32]), 1, PlanState::Impossible,    None),
     ];
     for (id, signer, state, ground) in table {
-        let (transactions, signers) = (vec![id], vec![key(signer).public()]);
+        let transactions = vec![id];
+        let signers = vec![key(signer).public()];
         let item = &plan(PlanRequest { transactions, signers, ..PlanRequest::default() }).items[0];
         assert_eq!((item.state, item.ground.as_deref()), (state, ground), "{item:?}");
     }
@@ -544,7 +552,8 @@ fn an_erasure_that_a_restore_has_abandoned_can_be_repeated() {
     world.put(&marked);
     fs::write(world.data.join("later-erasures"), format!("{} 2\n", lost.erasure)).unwrap();
     world.restart();
-    let (transactions, signers) = (vec![ann.id], vec![key(1).public()]);
+    let transactions = vec![ann.id];
+    let signers = vec![key(1).public()];
     let request = PlanRequest { transactions, signers, ..PlanRequest::default() };
     let planned = || {
         world.work();
@@ -750,7 +759,8 @@ fn what_expires_in_skipped_blocks_comes_from_a_peer_although_another_one_lies() 
         source.eraser.expiring_page(Height(0), Height(9)).unwrap().is_none(),
         "it lacks blocks"
     );
-    let (never, unknown) = (u64::MAX, TransactionId([7; 32]));
+    let never = u64::MAX;
+    let unknown = TransactionId([7; 32]);
     let lie = json!({"last": 3, "blocks": [
         [2, 1, {"time_ms": 0, "transactions": [[ann.id, ann.id], [cy.id, cy.id], [ann.id, unknown]]}],
         [3, 1, {"time_ms": never, "transactions": [[bob.id, bob.id]]}],

@@ -85,7 +85,8 @@ impl Eraser {
 
     /// Drops the marks that are proven or pruned by now, and reminds of the others when that is due.
     pub(crate) fn review_unproven(&self) {
-        let (pruned_to, rules) = (self.store.pruned_to(), self.query.history().rules());
+        let pruned_to = self.store.pruned_to();
+        let rules = self.query.history().rules();
         let is_due = {
             let mut scan = self.scan.lock();
             scan.unproven.retain(|height, all| {
@@ -135,7 +136,8 @@ mod tests {
 
     #[test]
     fn only_an_undecided_mark_before_a_recovery_holds_up_the_list() {
-        let (mut scan, recovery) = (Scan::default(), Height(5));
+        let mut scan = Scan::default();
+        let recovery = Height(5);
         scan.claim(Height(6), Height(u64::MAX));
         scan.distrusted.insert(Height(2));
         assert_eq!(scan.undecided(recovery), None);

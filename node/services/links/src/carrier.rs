@@ -120,7 +120,8 @@ impl Carrier {
     }
 
     async fn keep_sweeping(&self) {
-        let (mut source, mut failures) = (self.duty.rank as usize % self.sources.len(), 0);
+        let mut source = self.duty.rank as usize % self.sources.len();
+        let mut failures = 0;
         let mut open_from = vec![Height(0); self.sources.len()];
         // All validators begin at once, and would all deliver the classes of a new link.
         sleep(TICK * self.duty.rank).await;
@@ -190,7 +191,9 @@ impl Carrier {
         let VerifiedPage { link, page, .. } = &verified;
         check_head(link, page)?;
         self.counterpart.seen.lock().note_head(source, link, page);
-        let (next, next_open, is_linked) = (page.next, page.next_open, page.is_linked);
+        let next = page.next;
+        let next_open = page.next_open;
+        let is_linked = page.is_linked;
         self.counterpart.health.lock().answered(page);
         let answered =
             page.evidence.iter().flat_map(|it| &it.notices).filter_map(|it| it.notice.record());
@@ -243,8 +246,8 @@ impl Carrier {
     }
 
     async fn keep_following(self: &Arc<Self>) {
-        let (mut following, rounds) =
-            (self.following.subscribe(), Arc::new(Semaphore::new(ROUNDS_MAX)));
+        let mut following = self.following.subscribe();
+        let rounds = Arc::new(Semaphore::new(ROUNDS_MAX));
         loop {
             let wanted = *following.borrow_and_update();
             self.counterpart.health.lock().is_carrying = wanted.is_some();
@@ -269,7 +272,8 @@ impl Carrier {
         let plain = NoticeRequest::of(self.linker.chain, &self.duty.link);
         while let Ok(round) = Arc::clone(rounds).acquire_owned().await {
             let request = NoticeRequest { from: Some(from), wait_ms: POLL_MS, ..plain.clone() };
-            let (since, mut verified) = (Stopwatch::start(), self.fetch(source, &request).await?);
+            let since = Stopwatch::start();
+            let mut verified = self.fetch(source, &request).await?;
             let page = &mut verified.page;
             page.evidence.retain(|it| it.block.header.height >= from);
             let last = page.evidence.iter().map(|it| it.block.header.height).max();
@@ -304,7 +308,8 @@ impl Carrier {
 
     /// Records whether a source has led to a result.
     fn noted<T>(&self, source: usize, result: Result<T, CarryError>) -> Option<T> {
-        let (link, url) = (&self.duty.link.name, self.sources[source].url());
+        let link = &self.duty.link.name;
+        let url = self.sources[source].url();
         let why = result.as_ref().err().map(|error| match error {
             CarryError::Page(why) => {
                 format!("{NO_SOURCE}; node {}: {why}", source + 1)

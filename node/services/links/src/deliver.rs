@@ -149,9 +149,10 @@ impl Linker {
             self.counterpart(link.chain).seen.lock().check(&link, trusted.as_ref(), &page)?;
         let transaction = proof.as_ref().and_then(|it| self.key().author().prove(&link, it));
         if let Some(Err(why)) = transaction.as_ref().map(|it| self.check_alone(it)).transpose()? {
-            return match self.link_to(link.chain)? == Some(link) {
-                true => Err(CarryError::Page(why.to_string())),
-                false => self.check(page, changed),
+            return if self.link_to(link.chain)? == Some(link) {
+                Err(CarryError::Page(why.to_string()))
+            } else {
+                self.check(page, changed)
             };
         }
         if transaction.is_none() {
@@ -167,13 +168,16 @@ impl Linker {
         verified: VerifiedPage,
     ) -> Result<Delivered, CarryError> {
         let VerifiedPage { link, page, changed: mut carried } = verified;
-        let (counterpart, work) = (self.counterpart(link.chain), Arc::new((link, page.evidence)));
+        let counterpart = self.counterpart(link.chain);
+        let work = Arc::new((link, page.evidence));
         let (link, evidence) = &*work;
-        let (mut was_contested, mut has_failed) = (false, false);
+        let mut was_contested = false;
+        let mut has_failed = false;
         for _ in (0..=RETRIES_MAX).take_while(|_| !evidence.is_empty()) {
-            let _turn = match was_contested {
-                false => (Some(counterpart.rounds.turn.read().await), None),
-                true => (None, Some(counterpart.rounds.turn.write().await)),
+            let _turn = if was_contested {
+                (None, Some(counterpart.rounds.turn.write().await))
+            } else {
+                (Some(counterpart.rounds.turn.read().await), None)
             };
             let work = Arc::clone(&work);
             let (submitted, waiting) =
@@ -211,7 +215,8 @@ impl Linker {
         if is_retry && self.link_to(link.chain)?.as_ref() != Some(link) {
             return Ok(Default::default());
         }
-        let (counterpart, now_ms) = (self.counterpart(link.chain), unix_ms());
+        let counterpart = self.counterpart(link.chain);
+        let now_ms = unix_ms();
         let mut evidence = evidence.to_vec();
         evidence
             .iter_mut()

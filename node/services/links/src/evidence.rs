@@ -88,9 +88,10 @@ impl Linker {
     pub(crate) fn voters_of(&self, header: &Header) -> Result<Arc<ValidatorSet>, StoreError> {
         let voters = self.node.query.validators_at(header.height);
         let named = header.federation.as_ref().and_then(|it| it.lineage);
-        match named.is_none_or(|it| it.voters == Lineage::of(&voters, &[]).voters) {
-            true => Ok(voters),
-            false => Err(StoreError::Unreachable("the validators are changing".to_owned())),
+        if named.is_none_or(|it| it.voters == Lineage::of(&voters, &[]).voters) {
+            Ok(voters)
+        } else {
+            Err(StoreError::Unreachable("the validators are changing".to_owned()))
         }
     }
 }

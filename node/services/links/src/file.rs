@@ -78,7 +78,8 @@ pub(crate) fn entry_of(entries: &FileEntries, link: &Link) -> FileEntry {
 }
 
 fn parse(text: &str, base: &Path) -> Result<FileEntries, String> {
-    let (Content { mut links }, mut names) = (parse_toml(text)?, BTreeMap::new());
+    let Content { mut links } = parse_toml(text)?;
+    let mut names = BTreeMap::new();
     for (name, entry) in &mut links {
         entry.normalize(base).map_err(|why| format!("links.{name}: {why}"))?;
         if let Some(other) = entry.chain.and_then(|chain| names.insert(chain, name)) {

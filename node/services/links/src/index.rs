@@ -120,7 +120,8 @@ impl Index {
     /// Takes these heights out of the unread ones.
     pub(crate) fn mark_read(&mut self, heights: &RangeInclusive<u64>) {
         let outside = |it: &RangeInclusive<u64>| {
-            let (first, last) = (*it.start(), *it.end());
+            let first = *it.start();
+            let last = *it.end();
             [first..=last.min(heights.start() - 1), first.max(heights.end() + 1)..=last]
         };
         self.unread = self.unread.iter().flat_map(outside).filter(|it| !it.is_empty()).collect();

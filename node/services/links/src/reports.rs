@@ -220,7 +220,8 @@ impl Linker {
     }
 
     fn status_of(&self, link: &Link) -> LinkStatus {
-        let (now_ms, is_observer) = (unix_ms(), self.node.status.borrow().observer.is_some());
+        let now_ms = unix_ms();
+        let is_observer = self.node.status.borrow().observer.is_some();
         let (open_moves, oldest_ms) = self
             .index
             .lock()
@@ -244,7 +245,8 @@ impl Linker {
     /// Sets the status and the metrics, and logs what has changed.
     pub(crate) fn publish(&self, links: &[Link], mut file_problem: Option<String>) {
         let now: Vec<_> = links.iter().map(|it| self.status_of(it)).collect();
-        let (mut before, why) = (now.clone(), file_problem.clone());
+        let mut before = now.clone();
+        let why = file_problem.clone();
         // No reader of the status waits for these fields.
         self.node.status.send_if_modified(|status| {
             std::mem::swap(&mut status.ledger_links, &mut before);
@@ -257,7 +259,8 @@ impl Linker {
         }
         for (at, status) in now.iter().enumerate() {
             self.measure(status);
-            let (link, shown) = (&status.name, |it: &LinkStatus| (it.state, it.problem.is_some()));
+            let link = &status.name;
+            let shown = |it: &LinkStatus| (it.state, it.problem.is_some());
             match &status.problem {
                 _ if before.get(at).map(shown) == Some(shown(status)) => {}
                 Some(why) => {
@@ -272,8 +275,9 @@ impl Linker {
     }
 
     fn measure(&self, status: &LinkStatus) {
-        let (metrics, label, is_open) =
-            (&self.node.metrics, [&status.name], status.state == LinkState::Open);
+        let metrics = &self.node.metrics;
+        let label = [&status.name];
+        let is_open = status.state == LinkState::Open;
         let unchecked =
             self.counterpart(status.chain).health.lock().checked.as_ref().map(Stopwatch::elapsed);
         for (gauges, value) in [

@@ -109,8 +109,8 @@ impl Linker {
         if facts.is_empty() || allowance.is_announcing || !self.can_write() {
             return;
         }
-        let (notices, linker) =
-            (allowance.grant(facts, self.node.query.height()), Arc::clone(self));
+        let notices = allowance.grant(facts, self.node.query.height());
+        let linker = Arc::clone(self);
         if notices.is_empty() {
             return;
         }

@@ -62,7 +62,8 @@ impl Linker {
     /// Waits shortly until the index has the last block. Returns the height that it has.
     pub(crate) async fn scanned_now(&self) -> Height {
         self.activate();
-        let (tip, mut scanned) = (self.node.query.height(), self.scanned.subscribe());
+        let tip = self.node.query.height();
+        let mut scanned = self.scanned.subscribe();
         let _ = timeout(2 * TICK, scanned.wait_for(|it| *it >= tip)).await;
         *self.scanned.borrow()
     }
@@ -71,7 +72,8 @@ impl Linker {
     pub(crate) async fn scan(self: &Arc<Self>, follows_store: bool) {
         self.wake_scan.notified().await;
         let follow = async {
-            let (mut tips, mut earlier_tip) = (self.node.store.tips(), None);
+            let mut tips = self.node.store.tips();
+            let mut earlier_tip = None;
             loop {
                 let tip = self.blocking(move |it| it.scan_new(earlier_tip)).await;
                 earlier_tip = (!follows_store).then_some(tip);
@@ -226,7 +228,8 @@ impl Linker {
     }
 
     async fn keep_saving(self: &Arc<Self>) {
-        let (mut pause, mut saved) = (SAVE_EVERY, None);
+        let mut pause = SAVE_EVERY;
+        let mut saved = None;
         loop {
             sleep(pause).await;
             let progress = {

@@ -43,7 +43,8 @@ impl Linker {
     ) -> Result<NoticePage, StoreError> {
         let since = Stopwatch::start();
         loop {
-            let (scanned, asked) = (self.scanned_now().await, request.clone());
+            let scanned = self.scanned_now().await;
+            let asked = request.clone();
             let (page, unproven) =
                 self.blocking(move |it| PageBuilder::build(it, &asked, scanned)).await?;
             self.restate(unproven);
@@ -114,7 +115,8 @@ impl<'a> PageBuilder<'a> {
             is_linked,
             ..Default::default()
         };
-        let (void_to, wanted) = (linker.node.store.pruned_to(), BTreeMap::new());
+        let void_to = linker.node.store.pruned_to();
+        let wanted = BTreeMap::new();
         let mut builder =
             Self { linker, request, scanned, void_to, wanted, page, unproven: Vec::new() };
         builder.add_changes()?;
@@ -139,8 +141,8 @@ impl<'a> PageBuilder<'a> {
         let knows_recoveries = self.request.recoveries == Some(own.recoveries);
         for change in history.changes_between(Height(0), Height(u64::MAX)) {
             let height = change.height();
-            let (is_recovery, next) =
-                (history.recoveries().contains(&height), history.at(height.next()));
+            let is_recovery = history.recoveries().contains(&height);
+            let next = history.at(height.next());
             if !is_recovery && history.at(height) == next {
                 continue;
             }
@@ -148,8 +150,8 @@ impl<'a> PageBuilder<'a> {
             let is_news =
                 if is_recovery { !knows_recoveries } else { height > self.request.height };
             if is_news && self.page.changes.len() + 2 <= NoticePage::BLOCKS_MAX {
-                let (block, validators) =
-                    (self.linker.certified(height)?, Lineage::of(next, &[]).voters);
+                let block = self.linker.certified(height)?;
+                let validators = Lineage::of(next, &[]).voters;
                 self.page.changes.extend(is_recovery.then(|| LinkProof::Recovery(block.clone())));
                 self.page.changes.push(LinkProof::Change {
                     block,
@@ -177,7 +179,9 @@ impl<'a> PageBuilder<'a> {
     }
 
     fn add_from(&mut self, from: Height) -> Result<(), StoreError> {
-        let (to, mut blocks, mut notices) = (self.request.to, 0, 0);
+        let to = self.request.to;
+        let mut blocks = 0;
+        let mut notices = 0;
         self.page.next = from;
         for height in (from.0..=self.scanned.0).map(Height).take(READ_BLOCKS_MAX) {
             let added =
@@ -248,7 +252,8 @@ impl<'a> PageBuilder<'a> {
     }
 
     fn want_move(&mut self, id: Hash, record: Option<&Move>) -> Result<(), StoreError> {
-        let (linker, topic) = (self.linker, Topic::Move(id));
+        let linker = self.linker;
+        let topic = Topic::Move(id);
         let state = linker.in_registry(|registry, view| registry.move_state(view, id))?;
         let kind: fn(Move) -> Notice = match (state.lock, state.arrival) {
             (Some(_), _) if state.is_open() => Notice::Locked,

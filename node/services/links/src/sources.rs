@@ -82,8 +82,8 @@ impl Source {
         body: Option<(BodyKind, Vec<u8>)>,
         wait_ms: u64,
     ) -> Result<Vec<u8>, String> {
-        let (path, timeout) =
-            (format!("/api/v2/{route}"), ANSWER_WITHIN + Duration::from_millis(wait_ms));
+        let path = format!("/api/v2/{route}");
+        let timeout = ANSWER_WITHIN + Duration::from_millis(wait_ms);
         let (status, body) = self
             .0
             .send(Request { path, body, bytes_max: NoticePage::BYTES_MAX, timeout })

@@ -98,7 +98,8 @@ impl Linker {
         let Some(link) = links.iter().find(|it| it.chain == chain || it.name == name) else {
             let (height, Lineage { voters: validators, recoveries }) =
                 self.discover(chain, entry).await?;
-            let (name, state) = (name.to_owned(), LinkState::Open);
+            let name = name.to_owned();
+            let state = LinkState::Open;
             return Ok(Some(Link {
                 name,
                 chain,
@@ -157,8 +158,10 @@ impl Linker {
         if trust.genesis().chain() != chain {
             return Err(format!("it has the chain {}", trust.genesis().chain()));
         }
-        let (founders, mut recoveries) = (trust.genesis().set(), Vec::new());
-        let (mut height, mut lineage) = (Height(0), Lineage::of(founders, &[]));
+        let founders = trust.genesis().set();
+        let mut recoveries = Vec::new();
+        let mut height = Height(0);
+        let mut lineage = Lineage::of(founders, &[]);
         let mut succession = vec![(height, lineage)];
         loop {
             let request = NoticeRequest { to: self.chain, height, ..NoticeRequest::default() };

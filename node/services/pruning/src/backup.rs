@@ -196,9 +196,10 @@ impl BackupWatch {
         }
         let intact_to = checks.intact_to();
         let file = format!("the backup's file with block {}", intact_to.next());
-        let why = match checks.has_failed {
-            true => format!("{file} is damaged or cannot be read; the log has the reason"),
-            false => format!("{file} is being checked"),
+        let why = if checks.has_failed {
+            format!("{file} is damaged or cannot be read; the log has the reason")
+        } else {
+            format!("{file} is being checked")
         };
         (intact_to < own_to).then_some((intact_to, why))
     }
@@ -222,17 +223,21 @@ impl BackupWatch {
 /// Reads the backup regularly, and checks its files in between.
 fn watch(source: &BackupSource, shared: &Weak<Shared>) {
     let pause = if matches!(source, BackupSource::Bucket(_)) { BUCKET_EVERY } else { FILES_EVERY };
-    let (mut unread_because, mut unchecked_because) = (None, None);
-    let (mut backoff, mut retry) = (Backoff::new(pause, RETRY_MAX), None::<(Stopwatch, Duration)>);
+    let mut unread_because = None;
+    let mut unchecked_because = None;
+    let mut backoff = Backoff::new(pause, RETRY_MAX);
+    let mut retry = None::<(Stopwatch, Duration)>;
     let mut reader =
         Reader { source, inspection: Inspection::default(), manifest: None, checks: None };
     while let Some(shared) = shared.upgrade() {
-        let (begun, claim) = (Stopwatch::start(), reader.read());
+        let begun = Stopwatch::start();
+        let claim = reader.read();
         if let Some(why) = new_error(&claim, &mut unread_because) {
             tracing::warn!(target: LOG_TARGET, why, "the backup of retention cannot be read");
         }
         let claim = claim.ok();
-        let (is_readable, read) = (claim.is_some(), Stopwatch::start());
+        let is_readable = claim.is_some();
+        let read = Stopwatch::start();
         shared.manifest.lock().clone_from(&reader.manifest);
         *shared.reading.lock() = Some((begun, claim));
         while let Some(left) = pause.checked_sub(read.elapsed()) {

@@ -66,7 +66,8 @@ impl OtherCopies<'_> {
 
     /// Why the block after [`Self::lasting`] has too few copies.
     pub(crate) fn shortfall(&self) -> String {
-        let (next, total) = (self.lasting().next(), self.total_power);
+        let next = self.lasting().next();
+        let total = self.total_power;
         let power = self.power_of(|it| is_full(it) && it.last >= next);
         let (_, backup) = self.in_backup();
         format!(

@@ -177,7 +177,8 @@ impl Pruner {
                 (Some(1), Some("the store fails; the log has the reason".to_owned()))
             }
         };
-        let (pruned_to, next) = (self.store.pruned_to(), self.store.tip().0.height.next());
+        let pruned_to = self.store.pruned_to();
+        let next = self.store.tip().0.height.next();
         let lacking = self.first_absent().unwrap_or(next);
         let is_cut_off = copies.dropped_by_all(lacking).is_some();
         let will_drop = self.retention.is_some() && lacking <= progress.droppable(&copies);
@@ -252,7 +253,8 @@ impl Pruner {
     }
 
     fn other_copies<'a>(&self, facts: &Facts<'a>) -> OtherCopies<'a> {
-        let (set, store) = (&facts.history.epoch().set, &*self.store);
+        let set = &facts.history.epoch().set;
+        let store = &*self.store;
         let on_this_branch = facts
             .ranges
             .iter()
@@ -271,8 +273,10 @@ impl Pruner {
         copies: &OtherCopies<'_>,
         progress: &mut Progress,
     ) -> Result<Option<(u64, String)>, StoreError> {
-        let (pruned_to, joined_after) = (self.store.pruned_to(), joined_after(&*self.store));
-        let (unavailable_to, droppable) = (progress.unavailable_to(), progress.droppable(copies));
+        let pruned_to = self.store.pruned_to();
+        let joined_after = joined_after(&*self.store);
+        let unavailable_to = progress.unavailable_to();
+        let droppable = progress.droppable(copies);
         let Some(retention) = &self.retention else {
             if unavailable_to > Height(0)
                 && (!facts.is_observer || is_planted("observer-needs-no-history"))
@@ -342,7 +346,8 @@ impl Pruner {
     fn wanted(&self, retention: &Retention) -> Result<Height, StoreError> {
         let most = self.store.tip().0.height.0.saturating_sub(KEPT_BLOCKS);
         let by_size = retention.bytes.map_or(0, |bytes| self.store.prunable_for(bytes).0);
-        let (mut low, mut high) = (by_size.min(most).max(self.store.pruned_to().0), most);
+        let mut low = by_size.min(most).max(self.store.pruned_to().0);
+        let mut high = most;
         while let Some(age) = retention.age
             && low < high
         {

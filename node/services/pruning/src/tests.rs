@@ -70,7 +70,8 @@ fn a_liar_cannot_make_a_node_give_up_a_block_that_another_validator_has() {
 #[test]
 fn a_backup_counts_only_with_verified_blocks_of_this_branch() {
     let federation = Federation::new(1);
-    let (store, chain) = (MemoryStore::new(&federation.genesis), federation.genesis.chain());
+    let store = MemoryStore::new(&federation.genesis);
+    let chain = federation.genesis.chain();
     (0..3).for_each(|_| drop(federation.commit(&store, &[])));
     let good = BackupClaim {
         chain_id: chain.to_string(),
@@ -125,7 +126,8 @@ fn changes_of_the_federation_are_no_history_to_keep() {
 #[test]
 fn a_sink_holds_back_no_block_that_a_joining_node_can_get_from_nobody() {
     let federation = Federation::newest(4);
-    let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
+    let history = History::founded(&federation.genesis);
+    let chain = federation.genesis.chain();
     let sink = |_: Height| vec![(Height(2), "a sink".to_owned())];
     let facts = Facts {
         history: &history,
@@ -155,7 +157,8 @@ fn a_sink_holds_back_no_block_that_a_joining_node_can_get_from_nobody() {
 #[test]
 fn an_empty_node_reports_no_lack_of_blocks_that_its_backup_may_have() {
     let federation = Federation::newest(4);
-    let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
+    let history = History::founded(&federation.genesis);
+    let chain = federation.genesis.chain();
     let range =
         StoredRange { prunes: true, after: Height(9), last: Height(0), block: BlockId::default() };
     let read = |chain_id: String| {
@@ -178,7 +181,8 @@ fn an_empty_node_reports_no_lack_of_blocks_that_its_backup_may_have() {
     ];
     for (reading, takes_snapshots, is_reported, why) in table {
         let store: Arc<dyn Store> = Arc::new(MemoryStore::new(&federation.genesis));
-        let (retention, metrics) = (Some(Retention::default()), Arc::new(Metrics::new()));
+        let retention = Some(Retention::default());
+        let metrics = Arc::new(Metrics::new());
         let mut pruner = Pruner::new(store, chain, retention, metrics).unwrap();
         pruner.backup = Some(BackupWatch::fixed(reading));
         let round = pruner.round(&Facts {
@@ -198,7 +202,8 @@ fn an_empty_node_reports_no_lack_of_blocks_that_its_backup_may_have() {
 #[test]
 fn a_node_that_has_lost_the_ids_of_pruned_blocks_says_so() {
     let federation = Federation::newest(4);
-    let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
+    let history = History::founded(&federation.genesis);
+    let chain = federation.genesis.chain();
     let range =
         StoredRange { prunes: false, after: Height(0), last: Height(2), block: BlockId::default() };
     let facts = Facts {
@@ -229,7 +234,8 @@ fn a_node_without_the_ids_of_pruned_blocks_prunes_nothing_in_protocol_3() {
     let genesis =
         cairn_ledger::genesis::Genesis::of_protocol(3, "ids".to_owned(), [7; 16], validators);
     let federation = Federation { genesis: Arc::new(genesis.unwrap()), ..Federation::new(4) };
-    let (history, chain) = (History::founded(&federation.genesis), federation.genesis.chain());
+    let history = History::founded(&federation.genesis);
+    let chain = federation.genesis.chain();
     for (has_ids, expected) in [(true, 10), (false, 2)] {
         let store: Arc<dyn Store> = Arc::new(MemoryStore::new(&federation.genesis));
         (0..KEPT_BLOCKS + 10).for_each(|_| drop(federation.commit(&*store, &[])));
@@ -271,7 +277,8 @@ fn only_a_validator_without_peers_names_its_damaged_blocks_until_their_repair() 
             holds: &|_| Vec::new(),
         };
         let store = Arc::new(MemoryStore::new(&federation.genesis));
-        let (chain, metrics) = (federation.genesis.chain(), Arc::new(Metrics::new()));
+        let chain = federation.genesis.chain();
+        let metrics = Arc::new(Metrics::new());
         let pruner = Pruner::new(Arc::clone(&store) as _, chain, None, metrics).unwrap();
         store.faults.write().damaged = vec![Height(2), Height(3)];
         assert!(pruner.is_concerned());

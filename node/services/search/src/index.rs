@@ -201,7 +201,8 @@ impl Index {
         });
         let index =
             Self { store, state, revisions: Revisions::default(), workers: Mutex::default() };
-        let (state, store) = (Arc::clone(&index.state), Arc::clone(&index.store));
+        let state = Arc::clone(&index.state);
+        let store = Arc::clone(&index.store);
         let feed = Feed::new(state, store, metrics, options);
         index.run("search", feed.map_err(|source| index.not_started(source))?, Feed::run)?;
         Ok(index)
@@ -221,7 +222,8 @@ impl Index {
 
     /// Compares all files with their checksums, once in each period from now on.
     pub(super) fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
-        let (state, store) = (Arc::clone(&self.state), Arc::clone(&self.store));
+        let state = Arc::clone(&self.state);
+        let store = Arc::clone(&self.store);
         self.run("search scrub", Scrub { state, store, period }, Scrub::run)
     }
 
@@ -525,7 +527,8 @@ impl Index {
         selection: &Selection,
     ) -> tantivy::Result<(Clauses, Vec<Within>)> {
         let lookup = self.lookup(snapshot);
-        let (mut clauses, mut looked_at) = (Vec::new(), Vec::new());
+        let mut clauses = Vec::new();
+        let mut looked_at = Vec::new();
         let follows_records = selection.follows_records() && lookup.count(schema::REPLACES)? > 0;
         match selection.rows {
             Rows::Assets if follows_records => {

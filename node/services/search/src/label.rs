@@ -69,8 +69,8 @@ pub(super) fn short_id(TransactionId([a, b, c, d, ..]): TransactionId) -> u64 {
 impl Transaction<'_> {
     /// Its labels, except those of its id. `earlier` is the origin of its asset, unless it creates that.
     pub(super) fn labels(&self, earlier: Option<AssetOrigin>) -> Vec<Label> {
-        let (AssetOrigin { kind, class, issuers, .. }, terms) =
-            (self.origin(earlier), self.terms());
+        let AssetOrigin { kind, class, issuers, .. } = self.origin(earlier);
+        let terms = self.terms();
         let mut labels = vec![Label::Kind(kind)];
         labels.extend(self.makes().then_some(Label::Creation));
         labels.extend(class.map(|class| Label::Class(class.name)));

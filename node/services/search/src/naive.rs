@@ -111,7 +111,9 @@ struct Scan<'s> {
 
 impl<'s> Scan<'s> {
     fn new(selection: &'s Selection, order: Order<'s>) -> Self {
-        let (assets, spent, rows) = (HashMap::new(), BTreeMap::new(), Vec::new());
+        let assets = HashMap::new();
+        let spent = BTreeMap::new();
+        let rows = Vec::new();
         Self { selection, order, assets, revisions: HashMap::new(), spent, rows, examined: 0 }
     }
 

@@ -26,7 +26,8 @@ impl NewestBlocks {
         if to.0.saturating_sub(indexed.0) > BLOCKS_MAX || to > store.tip().0.height {
             return Ok(None);
         }
-        let (mut blocks, mut transactions) = (Vec::new(), 0);
+        let mut blocks = Vec::new();
+        let mut transactions = 0;
         for height in (indexed.0 + 1..=to.0).map(Height) {
             let block = store.rows(height)?;
             transactions += block.committed.len();

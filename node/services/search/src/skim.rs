@@ -7,7 +7,8 @@ use cairn_ledger::json::{self, JSON_DEPTH_MAX, Text, Value, plain_bytes};
 pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
     let mut rest = std::str::from_utf8(bytes).ok()?.strip_prefix('{')?;
     let mut members: Vec<(Text<'_>, Value<'_>)> = Vec::with_capacity(4);
-    let (mut previous, mut is_transfer) = ("", false);
+    let mut previous = "";
+    let mut is_transfer = false;
     loop {
         rest = rest.strip_prefix('"')?;
         let (name, after) = rest.split_at_checked(plain_bytes(rest.as_bytes()))?;
@@ -35,7 +36,8 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
 
 /// The length of the array with which valid JSON begins.
 fn array_length(text: &[u8]) -> Option<usize> {
-    let (mut at, mut depth) = (1, 1_usize);
+    let mut at = 1;
+    let mut depth = 1_usize;
     text.first().filter(|it| **it == b'[')?;
     while depth > 0 {
         match *text.get(at)? {

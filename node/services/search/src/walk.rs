@@ -57,7 +57,8 @@ impl Reading<'_> {
             after: self.after.as_ref().map(Position::output_place),
             most: selection.most.saturating_add(1).min(OUTPUTS_MAX),
         };
-        let (mut rows, mut seen) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut seen = 0;
         loop {
             let part = self.store.unspent_outputs(&range)?;
             seen += part.examined;
@@ -100,7 +101,8 @@ impl Reading<'_> {
             Some(after) => (after, self.as_of),
             None => (Height(0), self.as_of),
         };
-        let (mut rows, mut seen) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut seen = 0;
         loop {
             let found = self.store.outputs_between(&owner, first..=last, descending, PART)?;
             seen += found.len();
@@ -161,7 +163,8 @@ impl Reading<'_> {
         let newest_first = self.order.descending;
         // The transaction at the page token may have further outputs.
         let mut after = self.after.as_ref().map(|after| beside(after.place, newest_first));
-        let (mut rows, mut seen) = (Vec::new(), 0);
+        let mut rows = Vec::new();
+        let mut seen = 0;
         loop {
             let range = AssetRange { to: self.as_of, newest_first, after, most: PART };
             let places = self.store.transactions_along(&asset, &range)?;

@@ -91,8 +91,10 @@ fn walk(
     monitor: &dyn Monitor,
     replica: &mut dyn Replica,
 ) -> Result<Audit, Error> {
-    let (mut audit, name) = (Audit::new(Arc::clone(trusted.genesis())), source.name.clone());
-    let (mut blocks, mut unproven) = (ReadAhead::new(source), HashSet::new());
+    let mut audit = Audit::new(Arc::clone(trusted.genesis()));
+    let name = source.name.clone();
+    let mut blocks = ReadAhead::new(source);
+    let mut unproven = HashSet::new();
     let mut trimmed_at = 0;
     loop {
         check_interrupt(monitor)?;

@@ -95,9 +95,11 @@ impl History {
     pub fn founded(genesis: &Genesis) -> Self {
         let tip = FederationTip::founded(genesis);
         let set = Arc::clone(tip.set());
-        let (made, order_to) = (Height(0), Position(0));
+        let made = Height(0);
+        let order_to = Position(0);
         let epochs = vec![Epoch { made, order_to, set, elections: Vec::new() }];
-        let (tip, steps) = (RwLock::new(tip), RwLock::default());
+        let tip = RwLock::new(tip);
+        let steps = RwLock::default();
         Self {
             epochs,
             tip,
@@ -180,7 +182,8 @@ impl History {
         last: &Header,
         checkpoint_at: impl Fn(Height) -> Option<Checkpoint>,
     ) -> Result<Self, StoreError> {
-        let (mut way, mut next) = (Vec::new(), last.height);
+        let mut way = Vec::new();
+        let mut next = last.height;
         while next > Height(0) {
             if let Some(checkpoint) = checkpoint_at(next) {
                 next = checkpoint.base;
@@ -194,7 +197,8 @@ impl History {
             }
             next = link.changed;
         }
-        let (mut history, mut blocks) = (self.fork(), 0);
+        let mut history = self.fork();
+        let mut blocks = 0;
         for part in way.into_iter().rev() {
             match part {
                 Replay::Block(height) => {
@@ -280,7 +284,8 @@ impl History {
     /// The history after a later block that changed the federation, which comes from a peer and is not in
     /// the store. `elections` are those of [`Self::step_after`]. A copy of both is kept.
     pub fn skip_to(&self, change: &Block, elections: &[u8]) -> Result<Self, SkipError> {
-        let (height, mut next) = (change.header.height, self.fork());
+        let height = change.header.height;
+        let mut next = self.fork();
         self.verify(change).map_err(|error| SkipError::Undecided(height, error))?;
         self.check_trusted(&change.header)?;
         let not_next = || SkipError::NotNext(height);
@@ -297,10 +302,13 @@ impl History {
     }
 
     fn fork(&self) -> Self {
-        let (epochs, tip) = (self.epochs.clone(), RwLock::new(self.tip()));
+        let epochs = self.epochs.clone();
+        let tip = RwLock::new(self.tip());
         let steps = RwLock::new(self.steps.read().clone());
-        let (copies, recoveries) = (self.copies.clone(), self.recoveries.clone());
-        let (changes, trust) = (self.changes.clone(), self.trust.clone());
+        let copies = self.copies.clone();
+        let recoveries = self.recoveries.clone();
+        let changes = self.changes.clone();
+        let trust = self.trust.clone();
         Self { epochs, tip, steps, copies, recoveries, changes, trust, prunes: self.prunes }
     }
 
@@ -331,7 +339,8 @@ impl History {
                 let _ = store.repair(&block);
             }
         }
-        let (steps, mut is_complete) = (self.steps.read().clone(), true);
+        let steps = self.steps.read().clone();
+        let mut is_complete = true;
         for Step { height, before, .. } in steps.all() {
             let lost = before.iter().find(|it| copies.checkpoint(it.height).as_ref() != Some(it));
             is_complete &= lost.is_none_or(|it| copies.write_checkpoint(it));

@@ -64,7 +64,8 @@ impl History {
         from: Height,
         to: Height,
     ) -> Result<Vec<Height>, StoreError> {
-        let (mut changes, mut height) = (Vec::new(), to);
+        let mut changes = Vec::new();
+        let mut height = to;
         while height >= from.max(Height(1)) {
             let copy = |error| self.or_copy(height, Err(error)).map(|it| Some(it?.header.clone()));
             let header = store.header(height).or_else(copy)?;
@@ -98,9 +99,10 @@ impl History {
         let mut lost = Vec::new();
         for height in (1..=store.tip().0.height.0).map(Height) {
             let is_pruned = height <= store.pruned_to();
-            let block = match is_pruned {
-                true => Arc::new(cursor.block(height)?),
-                false => store.block_to_follow(height).map_err(|it| it.to_string())?,
+            let block = if is_pruned {
+                Arc::new(cursor.block(height)?)
+            } else {
+                store.block_to_follow(height).map_err(|it| it.to_string())?
             };
             if block.header.parent != parent {
                 return Err(format!("block {height} does not follow from the block before it"));

@@ -57,7 +57,8 @@ impl History {
         check: impl FnOnce(Ancestry<'_>) -> Result<(), TrustFault>,
     ) -> Result<(), TrustFault> {
         let Some(trust) = &self.trust else { return Ok(()) };
-        let (epoch, tip) = (self.epoch_at(height), self.tip());
+        let epoch = self.epoch_at(height);
+        let tip = self.tip();
         check(Ancestry::new(trust, (&*epoch.set, epoch.made), tip.recoveries()))
     }
 

@@ -132,7 +132,8 @@ pub(crate) fn last_where(
     most: u64,
     holds: impl Fn(u64) -> Result<bool, StoreError>,
 ) -> Result<u64, StoreError> {
-    let (mut low, mut high) = (0, most);
+    let mut low = 0;
+    let mut high = most;
     while low < high {
         let middle = high - (high - low) / 2;
         if holds(middle)? { low = middle } else { high = middle - 1 }

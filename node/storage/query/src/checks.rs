@@ -40,9 +40,10 @@ impl<'c, 'r> Checks<'c, 'r> {
         let why = format_args!(
             "takes more than {BATCH_STEPS_MAX} steps to check, with its group: send fewer values or classes at once, or simplify the schema"
         );
-        match self.rules.registry.meter.is_exceeded() {
-            true => Err(Rule::ClassSchema.at("transaction", why)),
-            false => Ok(checked),
+        if self.rules.registry.meter.is_exceeded() {
+            Err(Rule::ClassSchema.at("transaction", why))
+        } else {
+            Ok(checked)
         }
     }
 
@@ -106,7 +107,8 @@ impl Query {
         let tip = self.tip();
         let (view, electorate) = self.view(transactions)?;
         let time = Time { reached_ms: tip.time_ms, expected_ms: tip.next_time(clock::unix_ms()) };
-        let (federation, next) = (self.history().tip(), tip.height.next());
+        let federation = self.history().tip();
+        let next = tip.height.next();
         Registry::with(
             |reads| self.store.view(reads),
             |registry| {

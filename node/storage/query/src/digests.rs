@@ -15,7 +15,8 @@ impl Query {
     /// protocol 4 was executed here.
     pub fn digest(&self, checkpoint: Height) -> Result<At<Option<String>>, StoreError> {
         let (tip, state) = self.store.tip();
-        let (height, history) = (tip.height, self.history());
+        let height = tip.height;
+        let history = self.history();
         let Some(block) = self.whole_block(height)?.filter(|_| state.blocks().is_some()) else {
             return Ok(At { height, found: None });
         };

@@ -45,7 +45,8 @@ impl Query {
         let cached = self.erased.explained.lock().get(&mark).cloned();
         let (ground, signers) = cached.or_else(|| self.authority_of(mark)).unzip();
         let Mark { erasure, height, time_ms } = mark;
-        let (ground, signers) = (ground.map(|it| it.to_string()), signers.unwrap_or_default());
+        let ground = ground.map(|it| it.to_string());
+        let signers = signers.unwrap_or_default();
         Erased { erasure, height, time_ms, ground, signers }
     }
 

@@ -367,7 +367,8 @@ impl Query {
         outputs: Vec<OutputReference>,
     ) -> Result<Vec<OutputReference>, StoreError> {
         let reads = Reads { transactions: Vec::new(), outputs };
-        let (view, mut kept) = (self.store.view(&reads)?, Vec::new());
+        let view = self.store.view(&reads)?;
+        let mut kept = Vec::new();
         for output in reads.outputs {
             // Only locks and retirements spend their own outputs, so few transactions are read.
             let is_withdrawn =
@@ -394,7 +395,8 @@ impl Query {
         validators: usize,
         bytes: usize,
     ) -> Result<At<Vec<u8>>, StoreError> {
-        let (height, mut records) = (self.height(), Vec::new());
+        let height = self.height();
+        let mut records = Vec::new();
         let mut next = from;
         while next <= height && records.len() < bytes {
             let Some(block) = self.store.block_to_index(next)? else { break };

@@ -53,7 +53,9 @@ pub fn origin_of(
     terms: &Terms,
     earlier: Option<AssetOrigin>,
 ) -> AssetOrigin {
-    let (kind, class, home) = (AssetKind::of(terms), AssetClass::of(terms), AssetHome::of(terms));
+    let kind = AssetKind::of(terms);
+    let class = AssetClass::of(terms);
+    let home = AssetHome::of(terms);
     let mut origin = match earlier {
         Some(origin) if terms.issue.is_none() => return origin,
         Some(origin) => origin,

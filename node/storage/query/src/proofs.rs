@@ -120,7 +120,8 @@ mod tests {
     #[test]
     fn the_cache_of_trees_is_limited_in_bytes() {
         let proof = Arc::new(BlockProof::of(&one_block().2));
-        let (mut cache, bytes_max) = (ProofCache::default(), 3 * proof.size());
+        let mut cache = ProofCache::default();
+        let bytes_max = 3 * proof.size();
         for height in [5, 6, 6, 7, 8, 1] {
             cache.insert(Height(height), &proof, bytes_max);
         }

@@ -47,7 +47,8 @@ impl Query {
         }
         let lock = self.in_registry(|registry, view| registry.lock(view, output.at))?;
         Ok(lock.and_then(|lock| {
-            let (receiver, sender) = (owners.get(lock.receiver)?, owners.get(1 - lock.receiver)?);
+            let receiver = owners.get(lock.receiver)?;
+            let sender = owners.get(1 - lock.receiver)?;
             Some(OutputEscrow { receiver: *receiver, sender: *sender, until_ms: lock.until })
         }))
     }

@@ -57,7 +57,8 @@ impl Query {
     pub fn trust_with(&self, checkpoint: Height) -> Result<Option<Trust>, StoreError> {
         let Some(header) = self.header(checkpoint)? else { return Ok(None) };
         let validators = Arc::clone(self.history().at(checkpoint.next()));
-        let (mut trust, block) = (self.trust(), header.reference());
+        let mut trust = self.trust();
+        let block = header.reference();
         trust.set_checkpoint(Checkpoint { block, validators }).expect("it is of the same chain");
         Ok(Some(trust))
     }

@@ -131,7 +131,8 @@ impl Query {
     fn editors(&self, class: &str, as_of: Height) -> Result<Vec<PublicKey>, StoreError> {
         let key = class_key(class, self.class_version_at(class, as_of)?);
         let editors = self.in_registry(|registry, view| {
-            let (class, rules) = (registry.class(view, key)?, registry.rules_at(view, key)?);
+            let class = registry.class(view, key)?;
+            let rules = registry.rules_at(view, key)?;
             Some(rules.editors.as_ref()?.all(&class))
         })?;
         Ok(editors.unwrap_or_default())
@@ -144,8 +145,8 @@ impl Query {
         subject: Subject,
         as_of: Height,
     ) -> Result<Freezes, StoreError> {
-        let (last, mut freezes) =
-            (self.last_numbered(Series::Freezes(class, subject), as_of)?, Freezes::default());
+        let last = self.last_numbered(Series::Freezes(class, subject), as_of)?;
+        let mut freezes = Freezes::default();
         (freezes.number, freezes.id, freezes.as_of) =
             (last.map_or(0, |it| it.number), last.map(|it| it.id), as_of);
         freezes.frozen =

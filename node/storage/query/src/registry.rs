@@ -119,9 +119,10 @@ impl Query {
         // No asset has a blank value.
         let keys =
             values.iter().map(|it| field.key(class, &field.form_of_text(it).unwrap_or_default()));
-        match rules.records {
-            true => keys.map(|key| self.record_with(key, as_of)).collect(),
-            false => self.spenders(keys.collect(), as_of),
+        if rules.records {
+            keys.map(|key| self.record_with(key, as_of)).collect()
+        } else {
+            self.spenders(keys.collect(), as_of)
         }
     }
 
@@ -160,7 +161,8 @@ impl Query {
 
     /// The votes for a policy of those who were members after `as_of`.
     pub fn policy_votes(&self, policy: &Policy, as_of: Height) -> Result<PolicyVotes, StoreError> {
-        let (text, members) = (policy.to_json(), self.validators_at(as_of.next()));
+        let text = policy.to_json();
+        let members = self.validators_at(as_of.next());
         let voters = self.voters(|member| vote_key(&text, member), as_of)?;
         Ok(PolicyVotes {
             policy: policy.clone().into(),
@@ -175,7 +177,8 @@ impl Query {
     /// The motion that has made the current version of the link to a chain, or else the next one that freezes it.
     pub fn freezing(&self, chain: ChainId) -> Result<Option<Motion>, StoreError> {
         self.in_registry(|registry, view| {
-            let (link, number) = (registry.link(view, chain)?, registry.freezes(view, chain));
+            let link = registry.link(view, chain)?;
+            let number = registry.freezes(view, chain);
             let last = Motion::FreezeLink { chain, number };
             let is_in_force =
                 registry.get(view, last.result_key()) == registry.get(view, link.key());

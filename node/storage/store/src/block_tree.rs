@@ -442,7 +442,8 @@ impl BlockTree {
     pub fn add_page(&self, page: &[u8], size: u64, root: Hash) -> Result<(), StoreError> {
         let known = self.last_frontier()?;
         let end = size.min(known.size() + PAGE_BLOCKS);
-        let (mut values, mut whole) = (page.as_chunks().0.iter().copied(), known.clone());
+        let mut values = page.as_chunks().0.iter().copied();
+        let mut whole = known.clone();
         let count = end.saturating_sub(known.size()) as usize;
         let ids: Vec<_> = values.by_ref().take(count).map(BlockId).collect();
         for id in &ids {
@@ -486,7 +487,8 @@ mod tests {
 
     #[test]
     fn a_damaged_or_cut_file_gives_a_shorter_tree_and_never_another_root() {
-        let (directory, ids) = (cairn_testing::Scratch::in_memory(), ids(13));
+        let directory = cairn_testing::Scratch::in_memory();
+        let ids = ids(13);
         std::fs::create_dir_all(&directory.0).unwrap();
         let path = directory.0.join(FILE);
         BlockTree::in_file(path.clone()).append(Frontier::default(), &ids).unwrap();
@@ -511,7 +513,8 @@ mod tests {
 
     #[test]
     fn damage_costs_only_the_ids_that_it_hits() {
-        let (directory, ids) = (cairn_testing::Scratch::in_memory(), ids(13));
+        let directory = cairn_testing::Scratch::in_memory();
+        let ids = ids(13);
         std::fs::create_dir_all(&directory.0).unwrap();
         let path = directory.0.join(FILE);
         BlockTree::in_file(path.clone()).append(Frontier::default(), &ids).unwrap();
@@ -564,7 +567,8 @@ mod tests {
 
     #[test]
     fn later_ids_do_not_hide_missing_ones_from_a_restart() {
-        let (directory, ids) = (cairn_testing::Scratch::in_memory(), ids(13));
+        let directory = cairn_testing::Scratch::in_memory();
+        let ids = ids(13);
         std::fs::create_dir_all(&directory.0).unwrap();
         let open = || BlockTree::in_file(directory.0.join(FILE));
         for first in (1..=13).rev() {
@@ -576,8 +580,9 @@ mod tests {
 
     #[test]
     fn no_page_of_a_liar_is_added() {
-        let (size, source, tree) =
-            (PAGE_BLOCKS + 7, BlockTree::in_memory(), BlockTree::in_memory());
+        let size = PAGE_BLOCKS + 7;
+        let source = BlockTree::in_memory();
+        let tree = BlockTree::in_memory();
         let (ids, root) = (ids(size), root(&ids(size)));
         source.append(Frontier::default(), &ids).unwrap();
         tree.append(Frontier::default(), &ids[..3]).unwrap();

@@ -220,7 +220,8 @@ impl ChangingStore {
     }
 
     fn check_can_copy(&self, source: &dyn Store) -> Result<(), String> {
-        let (height, highest) = (source.tip().0.height, self.plan.highest_stored_height);
+        let height = source.tip().0.height;
+        let highest = self.plan.highest_stored_height;
         if height < highest {
             return Err(format!("its store ends at block {height}, and has had block {highest}"));
         }

@@ -108,7 +108,8 @@ impl ChunkReader {
         let committed = read_committed(&mut reader)?;
         let mut spent = Vec::new();
         for _ in 0..reader.u32()? {
-            let (transaction, index) = (TransactionId(reader.array()?), reader.u32()?);
+            let transaction = TransactionId(reader.array()?);
+            let index = reader.u32()?;
             spent.push((OutputReference { transaction, index }, TransactionId(reader.array()?)));
         }
         // A tree panics on keys that are out of order.
@@ -142,9 +143,10 @@ impl ChunkReader {
         (tree, last): (&BlockTree, Height),
         state_root: Hash,
     ) -> Result<StateHash, StoreError> {
-        let state = match outputs.root() == state_root {
-            true => Some(outputs),
-            false => tree.frontier(last).ok().map(|blocks| outputs.with_past(self.rows, blocks)),
+        let state = if outputs.root() == state_root {
+            Some(outputs)
+        } else {
+            tree.frontier(last).ok().map(|blocks| outputs.with_past(self.rows, blocks))
         };
         let is_certified = |it: &StateHash| self.partition == PARTITIONS && it.root() == state_root;
         state.filter(is_certified).ok_or_else(|| {

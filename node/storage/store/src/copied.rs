@@ -32,7 +32,8 @@ pub fn with_changes(
     // An upgrade changes the federation.
     let upgrade = blocks.iter().position(|it| lacks_past && it.header.changes_federation());
     blocks.truncate(upgrade.map_or(usize::MAX, |at| at + 1));
-    let ((mut tip, mut state), mut unspent) = (store.tip(), HashMap::new());
+    let (mut tip, mut state) = store.tip();
+    let mut unspent = HashMap::new();
     let next = |block: Arc<Block>| {
         let header = &block.header;
         let foreign = |why: &str| StoreError::Foreign(format!("block {} {why}", header.height));

@@ -138,7 +138,8 @@ impl Embedded {
         directory: Arc<Directory>,
         genesis: Arc<Genesis>,
     ) -> Result<Self, StoreError> {
-        let (options, findings) = (Options::default(), &Findings::ignored());
+        let options = Options::default();
+        let findings = &Findings::ignored();
         let has_peers = genesis.validators().len() > 1;
         let mut opened =
             Opened::read(directory, genesis, DamagedBlocks::Refuse, options, findings)?;
@@ -172,7 +173,8 @@ impl Embedded {
     /// Makes the parts, and starts the thread of the index.
     fn start(opened: Opened, options: Options, findings: &Findings) -> Result<Self, StoreError> {
         pool::start();
-        let (blocks, directory) = (Arc::new(opened.blocks), opened.directory);
+        let blocks = Arc::new(opened.blocks);
+        let directory = opened.directory;
         let index = Arc::new(Indexer::new(opened.head, blocks.clone(), options.index, findings));
         let scrub = Arc::new(Scrub {
             blocks: Arc::clone(&blocks),

@@ -32,7 +32,8 @@ pub(super) fn io_error<'a>(
     path: &'a Path,
 ) -> impl Fn(io::Error) -> StoreError + 'a {
     move |source| {
-        let (path, source) = (path.display().to_string(), advise(source));
+        let path = path.display().to_string();
+        let source = advise(source);
         if is_full(&source) {
             StoreError::Full { path, source, again: false }
         } else {
@@ -218,7 +219,8 @@ impl Directory {
         if let Some(Ok(label)) = &label
             && label.format > FORMAT
         {
-            let (path, found) = (path.display().to_string(), label.format);
+            let path = path.display().to_string();
+            let found = label.format;
             return Err(StoreError::FormatTooNew { path, found, supported: FORMAT });
         }
         if let Some(Ok(label)) = &label

@@ -121,7 +121,8 @@ impl<P: PartialEq> Findings<P> {
     /// Adds a problem that is not repaired yet.
     pub fn add(&self, problem: P, path: impl Into<PathBuf>, cause: impl Display) {
         if let Some(all) = &self.0 {
-            let (path, cause) = (path.into(), cause.to_string());
+            let path = path.into();
+            let cause = cause.to_string();
             all.lock().push(Finding { problem, path, cause, is_repaired: false });
         }
     }

@@ -311,7 +311,8 @@ impl Index {
     }
 
     fn read(home: &Home) -> Result<Self, StoreError> {
-        let (manifest, path) = (Manifest::read(home)?, home.path.join(ROWS));
+        let manifest = Manifest::read(home)?;
+        let path = home.path.join(ROWS);
         let rows = File::options().read(true).write(true).open(&path);
         let rows = rows.map_err(unreadable(&path, 0))?;
         let length = rows.metadata().map_err(unreadable(&path, 0))?.len();
@@ -370,9 +371,12 @@ impl Index {
 
 /// The error of a read. A missing, short or unreadable file counts as damaged.
 fn unreadable(path: &Path, at: u64) -> impl Fn(io::Error) -> StoreError {
-    move |error| match is_damage(&error) {
-        true => corrupt(path, at, error.to_string()),
-        false => io_error("reading", path)(error),
+    move |error| {
+        if is_damage(&error) {
+            corrupt(path, at, error.to_string())
+        } else {
+            io_error("reading", path)(error)
+        }
     }
 }
 

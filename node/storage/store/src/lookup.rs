@@ -140,9 +140,12 @@ impl UnspentRange {
     /// Whether a place comes after [`Self::after`].
     pub(crate) fn is_behind_start(&self, place: OutputPlace) -> bool {
         let order = |it: OutputPlace| (it.transaction.height, it.transaction.index, it.index);
-        self.after.is_none_or(|after| match self.newest_first {
-            true => order(place) < order(after),
-            false => order(place) > order(after),
+        self.after.is_none_or(|after| {
+            if self.newest_first {
+                order(place) < order(after)
+            } else {
+                order(place) > order(after)
+            }
         })
     }
 
@@ -167,7 +170,8 @@ impl UnspentRange {
         passed_max: usize,
         read: impl Fn(&Self) -> Result<UnspentPart, StoreError>,
     ) -> Result<UnspentPart, StoreError> {
-        let (mut all, mut rest) = (UnspentPart::default(), self);
+        let mut all = UnspentPart::default();
+        let mut rest = self;
         while rest.most > 0 && all.passed() < passed_max {
             let part = read(&rest)?;
             (rest.after, rest.most) = (part.next, rest.most - part.outputs.len());

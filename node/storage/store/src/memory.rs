@@ -209,9 +209,10 @@ impl StoreReader for MemoryStore {
                 && it.place.height <= range.as_of
                 && spent_at(it).is_none_or(|height| height > range.as_of)
         });
-        let outputs: Vec<_> = match range.newest_first {
-            true => listed.rev().take(range.most).cloned().collect(),
-            false => listed.take(range.most).cloned().collect(),
+        let outputs: Vec<_> = if range.newest_first {
+            listed.rev().take(range.most).cloned().collect()
+        } else {
+            listed.take(range.most).cloned().collect()
         };
         let next = outputs.last().filter(|_| outputs.len() == range.most).map(place_of);
         Ok(UnspentPart { examined: outputs.len(), outputs, next })
@@ -293,7 +294,8 @@ impl Maintenance for MemoryStore {
     }
 
     fn prunable_for(&self, bytes: u64) -> Height {
-        let (tables, mut sum) = (self.tables.read(), 0);
+        let tables = self.tables.read();
+        let mut sum = 0;
         let too_much = tables.blocks.values().rfind(|block| {
             sum += size(block) as u64;
             sum > bytes

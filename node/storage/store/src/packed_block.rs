@@ -48,7 +48,8 @@ impl Layout {
 
 /// The position of the packed transaction between two offsets.
 pub(crate) fn between(offsets: &[u8]) -> Option<Range<usize>> {
-    let (start, end) = (number(offsets)?, number(offsets.get(4..)?)?);
+    let start = number(offsets)?;
+    let end = number(offsets.get(4..)?)?;
     (start <= end).then_some(start..end)
 }
 
@@ -73,7 +74,8 @@ pub(crate) fn pack(block: &Block, validators: usize) -> Vec<u8> {
         (bytes, ends)
     });
     block.with_slices(validators, |slices| {
-        let (front, outcomes) = (slices[0], slices[slices.len() - 1]);
+        let front = slices[0];
+        let outcomes = slices[slices.len() - 1];
         let mut at = TAG.len() + 4 + front.len() + 4 * (block.body.len() + 1);
         let body: usize = shares.iter().map(|(bytes, _)| bytes.len()).sum();
         let mut packed = Writer::with_capacity(at + body + outcomes.len());
@@ -113,7 +115,8 @@ pub(crate) fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
 /// Packs a piece of a block's binary form. `cuts` are the ascending offsets in it at which
 /// transactions begin or end.
 pub(crate) fn pack_piece(piece: &[u8], cuts: impl Iterator<Item = usize>) -> Vec<u8> {
-    let (mut packed, mut from) = (Vec::with_capacity(piece.len() / 2), 0);
+    let mut packed = Vec::with_capacity(piece.len() / 2);
+    let mut from = 0;
     for to in cuts.chain([piece.len()]) {
         let start = packed.len() + 4;
         packed.resize(start, 0);
@@ -148,7 +151,8 @@ mod tests {
 
     #[test]
     fn a_packed_block_is_less_than_half_as_large_and_gives_the_binary_form() {
-        let (federation, alice) = (Federation::new(1), key(1));
+        let federation = Federation::new(1);
+        let alice = key(1);
         let sign = |note: usize| create(&alice, &note.to_string(), &[(&[alice.public()], 1)]).bytes;
         let texts: Vec<_> = (0..=SHARE).map(sign).collect();
         let store = MemoryStore::new(&federation.genesis);

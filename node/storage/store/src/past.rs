@@ -26,7 +26,8 @@ pub fn add_past(store: &dyn Store) -> Result<(), StoreError> {
 
 /// The hash that [`add_past`] gives the store.
 pub(crate) fn with_past(store: &(impl Store + ?Sized)) -> Result<StateHash, StoreError> {
-    let ((tip, state), tree) = (store.tip(), store.block_tree());
+    let (tip, state) = store.tip();
+    let tree = store.block_tree();
     let Some(snapshots) = store.snapshots().filter(|_| tip.height > Height(0)) else {
         let read = |height| {
             let block = store.block_to_follow(Height(height))?;
@@ -35,7 +36,8 @@ pub(crate) fn with_past(store: &(impl Store + ?Sized)) -> Result<StateHash, Stor
         return from_blocks(&state, (1..=tip.height.0).map(read));
     };
     tree.catch_up(store)?;
-    let (blocks, mut reader) = (tree.frontier(tip.height)?, ChunkReader::default());
+    let blocks = tree.frontier(tip.height)?;
+    let mut reader = ChunkReader::default();
     for part in snapshot_parts(snapshots, tip.height) {
         match part? {
             SnapshotPart::Chunk(chunk) => _ = reader.read(&chunk).map_err(refused)?,
@@ -50,7 +52,8 @@ pub(crate) fn from_blocks(
     state: &StateHash,
     blocks: impl Iterator<Item = Result<(Header, Rows), StoreError>>,
 ) -> Result<StateHash, StoreError> {
-    let (mut sum, mut frontier) = (RowSum::default(), Frontier::default());
+    let mut sum = RowSum::default();
+    let mut frontier = Frontier::default();
     for block in blocks {
         let (header, rows) = block?;
         sum.merge(&rows.sum());

@@ -17,9 +17,10 @@ pub(super) struct Horizon(pub(super) Height);
 impl Horizon {
     /// Fails if blocks are pruned and an answer is not whole without them.
     pub(super) fn require(self, is_whole: bool) -> Result<(), StoreError> {
-        match is_whole || self.0 == Height(0) {
-            true => Ok(()),
-            false => Err(StoreError::Pruned { to: self.0 }),
+        if is_whole || self.0 == Height(0) {
+            Ok(())
+        } else {
+            Err(StoreError::Pruned { to: self.0 })
         }
     }
 
@@ -36,9 +37,10 @@ impl Horizon {
         found: Vec<Place>,
     ) -> Result<Vec<Place>, StoreError> {
         let is_kept = |place: &Place| place.height > self.0;
-        let stays_above = match range.newest_first {
-            true => found.len() == range.most && found.iter().all(is_kept),
-            false => range.after.as_ref().is_some_and(is_kept),
+        let stays_above = if range.newest_first {
+            found.len() == range.most && found.iter().all(is_kept)
+        } else {
+            range.after.as_ref().is_some_and(is_kept)
         };
         let is_younger = created.is_none_or(|it| is_kept(&it) || it.height > range.to);
         self.require(stays_above || is_younger).map(|()| found)

@@ -103,7 +103,8 @@ impl Rows {
             }
             let parsed = transaction::parse_stored(Arc::clone(bytes))
                 .map_err(|_| "has a committed transaction that cannot be read")?;
-            let (id, asset) = (parsed.id(), parsed.asset());
+            let id = parsed.id();
+            let asset = parsed.asset();
             rows.committed.push(Committed { id, index, asset });
             let spends = parsed.inputs().iter().filter_map(|input| input.spends);
             rows.spent.extend(spends.chain(parsed.withdrawn()).map(|at| (at, id)));

@@ -35,7 +35,8 @@ impl IdRange {
 
     /// Its lower and its upper half; `None` if it cannot be divided.
     pub fn halves(self) -> Option<[Self; 2]> {
-        let (Self { first, last }, middle) = (self, self.first.midpoint(self.last));
+        let Self { first, last } = self;
+        let middle = self.first.midpoint(self.last);
         (first < last).then(|| [Self { first, last: middle }, Self { first: middle + 1, last }])
     }
 
@@ -46,7 +47,8 @@ impl IdRange {
 
     /// Reads the binary form.
     pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (first, last) = (reader.u64()?, reader.u64()?);
+        let first = reader.u64()?;
+        let last = reader.u64()?;
         let is_valid = first <= last && first >> 56 == last >> 56;
         is_valid.then_some(Self { first, last }).ok_or_else(|| reader.malformed())
     }

@@ -112,7 +112,8 @@ impl FixedFile {
 
     fn read(&self, pace: &Pace<'_>) -> io::Result<u128> {
         let mut file = open_uncached(&self.path)?;
-        let (mut hasher, mut piece) = (Xxh3::new(), vec![0; PIECE_BYTES]);
+        let mut hasher = Xxh3::new();
+        let mut piece = vec![0; PIECE_BYTES];
         loop {
             match file.read(&mut piece)? {
                 0 => return Ok(hasher.digest128()),

@@ -60,7 +60,8 @@ impl Federation {
     /// The same validators in a chain of the newest protocol.
     pub fn newest(validators: u8) -> Self {
         let Self { genesis, keys } = Self::new(validators);
-        let (protocol, validators) = (Protocol::NEWEST.number(), genesis.validators().to_vec());
+        let protocol = Protocol::NEWEST.number();
+        let validators = genesis.validators().to_vec();
         let genesis = Genesis::of_protocol(protocol, "testing".to_owned(), [7; 16], validators);
         Self { genesis: Arc::new(genesis.unwrap()), keys }
     }
@@ -90,7 +91,8 @@ impl Federation {
 
     /// An election that the validator `proposer` starts. The note makes it unique.
     pub fn election(&self, proposer: u8, note: &str) -> Signed {
-        let (what, data) = (Operation::ChainMigrationElection, format!(r#"{{"seed":"{note}"}}"#));
+        let what = Operation::ChainMigrationElection;
+        let data = format!(r#"{{"seed":"{note}"}}"#);
         let electorate = self.electorate();
         Signed::of(build::election(what, &data, &electorate, &self.member(proposer)).unwrap())
     }
@@ -98,7 +100,8 @@ impl Federation {
     /// Transfers the votes of the validator `voter` to the election, which is a yes, or to another
     /// key.
     pub fn vote(&self, election: &Signed, voter: u8, to: Option<PublicKey>) -> Signed {
-        let (member, power) = (self.member(voter), self.genesis.validators()[voter as usize].power);
+        let member = self.member(voter);
+        let power = self.genesis.validators()[voter as usize].power;
         let spend = Spend::of(member.public(), election.output(voter.into()));
         let yes = Share::vote_for(election.id, power);
         let share = to.map_or(yes, |delegate| Share::to(delegate, power));
@@ -107,7 +110,9 @@ impl Federation {
 
     /// A certificate with the signatures of all validators.
     pub fn certify(&self, header: &Header) -> Certificate {
-        let (height, round, block) = (header.height, 0, header.id());
+        let height = header.height;
+        let round = 0;
+        let block = header.id();
         let message =
             vote_sign_bytes(&header.chain, VoteKind::Precommit, height, round, Some(block));
         let signatures = (0..).zip(&self.keys).map(|(at, key)| (at, key.sign(&message)));
@@ -189,7 +194,8 @@ pub fn create(issuer: &SigningKey, note: &str, outputs: &[(&[PublicKey], u64)]) 
 /// Creates an asset with an idempotency key. The note makes it unique.
 pub fn create_once(issuer: &SigningKey, key: &str, note: &str) -> Signed {
     let metadata = IdempotencyKey::of_text(issuer.public(), key).add_to("null");
-    let (data, share) = (format!(r#"{{"note":"{note}"}}"#), Share::to(issuer.public(), 1));
+    let data = format!(r#"{{"note":"{note}"}}"#);
+    let share = Share::to(issuer.public(), 1);
     Signed::of(build::create(&data, &metadata, &[share], issuer).unwrap())
 }
 

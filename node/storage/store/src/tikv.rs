@@ -157,7 +157,8 @@ impl TikvStore {
         genesis: Arc<Genesis>,
         validator: &str,
     ) -> Result<Self, StoreError> {
-        let (options, findings) = (Options::default(), &Findings::ignored());
+        let options = Options::default();
+        let findings = &Findings::ignored();
         Self::open_over(space, directory, genesis, validator, options, findings, |it| Arc::new(it))
     }
 
@@ -406,9 +407,10 @@ impl Maintenance for TikvStore {
     fn repair_all(&self, mut blocks: &[Block]) -> Result<(), StoreError> {
         while let Some(first) = blocks.first() {
             self.index.make_room()?;
-            let done = match self.absent().contains(&first.header.height) {
-                true => self.add_earlier(blocks)?.max(1),
-                false => self.scrub.repair(first).map(|()| 1)?,
+            let done = if self.absent().contains(&first.header.height) {
+                self.add_earlier(blocks)?.max(1)
+            } else {
+                self.scrub.repair(first).map(|()| 1)?
             };
             blocks = &blocks[done..];
         }

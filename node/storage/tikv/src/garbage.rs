@@ -65,7 +65,8 @@ impl Client {
                     return collect(&pd, &client, collection).await;
                 }
                 // The safe point holds for all keyspaces, and that client sees the locks of only one.
-                let (leader, config) = (vec![pd.leader_url().await?], pd.settings().config());
+                let leader = vec![pd.leader_url().await?];
+                let config = pd.settings().config();
                 let (client, _runtime) =
                     dial(TransactionClient::new_with_config_api_v2_no_prefix(leader, config))
                         .await?;
@@ -118,7 +119,8 @@ async fn collect(
 
     let now = client.current_timestamp().await?;
     let age_ms = i64::try_from(collection.older_than.as_millis()).unwrap_or(i64::MAX);
-    let (mut safe_point, mut collected) = (just_before(now.physical - age_ms), Collected::All);
+    let mut safe_point = just_before(now.physical - age_ms);
+    let mut collected = Collected::All;
     // A running transaction extends the time to live of its primary lock. The limit 0 returns all locks.
     let locks = client.scan_locks(&safe_point, .., 0).await?;
     let running =
@@ -179,7 +181,8 @@ mod tests {
 
     #[test]
     fn of_two_claims_in_one_millisecond_only_the_first_succeeds() {
-        let (first, second) = (Claim { ms: 5000, logical: 1 }, Claim { ms: 5000, logical: 2 });
+        let first = Claim { ms: 5000, logical: 1 };
+        let second = Claim { ms: 5000, logical: 2 };
         let every = Duration::from_secs(1);
         assert!(first.succeeds(None, every));
         assert!(first.succeeds(Some(&first.bytes()), every), "repeated after a lost answer");

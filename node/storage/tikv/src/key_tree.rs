@@ -173,7 +173,8 @@ impl TreeKey {
     /// `None` unless this key has encrypted the bytes.
     pub fn decrypt(&self, bytes: &[u8]) -> Option<Vec<u8>> {
         let (ciphertext, nonce) = bytes.split_last_chunk()?;
-        let (mut value, nonce) = (ciphertext.to_vec(), Nonce::assume_unique_for_key(*nonce));
+        let mut value = ciphertext.to_vec();
+        let nonce = Nonce::assume_unique_for_key(*nonce);
         let length = self.cipher().open_in_place(nonce, Aad::empty(), &mut value).ok()?.len();
         value.truncate(length);
         Some(value)

@@ -190,7 +190,8 @@ async fn in_time<T>(
     settings: &Settings,
     request: impl Future<Output = Result<T, AttemptError>>,
 ) -> Result<T, AttemptError> {
-    let (address, within) = (url.rsplit("://").next().unwrap_or(url), settings.request_within());
+    let address = url.rsplit("://").next().unwrap_or(url);
+    let within = settings.request_within();
     let (action, why) = match timeout(within, request).await {
         Ok(Ok(answer)) => return Ok(answer),
         Ok(Err(failure)) => {
@@ -207,7 +208,8 @@ async fn in_time<T>(
 async fn send<R: Request>(channel: Channel, request: R) -> Result<R::Answer, AttemptError> {
     let mut grpc = Grpc::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
     grpc.ready().await.map_err(tikv_client::Error::from)?;
-    let (request, method) = (tonic::Request::new(request), PathAndQuery::from_static(R::METHOD));
+    let request = tonic::Request::new(request);
+    let method = PathAndQuery::from_static(R::METHOD);
     let answer = grpc.unary(request, method, ProstCodec::<R, R::Answer>::default()).await;
     let answer = answer.map_err(tikv_client::Error::from)?.into_inner();
     match &R::header_of(&answer).error {

@@ -86,7 +86,8 @@ async fn get_chunk(call: Call, at: Timestamp, keys: Vec<Vec<u8>>) -> Result<Vec<
     let mut wanted = vec![keys];
     let mut found = vec![];
     while let Some(keys) = wanted.pop() {
-        let (at, asked) = (at.clone(), keys.clone());
+        let at = at.clone();
+        let asked = keys.clone();
         let got = call.attempt(|client| async move {
             let pairs = client.snapshot(at, options()).batch_get(asked).await?;
             Ok(pairs.map(|pair| (pair.0.into(), pair.1)).collect::<Vec<_>>())

@@ -156,7 +156,8 @@ mod tests {
         let servers = Servers::with_one_store(&scratch.0, &[]);
         let within = Duration::from_secs(60);
         let open = || Client::open(Settings { within, ..Settings::of(servers.endpoints()) });
-        let (client, other) = (open().unwrap(), open().unwrap());
+        let client = open().unwrap();
+        let other = open().unwrap();
         let put = |value: u8| Write::Put(b"tip".to_vec(), vec![value]);
 
         let update = async |_: u8| {

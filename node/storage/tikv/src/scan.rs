@@ -80,7 +80,8 @@ impl Client {
             return Ok(known);
         }
         call.retry_at_pd(|_| {
-            let (shared, range) = (Arc::clone(&self.shared), range.clone());
+            let shared = Arc::clone(&self.shared);
+            let range = range.clone();
             async move { shared.boundaries.load(&shared.pd, range).await }
         })
         .await
@@ -97,7 +98,8 @@ async fn scan(
 ) -> Result<Vec<Pair>, CallError> {
     let at = call.timestamp().await?;
     let mut retries = RetryState::new();
-    let (mut page, mut regions) = (PAGE_FIRST, 1);
+    let mut page = PAGE_FIRST;
+    let mut regions = 1;
     let mut pairs: Vec<Pair> = vec![];
     loop {
         let missing = most.saturating_sub(u32::try_from(pairs.len()).unwrap_or(u32::MAX));

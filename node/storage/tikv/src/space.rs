@@ -97,7 +97,8 @@ impl Space {
     /// [`CallError::Refused`] when other programs have too many keys that begin like a prefix;
     /// [`CallError::Unreachable`].
     pub async fn claimed_names(client: Client) -> Result<Vec<String>, CallError> {
-        let (mut names, mut from) = (vec![], b"-".to_vec());
+        let mut names = vec![];
+        let mut from = b"-".to_vec();
         for _ in 0..SEARCH_STEPS_MAX {
             let Some(key) = client.scan_keys(from..b"{".to_vec(), 1).await?.pop() else {
                 return Ok(names);
@@ -125,7 +126,8 @@ impl Space {
     /// # Errors
     /// [`CallError::Unreachable`].
     pub async fn parts(&self) -> Result<Vec<String>, CallError> {
-        let (mut parts, mut rest) = (vec![], self.all());
+        let mut parts = vec![];
+        let mut rest = self.all();
         while let Some(key) = self.client.scan_keys(rest.clone(), 1).await?.pop() {
             let name = self.rest(&key).unwrap_or_default();
             rest.start = match name.iter().position(|byte| *byte == b'/') {
@@ -145,7 +147,8 @@ impl Space {
     /// # Errors
     /// [`CallError::Unreachable`]. A repeated call continues.
     pub async fn delete_all(&self) -> Result<usize, CallError> {
-        let (all, claim) = (self.all(), self.key(CLAIM));
+        let all = self.all();
+        let claim = self.key(CLAIM);
         let mut count = 0;
         for mut rest in [after(&claim)..all.end, all.start..after(&claim)] {
             loop {

@@ -73,7 +73,8 @@ impl Liar {
     /// Starts the liar, and waits until a majority follows it.
     pub async fn lead(replaced: Replaced<'_>, lie: Lie) -> anyhow::Result<Self> {
         let Replaced { genesis, member_key, data, addresses } = replaced;
-        let (chain, validators) = (genesis.chain(), genesis.validators());
+        let chain = genesis.chain();
+        let validators = genesis.validators();
         let index = validators.iter().position(|it| it.member_key == member_key.public());
         let index = index.context("the member key is not in the genesis")?;
         let me = Peer::try_from(index)?;

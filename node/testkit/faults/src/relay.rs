@@ -105,7 +105,8 @@ impl Relay {
     }
 
     fn direction(&self, from: u16, to: u16) -> Direction {
-        let (network, busy_until) = (self.network.subscribe(), Arc::clone(&self.busy_until));
+        let network = self.network.subscribe();
+        let busy_until = Arc::clone(&self.busy_until);
         Direction { from, to, network, busy_until }
     }
 }
@@ -167,7 +168,9 @@ impl Direction {
         // Chunks with their due times. An empty chunk is the end of the stream.
         let mut queue: VecDeque<(Instant, Vec<u8>)> = VecDeque::new();
         let mut buffer = vec![0; CHUNK_BYTES_MAX];
-        let (mut queued_bytes, mut has_ended, mut read_at) = (0, false, Instant::now());
+        let mut queued_bytes = 0;
+        let mut has_ended = false;
+        let mut read_at = Instant::now();
         loop {
             self.until(None).await?;
             let now = Instant::now();
@@ -203,7 +206,8 @@ impl Direction {
 
     /// Waits until the line has this state. Fails if the relay is dropped meanwhile.
     async fn until(&mut self, cut: Option<Cut>) -> io::Result<()> {
-        let (from, to) = (self.from, self.to);
+        let from = self.from;
+        let to = self.to;
         let reached = self.network.wait_for(|network| network.line(from, to).cut == cut).await;
         reached.map(drop).map_err(io::Error::other)
     }
@@ -217,7 +221,8 @@ impl Direction {
 
     /// Occupies the line with a chunk. Returns when its last byte is sent, and when it arrives.
     fn reserve(&self, bytes: usize) -> (Instant, Instant) {
-        let (network, now) = (self.network.borrow(), Instant::now());
+        let network = self.network.borrow();
+        let now = Instant::now();
         let mut busy_until = self.busy_until.lock().unwrap_or_else(PoisonError::into_inner);
         let mut sent = now;
         for (bottleneck, mbit) in limits(&network, self.from, self.to) {
@@ -246,8 +251,8 @@ async fn accept(
         let (stream, _) = listener.accept().await?;
         // A failed connection is closed, which is how its ends learn of the failure.
         while connections.try_join_next().is_some() {}
-        let (mut there, relayed) =
-            (directions[0].clone(), connect(stream, target, directions.clone()));
+        let mut there = directions[0].clone();
+        let relayed = connect(stream, target, directions.clone());
         connections.spawn(async move {
             tokio::select! {
                 biased;
@@ -267,7 +272,8 @@ async fn connect(
     let mut far = socket()?.connect(target).await?;
     near.set_nodelay(true)?;
     far.set_nodelay(true)?;
-    let ((from_near, to_near), (from_far, to_far)) = (near.split(), far.split());
+    let (from_near, to_near) = near.split();
+    let (from_far, to_far) = far.split();
     let (there, back) = tokio::join!(
         there.carry(from_near, to_far, sleep_precisely),
         back.carry(from_far, to_near, sleep_precisely)

@@ -70,7 +70,8 @@ fn seeds() -> Vec<Vec<u8>> {
 
 fn check_block(input: &[u8]) {
     // The store reads parts of a block without decoding all of it.
-    let (front, body_at) = (block::front(input), Block::body_at(input));
+    let front = block::front(input);
+    let body_at = Block::body_at(input);
     let read =
         round_trip(input, |it| Block::decode_own(it, VALIDATORS), |it| it.encode(VALIDATORS));
     let Some(block) = read else { return };

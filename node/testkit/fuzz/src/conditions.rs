@@ -48,20 +48,23 @@ fn seeds() -> Vec<Vec<u8>> {
 
 fn check_text(text: &str) {
     let parse = |strictness| bounded(text.as_bytes(), || Fulfillment::parse(text, strictness));
-    let (strict, lenient) = (parse(Strictness::Strict), parse(Strictness::Lenient));
+    let strict = parse(Strictness::Strict);
+    let lenient = parse(Strictness::Lenient);
     if let Ok(fulfillment) = &strict {
         assert_eq!(fulfillment.to_text(), text, "the strict rules accept one spelling");
         assert_eq!(strict, lenient);
     }
     let Ok(fulfillment) = lenient else { return };
-    let (signed, unsigned) = (fulfillment.signatures().len(), fulfillment.unsigned().len());
+    let signed = fulfillment.signatures().len();
+    let unsigned = fulfillment.unsigned().len();
     assert!(signed >= 1 && signed + unsigned <= CONDITION_KEYS_MAX, "{signed} and {unsigned} keys");
 
     let fingerprint = fulfillment.fingerprint();
     let respelled = Fulfillment::parse(&fulfillment.to_text(), Strictness::Strict);
     assert_eq!(respelled.map(|it| it.fingerprint()), Ok(fingerprint));
 
-    let (hash, cost) = (to_base64url(&fingerprint.sha256), fingerprint.cost);
+    let hash = to_base64url(&fingerprint.sha256);
+    let cost = fingerprint.cost;
     let query = match fulfillment {
         Fulfillment::Ed25519 { .. } => format!("fpt=ed25519-sha-256&cost={cost}"),
         Fulfillment::Threshold { .. } => {
@@ -106,7 +109,9 @@ fn from_base64url(text: &str) -> Vec<u8> {
 
 /// Regroups values of `from` bits into values of `to` bits. Zeros fill the last one.
 fn regroup(values: impl Iterator<Item = u8>, from: u32, to: u32) -> impl Iterator<Item = u8> {
-    let (mut groups, mut bits, mut count) = (Vec::new(), 0_u32, 0);
+    let mut groups = Vec::new();
+    let mut bits = 0_u32;
+    let mut count = 0;
     let mask = (1 << to) - 1;
     for value in values {
         (bits, count) = (bits << from | u32::from(value), count + from);

@@ -93,7 +93,9 @@ pub(crate) fn transaction() -> Arc<[u8]> {
 
 /// A message of each kind, with valid signatures.
 pub(crate) fn messages() -> [Message; 5] {
-    let (height, round, block) = (HEIGHT, ROUND, HEADER.id());
+    let height = HEIGHT;
+    let round = ROUND;
+    let block = HEADER.id();
     let prevotes = federation::votes(VoteKind::Prevote, block);
     let (validator, signature) = prevotes[0];
     let kind = VoteKind::Prevote;
@@ -102,7 +104,8 @@ pub(crate) fn messages() -> [Message; 5] {
     let valid_round = Some(1);
     let signed = proposal_sign_bytes(&GENESIS.chain(), height, round, valid_round, block);
     let mut proposals = (0..).zip(&*KEYS).map(|(validator, key)| {
-        let (header, signature) = (HEADER.clone(), key.sign(&signed));
+        let header = HEADER.clone();
+        let signature = key.sign(&signed);
         Message::Proposal(Box::new(SignedProposal {
             header,
             round,
@@ -119,7 +122,8 @@ pub(crate) fn messages() -> [Message; 5] {
         block: Some(block),
         signature,
     });
-    let (kind, signatures) = (RoundCertificateKind::Skip, skip.collect());
+    let kind = RoundCertificateKind::Skip;
+    let signatures = skip.collect();
     let seen = |round| SeenVotes { round, proposal: true, prevotes: 0b1011, precommits: 0b0001 };
     [
         Message::Vote(vote),
@@ -132,7 +136,8 @@ pub(crate) fn messages() -> [Message; 5] {
 
 /// The frames up to the first error, when the bytes arrive in pieces of this size.
 fn receive(input: &[u8], piece: usize) -> (Vec<Frame>, Option<FrameError>) {
-    let (mut arrived, mut frames) = (BytesMut::new(), Vec::new());
+    let mut arrived = BytesMut::new();
+    let mut frames = Vec::new();
     for piece in input.chunks(piece) {
         arrived.extend_from_slice(piece);
         while let Some(taken) = take_frame(&mut arrived).transpose() {
@@ -167,7 +172,8 @@ fn check_payload(payload: &[u8]) {
     let batch = bounded(payload, || SignedBatch::verify(payload.to_vec().into(), GENESIS.set()));
     assert!(batch.is_err() || payload == BATCH.bytes(), "verified, but never signed: {batch:?}");
     let decode = |count| round_trip(payload, |it| Message::decode(it, count), Message::encode);
-    let (of_few, of_many) = (decode(VALIDATORS), decode(VALIDATORS_MAX));
+    let of_few = decode(VALIDATORS);
+    let of_many = decode(VALIDATORS_MAX);
     assert!(of_few.is_none() || of_few == of_many, "more validators allow more messages");
     if let Some(message) = of_many
         && message::verify(GENESIS.set(), &message, 0).is_ok()

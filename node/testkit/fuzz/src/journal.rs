@@ -92,7 +92,9 @@ fn seeds() -> Vec<Vec<u8>> {
 
 /// An input of the voting rules of each kind.
 fn inputs() -> Vec<record::Record> {
-    let (height, round, step) = (HEIGHT, ROUND, RoundStep::Prevote);
+    let height = HEIGHT;
+    let round = ROUND;
+    let step = RoundStep::Prevote;
     let mut inputs = vec![record::Record::TimeoutElapsed { height, round, step }];
     for message in frames::messages() {
         match message {
@@ -197,6 +199,7 @@ fn open(disk: &SimulatedDisk, tip: Height) -> Result<(Journal, Recovered), Journ
 }
 
 fn signature(kind: SignKind, height: u64, block: BlockId) -> OwnSignature {
-    let (height, signature) = (Height(height), [block.0[0]; 64]);
+    let height = Height(height);
+    let signature = [block.0[0]; 64];
     OwnSignature { kind, height, round: 0, value: Some(block), signature }
 }

@@ -24,7 +24,8 @@ pub const TARGET: Target = Target { name: "proofs", check, seeds };
 
 /// All that the federation has stated.
 static STATED: LazyLock<Evidence> = LazyLock::new(|| {
-    let (own, other) = (GENESIS.chain(), ChainId([1; 32]));
+    let own = GENESIS.chain();
+    let other = ChainId([1; 32]);
     let sent = Move {
         from: own,
         to: other,

@@ -40,7 +40,8 @@ impl Call {
         registers: user_regs_struct,
     ) -> Self {
         let user_regs_struct { orig_rax, rdi, rsi, rdx, r10, r8, r9, .. } = registers;
-        let (number, arguments) = (orig_rax as i64, [rdi, rsi, rdx, r10, r8, r9]);
+        let number = orig_rax as i64;
+        let arguments = [rdi, rsi, rdx, r10, r8, r9];
         Self { thread, process, tracee, number, arguments, registers, deadline: None, result: None }
     }
 

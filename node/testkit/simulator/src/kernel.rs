@@ -134,7 +134,8 @@ fn run_into(simulation: &Simulation, report: &mut Report) -> Result<ExitStatus, 
 
 impl Kernel {
     fn new(seed: u64, name: &str, faults: &File) -> io::Result<Self> {
-        let (poll, faults) = (Poll::new()?, faults.metadata()?);
+        let poll = Poll::new()?;
+        let faults = faults.metadata()?;
         let trace_file = env::var("CAIRN_SIM_TRACE").ok();
         let trace_file =
             trace_file.map(|path| File::create(format!("{path}.{name}"))).transpose()?;
@@ -227,7 +228,8 @@ impl Kernel {
             match tracee.wait()? {
                 Stop::BeforeCall => {
                     let call = Call::new(thread, process, tracee, tracee.registers()?);
-                    let (number, is_step) = (call.number, self.is_step(&call)?);
+                    let number = call.number;
+                    let is_step = self.is_step(&call)?;
                     self.thread(thread).call = Some(call);
                     if is_step && self.step(thread, number)? {
                         return Ok(());

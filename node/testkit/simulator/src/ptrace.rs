@@ -57,8 +57,8 @@ impl Tracee {
                         .into(),
                 )?;
                 // Without the flag, some kernels slow the process down against speculative execution.
-                let (mode, flags) =
-                    (libc::SECCOMP_SET_MODE_FILTER, libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW);
+                let mode = libc::SECCOMP_SET_MODE_FILTER;
+                let flags = libc::SECCOMP_FILTER_FLAG_SPEC_ALLOW;
                 checked(libc::syscall(libc::SYS_seccomp, mode, flags, &raw const program))
             });
         }

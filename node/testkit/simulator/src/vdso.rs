@@ -63,7 +63,8 @@ pub(crate) fn redirect(access: &Access, start: u64, counter: u64) -> io::Result<
     let table = start + LENGTH.ok_or_else(|| io::Error::other("there is no vDSO"))? - TABLE_BYTES;
     for (place, (name, code)) in (1..).zip(functions(counter)) {
         let Some(offset) = offset_in_vdso(name) else { continue };
-        let (entry, replacement) = (start + offset, table - place * u64::from(FUNCTION_BYTES));
+        let entry = start + offset;
+        let replacement = table - place * u64::from(FUNCTION_BYTES);
         let distance = (replacement - entry - JUMP_BYTES) as u32;
         access.write(replacement, &code)?;
         access.write(entry, &[&[JUMP][..], &distance.to_le_bytes()].concat())?;

@@ -104,7 +104,8 @@ fn a_wrong_clock_moves_only_the_wall_clock() {
     if skipped() || ran_in_simulator() {
         return;
     }
-    let (wall, monotonic) = (SystemTime::now(), Instant::now());
+    let wall = SystemTime::now();
+    let monotonic = Instant::now();
     sleep(600 * SECOND);
     // Time also passes for a thread that only reads the clock.
     while monotonic.elapsed() < 600 * SECOND + SECOND / 100 {}
@@ -138,8 +139,8 @@ fn bytes_are_delayed_and_wait_out_a_cut_or_a_pause() {
     stream.read_exact(&mut [0]).unwrap();
 
     // More than the buffers and the window hold.
-    let (much, mut writer) =
-        (Vec::from_iter((0..6_u32 << 20).map(|it| (it % 251) as u8)), stream.try_clone().unwrap());
+    let much = Vec::from_iter((0..6_u32 << 20).map(|it| (it % 251) as u8));
+    let mut writer = stream.try_clone().unwrap();
     let mut echoed = vec![0; much.len()];
     thread::scope(|scope| {
         scope.spawn(|| writer.write_all(&much).unwrap());

@@ -74,7 +74,8 @@ pub fn copy_all(from: &Path, to: &Path) {
         }
     } else if from.starts_with(MEMORY) {
         // The journal of a store's tree ends with 64 MiB of holes, which stay holes in the copy.
-        let (file, copy) = (fs::File::open(from).unwrap(), fs::File::create(to).unwrap());
+        let file = fs::File::open(from).unwrap();
+        let copy = fs::File::create(to).unwrap();
         let metadata = file.metadata().unwrap();
         io::copy(&mut io::Read::take(file, metadata.blocks() * 512), &mut &copy).unwrap();
         copy.set_len(metadata.len()).unwrap();
@@ -95,7 +96,8 @@ pub fn golden(path: &Path, text: &str) -> String {
 /// Asserts that a [`golden`] file has this text.
 #[track_caller]
 pub fn assert_golden(path: &Path, text: &str) {
-    let (expected, path) = (golden(path, text), path.display());
+    let expected = golden(path, text);
+    let path = path.display();
     let differs = text.lines().zip(expected.lines()).find(|(a, b)| a != b);
     assert!(text == expected, "{path} is stale, at {differs:?}: UPDATE_GOLDENFILES=1 writes it");
 }

@@ -67,7 +67,8 @@ impl Stub {
 
 fn request(stream: &TcpStream) -> String {
     let mut reader = BufReader::new(stream);
-    let (mut asked, mut length) = (String::new(), 0);
+    let mut asked = String::new();
+    let mut length = 0;
     loop {
         let mut line = String::new();
         reader.read_line(&mut line).unwrap();

@@ -42,7 +42,8 @@ pub(super) fn forge(ledger: &Ledger, data: &Path, height: u64) -> TransactionId 
     let registrations = registrations.collect();
     let mut branch = Branch { genesis, store, federation };
     branch.append(registrations, &branch.signers(members));
-    let (voters, mut last) = (branch.signers(voters), None);
+    let voters = branch.signers(voters);
+    let mut last = None;
     for number in 2..=height {
         let data = format!(r#"{{"note":"{FORGED}","number":{number}}}"#);
         let asset = build::statement(&data, "null", &key(0)).unwrap();
@@ -62,10 +63,12 @@ impl Branch {
         if self.genesis.rules().commits_to_past() {
             cairn_store::add_past(&self.store).unwrap();
         }
-        let ((tip, state), candidates) = (self.store.tip(), candidates(&body, |_| None));
-        let (height, time_ms) = (tip.height.next(), tip.time_ms + 1);
-        let (read, electorate) =
-            (|reads: &_| self.store.view(reads), Electorate::of(&self.genesis));
+        let (tip, state) = self.store.tip();
+        let candidates = candidates(&body, |_| None);
+        let height = tip.height.next();
+        let time_ms = tip.time_ms + 1;
+        let read = |reads: &_| self.store.view(reads);
+        let electorate = Electorate::of(&self.genesis);
         let mut execution = execute_at(read, &state, &electorate, time_ms, &candidates).unwrap();
         let committed = committed(&candidates, &execution.outcomes);
         let ((federation, link), order) = match height {

@@ -18,10 +18,12 @@ use crate::{
 impl World {
     pub(super) fn repeat_erased_bytes(&mut self) {
         self.north.run("class create complaint --erasable-by issuer --key shop.key");
-        let (client, words) = (client_of(self.north.urls()), [self.word(), self.word()]);
+        let client = client_of(self.north.urls());
+        let words = [self.word(), self.word()];
         let [(first, bytes), (second, _)] = words.each_ref().map(|word| complain(&client, word));
         self.north.run(&format!("erase {first} --yes --wait --key shop.key"));
-        let (urls, has_ended) = (self.north.urls(), AtomicBool::new(false));
+        let urls = self.north.urls();
+        let has_ended = AtomicBool::new(false);
         thread::scope(|scope| {
             scope.spawn(|| repeat(urls, &bytes, &has_ended));
             wait_ms(1000);

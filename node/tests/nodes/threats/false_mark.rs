@@ -27,7 +27,8 @@ const FOUND_WITHIN: Duration = Duration::from_secs(8);
 impl World {
     pub(super) fn hide_behind_false_mark(&mut self) {
         let mut spare = self.spare_validators();
-        let (liar, victim) = (self.take_one(&mut spare), self.take_one(&mut spare));
+        let liar = self.take_one(&mut spare);
+        let victim = self.take_one(&mut spare);
         let observer = self.north.nodes.iter().position(|it| it.is_observer);
         let victims: Vec<_> = [victim].into_iter().chain(observer).collect();
         let names: Vec<_> =
@@ -75,7 +76,8 @@ impl World {
 
     /// Stops a validator, and puts a false mark in place of an asset's data. Returns the height of that block.
     fn edit_disk(&mut self, at: usize, asset: TransactionId) -> u64 {
-        let (genesis, node) = (Arc::new(self.north.genesis()), &mut self.north.nodes[at]);
+        let genesis = Arc::new(self.north.genesis());
+        let node = &mut self.north.nodes[at];
         let (height, index) = until(60, "the liar has the asset", || {
             let report = client_of([node.url()]).report(&asset).map_err(|it| it.to_string())?;
             report.and_then(|it| it.height.zip(it.index)).ok_or_else(|| "not yet".to_owned())
@@ -97,7 +99,8 @@ impl World {
     }
 
     fn no_absence_is_certified(&self, sources: &[usize], word: &str) {
-        let (trust, watch) = (self.trust(), Stopwatch::start());
+        let trust = self.trust();
+        let watch = Stopwatch::start();
         let certified = |at: &usize| {
             let builder = Client::builder([self.north.nodes[*at].url()]).retries(0);
             builder.certified(trust.clone(), Duration::from_secs(60)).build().unwrap()

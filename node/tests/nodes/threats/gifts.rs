@@ -43,7 +43,8 @@ impl World {
         validators.sort_by_key(|it| !it.prunes());
         for node in validators {
             let payment = Transfer::of(asset).to(key(STRANGER).public(), PAID);
-            let (client, payment) = (client_of([node.url()]), payment.idempotency_key(&node.name));
+            let client = client_of([node.url()]);
+            let payment = payment.idempotency_key(&node.name);
             if client.transaction(&asset).is_err_and(|it| it.is_pruned()) {
                 tell(format!("{} has pruned the gifts", node.name));
             }

@@ -41,7 +41,8 @@ struct Proxy {
 impl Proxy {
     /// Returns its URL.
     fn start(node: String, seed: u64) -> String {
-        let (random, first_answers) = (Mutex::new(Random::new(seed)), Mutex::default());
+        let random = Mutex::new(Random::new(seed));
+        let first_answers = Mutex::default();
         let proxy = Arc::new(Self { node, random, first_answers });
         serve(Router::new().fallback(async move |method: Method, uri: Uri, body: Bytes| {
             let answer = tokio::task::spawn_blocking(move || proxy.answer(&method, &uri, &body));

@@ -23,7 +23,8 @@ const STRANGER: u8 = 7;
 
 impl World {
     pub(super) fn write_marked_text(&mut self) {
-        let (client, word) = (client_of(self.north.urls()), self.word());
+        let client = client_of(self.north.urls());
+        let word = self.word();
         let asset = create_for(&client, STRANGER, "no election");
         let mut written = creations(self.north.genesis().chain(), &word);
         written.push(false_vote(asset, &word));
@@ -44,7 +45,8 @@ impl World {
 
 /// The notice that a move has expired which never was.
 fn expiry(chain: ChainId, lock: TransactionId) -> Value {
-    let (other, owner) = (ChainId([1; 32]), Condition::Ed25519(key(STRANGER).public()));
+    let other = ChainId([1; 32]);
+    let owner = Condition::Ed25519(key(STRANGER).public());
     let record = Move {
         from: other,
         to: chain,
@@ -63,7 +65,8 @@ fn expiry(chain: ChainId, lock: TransactionId) -> Value {
 
 /// An ordinary asset, two notices, an upgrade and the registration of a key.
 fn creations(chain: ChainId, word: &str) -> Vec<Vec<u8>> {
-    let (stranger, terms) = (key(STRANGER), json!({ "chain": chain, "declares": "notices" }));
+    let stranger = key(STRANGER);
+    let terms = json!({ "chain": chain, "declares": "notices" });
     let lock = TransactionId(format!("{word:32}").into_bytes().try_into().unwrap());
     let consents = json!([{ "approves": true, "signature": word }]);
     let registration = json!({ "validator": "nobody", "consensus_key": stranger.public() });
@@ -84,7 +87,8 @@ fn creations(chain: ChainId, word: &str) -> Vec<Vec<u8>> {
 fn false_vote(asset: TransactionId, word: &str) -> Vec<u8> {
     let stranger = key(STRANGER);
     let spends = [Spend::of(stranger.public(), OutputReference { transaction: asset, index: 0 })];
-    let (shares, metadata) = ([Share::to(stranger.public(), SUPPLY)], json!({ "note": word }));
+    let shares = [Share::to(stranger.public(), SUPPLY)];
+    let metadata = json!({ "note": word });
     let transfer = build::prepare(asset, &metadata.to_string(), &spends, &shares).unwrap();
     let text = String::from_utf8(transfer.to_json()).unwrap().replace("TRANSFER", "VOTE");
     let mut vote = Prepared::read(text.as_bytes()).unwrap();

@@ -21,7 +21,8 @@ use crate::{
 
 impl World {
     pub(super) fn forge_with_old_keys(&mut self) {
-        let (trust, sink) = (self.trust(), OutsideSink::start(&self.north, "old-keys-sink"));
+        let trust = self.trust();
+        let sink = OutsideSink::start(&self.north, "old-keys-sink");
         let checkpoint = trust.checkpoint().unwrap().height;
         let height = if self.branch_end == BranchEnd::AfterCheckpoint { checkpoint + 2 } else { 3 };
         tell(format!("the checkpoint is block {checkpoint}, and the branch has {height} blocks"));

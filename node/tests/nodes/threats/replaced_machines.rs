@@ -19,7 +19,8 @@ impl World {
         let mut spare = self.spare_validators();
         let at = self.take_one(&mut spare);
         let bystander = self.north.nodes[at].name.clone();
-        let (mut power, mut replaced) = (self.powers[&bystander], Vec::new());
+        let mut power = self.powers[&bystander];
+        let mut replaced = Vec::new();
         while !is_quorum(power, self.powers.values().sum()) && !spare.is_empty() {
             let at = self.take_one(&mut spare);
             let name = self.north.nodes[at].name.clone();
@@ -29,7 +30,8 @@ impl World {
         }
 
         let observer = self.north.nodes.iter().find(|it| it.is_observer).unwrap();
-        let (name, url) = (observer.name.clone(), observer.url());
+        let name = observer.name.clone();
+        let url = observer.url();
         let file = observer.directory.join("addresses.toml");
         let lines = replaced.iter().map(|(name, old)| format!("{name} = \"{}\"\n", old.mesh()));
         tell(format!("{name} reaches only {bystander} and the replaced machines"));

@@ -25,7 +25,8 @@ struct Payment {
 
 impl Payment {
     fn random(random: &mut Random) -> Self {
-        let (payer, first) = (random.pick(&[0, 0, 1, 1, 2, 3]), random.pick(&[0, 1, 2, 3]));
+        let payer = random.pick(&[0, 0, 1, 1, 2, 3]);
+        let first = random.pick(&[0, 1, 2, 3]);
         let to = if first < 3 && random.permille(250) { vec![first, 3] } else { vec![first] };
         let amount = random.pick(&[5, 5, 5, 5, 40, 180, 900]);
         Self { payer, to, amount, key: random.permille(330).then(|| random.number()) }
@@ -34,7 +35,9 @@ impl Payment {
     fn line(&self, asset: &str) -> String {
         let to: Vec<_> = self.to.iter().map(|owner| NAMES[*owner]).collect();
         let key = self.key.map(|key| format!("--idempotency-key {key}")).unwrap_or_default();
-        let (file, to, amount) = (FILES[self.payer], to.join("+"), self.amount);
+        let file = FILES[self.payer];
+        let to = to.join("+");
+        let amount = self.amount;
         format!("asset transfer --key {file} --asset {asset} --to {to}:{amount} {key}")
     }
 }
@@ -54,7 +57,9 @@ fn run(bank: &Bank, seed: u64) {
     let asset = bank.create(&outputs);
     let mut model =
         Balances::from([(vec![0], 490), (vec![1], 500), (vec![2], 20), (vec![0, 1], 70)]);
-    let (mut payments, mut keys, mut ids) = (Vec::<Payment>::new(), HashMap::new(), Vec::new());
+    let mut payments = Vec::<Payment>::new();
+    let mut keys = HashMap::new();
+    let mut ids = Vec::new();
     for _ in 0..3 {
         // Some are equal to earlier ones: a retry if they have a key, and another payment if not.
         let round = payments.len()..payments.len() + 14;
@@ -65,7 +70,8 @@ fn run(bank: &Bank, seed: u64) {
             payments.push(next);
         }
         let lines: Vec<_> = payments[round.clone()].iter().map(|it| it.line(&asset)).collect();
-        let (mut paid, before) = (Vec::new(), model.clone());
+        let mut paid = Vec::new();
+        let before = model.clone();
         for (payment, result) in payments[round.clone()].iter().zip(bank.at_once(&lines)) {
             let id = match result {
                 Ok(report) => text(&report, "transaction_id").to_owned(),

@@ -77,7 +77,8 @@ fn shares_cross_a_link_once_and_a_check_finds_an_arrival_that_is_gone() {
     copy_directory(&node.data(), &node.directory.join("old"));
     node.start_and_serve();
     node.commits();
-    let (market, south) = (&ledgers.market, ledgers.url(1));
+    let market = &ledgers.market;
+    let south = ledgers.url(1);
     let id = text(&market.run("asset create --data {} --amount 100"), "asset_id").to_owned();
     let away = format!("asset move {id} 30 --to-ledger S1 --to b");
     market.refuses(&away, "has no link `s1`");
@@ -129,7 +130,8 @@ fn a_check_and_a_reopening_name_a_class_that_the_first_shard_has_taken_back() {
     let mut ledgers = Ledgers::start("trade-lost-class", 2);
     ledgers.link(0, 1, "--as-first-shard");
     ledgers.link(1, 0, "--as-shard");
-    let (later, first) = (Client::new([ledgers.url(0)]).unwrap(), ledgers.url(1));
+    let later = Client::new([ledgers.url(0)]).unwrap();
+    let first = ledgers.url(1);
     ledgers.market.run(&format!("class create kwh --url {first}"));
     let node = &mut ledgers.others[0].nodes[0];
     node.stop();
@@ -177,7 +179,8 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
         })
     };
     let before = create(&ledgers.market);
-    let (shards, market) = (ledgers.list(3, 3), &ledgers.market);
+    let shards = ledgers.list(3, 3);
+    let market = &ledgers.market;
     assert_eq!(create(market), before, "more shards repeat no creation");
     assert_eq!(market.run(same)["asset_id"], unsharded);
     let imported = market.shell.says(&words("asset import rows.csv --shard s0"));
@@ -205,8 +208,8 @@ fn commands_find_their_shard_move_first_and_never_answer_for_a_part() {
     assert!(market.shell.fails(2, &words("statement")).contains("--shard"));
 
     let row = market.run("balance --asset EUR");
-    let (owner, asset) =
-        (text(&row, "owner").parse().unwrap(), text(&row, "asset_id").parse().unwrap());
+    let owner = text(&row, "owner").parse().unwrap();
+    let asset = text(&row, "asset_id").parse().unwrap();
     assert_eq!(shards.balance(&owner, &asset).unwrap().total, 45);
     let outputs = shards.outputs(&Query::new().asset(&asset).spent(false)).unwrap();
     assert_eq!(
@@ -231,7 +234,8 @@ fn one_validator_decides_no_link_and_proves_that_a_move_is_new(ledgers: &Ledgers
     let client = Client::new([&liar.url, honest.url()]).unwrap();
     assert!(client.confirmed_link("s0").unwrap_err().to_string().contains("no second validator"));
 
-    let (market, gone) = (&ledgers.market, Stub::silent());
+    let market = &ledgers.market;
+    let gone = Stub::silent();
     let list = std::fs::read_to_string(market.shell.home.join("shards.json")).unwrap();
     let mut list: Value = serde_json::from_str(&list).unwrap();
     list["shards"][0]["urls"] = json!([ledgers.url(0), gone.url]);
@@ -241,7 +245,8 @@ fn one_validator_decides_no_link_and_proves_that_a_move_is_new(ledgers: &Ledgers
 }
 
 fn a_copy_on_another_shard_is_neither_added_nor_bought(ledgers: &Ledgers) {
-    let (market, [one, two]) = (&ledgers.market, [1, 2].map(|at| ledgers.url(at)));
+    let market = &ledgers.market;
+    let [one, two] = [1, 2].map(|at| ledgers.url(at));
     let signed =
         market.save("gold.json", &format!("asset create --data {{}} --dry-run --url {one}"));
     let id = text(&serde_json::from_str(&signed).unwrap(), "id").to_owned();
@@ -259,7 +264,8 @@ fn members_close_a_class_on_all_shards_and_freeze_a_link_twice() {
     let ledgers = Ledgers::start_with(4, "trade-motions", 2);
     ledgers.link(0, 1, "--as-first-shard");
     ledgers.link(1, 0, "--as-shard");
-    let (market, first) = (&ledgers.market, ledgers.url(1));
+    let market = &ledgers.market;
+    let first = ledgers.url(1);
     market.run(&format!("class create fake --unique b --unique a --key b --url {first}"));
     let create = |serial| {
         format!(
@@ -302,7 +308,8 @@ fn members_close_a_class_on_all_shards_and_freeze_a_link_twice() {
 #[test]
 fn a_move_names_its_unit_and_a_freeze_misses_no_shard() {
     let ledgers = Ledgers::start_with(5, "trade-units", 3);
-    let (market, south) = (&ledgers.market, ledgers.url(1));
+    let market = &ledgers.market;
+    let south = ledgers.url(1);
     ledgers.link(0, 1, "--no-cap");
     ledgers.link(1, 0, "--no-cap");
     market.run("class create eur --decimals 2");
@@ -312,8 +319,8 @@ fn a_move_names_its_unit_and_a_freeze_misses_no_shard() {
         market.says("asset move eur 12.50 --to-ledger s1 --to b").contains("shows this as 1250")
     );
     assert!(market.says("link show s1 --asset eur").contains("went out 12.50"));
-    let (home, lock) =
-        (&ledgers.federation(0).nodes[0], market.run("asset move eur 1 --to-ledger s1 --to b"));
+    let home = &ledgers.federation(0).nodes[0];
+    let lock = market.run("asset move eur 1 --to-ledger s1 --to b");
     let (_, report) =
         home.asks(home.api, &format!("/api/v2/moves/{}", text(&lock, "move_id"))).unwrap();
     assert!(report.contains(r#""decimals":2"#), "{report}");

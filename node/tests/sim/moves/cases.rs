@@ -106,7 +106,8 @@ impl Ledger {
 
 #[test]
 fn a_link_needs_a_quorum_and_keeps_its_name_and_role() {
-    let ([mut a, b], c) = (linked(false, None), Ledger::new(2, 1));
+    let [mut a, b] = linked(false, None);
+    let c = Ledger::new(2, 1);
     for (link, code) in [
         (a.as_link(1), "LINK_MISMATCH"),
         (b.as_link(1), "LINK_NUMBER"),
@@ -124,7 +125,8 @@ fn a_link_needs_a_quorum_and_keeps_its_name_and_role() {
         assert_eq!(a.decide(&election), [code; 4], "{link:?}");
     }
     let link = c.as_link(1);
-    let (first, again) = (a.election(&link), a.election(&link));
+    let first = a.election(&link);
+    let again = a.election(&link);
     let [stranger, misplaced] = a.sign(false, |it, _| [it.vote(&link), it.elect(&link, 0)]);
     assert_eq!(
         a.decide(&[
@@ -209,8 +211,10 @@ fn neighbours_in_a_block_share_their_paths() {
     let assets: Vec<_> = (1..=8).map(|amount| a.make(plain(amount))).collect();
     let locks: Vec<_> = assets.iter().map(|it| a.lock_of(*it, &b, 1).sign().bytes).collect();
     a.commit(&locks);
-    let (evidence, empty) = (a.last(), Evidence { notices: Vec::new(), ..a.last() });
-    let (encoded, start) = (evidence.encode(), empty.encode().len());
+    let evidence = a.last();
+    let empty = Evidence { notices: Vec::new(), ..a.last() };
+    let encoded = evidence.encode();
+    let start = empty.encode().len();
     let alone: usize = evidence.notices.iter().map(|it| it.size()).sum();
     assert_eq!(encoded.len() - start, alone - 10 * 32, "10 of 24 hashes are left out");
     for at in start..encoded.len() {
@@ -307,7 +311,8 @@ fn shares_return_from_a_ledger_without_a_link_and_over_a_closed_one() {
 #[test]
 fn old_proofs_count_for_nothing_when_validators_recur_or_a_link_reopens() {
     let [mut a, mut b] = linked(false, None);
-    let (asset, first) = (a.make(plain(10)), b.link(a.chain()));
+    let asset = a.make(plain(10));
+    let first = b.link(a.chain());
     a.change_power();
     a.change_power();
     b.follow(&a);
@@ -403,7 +408,8 @@ fn a_move_whose_shares_came_home_holds_up_no_refund_over_a_closed_link() {
 
 #[test]
 fn no_asset_escapes_its_rules_over_a_link_and_vouchers_only_go_home() {
-    let ([mut a, mut b], c) = (linked(false, None), Ledger::new(2, 1));
+    let [mut a, mut b] = linked(false, None);
+    let c = Ledger::new(2, 1);
     a.make(class("strict", 1, json!({"metadata_schema": true})));
     a.make(class("free", 1, json!({})));
     assert_eq!(b.force(a.last()), ["LINK_MISMATCH"]);
@@ -438,10 +444,8 @@ fn an_erased_lock_or_arrival_proves_the_same() {
         let (output, _) = ledger.outputs(target.asset())[0];
         let mut data = json!({"ground": "issuer", "targets": [{"transaction": target.id(), "asset": target.asset()}]});
         let erasure = ledger.make(declaration(Declares::Erasure, data.clone()));
-        let (mark, block) = (
-            Mark { erasure, height: ledger.tip.height, time_ms: ledger.tip.time_ms },
-            &mut ledger.blocks[at].0,
-        );
+        let mark = Mark { erasure, height: ledger.tip.height, time_ms: ledger.tip.time_ms };
+        let block = &mut ledger.blocks[at].0;
         assert!(block.erase(block.header.transactions - 1, mark).unwrap());
         data["ground"] = "owner".into();
         data["targets"][0]["outputs"] =

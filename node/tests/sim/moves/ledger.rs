@@ -130,9 +130,10 @@ impl Ledger {
     }
 
     fn append(&mut self, body: Vec<Arc<[u8]>>, recovers: bool) -> Vec<&'static str> {
-        let (candidates, height) = (execution::candidates(&body, |_| None), self.tip.height.next());
-        let (voters, electorate) =
-            (Arc::clone(self.federation.set()), self.federation.electorate());
+        let candidates = execution::candidates(&body, |_| None);
+        let height = self.tip.height.next();
+        let voters = Arc::clone(self.federation.set());
+        let electorate = self.federation.electorate();
         let time_ms = if recovers { self.tip.time_ms + 1 } else { self.now_ms() };
         let Ok(done) = execution::execute_at(
             |it| self.view(it),
@@ -142,11 +143,10 @@ impl Ledger {
             &candidates,
         );
         let committed = execution::committed(&candidates, &done.outcomes);
-        let (next, link) = match recovers {
-            true => {
-                self.federation.recovered(height, committed).map(|it| (it.0, Some(it.1))).unwrap()
-            }
-            false => self.federation.after(height, committed),
+        let (next, link) = if recovers {
+            self.federation.recovered(height, committed).map(|it| (it.0, Some(it.1))).unwrap()
+        } else {
+            self.federation.after(height, committed)
         };
         let header = seal_with(link, (&self.tip, self.tip.order), (&candidates, &done), 0, time_ms);
         let mut changes = done.changes;
@@ -180,7 +180,8 @@ impl Ledger {
     }
 
     fn certify(&self, header: &Header, voters: &ValidatorSet) -> Certificate {
-        let (height, block) = (header.height, header.id());
+        let height = header.height;
+        let block = header.id();
         let vote = vote_sign_bytes(&header.chain, VoteKind::Precommit, height, 0, Some(block));
         let key =
             |it: &Validator| if is_recovery(header) { it.member_key } else { it.consensus_key };
@@ -212,14 +213,16 @@ impl Ledger {
 
     /// The first `count` members replace their consensus keys, in an ordinary block or by a recovery.
     pub(crate) fn replace_keys(&mut self, count: usize, recovers: bool) {
-        let (record, height, mut body) =
-            (Arc::clone(self.federation.record()), self.tip.height, Vec::new());
+        let record = Arc::clone(self.federation.record());
+        let height = self.tip.height;
+        let mut body = Vec::new();
         for member in &self.members()[..count] {
             self.drawn += 1;
             let new = key(self.drawn);
-            body.extend(match recovers {
-                true => record.registration_for_recovery(&new.public(), height, &**member),
-                false => record.registration(&new.public(), height, &**member),
+            body.extend(if recovers {
+                record.registration_for_recovery(&new.public(), height, &**member)
+            } else {
+                record.registration(&new.public(), height, &**member)
             });
             self.keys.insert(new.public(), Arc::new(new));
         }
@@ -228,7 +231,8 @@ impl Ledger {
 
     /// Elects another power for the first validator. A second call restores the set.
     pub(crate) fn change_power(&mut self) {
-        let (members, set) = (self.members(), Arc::clone(self.federation.set()));
+        let members = self.members();
+        let set = Arc::clone(self.federation.set());
         let mut change = self.federation.record().members().next().unwrap();
         change.validator.power ^= 1;
         let seed = self.tip.height.to_string();
@@ -249,8 +253,8 @@ impl Ledger {
         sign: impl FnOnce(&Author<'_>, &Self) -> T,
     ) -> T {
         self.drawn += 1;
-        let (stranger, validator) =
-            (key(self.drawn), self.federation.set().validators()[0].consensus_key);
+        let stranger = key(self.drawn);
+        let validator = self.federation.set().validators()[0].consensus_key;
         let key = if reserved { &*self.keys[&validator] } else { &stranger };
         sign(&Author { chain: self.chain(), key, salt: stranger.public().0, reserved }, self)
     }
@@ -275,7 +279,8 @@ impl Ledger {
 
     /// The votes of the smallest quorum for a link, then its declaration.
     pub(crate) fn election(&mut self, link: &Link) -> Vec<Vec<u8>> {
-        let (members, count) = (self.members(), self.read(|it, view| it.link_count(view)));
+        let members = self.members();
+        let count = self.read(|it, view| it.link_count(view));
         self.sign(false, |author, _| {
             let votes = members[..=members.len() * 2 / 3]
                 .iter()
@@ -310,7 +315,8 @@ impl Ledger {
         evidence: &[Evidence],
         [reserved, is_retry]: [bool; 2],
     ) -> Plan {
-        let (link, attempt) = (self.link(other), Attempt { now_ms: self.now_ms(), is_retry });
+        let link = self.link(other);
+        let attempt = Attempt { now_ms: self.now_ms(), is_retry };
         self.sign(reserved, |author, own| {
             own.read(|it, _| author.carry(&link, evidence, it, attempt))
         })
@@ -355,7 +361,8 @@ impl Ledger {
 
     /// Continues with a hash that is computed from the rows, as a node does that joins from a snapshot.
     pub(crate) fn restart(&mut self) {
-        let (mut outputs, mut past) = (StateHash::default(), RowSum::default());
+        let mut outputs = StateHash::default();
+        let mut past = RowSum::default();
         for (at, state) in &self.rows {
             match state {
                 OutputState::Unspent(row) => outputs.add(at, row),
@@ -366,7 +373,8 @@ impl Ledger {
         for (Block { header, body, outcomes, .. }, _) in &self.blocks {
             let all = (0..).zip(body).zip(outcomes);
             for ((index, bytes), _) in all.filter(|(_, it)| **it == Outcome::Committed) {
-                let (it, place) = (parsed(bytes), Place { height: header.height, index });
+                let it = parsed(bytes);
+                let place = Place { height: header.height, index };
                 past.add_committed(&it.id(), place, it.asset() == it.id());
                 let is_stored = |(key, value): &(OutputReference, TransactionId)| {
                     self.rows[key] == OutputState::Spent(*value)

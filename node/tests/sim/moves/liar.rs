@@ -36,9 +36,10 @@ impl World {
     }
 
     fn pay_unproven(&mut self) -> Option<Vec<Vec<u8>>> {
-        let record = match self.random.permille(700) {
-            true => self.recent(|it| &it.here.locks)?,
-            false => self.invented()?,
+        let record = if self.random.permille(700) {
+            self.recent(|it| &it.here.locks)?
+        } else {
+            self.invented()?
         };
         Some(vec![pay(&mut self.here.ledger, record, None)])
     }
@@ -123,8 +124,8 @@ impl World {
 
 /// The delivery of one notice and its payout, whether or not they are due.
 pub(super) fn act_on(ledger: &mut Ledger, evidence: Evidence) -> Vec<Vec<u8>> {
-    let (link, notice) =
-        (ledger.link(evidence.block.header.chain), evidence.notices[0].notice.clone());
+    let link = ledger.link(evidence.block.header.chain);
+    let notice = evidence.notices[0].notice.clone();
     let settles = match &notice {
         Notice::Arrived(it) if !it.counted => {
             vec![ledger.tallies(it.to, it.asset_on(it.from)).next(Direction::Out, false, it.amount)]
@@ -140,7 +141,8 @@ pub(super) fn act_on(ledger: &mut Ledger, evidence: Evidence) -> Vec<Vec<u8>> {
 
 /// An arrival that drops the class, or a refund.
 pub(super) fn pay(ledger: &mut Ledger, record: Move, delivery: Option<TransactionId>) -> Vec<u8> {
-    let (asset, arrives) = (record.asset_on(ledger.chain()), record.to == ledger.chain());
+    let asset = record.asset_on(ledger.chain());
+    let arrives = record.to == ledger.chain();
     let mut tallies = ledger.tallies(if arrives { record.from } else { record.to }, asset);
     let first = arrives && !record.goes_home() && tallies.total(Direction::In) == 0;
     let tally =

@@ -64,7 +64,8 @@ impl Dispute {
             assert!(stranger.ends_with("_VOTER") && *vote == OK, "{codes:?}");
         }
         let fork = self.there.clone().fork();
-        let (result, mut block) = (self.result(motion), self.resist(motion));
+        let result = self.result(motion);
+        let mut block = self.resist(motion);
         if let Motion::FreezeLink { chain, .. } = motion {
             let link = self.here.link(*chain);
             let proof = self.here.sign(false, |it, _| it.prove(&link, &fork));

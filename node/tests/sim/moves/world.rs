@@ -60,7 +60,8 @@ impl World {
             let mut ledger = Ledger::new(number, 4);
             let mut asset = Draft::create(&owner(), json!({"of": number})).to(&owner(), SUPPLY / 5);
             asset.outputs = vec![asset.outputs[0].clone(); 5];
-            let (asset, cap) = (asset.sign(), random.pick(&[None, None, Some(60), Some(300)]));
+            let asset = asset.sign();
+            let cap = random.pick(&[None, None, Some(60), Some(300)]);
             ledger.commit(&[asset.bytes]);
             Side { ledger, asset: asset.id, cap, pending: Vec::new(), locks: Vec::new() }
         });
@@ -98,7 +99,8 @@ impl World {
     }
 
     fn lock(&mut self) {
-        let (Side { ledger, asset, pending, .. }, to) = (&mut self.here, self.there.ledger.chain());
+        let Side { ledger, asset, pending, .. } = &mut self.here;
+        let to = self.there.ledger.chain();
         let outputs =
             [*asset, voucher_id(to, self.there.asset)].map(|it| ledger.outputs(it)).concat();
         let (at, amount) = self.random.pick(&outputs);
@@ -109,7 +111,8 @@ impl World {
 
     /// An honest carrier, which has seen only the last `blocks` with notices.
     fn carry(&mut self, blocks: usize) {
-        let (Side { ledger, pending, .. }, other) = (&mut self.here, &self.there.ledger);
+        let Side { ledger, pending, .. } = &mut self.here;
+        let other = &self.there.ledger;
         let mut batch = ledger.advances(other);
         if batch.is_empty() {
             let seen = &other.evidence[other.evidence.len().saturating_sub(blocks)..];
@@ -125,7 +128,9 @@ impl World {
         let open = |side: &Side| -> Vec<_> {
             side.locks.iter().filter(|it| side.ledger.state_of(it).is_open()).cloned().collect()
         };
-        let (own, others, ledger) = (open(&self.here), open(&self.there), &mut self.here.ledger);
+        let own = open(&self.here);
+        let others = open(&self.there);
+        let ledger = &mut self.here.ledger;
         let answers =
             others.iter().filter_map(|it| answer(it, ledger.state_of(it), ledger.now_ms()));
         let notices: Vec<_> = answers.chain(own.into_iter().map(Notice::Locked)).collect();

@@ -121,7 +121,8 @@ impl Node {
     }
 
     pub(super) fn act(&mut self, action: Action, scene: &mut Scene<'_>) {
-        let (from, life) = (self.me, self.life);
+        let from = self.me;
+        let life = self.life;
         let is_liar = scene.invariants.byzantine == Some(from);
         match action {
             Action::Note(to, note) => {
@@ -134,9 +135,10 @@ impl Node {
             }
             Action::Batch(to, batch) | Action::WantedBatch(to, batch) => {
                 let to = self.roster.node(to);
-                match is_liar {
-                    true => byzantine::send_batch([from, to], batch, scene.network),
-                    false => scene.network.send(from, to, Event::Batch { to, from, batch }),
+                if is_liar {
+                    byzantine::send_batch([from, to], batch, scene.network)
+                } else {
+                    scene.network.send(from, to, Event::Batch { to, from, batch })
                 }
             }
             Action::Check(batch) => {
@@ -182,7 +184,8 @@ impl Node {
     /// Forgets the batches that a stored block has, or that are too old.
     pub(super) fn forget_batches(&mut self, block: &Block) {
         let Some(process) = &mut self.process else { return };
-        let (height, body) = (block.header.height, block.body.iter().collect::<HashSet<_>>());
+        let height = block.header.height;
+        let body = block.body.iter().collect::<HashSet<_>>();
         let has_erased = |bytes: &[u8]| {
             block.marks().any(|(index, mark)| {
                 cairn_ledger::erasure::erased_form(bytes, &block.outcomes[index as usize], mark)

@@ -26,7 +26,9 @@ impl Node {
         clock.set(scene.network.now_ms, scene.network.unix_ms(self.me));
         chain.host().power.lock().set_faults(&scene.network.faults);
         let result = call(chain);
-        let (is_over, deadline, host) = (chain.is_over(), chain.next_deadline(), chain.host());
+        let is_over = chain.is_over();
+        let deadline = chain.next_deadline();
+        let host = chain.host();
         let is_off = {
             let power = host.power.lock();
             self.stored = power.stored;
@@ -63,7 +65,8 @@ impl Node {
     }
 
     fn pass_on(&mut self, output: Output, scene: &mut Scene<'_>) {
-        let (by, life) = (self.me, self.life);
+        let by = self.me;
+        let life = self.life;
         self.write_diary("out", &output, scene);
         match output {
             Output::Durable(signature) => _ = self.durable.insert(signature),
@@ -75,7 +78,8 @@ impl Node {
             }
             Output::Direct(action) => self.act(action, scene),
             Output::BodyWanted(from, header) => {
-                let (of, header) = (self.roster.node(from), *header);
+                let of = self.roster.node(from);
+                let header = *header;
                 scene.network.send(by, of, Event::BodyWanted { of, by, life, header });
             }
             Output::BlocksWanted(from, height) => {

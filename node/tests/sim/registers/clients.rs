@@ -65,7 +65,8 @@ impl Client<'_> {
         match self.random.below(100) {
             0..5 => self.version(Kind::Car),
             5..7 => {
-                let (kind, about) = (self.random.pick(&Kind::ALL), About::Key(ISSUER));
+                let kind = self.random.pick(&Kind::ALL);
+                let about = About::Key(ISSUER);
                 let number = self.seen.next_freeze(kind, about);
                 Some(vec![(
                     authority(self.seen.version(kind)),
@@ -79,7 +80,8 @@ impl Client<'_> {
             42..47 => {
                 // The custodian does not look whether the parcel is retired.
                 let (&id, &(_, signer)) = self.choose(self.seen.custody.iter())?;
-                let (number, custodian) = (self.seen.next_handover(id), self.owner());
+                let number = self.seen.next_handover(id);
+                let custodian = self.owner();
                 Some(vec![(signer, Deed::Handover { id, number, custodian, owned_in: None })])
             }
             _ => {
@@ -91,7 +93,8 @@ impl Client<'_> {
 
     /// The next version of a class. On protocol 5 a liar leaves out the authority.
     fn version(&mut self, kind: Kind) -> Request {
-        let (current, is_living) = (self.seen.version(kind), self.seen.is_living);
+        let current = self.seen.version(kind);
+        let is_living = self.seen.is_living;
         let consent = (is_living && self.random.permille(600)).then(|| authority(current));
         let deed = Deed::Version { kind, version: current + 1, is_living, consent };
         (current < LAST_VERSION).then(|| vec![(ISSUER, deed)])
@@ -124,7 +127,8 @@ impl Client<'_> {
         if !seen.is_living {
             return (owner, Deed::Transfer(transfer));
         }
-        let (own, current) = (transfer.asset.version, seen.version(Kind::Car));
+        let own = transfer.asset.version;
+        let current = seen.version(Kind::Car);
         let has_editors = seen.has_editors(&transfer.asset);
         if !self.random.permille(if has_editors { 100 } else { 400 }) {
             transfer.named = current;
@@ -168,8 +172,10 @@ impl Client<'_> {
         let fitting = outputs.iter().filter(|(_, (id, it))| fits(&assets[id], it.owner));
         let (&at, &(id, shares)) = self.choose(fitting)?;
         let party = self.random.pick(&shares.owner.parties());
-        let (inputs, outputs) = (vec![(at, shares)], vec![Shares::of(party, shares.amount)]);
-        let (asset, end) = (assets[&id], End::Stays);
+        let inputs = vec![(at, shares)];
+        let outputs = vec![Shares::of(party, shares.amount)];
+        let asset = assets[&id];
+        let end = End::Stays;
         let (act, revision, is_edit, acceptance, is_reversal) = Default::default();
         let named = asset.version;
         Some((
@@ -204,7 +210,8 @@ impl Client<'_> {
 
     /// Sometimes adds another input of the signer, which may be an escrow.
     fn merge(&mut self, signer: Party, transfer: &mut Transfer) {
-        let (seen, first) = (self.seen, transfer.inputs[0].0);
+        let seen = self.seen;
+        let first = transfer.inputs[0].0;
         let others = seen.outputs.iter().filter(|(at, (id, it))| {
             **at != first && *id == transfer.id && it.owner.parties().contains(&signer)
         });
@@ -219,7 +226,8 @@ impl Client<'_> {
     /// A transfer to a key or into escrow, or a retirement.
     fn payment(&mut self, kinds: &[Kind]) -> Option<Draft> {
         let (party, mut transfer) = self.take_of(kinds)?;
-        let (signer, receiver) = (if self.lies() { self.owner() } else { party }, self.owner());
+        let signer = if self.lies() { self.owner() } else { party };
+        let receiver = self.owner();
         self.merge(signer, &mut transfer);
         let until = self.seen.time_ms + 250 * self.random.below(16);
         let owner = match self.random.below(10) {
@@ -252,7 +260,8 @@ impl Client<'_> {
     fn act(&mut self) -> Request {
         let (party, mut transfer) = self.take_of(&Kind::ALL)?;
         let Transfer { id, asset, .. } = transfer;
-        let (is_withdrawal, other) = (self.random.permille(400), self.owner());
+        let is_withdrawal = self.random.permille(400);
+        let other = self.owner();
         transfer.act = Some(if is_withdrawal { Power::Withdraw } else { Power::Reassign });
         if is_withdrawal {
             transfer.end = End::Retired;
@@ -300,7 +309,8 @@ impl Client<'_> {
 
     pub(super) fn create(&mut self, kind: Kind) -> Draft {
         let amount = if kind.has_one_share() { 1 + u64::from(self.lies()) } else { 100 };
-        let (to, weight) = (Shares::of(self.owner(), amount), self.random.below(40));
+        let to = Shares::of(self.owner(), amount);
+        let weight = self.random.below(40);
         let revision = (kind == Kind::Car).then(|| {
             let plate = self.plate();
             self.revision(None, plate)
@@ -314,7 +324,8 @@ impl Client<'_> {
     fn issue(&mut self) -> Request {
         let (_, Transfer { id, asset: Asset { kind, .. }, .. }) =
             self.take_of(&[Kind::Coin, Kind::Ticket])?;
-        let (version, to) = (self.seen.version(kind), Shares::of(self.owner(), 10));
+        let version = self.seen.version(kind);
+        let to = Shares::of(self.owner(), 10);
         Some(vec![(ISSUER, Deed::Issue { id, kind, version, to })])
     }
 
@@ -327,9 +338,11 @@ impl Client<'_> {
         let parents: Vec<_> = wholes.iter().map(|(_, it)| it.id).collect();
         let gain = u64::from(self.random.permille(300));
         let all = wholes.iter().map(|(_, it)| it.asset.weight).sum::<u64>() + gain;
-        let (first, to) = (self.random.below(all + 1), Shares::of(wholes[0].0, 1));
+        let first = self.random.below(all + 1);
+        let to = Shares::of(wholes[0].0, 1);
         let parts = [first, all - first].map(|weight| {
-            let (asset, parents) = (self.asset(Kind::Stone, weight), parents.clone());
+            let asset = self.asset(Kind::Stone, weight);
+            let parents = parents.clone();
             (ISSUER, Deed::Create { asset, to, parents, revision: None })
         });
         let retire = |(party, it)| (party, Deed::Transfer(Transfer { end: End::Retired, ..it }));
@@ -343,7 +356,8 @@ impl Client<'_> {
             Some((_, custodian)) if self.random.permille(500) => (*custodian, None),
             _ => (party, Some(transaction)),
         };
-        let (number, custodian) = (self.number(self.seen.next_handover(id)), self.owner());
+        let number = self.number(self.seen.next_handover(id));
+        let custodian = self.owner();
         Some(vec![(self.signer(entitled), Deed::Handover { id, number, custodian, owned_in })])
     }
 

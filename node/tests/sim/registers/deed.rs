@@ -296,7 +296,8 @@ impl Asset {
 
 impl Transfer {
     fn prepare(&self, signer: Party, mut terms: Value, other: ChainId, salt: u64) -> Prepared {
-        let (Asset { kind, version, home, .. }, mut metadata) = (self.asset, json!({}));
+        let Asset { kind, version, home, .. } = self.asset;
+        let mut metadata = json!({});
         match self.end {
             End::Stays => {}
             End::Retired => terms["retire"] = json!(0),

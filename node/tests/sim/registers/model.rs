@@ -286,7 +286,8 @@ impl Model {
     /// What protocol 5 demands of the transfer of a record.
     fn against_change(&self, signer: Party, transfer: &Transfer) -> Vec<(Objection, bool)> {
         let Transfer { id, outputs, act, revision, named, is_edit, acceptance, .. } = transfer;
-        let (asset, current) = (&self.assets[id], self.version(Kind::Car));
+        let asset = &self.assets[id];
+        let current = self.version(Kind::Car);
         let needs_editor = self.has_editors(asset) && act.is_none();
         let may_keep = !needs_editor && *named <= asset.version;
         let is_editor = current >= EDITORS_FROM && editors(current).contains(&signer);
@@ -373,7 +374,8 @@ impl Model {
 
     fn against_revision(&self, intent: &Intent, request: &[Intent]) -> Vec<(Objection, bool)> {
         let Some(revision) = intent.deed.revision() else { return Vec::new() };
-        let (record, plate) = (intent.deed.transfer().map(|it| it.id), revision.plate());
+        let record = intent.deed.transfer().map(|it| it.id);
+        let plate = revision.plate();
         let releases = |holder: &TransactionId| {
             let mut members = request.iter().filter_map(|it| it.deed.transfer());
             members.any(|it| it.id == *holder && it.revision.is_some_and(|it| it.plate() != plate))

@@ -252,7 +252,8 @@ impl World {
             Deed::Create { to, .. } => _ = self.supply.insert(intent.id, to.amount),
             Deed::Issue { id, to, .. } => *self.supply.get_mut(id).unwrap() += to.amount,
             Deed::Transfer(Transfer { id, asset, outputs, end, revision, .. }) => {
-                let (home, first) = (asset.home.unwrap_or(*id), outputs[0]);
+                let home = asset.home.unwrap_or(*id);
+                let first = outputs[0];
                 if let Some(document) = revision.and_then(|it| it.document) {
                     let updates = self.updates.entry(*id).or_default();
                     *updates += 1;
@@ -261,7 +262,8 @@ impl World {
                 if *end == End::Retired {
                     *self.supply.get_mut(&home).unwrap() -= first.amount;
                 } else if *end != End::Stays {
-                    let (asset, refund) = (*asset, Shares::of(intent.signer, first.amount));
+                    let asset = *asset;
+                    let refund = Shares::of(intent.signer, first.amount);
                     self.moves.insert(intent.id, Move { home, asset, arrival: first, refund });
                     let voucher = self.id_on(1, home);
                     self.shards[1].model.awaited.insert(voucher, asset.kind);
@@ -287,10 +289,12 @@ impl World {
         let Some(record) = committed.payout().map(|it| &it.record) else { return };
         let Move { home, asset, arrival, refund } =
             self.moves.remove(&record.lock).expect("a move is paid once");
-        let (id, Shard { ledger, model, .. }) = (self.id_on(at, home), &mut self.shards[at]);
-        let (shares, event) = match record.to == ledger.chain() {
-            true => (arrival, ["return", "arrival"][at]),
-            false => (refund, "move-refunded"),
+        let id = self.id_on(at, home);
+        let Shard { ledger, model, .. } = &mut self.shards[at];
+        let (shares, event) = if record.to == ledger.chain() {
+            (arrival, ["return", "arrival"][at])
+        } else {
+            (refund, "move-refunded")
         };
         model.awaited.remove(&id);
         model.assets.entry(id).or_insert(Asset { home: Some(home), ..asset });
@@ -367,7 +371,8 @@ impl World {
 
 /// What a committed member of a request is, in the state before it.
 fn events(model: &Model, intent: &Intent, request: &[Intent]) -> Vec<&'static str> {
-    let (revision, is_group) = (intent.deed.revision(), request.len() > 1);
+    let revision = intent.deed.revision();
+    let is_group = request.len() > 1;
     let takes = |it: &Intent| it.deed.revision().is_some_and(|it| it.claim > 1);
     let mut all = match &intent.deed {
         Deed::Version { .. } => vec![("version", true)],
@@ -386,8 +391,8 @@ fn events(model: &Model, intent: &Intent, request: &[Intent]) -> Vec<&'static st
             let is_escrow = |it: &Shares| matches!(it.owner, Owner::Escrow { .. });
             let is_expired = model.is_expired(&it.asset);
             let is_stopped = is_expired || model.has_frozen_input(it);
-            let (is_plain, is_retired) =
-                (it.act.is_none() && revision.is_none(), it.end == End::Retired);
+            let is_plain = it.act.is_none() && revision.is_none();
+            let is_retired = it.end == End::Retired;
             let is_refund = is_refund(intent.signer, it);
             vec![
                 ("transfer", is_plain),

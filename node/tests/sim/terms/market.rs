@@ -56,7 +56,8 @@ impl Market {
     /// The next batch of the clients, and that of the liar.
     pub(crate) fn next(&mut self, model: &mut Model, random: &mut Random) -> [Body; 2] {
         self.seen_ms = Some(model.time_ms);
-        let (mut honest, mut lies) = (Vec::new(), Vec::new());
+        let mut honest = Vec::new();
+        let mut lies = Vec::new();
         let mut trader = Trader { model, random };
         for _ in 0..7 {
             let request = trader.request();
@@ -146,7 +147,8 @@ impl Trader<'_> {
     }
 
     fn group(&mut self) -> Request {
-        let (mut members, until) = (Vec::<Draft>::new(), self.deadline());
+        let mut members = Vec::<Draft>::new();
+        let until = self.deadline();
         for _ in 0..self.random.pick(&[2, 2, 2, 3, 4]) {
             let member = match self.random.below(12) {
                 0 => members.last().cloned(),
@@ -219,12 +221,14 @@ impl Trader<'_> {
         let serial = format!("{}{}", self.random.pick(&["s", "S", " s"]), self.random.below(12));
         let data = json!({"serial": serial, "weight": self.random.below(40)});
         let name = self.random.pick(&["stone", "energy"]);
-        let (draft, is_plain) = (self.of_class(name, data), self.random.permille(250));
+        let draft = self.of_class(name, data);
+        let is_plain = self.random.permille(250);
         draft.with(|terms| _ = terms.class.take_if(|_| is_plain))
     }
 
     fn issue(&mut self) -> Option<Draft> {
-        let (model, is_any) = (self.model, self.errs());
+        let model = self.model;
+        let is_any = self.errs();
         let assets = model.assets.iter().filter(|(_, it)| is_any || it.terms.class.is_some());
         let (asset, origin) = self.choose(assets)?;
         let class = origin.terms.class.as_ref().filter(|_| !is_any);
@@ -255,7 +259,9 @@ impl Trader<'_> {
 
     /// Pays, retires or puts in escrow a part of an output. `is_wanted` also gets the terms of its asset.
     fn transfer(&mut self, is_wanted: fn(&Holding, &Terms) -> bool) -> Option<Draft> {
-        let (model, is_gone, is_any) = (self.model, self.errs(), self.errs());
+        let model = self.model;
+        let is_gone = self.errs();
+        let is_any = self.errs();
         let (at, input) = self.choose(model.outputs.iter().filter(|(_, it)| {
             it.gone.is_some() == is_gone
                 && (is_any || is_wanted(it, &model.assets[&it.asset].terms))
@@ -272,7 +278,8 @@ impl Trader<'_> {
         match self.random.below(3) {
             0 => draft.terms.retire = Some(0),
             1 if draft.keys().contains(&signer.public()) => {
-                let (receiver, until) = (receiver.public(), self.deadline());
+                let receiver = receiver.public();
+                let until = self.deadline();
                 let mut parties = [signer.public(), receiver];
                 parties.sort_unstable();
                 draft.outputs[0].condition = Condition::all_of(&parties);
@@ -285,7 +292,8 @@ impl Trader<'_> {
 
     /// A block that is dated back has exactly the first of these deadlines.
     fn deadline(&mut self) -> u64 {
-        let (last_ms, now_ms) = (self.model.time_ms, self.model.now_ms.max(self.model.time_ms));
+        let last_ms = self.model.time_ms;
+        let now_ms = self.model.now_ms.max(self.model.time_ms);
         match self.random.below(8) {
             0 => last_ms + self.random.pick(&[1, 2, 3]),
             1..5 => now_ms + self.random.below(8_000),

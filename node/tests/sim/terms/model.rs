@@ -164,7 +164,8 @@ impl Model {
         let members = &rest[..group.len()];
         let retiring = members.iter().filter(|it| it.draft.terms.retire.is_some());
         let retired: Vec<_> = retiring.map(|it| it.draft.spends.unwrap().0).collect();
-        let (mut inputs, mut serials) = (HashSet::new(), HashSet::new());
+        let mut inputs = HashSet::new();
+        let mut serials = HashSet::new();
         let judge = |member: &Rc<Intent>| {
             let draft = &member.draft;
             let in_group = those([
@@ -202,7 +203,8 @@ impl Model {
     }
 
     fn judge_transfer(&self, draft: &Draft, input: &Holding) -> Codes {
-        let (keys, origin) = (draft.keys(), &self.assets[&input.asset].terms);
+        let keys = draft.keys();
+        let origin = &self.assets[&input.asset].terms;
         let ownership = match input.escrow {
             _ if keys == input.owners => None,
             Some(it) if keys == [it.receiver] => {
@@ -253,7 +255,8 @@ impl Model {
     }
 
     fn judge_class(&self, draft: &Draft) -> Codes {
-        let (new, makers) = (&draft.data, &self.policy["class_makers"]);
+        let new = &draft.data;
+        let makers = &self.policy["class_makers"];
         match (self.class(new["name"].as_str().unwrap()), new["version"] == 1) {
             (None, true) => {
                 those([(!makers.is_null() && !is_signed_by(draft, makers), "CLASS_MAKER")])
@@ -270,7 +273,8 @@ impl Model {
 
     fn judge_policy(&self, draft: &Draft, is_vote: bool) -> Codes {
         let votes = self.votes.iter().filter(|(policy, _)| *policy == draft.data);
-        let (voters, signer): (Vec<_>, _) = (votes.map(|it| it.1).collect(), draft.keys()[0]);
+        let voters: Vec<_> = votes.map(|it| it.1).collect();
+        let signer = draft.keys()[0];
         those([
             (draft.data["number"] != number(&self.policy["number"]) + 1, "POLICY_NUMBER"),
             (
@@ -288,7 +292,8 @@ impl Model {
             assert!(codes.is_empty(), "{id} is committed in spite of {codes:?}");
             return self.commit(intent);
         };
-        let (code, is_committed) = (why.code(), self.bodies.contains_key(body));
+        let code = why.code();
+        let is_committed = self.bodies.contains_key(body);
         assert!(!(code == "EXPIRED" && is_committed), "{id} is EXPIRED after its commit");
         assert!(
             codes.contains(&code) || !self.compares_codes,
@@ -332,7 +337,8 @@ impl Model {
             None => *circulating += total(draft),
         }
         for (index, share) in (0..).zip(&draft.outputs) {
-            let (amount, owners) = (share.amount, share.condition.keys());
+            let amount = share.amount;
+            let owners = share.condition.keys();
             let escrow = terms.escrow.iter().find(|it| it.output == index).copied();
             let gone = (terms.retire == Some(index)).then_some("OUTPUT_RETIRED");
             *circulating -= gone.map_or(0, |_| u128::from(amount));
@@ -342,7 +348,8 @@ impl Model {
     }
 
     fn kind(&self, draft: &Draft) -> &'static str {
-        let (terms, input) = (&draft.terms, draft.spends.map(|(_, at)| &self.outputs[&at]));
+        let terms = &draft.terms;
+        let input = draft.spends.map(|(_, at)| &self.outputs[&at]);
         let escrow = input.and_then(|it| it.escrow);
         let is_class = terms.declares == Some(Declares::Class);
         those([

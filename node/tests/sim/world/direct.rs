@@ -130,7 +130,8 @@ impl World {
 
     /// Without transactions the chain comes to rest, also if those of a height were lost in a crash.
     pub(super) fn come_to_rest(&mut self) {
-        let (end, liar) = (self.network.now_ms + HEALED_MS, self.invariants.byzantine);
+        let end = self.network.now_ms + HEALED_MS;
+        let liar = self.invariants.byzantine;
         let is_busy =
             |node: &Node| Some(node.me) != liar && (node.has_work() || node.is_deciding());
         while self.nodes.iter().any(is_busy) || !self.all_are_at_the_top() {

@@ -77,7 +77,8 @@ impl World {
         let first = self.nodes[0].blocks_from(Height(1), 1).remove(0);
         let mut executor = Executor::new(store.clone(), FederationTip::founded(&genesis));
         let federation = executor.commit_synced(&first).unwrap().federation;
-        let (turns, height) = (Turns::of(&first.header), Height(2));
+        let turns = Turns::of(&first.header);
+        let height = Height(2);
         let liar = turns.proposers(genesis.set(), height)[0];
         let (nodes, mut scene) = self.scene();
         nodes[usize::from(liar)].crash(&mut scene);
@@ -126,7 +127,8 @@ fn run(seed: u64, planted: Planted) {
     world.run_until(|it| it.invariants.height() > Height(1) && is_at_rest(it));
     assert_eq!(world.invariants.committed.len(), 1, "a block with too many steps was decided");
 
-    let (honest, before) = ((liar + 1) % 4, world.invariants.height());
+    let honest = (liar + 1) % 4;
+    let before = world.invariants.height();
     let flood = world.expensive(10..10 + 4 * FITTING);
     for transaction in &flood {
         world.send_batch(liar, vec![Arc::clone(transaction)]);

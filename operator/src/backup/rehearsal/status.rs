@@ -27,7 +27,8 @@ pub fn rehearsal_status(
     rehearsal: &LedgerRestoreRehearsal,
     refused: &RefusedWrites,
 ) -> LedgerRestoreRehearsalStatus {
-    let (spec, before) = (&rehearsal.spec, rehearsal.status.clone().unwrap_or_default());
+    let spec = &rehearsal.spec;
+    let before = rehearsal.status.clone().unwrap_or_default();
     let single = single_job_name(rehearsal);
     let counts = |job: &String| single.as_ref().is_none_or(|single| single == job);
     let jobs = jobs_of(state, rehearsal).map(|job| JobProgress::of(state, job, &before.conditions));

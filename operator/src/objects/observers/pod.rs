@@ -24,7 +24,8 @@ use crate::{
 };
 
 pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
-    let (spec, name) = (&checked.spec, &checked.name);
+    let spec = &checked.spec;
+    let name = &checked.name;
     let sinks = SinkSetup::of(&observers.sinks);
     // These fields default to those of the spec in the same way as a validator's.
     let settings = ValidatorSpec {
@@ -80,7 +81,8 @@ fn pod_field(path: &str) -> ObjectFieldSelector {
 }
 
 fn volumes(checked: &Checked, observers: &ObserversSpec, sinks: &SinkSetup) -> Vec<MountedVolume> {
-    let (name, key) = (&checked.name, &observers.key_secret);
+    let name = &checked.name;
+    let key = &observers.key_secret;
     // `cairn.toml` comes from the pod's own annotation, so a pod that is not updated yet keeps its configuration.
     let field_ref = Some(pod_field(&format!("metadata.annotations['{ANNOTATION_CONFIG}']")));
     let items =

@@ -77,7 +77,8 @@ impl SinkSetup {
     }
 
     fn add_webhook(&mut self, sink: &WebhookSink) {
-        let (mut texts, mut files) = (Vec::new(), Vec::new());
+        let mut texts = Vec::new();
+        let mut files = Vec::new();
         for WebhookHeader { name, value, value_secret } in &sink.headers {
             texts.extend(value.as_ref().map(|value| format!("{name}={value}")));
             files.extend(self.file(value_secret.as_ref()).map(|path| format!("{name}={path}")));

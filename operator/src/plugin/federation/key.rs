@@ -51,7 +51,8 @@ pub(super) fn provide(
     place: &SecretKeyRef,
     file: &FoundingFile,
 ) -> Result<(), String> {
-    let (path, writer) = (path(run), run.own.writer);
+    let path = path(run);
+    let writer = run.own.writer;
     let saved = read_saved(run)?;
     // People who deploy through Git may not read Secrets. `compare` checks the key of the pod later.
     let stored = if writer.print { None } else { read_stored(run, place)? };
@@ -60,7 +61,8 @@ pub(super) fn provide(
     {
         return Err(differs(run, &format!("the Secret {}", place.name)));
     }
-    let (is_saved, is_stored) = (saved.is_some(), stored.is_some());
+    let is_saved = saved.is_some();
+    let is_stored = stored.is_some();
     let key = saved.or(stored).unwrap_or_else(cairn_keys::generate);
     if file.validators().get(&run.validator).is_some_and(|it| it.member_key != key.public()) {
         return Err(format!(

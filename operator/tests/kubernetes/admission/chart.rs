@@ -13,7 +13,8 @@ fn rendered(values: &[&str]) -> Value {
 
 #[test]
 fn the_chart_renders_the_crd_and_keeps_it_when_uninstalled() {
-    let (chart, ours) = (rendered(&[]), crd::crd());
+    let chart = rendered(&[]);
+    let ours = crd::crd();
     let hash = &chart["metadata"]["annotations"][crd::ANNOTATION_SCHEMA];
     assert_eq!(chart["metadata"]["annotations"]["helm.sh/resource-policy"], "keep");
     assert_eq!(

@@ -188,7 +188,8 @@ fn a_rendered_manifest_changes_only_the_validators_whose_values_have_changed() {
         let command = ["-n", NAMESPACE, "patch", "bcc/rendered", "--type=json", "-p"];
         servers.kubectl(&[&command[..], &[&patch.to_string()]].concat()).unwrap();
     };
-    let (unrelated, client_side) = ("--set=spec.retention.age=2m", "--server-side=false");
+    let unrelated = "--set=spec.retention.age=2m";
+    let client_side = "--server-side=false";
     let secret = json!({ "name": "dave-2", "key": "member.key" });
     let erin = json!({ "name": "erin" });
     apply("--set=preset=dev", client_side).unwrap();

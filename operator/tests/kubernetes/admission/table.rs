@@ -332,7 +332,8 @@ async fn lists_have_a_maximum_length() {
             .collect();
         json!({ "federation": { "members": members } }).to_string()
     };
-    let (most, more) = (federation(126), federation(127));
+    let most = federation(126);
+    let more = federation(127);
     hold(&api, &[("a chain has 128", &most, &more, "at most 128 together")]).await;
 }
 
@@ -395,7 +396,8 @@ async fn fields_of_an_existing_chain_are_immutable() {
 #[tokio::test]
 async fn a_chain_id_may_be_added_if_it_matches_the_chain() {
     let api = clusters_in("admission-pin").await;
-    let (ours, other) = ("ab".repeat(32), "cd".repeat(32));
+    let ours = "ab".repeat(32);
+    let other = "cd".repeat(32);
     let pin = |id: &str| cluster("demo", &format!("chain: {{chainId: {id}}}"));
     api.create(&PostParams::default(), &object(cluster("demo", "{}"))).await.unwrap();
     assert_eq!(may_become(&api, pin(&other)).await, Ok(()), "before the genesis any id is as good");
@@ -481,7 +483,8 @@ fn every_field_is_explained() {
 
 #[test]
 fn kubectl_scale_without_observers_says_how_validators_are_added() {
-    let (servers, place) = (installed(), "admission-scale");
+    let servers = installed();
+    let place = "admission-scale";
     namespace(servers, place);
     let ledger = cluster("demo", "validators: [{name: a, memberKeySecret: {name: k, key: a}}]");
     servers.kubectl_with(&["-n", place, "create", "-f", "-"], &ledger.to_string()).unwrap();

@@ -41,7 +41,8 @@ fn is_accepted(object: &Value) -> Result<String, String> {
 
 #[test]
 fn the_ledger_of_the_example_reaches_this_tikv_with_an_allowed_certificate() {
-    let (cluster, certificates) = (tidb_cluster(), example("tikv-production/certificates.yaml"));
+    let cluster = tidb_cluster();
+    let certificates = example("tikv-production/certificates.yaml");
     let ledger =
         example("tikv.yaml").into_iter().find(|it| it["kind"] == "BlockchainCluster").unwrap();
     let tikv: crd::TikvSpec = serde_json::from_value(ledger["spec"]["tikv"].clone()).unwrap();

@@ -105,7 +105,8 @@ fn the_examples_for_production_keep_member_keys_in_secrets() {
 
 #[test]
 fn a_released_ledger_keeps_its_spec_and_the_keys_on_its_volumes() {
-    let (release, chart) = (Release("released-ledger"), folder("cairn-cluster"));
+    let release = Release("released-ledger");
+    let chart = folder("cairn-cluster");
     release.apply(&released("cairn-cluster"), EXISTING_TIKV).unwrap();
     let spec = release.get("bcc/demo")["spec"].take();
     for values in ["--reuse-values", EXISTING_TIKV] {
@@ -123,7 +124,8 @@ fn a_released_ledger_keeps_its_spec_and_the_keys_on_its_volumes() {
 
 #[test]
 fn a_released_tikv_is_upgraded_and_keeps_its_one_pd_and_its_clients() {
-    let (release, chart) = (Release("released-tikv"), folder("cairn-tikv"));
+    let release = Release("released-tikv");
+    let chart = folder("cairn-tikv");
     release.apply(&released("cairn-tikv"), "--reset-values").unwrap();
     release.create_claim("data-demo-pd-0");
     for values in ["--reuse-values", "--reset-values"] {
@@ -137,7 +139,8 @@ fn a_released_tikv_is_upgraded_and_keeps_its_one_pd_and_its_clients() {
 
 #[test]
 fn an_upgrade_does_not_remove_the_tikv_that_a_ledger_uses() {
-    let (release, chart) = (Release("own-tikv"), folder("cairn-cluster"));
+    let release = Release("own-tikv");
+    let chart = folder("cairn-cluster");
     release.apply(&chart, "--set=tikv.enabled=true").unwrap();
     assert_eq!(release.keys("bcc/demo").len(), 4);
     let refusal = release.apply(&chart, "--set=spec.retention.age=30d").unwrap_err();
@@ -160,7 +163,8 @@ fn an_upgrade_does_not_remove_the_tikv_that_a_ledger_uses() {
 
 #[test]
 fn no_upgrade_or_uninstallation_replaces_the_secret_of_a_gateway() {
-    let (release, chart) = (Release("gateway"), folder("cairn-cluster"));
+    let release = Release("gateway");
+    let chart = folder("cairn-cluster");
     let kubectl = |words: &[&str]| installed().kubectl(&[words, &["-n", release.0]].concat());
     release.apply(&released("cairn-cluster"), "--reset-values").unwrap();
     kubectl(&["create", "secret", "generic", "secret", "--from-literal=gateway.secret=1"]).unwrap();

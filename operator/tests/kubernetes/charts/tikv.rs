@@ -34,7 +34,8 @@ fn a_store_fits_its_volume_its_memory_and_a_usual_limit_of_open_files() {
     let objects = objects("cairn-tikv", &[]);
     let config = find(&objects, "ConfigMap", "demo-tikv")["data"]["tikv.toml"].as_str().unwrap();
     let config: Value = toml::from_str(config).unwrap();
-    let (set, rocksdb) = (&find(&objects, "StatefulSet", "demo-tikv")["spec"], &config["rocksdb"]);
+    let set = &find(&objects, "StatefulSet", "demo-tikv")["spec"];
+    let rocksdb = &config["rocksdb"];
 
     let volume = &set["volumeClaimTemplates"][0]["spec"]["resources"]["requests"]["storage"];
     // A placeholder file takes a fifth of the reserve once more.

@@ -30,7 +30,8 @@ fn a_new_member_gets_raft_and_no_upgrade_changes_the_order_by_itself() {
 
 #[test]
 fn an_upgrade_keeps_a_patched_order_until_the_values_change_theirs() {
-    let (release, chart) = (Release("order-patched"), folder("cairn-cluster"));
+    let release = Release("order-patched");
+    let chart = folder("cairn-cluster");
     let order_after = |values: &str| {
         release.helm(&["upgrade", "demo", &chart, "--reuse-values", values]).unwrap();
         release.get("bcc/demo")["spec"]["order"]["type"].take()

@@ -172,7 +172,9 @@ impl Chain {
 
     /// Whether the handshake of `from` succeeds at `to`.
     fn accepts(&self, to: &Process, from: &Process) -> bool {
-        let (here, there, view) = (&to.environment, &from.environment, self.view(to));
+        let here = &to.environment;
+        let there = &from.environment;
+        let view = self.view(to);
         let is_it = |it: &Validator| it.member_key == from.member_key;
         (here.namespace == there.namespace || here.is_open && there.is_open)
             && (view.set().validators().iter().any(is_it)
@@ -254,7 +256,8 @@ impl Chain {
     }
 
     fn registration(&self, process: &Process) -> Option<Parsed> {
-        let (key, member) = (&process.consensus_key, &self.private_keys[&process.member_key]);
+        let key = &process.consensus_key;
+        let member = &self.private_keys[&process.member_key];
         if self.signs(process) || self.tip().is_retired(key) {
             return None;
         }
@@ -311,9 +314,11 @@ impl Chain {
 
     /// Proposes the first change that the rules allow.
     fn propose(&mut self, process: &Process, changes: &[Member]) -> Result<Option<Parsed>, String> {
-        let (seed, mut refused) = (self.proposals.len().to_string(), None);
+        let seed = self.proposals.len().to_string();
+        let mut refused = None;
         for change in changes {
-            let (set, member) = (self.tip().set(), &self.private_keys[&process.member_key]);
+            let set = self.tip().set();
+            let member = &self.private_keys[&process.member_key];
             let proposal = build::proposal(change, &seed, (set.chain(), set.validators()), member);
             let proposal = parsed(proposal.unwrap());
             let why = match self.tip().change(&proposal) {

@@ -76,8 +76,8 @@ fn run(seed: u64) {
             random_edit(&mut world, &mut random);
         }
         earlier.push(world.specs());
-        let (rounds, agree) =
-            (random.pick(&[0, 1, 2, 3, 4, 5, 7, 40, 40, 40]), random.pick(&[true, false]));
+        let rounds = random.pick(&[0, 1, 2, 3, 4, 5, 7, 40, 40, 40]);
+        let agree = random.pick(&[true, false]);
         world.history.push(format!("{rounds} rounds"));
         for _ in 0..rounds {
             if !(world.round() | (agree && world.agree())) {

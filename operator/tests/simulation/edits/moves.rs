@@ -92,7 +92,8 @@ fn a_genesis_that_comes_after_the_pod_is_compared_unless_the_member_returns() {
     let chain = world.chain.tip().set().chain().to_string();
     let other = world.chain.new_key();
     replace(&mut world, "a3", "a4");
-    let (consensus, member) = (founder.consensus_key, founder.member_key);
+    let consensus = founder.consensus_key;
+    let member = founder.member_key;
     #[rustfmt::skip]
     let table = [ // its keys, another consensus key of a1, declared as a return, published
         ([other, member],     false, false, false, "a replaced consensus key"),

@@ -203,7 +203,8 @@ impl World {
             all.map(|it| (it.pods.clone(), it.reports.clone(), it.refused.clone())).collect()
         };
         self.publish();
-        let (before, mut wrote) = (seen(self), false);
+        let before = seen(self);
+        let mut wrote = false;
         for organisation in &mut self.organisations {
             wrote |= organisation.run_operator();
             organisation.run_kubelet(&mut self.chain);
@@ -297,7 +298,8 @@ impl World {
 
     fn founder(&mut self, name: &str, source: KeySource) -> Validator {
         let in_secret = self.add(name, source).map(|it| self.owner(name).secrets[&it.name]);
-        let (consensus_key, on_volume) = (self.chain.new_key(), self.chain.new_key());
+        let consensus_key = self.chain.new_key();
+        let on_volume = self.chain.new_key();
         let member_key = in_secret.is_none().then_some(on_volume);
         let volume = Volume { consensus_key: Some(consensus_key), member_key, record: 0 };
         self.owner(name).volumes.insert(name.to_owned(), volume);

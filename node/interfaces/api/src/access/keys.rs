@@ -66,7 +66,8 @@ impl Keys {
     pub(super) fn open(file: &Path) -> Result<Arc<Self>, String> {
         let watcher = Watcher::of(vec![file.to_owned()]);
         let owners = parse(&read(file)?).map_err(in_file(file))?;
-        let (known, owners) = (RwLock::new(owners.clone()), RwLock::new(owners));
+        let known = RwLock::new(owners.clone());
+        let owners = RwLock::new(owners);
         let keys = Arc::new(Self { file: file.to_owned(), owners, known });
         watcher.follow(&keys, Self::reload);
         Ok(keys)
@@ -100,7 +101,8 @@ impl Keys {
                 let Rights { read, write } = known.rights;
                 let rights =
                     Rights { read: read && owner.rights.read, write: write && owner.rights.write };
-                let (requests, transactions) = (known.requests, known.transactions);
+                let requests = known.requests;
+                let transactions = known.transactions;
                 *owner =
                     Arc::new(Owner { name: owner.name.clone(), rights, requests, transactions });
             }
@@ -184,7 +186,8 @@ fn readable_part(file: &Path) -> io::Result<String> {
 /// Its lines stay together, because a key without `rights` has all of them. A new key gets all rights
 /// only from an inline table, from which no mistake can separate a field.
 fn valid_entries(text: &str, known: &Owners) -> Owners {
-    let (mut entries, mut table) = (BTreeMap::<&str, String>::new(), None);
+    let mut entries = BTreeMap::<&str, String>::new();
+    let mut table = None;
     for line in text.split_inclusive('\n') {
         let bare = line.trim_start_matches([' ', '\t', '[', '"', '\'']);
         let name = bare.split(|c: char| !c.is_ascii_alphanumeric() && c != '-' && c != '_').next();

@@ -219,7 +219,8 @@ impl Drop for RequestLog {
             return;
         }
         let client = self.address.map_or_else(String::new, |address| address.to_string());
-        let (transactions, height) = (transactions.load(Relaxed), height.load(Relaxed));
+        let transactions = transactions.load(Relaxed);
+        let height = height.load(Relaxed);
         tracing::info!(
             target: "cairn::access",
             method = self.method.as_str(),

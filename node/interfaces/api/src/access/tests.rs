@@ -176,7 +176,8 @@ fn invalid_tokens_are_rejected_with_a_reason() {
     let Signers { rsa, ec, other, .. } = &*SIGNERS;
     let by = |change: Value| token(ec, Algorithm::ES256, Some("ec"), change);
     let good = by(json!({}));
-    let (head, signature) = (good.split_once('.').unwrap().0, good.rsplit_once('.').unwrap().1);
+    let head = good.split_once('.').unwrap().0;
+    let signature = good.rsplit_once('.').unwrap().1;
     let more = base64url(claims(json!({"scope": "ledger:write"})).to_string().as_bytes());
     let modulus = published()["keys"][0]["n"].as_str().unwrap().to_owned();
     let secret = Signer::Secret(modulus.into_bytes());
@@ -187,10 +188,8 @@ fn invalid_tokens_are_rejected_with_a_reason() {
         encode(&header, &claims, ec)
     };
     let because = InvalidToken::Because;
-    let (unreadable, way) = (
-        because("the token cannot be read"),
-        because("the token's signature algorithm is not supported"),
-    );
+    let unreadable = because("the token cannot be read");
+    let way = because("the token's signature algorithm is not supported");
     let forgery = because("the token's signature is invalid");
     #[rustfmt::skip]
     let table = [
@@ -256,10 +255,12 @@ impl Local {
     async fn start(says_issuer: Option<&str>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let (keys, asked) = (Arc::new(Mutex::new(None::<Value>)), Arc::new(AtomicUsize::new(0)));
+        let keys = Arc::new(Mutex::new(None::<Value>));
+        let asked = Arc::new(AtomicUsize::new(0));
         let issuer = says_issuer.unwrap_or(&url);
         let document = json!({"issuer": issuer, "jwks_uri": format!("{url}/keys")});
-        let (shown, count) = (Arc::clone(&keys), Arc::clone(&asked));
+        let shown = Arc::clone(&keys);
+        let count = Arc::clone(&asked);
         let answer = async move || {
             count.fetch_add(1, Ordering::SeqCst);
             shown.lock().clone().map(Json).ok_or(axum::http::StatusCode::SERVICE_UNAVAILABLE)
@@ -295,7 +296,8 @@ const UNKNOWN: TokenRejection =
 #[tokio::test]
 async fn keys_are_cached_and_fetched_again_at_a_limited_rate() {
     let local = Local::start(None).await;
-    let (ec, other) = (&SIGNERS.ec, &SIGNERS.other);
+    let ec = &SIGNERS.ec;
+    let other = &SIGNERS.other;
     local.shows("first", ec);
     let issuer = Issuer::open(local.settings()).unwrap();
     // The first request waits for the first fetch.

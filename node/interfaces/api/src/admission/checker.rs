@@ -48,7 +48,8 @@ impl Checker {
 
     /// Checks the transactions of several requests against the state, and sends each request its results.
     fn answer(&self, requests: Vec<AdmissionRequest>, verdicts: Vec<Verdict>, seconds: f64) {
-        let (watch, count) = (Stopwatch::start(), verdicts.len());
+        let watch = Stopwatch::start();
+        let count = verdicts.len();
         let senders = requests
             .iter()
             .flat_map(|it| std::iter::repeat_n(it.client, it.items.as_slice().len()));

@@ -233,7 +233,8 @@ fn too_few_signatures(query: &Query, spender: &Parsed, input: usize) -> Option<F
     let condition = &made.outputs().get(usize::try_from(spent.index).ok()?)?.condition;
     let keys = condition.keys();
     let signers: BTreeSet<_> = spender.signers(input).filter(|key| keys.contains(key)).collect();
-    let (have, need) = (signers.len(), condition.signatures_needed());
+    let have = signers.len();
+    let need = condition.signatures_needed();
     // Without any of the required signatures, the reason is a wrong key.
     (0 < have && have < need).then_some(FaultDetail::TooFewSignatures { input, have, need })
 }

@@ -33,7 +33,9 @@ pub(super) async fn gather(
 ) -> Vec<AdmissionRequest> {
     let until = Instant::now() + (load.latency / PART_OF_LATENCY).min(WAIT_MAX);
     let enough = load.pending.div_ceil(PART_OF_PENDING);
-    let (mut requests, mut transactions, mut may_wait) = (Vec::new(), 0, true);
+    let mut requests = Vec::new();
+    let mut transactions = 0;
+    let mut may_wait = true;
     let mut next = Some(first);
     while let Some(request) = next {
         transactions += request.items.as_slice().len();
@@ -72,7 +74,8 @@ mod tests {
         for (pending, latency_ms, requests, count, waited_ms, why) in table {
             let (sender, mut queue) = mpsc::channel(requests.len());
             for &may_wait in requests {
-                let (items, reply) = (Items::One([0].into()), oneshot::channel().0);
+                let items = Items::One([0].into());
+                let reply = oneshot::channel().0;
                 let request = AdmissionRequest {
                     client: ClientId::Node,
                     items,

@@ -45,7 +45,8 @@ impl RequestQueue {
 
     /// Removes requests until they have the load `room`. Returns those of suspects, and the others.
     pub(super) fn take(&mut self, room: usize) -> (Vec<AdmissionRequest>, Vec<AdmissionRequest>) {
-        let (mut taken, before) = (Vec::new(), self.load);
+        let mut taken = Vec::new();
+        let before = self.load;
         while before - self.load < room
             && let Some(request) = self.ordered.pop()
         {
@@ -105,7 +106,8 @@ mod tests {
     /// A queue with lists of these clients and lengths.
     fn queue_of(lists: &[(ClientId, usize)]) -> RequestQueue {
         let requests = lists.iter().map(|&(client, count)| {
-            let (items, reply) = (Items::List(vec![[0].into(); count]), oneshot::channel().0);
+            let items = Items::List(vec![[0].into(); count]);
+            let reply = oneshot::channel().0;
             AdmissionRequest { client, items, earlier: Vec::new(), may_wait: false, reply }
         });
         let mut queue = RequestQueue::default();

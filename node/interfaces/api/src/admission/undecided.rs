@@ -93,9 +93,10 @@ fn assume_committed(view: &mut View, maker: &Admitted) {
     for (index, output) in (0..).zip(maker.outputs()) {
         let at = OutputReference { transaction: id, index };
         if let Some(state @ OutputState::Unknown) = view.outputs.get_mut(&at) {
-            *state = match maker.withdrawn() == Some(at) {
-                true => OutputState::Spent(id),
-                false => OutputState::Unspent(row_of(maker.asset(), output)),
+            *state = if maker.withdrawn() == Some(at) {
+                OutputState::Spent(id)
+            } else {
+                OutputState::Unspent(row_of(maker.asset(), output))
             };
         }
     }

@@ -150,7 +150,8 @@ pub fn is_circulating(
     as_of: Height,
 ) -> Result<Option<bool>, StoreError> {
     // The last transaction tells, unless it retires or locks all that it spends.
-    let (mut after, mut bytes) = (None, 0);
+    let mut after = None;
+    let mut bytes = 0;
     while bytes < PAGE_BYTES_MAX / 16 {
         let previous = Stretch { to: as_of, newest_first: true, after, most: 1 };
         let Some(place) = query.transactions_along(id, &previous)?.pop() else {
@@ -259,7 +260,8 @@ impl PageReader<'_> {
                 None => None,
             };
             let (amount, owners) = spent.unzip();
-            let (owners_before, fulfills) = (input.owners_before, input.fulfills);
+            let owners_before = input.owners_before;
+            let fulfills = input.fulfills;
             let owners = owners.unwrap_or_else(|| Owners::all_of(&owners_before));
             shown.push((StepInput { owners_before, fulfills, amount }, owners));
         }

@@ -26,7 +26,9 @@ pub fn of(
     movements: &[Movement],
     bytes_max: usize,
 ) -> Result<Vec<StatementEntry>, StoreError> {
-    let (mut entries, mut bytes, mut decimals) = (Vec::new(), 0, BTreeMap::new());
+    let mut entries = Vec::new();
+    let mut bytes = 0;
+    let mut decimals = BTreeMap::new();
     for movement in movements {
         if bytes > bytes_max {
             break;
@@ -68,8 +70,8 @@ pub fn of_balance(
     balance: Balance,
     as_of: Height,
 ) -> Result<BalanceEntry, StoreError> {
-    let (mut entry, rules) =
-        (BalanceEntry::from(balance), rules_of(query, balance.asset_id, as_of)?);
+    let mut entry = BalanceEntry::from(balance);
+    let rules = rules_of(query, balance.asset_id, as_of)?;
     entry.decimals = rules.decimals;
     if !rules.grants(Power::Freeze) && rules.expires_field.is_none() {
         return Ok(entry);
@@ -119,9 +121,10 @@ pub(crate) fn rules_of(
     asset: TransactionId,
     as_of: Height,
 ) -> Result<RegisterRules, StoreError> {
-    match query.history().rules().has_registers() {
-        true => query.accepted_rules(asset, as_of),
-        false => Ok(RegisterRules::default()),
+    if query.history().rules().has_registers() {
+        query.accepted_rules(asset, as_of)
+    } else {
+        Ok(RegisterRules::default())
     }
 }
 

@@ -50,7 +50,8 @@ impl<T> Prominent<T> {
         class_of: fn(&T) -> String,
         search: impl Fn(Search<'_>) -> Result<Option<Vec<T>>, E>,
     ) -> Result<Self, E> {
-        let (mut unseen, mut classes) = (format!("exists {path}"), Vec::new());
+        let mut unseen = format!("exists {path}");
+        let mut classes = Vec::new();
         let is_complete = loop {
             let found = search(Search { filter: &unseen, newest_first: false, most: 1 })?;
             let Some(mut found) = found else { break false };

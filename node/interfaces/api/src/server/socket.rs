@@ -70,7 +70,10 @@ impl Socket {
         slot: Arc<ConnectionSlot>,
         unread: oneshot::Sender<Wire>,
     ) -> Self {
-        let (head, waiting, answer, unread) = (None, None, Vec::new(), Some(unread));
+        let head = None;
+        let waiting = None;
+        let answer = Vec::new();
+        let unread = Some(unread);
         Self { wire: Some(wire), limits, head, waiting, answer, ended: false, unread, slot }
     }
 

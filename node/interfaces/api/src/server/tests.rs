@@ -357,7 +357,8 @@ async fn connect(
 
 #[tokio::test]
 async fn replacing_the_certificate_keeps_connections_open() {
-    let (mut shown, newer) = (Certificate::new("shown", "30"), Certificate::new("newer", "90"));
+    let mut shown = Certificate::new("shown", "30");
+    let newer = Certificate::new("newer", "90");
     let metrics = Arc::new(Metrics::new());
     let tls = Tls::open(shown.files.clone(), Arc::clone(&metrics)).unwrap();
     let ends = metrics.tls_certificate_expiry.get();
@@ -403,7 +404,8 @@ async fn silent_connections_use_little_memory() {
     let serving = Serving::plain(ServerLimits::default(), Arc::new(Metrics::new()));
     let slot = serving.slots.take().await;
     let peer = PeerAddress(stream.local_addr().unwrap());
-    let (stop, shutdown) = (watch::channel(false).1, ServerShutdown(None));
+    let stop = watch::channel(false).1;
+    let shutdown = ServerShutdown(None);
     let handler = ConnectionHandler { peer, slot, serving, stop, shutdown };
     let waiting = size_of_val(&handler.take(stream, Router::new()));
     assert!(waiting <= 2048, "{waiting} bytes for each connection that says nothing");

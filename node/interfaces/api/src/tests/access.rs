@@ -30,7 +30,8 @@ async fn keys_allow_only_their_rights() {
     let file = KeyFile::new("rights");
     let world = world(file.settings());
     let bearer = |key: &str| ("authorization", format!("Bearer {key}"));
-    let (reader, writer) = (bearer(&file.reader), bearer(&file.writer));
+    let reader = bearer(&file.reader);
+    let writer = bearer(&file.writer);
     let own = ("cairn-key", file.reader.clone());
     let wrong = bearer("cairn_nobody");
     let basic = ("authorization", "Basic YWxpY2U6c2VjcmV0".to_owned());

@@ -22,7 +22,8 @@ pub(super) fn sealed(text: &str) -> String {
     let last = text.rfind(r#""id":""#).unwrap() + 6;
     // A TRANSFER contains the asset's `id` before its own.
     let at = if text[..start].contains(r#""asset":{"#) { last } else { start };
-    let (head, tail) = (&text[..at - 1], &text[at + 65..]);
+    let head = &text[..at - 1];
+    let tail = &text[at + 65..];
     let id = TransactionId(Sha3_256::digest(format!("{head}null{tail}")).into());
     format!("{head}\"{id}\"{tail}")
 }
@@ -55,7 +56,9 @@ struct Chain {
 impl Chain {
     async fn new() -> Self {
         let world = World::new();
-        let (made, spent, contested) = (asset("made"), asset("spent"), asset("contested"));
+        let made = asset("made");
+        let spent = asset("spent");
+        let contested = asset("contested");
         let moved = given(&spent, 2);
         let owners = [key(1).public(), key(2).public()];
         let shared = create(&key(1), "shared", &[(&owners, 10)]);
@@ -213,7 +216,8 @@ async fn keys_conditions_and_amounts_that_are_none() {
 #[tokio::test]
 async fn transfers_that_the_state_does_not_allow() {
     let chain = Chain::new().await;
-    let (one, two) = (key(1), key(2));
+    let one = key(1);
+    let two = key(2);
     let to = [one.public()];
     let moves = |asset: &Signed, inputs: &[(&SigningKey, &Signed)], amount: u64| {
         let inputs: Vec<_> = inputs.iter().map(|(key, of)| (*key, of.output(0))).collect();

@@ -38,7 +38,9 @@ async fn elections_and_votes_are_accepted_and_read() {
     for one in [&election, &moved, &vote] {
         world.commit(one).await;
     }
-    let (a, b, c) = (text(&election), text(&moved), text(&vote));
+    let a = text(&election);
+    let b = text(&moved);
+    let c = text(&vote);
     let by = |rest: &str| format!("/api/v1/transactions?asset_id={}{rest}", election.id);
     let outputs = |of: &str| format!(r#"[{{"output_index":0,"transaction_id":"{of}"}}]"#);
     let box_key = PublicKey(election.id.0);
@@ -69,9 +71,10 @@ async fn elections_and_votes_are_accepted_and_read() {
 
 #[tokio::test]
 async fn a_vote_on_an_asset_that_is_no_election_is_found_as_a_transfer() {
-    let (world, made) = (World::new(), asset("a"));
-    let (spend, share) =
-        (Spend::of(key(1).public(), made.output(0)), Share::to(key(2).public(), 1));
+    let world = World::new();
+    let made = asset("a");
+    let spend = Spend::of(key(1).public(), made.output(0));
+    let share = Share::to(key(2).public(), 1);
     let vote = signed(build::vote(made.id, &[spend], &[share], &[&key(1)]).unwrap());
     world.commit(&made).await;
     world.commit(&vote).await;
@@ -86,7 +89,8 @@ async fn a_vote_on_an_asset_that_is_no_election_is_found_as_a_transfer() {
 async fn invalid_elections_have_the_messages_of_bigchaindb() {
     let world = World::new();
     let federation = &world.federation;
-    let (electorate, member) = (federation.electorate(), federation.member(0));
+    let electorate = federation.electorate();
+    let member = federation.member(0);
     let others = Federation::new(3).electorate();
     let election = federation.election(0, "two may say yes");
     world.commit(&election).await;

@@ -98,7 +98,10 @@ async fn the_access_log_has_the_number_of_transactions_and_the_height() {
         let all: Vec<_> = notes.iter().map(|note| text(&asset(note))).collect();
         format!("[{}]", all.join(","))
     };
-    let (none, one, two, three) = (json!(null), json!(1), json!(2), json!(3));
+    let none = json!(null);
+    let one = json!(1);
+    let two = json!(2);
+    let three = json!(3);
     #[rustfmt::skip]
     let table = [
         ("/api/v1/transactions?mode=commit",      text(&asset("a")),       &one,  &one,   "waited for"),
@@ -121,7 +124,9 @@ async fn the_access_log_has_the_number_of_transactions_and_the_height() {
 async fn debug_logs_record_admission_and_decision() {
     let (lines, _here) = listen("cairn::requests=debug");
     let world = World::new();
-    let (one, two, lost) = (asset("a"), asset("b"), asset("lost"));
+    let one = asset("a");
+    let two = asset("b");
+    let lost = asset("lost");
     let first = post(&world, "/api/v1/transactions?mode=commit", &[], text(&asset("before"))).await;
     assert_eq!(first.status, StatusCode::ACCEPTED);
     let already = lines.until("cairn::requests", 2).await.len();
@@ -183,7 +188,8 @@ async fn traces_contain_no_secrets() {
     let traces = follow(&receiver, 0.0);
     let world = World::traced(MempoolLimits::default(), logging(), Arc::clone(&traces));
     let diary = "private data";
-    let (made, listed) = (asset(diary), asset("listed"));
+    let made = asset(diary);
+    let listed = asset("listed");
     let unsigned = with_invalid_signature(&asset("unsigned"));
     let whole = ["receive", "check", "admit", "wait", "store"];
     #[rustfmt::skip]
@@ -198,7 +204,8 @@ async fn traces_contain_no_secrets() {
         ("v2/transactions",                text(&listed),                "joined",      "",                  "200", &["receive", "check"], "known already"),
     ];
     for (at, (path, body, outcome, code, status, steps, why)) in table.into_iter().enumerate() {
-        let (id, parent) = (format!("{:032x}", at + 1), "ab".repeat(8));
+        let id = format!("{:032x}", at + 1);
+        let parent = "ab".repeat(8);
         let headers = [
             ("traceparent", &*format!("00-{id}-{parent}-01")),
             ("x-request-id", &*format!("mine-{at}")),

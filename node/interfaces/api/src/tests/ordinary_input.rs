@@ -108,7 +108,8 @@ async fn bodies_may_be_compressed_and_have_a_byte_order_mark() {
 #[tokio::test]
 async fn an_item_that_is_no_transaction_is_refused_alone() {
     let world = World::new();
-    let (first, second) = (text(&asset("first")), text(&asset("second")));
+    let first = text(&asset("first"));
+    let second = text(&asset("second"));
     for (at, item) in ["null", "7", "\"text\"", "[[{}]]", "true", "{}"].into_iter().enumerate() {
         let list = format!("[{first},{item} , {second}]");
         let lines = format!("{first}\n{item}\n{second}");
@@ -179,7 +180,8 @@ async fn pasted_values_and_words_in_any_case_are_accepted() {
     let world = World::new();
     let made = asset("a");
     world.commit(&made).await;
-    let (id, key) = (made.id, key(1).public());
+    let id = made.id;
+    let key = key(1).public();
     #[rustfmt::skip]
     let table = [
         format!("/api/v2/transactions/%20{id}%0A"),
@@ -197,7 +199,8 @@ async fn pasted_values_and_words_in_any_case_are_accepted() {
 
 #[tokio::test]
 async fn a_list_of_outputs_is_complete_or_an_error() {
-    let (world, owner) = (World::new(), [key(1).public()]);
+    let world = World::new();
+    let owner = [key(1).public()];
     let path = format!("/api/v1/outputs?public_key={}", owner[0]);
     let most = vec![(&owner[..], 1); LIST_MAX];
     world.commit(&create(&key(1), "many", &most)).await;
@@ -210,7 +213,9 @@ async fn a_list_of_outputs_is_complete_or_an_error() {
 
 #[tokio::test]
 async fn a_list_of_transactions_is_complete_or_an_error() {
-    let (world, made, owner) = (World::new(), asset("passed on"), [key(1).public()]);
+    let world = World::new();
+    let made = asset("passed on");
+    let owner = [key(1).public()];
     world.commit(&made).await;
     let mut last = made.output(0);
     let mut pass_on = async |times| {
@@ -224,7 +229,8 @@ async fn a_list_of_transactions_is_complete_or_an_error() {
         let reply = world.get(&format!("/api/v1/transactions?asset_id={}{more}", made.id)).await;
         reply.json().as_array().map(Vec::len).ok_or(reply.status)
     };
-    let (most, transfers) = (LIST_MAX, "&operation=TRANSFER");
+    let most = LIST_MAX;
+    let transfers = "&operation=TRANSFER";
     pass_on(most).await;
     assert_eq!(length(transfers).await, Ok(most));
     assert_eq!(length("").await, Err(StatusCode::BAD_REQUEST));

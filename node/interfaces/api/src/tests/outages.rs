@@ -36,7 +36,8 @@ async fn a_write_without_a_quorum_is_answered_early_and_says_why() {
 
 #[tokio::test(start_paused = true)]
 async fn a_write_is_answered_early_when_the_quorum_is_lost_while_it_waits() {
-    let (world, begun) = (World::new(), tokio::time::Instant::now());
+    let world = World::new();
+    let begun = tokio::time::Instant::now();
     world.order.script.lock().has_no_leader = true;
     let write = world.post("/api/v2/transactions?wait=committed", text(&asset("a")));
     let (reply, ()) = tokio::join!(write, async {

@@ -173,7 +173,8 @@ async fn a_block_contains_committed_and_refused_transactions() {
     let block = story.json("/blocks/3").await;
     assert_eq!(block["header"]["height"], 3);
     assert_eq!(block["header"]["proposer"], "validator-000");
-    let (moved, refused) = (&story.moved, &story.refused);
+    let moved = &story.moved;
+    let refused = &story.refused;
     let parsed = |signed: &Signed| serde_json::from_slice::<Value>(&signed.bytes).unwrap();
     let reason = json!({
         "code": "DOUBLE_SPEND",

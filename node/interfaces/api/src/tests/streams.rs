@@ -36,7 +36,8 @@ impl Served {
     async fn start(streams: StreamLimits, limits: ServerLimits) -> Self {
         let world = World::streaming(streams);
         let stop = watch::Sender::new(false);
-        let (mut at, mut servers) = (Vec::new(), Vec::new());
+        let mut at = Vec::new();
+        let mut servers = Vec::new();
         for router in [world.router.clone(), world.api.events_router()] {
             let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
             at.push(listener.local_addr().unwrap());
@@ -154,7 +155,8 @@ async fn v1_streams_new_transactions_on_both_ports() {
     }
     served.decide(&[&made]);
     // One of them is refused, for which BigchainDB sends no event.
-    let (moved, again) = (given(&made, 2), given(&made, 3));
+    let moved = given(&made, 2);
+    let again = given(&made, 3);
     served.decide(&[&moved, &again, &asset("b")]);
     for socket in &mut sockets {
         assert_eq!(text_of(socket).await, frame(2, &made, &made));
@@ -431,7 +433,8 @@ async fn clients_that_do_not_read_are_disconnected_without_affecting_others() {
     let mut reads = served.socket(served.events, V1).await;
     let url = format!("ws://{}/api/v2/stream?refused=true&from=0", served.api);
     let (stuck, _) = client_async(url, narrow(served.api).await).await.unwrap();
-    let (mut reported, mut height) = (0, 0);
+    let mut reported = 0;
+    let mut height = 0;
     // Refused transactions are cheap to make, and streams include them on request.
     let nonsense = Signed { id: asset("a").id, bytes: Arc::from(&b"{"[..]) };
     let many = vec![&nonsense; 1000];

@@ -109,7 +109,8 @@ fn gem(colour: &str) -> Signed {
 
 #[tokio::test]
 async fn a_transaction_may_use_the_classes_and_assets_of_undecided_ones() {
-    let (class, stone) = (class(), gem("red"));
+    let class = class();
+    let stone = gem("red");
     let issue = json!({"class": {"name": "gem", "version": 1}, "issue": stone.id});
     let more = signed(creation(Value::Null, issue));
     let statement = signed(creation(json!({"grade": "D"}), json!({"about": {"asset": stone.id}})));
@@ -119,7 +120,8 @@ async fn a_transaction_may_use_the_classes_and_assets_of_undecided_ones() {
     let story = [&class, &stone, &more, &statement, &retired];
     assert_eq!(results(&world(), COMMIT, &story).await, ["committed"; 5]);
 
-    let (world, accept) = (world(), "/api/v2/transactions");
+    let world = world();
+    let accept = "/api/v2/transactions";
     world.api.mempool.set_order(None);
     for step in story {
         assert_eq!(results(&world, accept, &[step]).await, ["pending"]);
@@ -142,7 +144,8 @@ async fn a_broken_rule_names_its_field_at_admission_and_in_a_block() {
 
 #[tokio::test]
 async fn a_validator_that_may_be_behind_calls_no_class_target_or_vote_unknown() {
-    let (world, gem) = (world(), gem("red"));
+    let world = world();
+    let gem = gem("red");
     let [by_issuer, elected] = [Ground::Issuer, Ground::Election].map(|ground| {
         let erasure = Erasure::split(ground, vec![Target::new(gem.id, gem.id)], None).remove(0);
         signed(creation(erasure.to_json().parse().unwrap(), json!({"declares": "erasure"})))
@@ -173,7 +176,8 @@ async fn only_the_time_of_a_block_makes_a_transaction_expire() {
 
 #[tokio::test]
 async fn a_list_has_a_group_whole_or_none_of_it_is_taken() {
-    let (world, plain) = (world(), asset("plain"));
+    let world = world();
+    let plain = asset("plain");
     let [a, b] = group_of("pair", FAR);
     let until = json!({"until": FAR});
     let [c, unfunded] =
@@ -245,7 +249,8 @@ fn hashes_of(members: &[Signed]) -> String {
 #[tokio::test]
 async fn the_hashes_from_one_party_keep_false_members_out_of_the_whole_group() {
     for path in [V1, "/api/v2/transactions"] {
-        let (world, members) = (world(), group_of::<12>("twelve", FAR));
+        let world = world();
+        let members = group_of::<12>("twelve", FAR);
         for member in &members {
             let early = world.post(path, text(&impostor(member, 0))).await;
             assert_eq!(early.status, StatusCode::ACCEPTED);
@@ -266,7 +271,8 @@ async fn the_hashes_from_one_party_keep_false_members_out_of_the_whole_group() {
 
 #[tokio::test]
 async fn hashes_that_are_not_those_of_the_group_are_rejected_and_drop_no_member() {
-    let (world, members) = (world(), group_of::<2>("pair", FAR));
+    let world = world();
+    let members = group_of::<2>("pair", FAR);
     let [a, b] = &members;
     assert_eq!(world.post(V1, text(a)).await.status, StatusCode::ACCEPTED);
     let false_ones = [impostor(a, 0), impostor(b, 0)];
@@ -297,7 +303,8 @@ async fn too_many_false_members_from_the_same_client_leave_the_way_through_a_lis
 
 #[tokio::test]
 async fn a_pending_group_leaves_whole_until_a_block_has_it_whole() {
-    let (world, plain) = (world(), asset("plain"));
+    let world = world();
+    let plain = asset("plain");
     world.api.mempool.set_order(None);
     let [a, b] = group_of("pair", FAR);
     assert_eq!(results(&world, "/api/v2/transactions", &[&plain, &a, &b]).await, ["pending"; 3]);
@@ -313,8 +320,10 @@ async fn a_pending_group_leaves_whole_until_a_block_has_it_whole() {
 
 #[tokio::test]
 async fn only_an_expired_or_committed_transaction_is_certified_and_at_a_limited_rate() {
-    let (world, plain) = (world(), asset("plain"));
-    let ([expired, _], [open, _]) = (group_of("old", 500), group_of("open", FAR));
+    let world = world();
+    let plain = asset("plain");
+    let [expired, _] = group_of("old", 500);
+    let [open, _] = group_of("open", FAR);
     for live in [&plain, &open] {
         assert_eq!(world.post(CERTIFY, text(live)).await.json()["code"], "NOT_CERTIFIABLE");
     }
@@ -375,7 +384,8 @@ async fn erased_data_is_not_put_into_a_block_to_be_certified() {
     let [ann, bob] = ["Ann", "Bob"].map(|it| signed(creation(json!({"name": it}), json!({}))));
     let expired = signed(creation(json!({"name": "Cy"}), json!({"until": 500})));
     decide(&world, &[&ann, &bob, &expired]);
-    let (federation, chain) = (&world.federation, world.federation.genesis.chain());
+    let federation = &world.federation;
+    let chain = world.federation.genesis.chain();
     for id in [ann.id, expired.id] {
         let erasure = Erasure::split(Ground::Election, vec![Target::new(id, id)], None).remove(0);
         let votes = (0..3).map(|it| erasure.vote(chain, &federation.member(it)).unwrap());
@@ -395,8 +405,10 @@ async fn erased_data_is_not_put_into_a_block_to_be_certified() {
 
 #[tokio::test]
 async fn api_v1_lists_no_locked_output_under_the_key_of_its_receiver() {
-    let (world, other) = (world(), "ab".repeat(32));
-    let (federation, chain) = (&world.federation, world.federation.genesis.chain());
+    let world = world();
+    let other = "ab".repeat(32);
+    let federation = &world.federation;
+    let chain = world.federation.genesis.chain();
     let link = json!({
         "name": "other", "chain": other, "number": 1, "urls": [], "validators": other,
         "recoveries": other, "height": 0, "state": "open", "shard": false, "classes": false,
@@ -407,11 +419,13 @@ async fn api_v1_lists_no_locked_output_under_the_key_of_its_receiver() {
     };
     let mut story = Vec::from_iter((0..3).map(|it| declare(it, Declares::LinkVote, link.clone())));
     story.push(declare(0, Declares::Link, json!({"link": link, "index": 1})));
-    let (payer, shop) = (key(1).public(), key(2).public());
+    let payer = key(1).public();
+    let shop = key(2).public();
     let lock = json!({"move": {"to": other, "output": 0, "until": 600_000, "refund": payer}});
     let [paid, _locked, retired] = [json!({}), lock, json!({"retire": 0})].map(|terms| {
         let made = signed(creation(json!({"number": story.len()}), json!({})));
-        let (spends, shares) = ([Spend::of(payer, made.output(0))], [Share::to(shop, 1)]);
+        let spends = [Spend::of(payer, made.output(0))];
+        let shares = [Share::to(shop, 1)];
         let sent = signed(build::prepare(made.id, &metadata(terms), &spends, &shares).unwrap());
         let id = sent.id;
         story.extend([made, sent]);
@@ -436,7 +450,8 @@ async fn the_syntax_of_a_later_protocol_is_refused_only_by_a_validator_that_is_c
     let mut world = World::new();
     world.set_timeout(Duration::from_millis(20));
     let later = signed(creation(json!({"note": "later"}), json!({"until": FAR})));
-    let (sure, unsure) = ((400, "KEY_NAME"), (503, "NOT_CURRENT"));
+    let sure = (400, "KEY_NAME");
+    let unsure = (503, "NOT_CURRENT");
     let stands = world.api.query.height();
     #[rustfmt::skip]
     let table = [
@@ -481,7 +496,8 @@ fn slow(number: usize) -> Prepared {
 
 #[tokio::test]
 async fn an_expensive_list_is_admitted_in_several_turns_and_leaves_in_small_batches() {
-    let (world, class) = (world(), slow_class());
+    let world = world();
+    let class = slow_class();
     let assets = Vec::from_iter((0..6).map(|it| signed(slow(it))));
     let transfer = signed(spending(&assets[0], &assets[0], json!({})));
     let list = Vec::from_iter([&class].into_iter().chain(&assets).chain([&transfer]));

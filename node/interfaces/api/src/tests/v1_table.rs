@@ -55,7 +55,8 @@ fn odd() -> Signed {
         let end = bytes[start..].find('}').unwrap() + start + 1;
         bytes[start..end].to_owned()
     };
-    let (data, metadata) = (canonical("data"), canonical("metadata"));
+    let data = canonical("data");
+    let metadata = canonical("metadata");
     let respelled = bytes.replace(&data, DATA).replace(&metadata, METADATA);
     assert_ne!(respelled, bytes, "or the spelling proves nothing");
     Signed { id, bytes: respelled.into_bytes().into() }
@@ -104,7 +105,8 @@ impl Chain {
     /// Requests each path and compares the complete response.
     async fn answers(&self, table: &[(&str, u16, &str, &str)]) {
         for (path, status, body, why) in table {
-            let (path, body) = (self.fill(path), self.fill(body));
+            let path = self.fill(path);
+            let body = self.fill(body);
             let reply = self.world.get(&path).await;
             let reported = (reply.status.as_u16(), reply.text.as_str());
             assert_eq!(reported, (*status, body.as_str()), "{why}: {path}");

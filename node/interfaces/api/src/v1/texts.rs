@@ -57,7 +57,8 @@ async fn with_words(
     let search = Arc::clone(&api.search);
     let answer = api.read(move |query| {
         let At { height, found } = search.text(collection, &words, most)?;
-        let (mut text, mut is_complete) = (vec![b'['], found.is_complete);
+        let mut text = vec![b'['];
+        let mut is_complete = found.is_complete;
         for place in found.places {
             if text.len() >= ROWS_BYTES_MAX {
                 is_complete = false;

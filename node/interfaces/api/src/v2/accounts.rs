@@ -92,14 +92,17 @@ pub(super) async fn balances(
             AccountRequest::parse(&api, &uri, &["asset_id", "class", "include", "limit", "cursor"])
                 .await?;
         let with_holding = request.parameters.word("include", &[("holding", ())])?.is_some();
-        let (owner, asset) = (public_key("key", &key)?, request.asset(&api).await?);
+        let owner = public_key("key", &key)?;
+        let asset = request.asset(&api).await?;
         let class = request.class(&api).await?;
-        let (from, most) = (request.from.unwrap_or(0), request.most);
+        let from = request.from.unwrap_or(0);
+        let most = request.most;
         let listed = api.read_accounts(request.cutoff.as_of, move |accounts| {
             let Some(asset_id) = asset else { return accounts.balances(&owner, from, most) };
             Ok(Listed { items: vec![accounts.balance_row(&owner, asset_id)?], next: None })
         });
-        let (Listed { items, next }, height) = (listed.await?, request.cutoff.as_of);
+        let Listed { items, next } = listed.await?;
+        let height = request.cutoff.as_of;
         let entries = api.read(move |query| {
             let mut found = Vec::new();
             for row in items {
@@ -189,7 +192,8 @@ pub(super) async fn statement(
         let AccountRequest { mut cutoff, from, most, .. } = request;
         let newest_first =
             request.parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
-        let (owner, asset) = (public_key("key", &key)?, request.asset(&api).await?);
+        let owner = public_key("key", &key)?;
+        let asset = request.asset(&api).await?;
         let opening = request.opening_height(&api).await?;
         // Without a block in the period, the next one can still fall before its beginning.
         let has = |name| request.parameters.text(name).is_some();
@@ -240,8 +244,9 @@ pub(super) async fn escrows(
 ) -> Response {
     let answer = async {
         let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
-        let (party, from, most) =
-            (public_key("key", &key)?, request.from.unwrap_or(0), request.most);
+        let party = public_key("key", &key)?;
+        let from = request.from.unwrap_or(0);
+        let most = request.most;
         let listed =
             api.read_accounts(request.cutoff.as_of, move |it| it.escrows(&party, from, most));
         let Listed { items, next } = listed.await?;
@@ -275,7 +280,8 @@ pub(super) async fn holders(
     let answer = async {
         let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
         let asset = existing(&api, bare(&id).parse().map_err(|_| malformed_path())?).await?;
-        let (from, most) = (request.from.unwrap_or(0), request.most);
+        let from = request.from.unwrap_or(0);
+        let most = request.most;
         let listed =
             api.read_accounts(request.cutoff.as_of, move |it| it.holders(&asset, from, most));
         let Listed { items, next } = listed.await?;
@@ -328,10 +334,12 @@ impl AccountRequest {
     async fn parse(api: &Arc<Api>, uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
         let known = [known, &["as_of", "until"]].concat();
         let parameters = QueryParameters::ask(api, uri, &known).await?;
-        let (most, wanted) = (parameters.limit()?, parameters.height("as_of")?);
+        let most = parameters.limit()?;
+        let wanted = parameters.height("as_of")?;
         let path = uri.path().trim_end_matches('/');
         let scope = CursorScope::to(api.query.genesis().chain(), path, &parameters);
-        let (mut from, mut is_final) = (None, true);
+        let mut from = None;
+        let mut is_final = true;
         let height = match (Cursor::of(&parameters, &scope, wanted)?, dates(&parameters)?.1) {
             (Some(cursor), _) => {
                 let Some((next, [flag])) = cursor.mark.split_first_chunk() else {

@@ -189,6 +189,7 @@ fn mark_of(place: Place) -> Vec<u8> {
 fn place_of(mark: &[u8]) -> Result<Place, ApiError> {
     let (height, index) = mark.split_first_chunk().ok_or(ApiError::Cursor)?;
     let index = index.try_into().map_err(|_| ApiError::Cursor)?;
-    let (height, index) = (u64::from_be_bytes(*height), u32::from_be_bytes(index));
+    let height = u64::from_be_bytes(*height);
+    let index = u32::from_be_bytes(index);
     Ok(Place { height: Height(height), index })
 }

@@ -124,7 +124,8 @@ async fn take(
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
     let parameters = QueryParameters::of(request.uri(), &["wait", "certify", "checkpoint"])?;
-    let (wait, certified_from) = (wait_of(&parameters, api)?, certified_from(&parameters)?);
+    let wait = wait_of(&parameters, api)?;
+    let certified_from = certified_from(&parameters)?;
     let lines = is_lines(request.headers())?;
     let (head, body) = request.into_parts();
     let received = api.bodies.read(&head, body, BODY_BYTES_MAX).await?;
@@ -286,7 +287,8 @@ async fn take_many(
 /// Finds the admitted transactions that the mempool takes: of a group, all members or none. One that spends an output of
 /// a transaction that is not taken gets the same answer, because a block could only refuse it.
 fn for_mempool(api: &Api, checked: Vec<AdmissionResult>) -> Vec<Item> {
-    let (mut items, mut unit) = (Vec::with_capacity(checked.len()), Vec::new());
+    let mut items = Vec::with_capacity(checked.len());
+    let mut unit = Vec::new();
     let mut not_taken = HashMap::<TransactionId, ApiError>::new();
     for answer in checked {
         match answer {

@@ -78,7 +78,8 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         QueryParameters::ask(api, uri, &["order", "before", "after", "limit", "cursor"]).await?;
     let ascending = parameters.word("order", &[("asc", true), ("desc", false)])?.unwrap_or(false);
     let limit = parameters.limit()? as u64;
-    let (before, after) = (parameters.height("before")?, parameters.height("after")?);
+    let before = parameters.height("before")?;
+    let after = parameters.height("after")?;
     let scope = CursorScope::to(api.query.genesis().chain(), "/blocks", &parameters);
     let cursor = Cursor::of(&parameters, &scope, None)?;
     let as_of = match &cursor {
@@ -231,7 +232,8 @@ pub(super) async fn header(
 fn proven(block: &Block, query: &Query) -> ProvenHeader {
     let Block { header, certificate, .. } = block;
     let genesis: &Genesis = query.genesis();
-    let (round, id) = (certificate.round, Some(certificate.block));
+    let round = certificate.round;
+    let id = Some(certificate.block);
     let signed =
         vote_sign_bytes(&genesis.chain(), VoteKind::Precommit, certificate.height, round, id);
     let validators = query.validators_at(header.height);
@@ -240,9 +242,10 @@ fn proven(block: &Block, query: &Query) -> ProvenHeader {
         Some(SignatureFields {
             validator: validator.name.clone(),
             index: *index,
-            consensus_key: match is_recovery(header) {
-                true => validator.member_key,
-                false => validator.consensus_key,
+            consensus_key: if is_recovery(header) {
+                validator.member_key
+            } else {
+                validator.consensus_key
             },
             power: validator.power,
             signature: hex::encode(signature),

@@ -62,7 +62,8 @@ pub(super) async fn certify(
         }
     }
     api.certify_limit.take(1)?;
-    let (id, timeout) = (admitted.id(), api.settings.commit_timeout);
+    let id = admitted.id();
+    let timeout = api.settings.commit_timeout;
     submission.set_transactions(id, 1);
     let waiting = api.mempool.certify(submission.client, admitted, submission.transaction_trace());
     let decided = outcomes(api, vec![waiting.map_err(ApiError::Busy)?], timeout).await;

@@ -203,7 +203,8 @@ async fn look_up(
     asked: UniqueValues,
     former: Option<u32>,
 ) -> Result<Response, ApiError> {
-    let (UniqueValues { class, field, values }, height) = (asked, api.latest());
+    let UniqueValues { class, field, values } = asked;
+    let height = api.latest();
     let class =
         read_class(api, &class, None, height).await?.ok_or_else(|| unknown_class(&class))?;
     let unique = class.parse().map_err(|why| ApiError::Internal(why.to_string()))?.unique;

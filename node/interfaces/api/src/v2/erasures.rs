@@ -123,7 +123,8 @@ async fn unproven_page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> 
     let cursor = Cursor::of(&parameters, &scope, None)?;
     let as_of = cursor.as_ref().map_or(api.query.height(), |it| it.as_of);
     let after = cursor.map(|it| it.mark.try_into().map(TransactionId)).transpose();
-    let (after, most) = (after.map_err(|_| ApiError::Cursor)?, parameters.limit()?);
+    let after = after.map_err(|_| ApiError::Cursor)?;
+    let most = parameters.limit()?;
     let (eraser, _) = api.erasing.get().ok_or(ApiError::NotFound)?;
     eraser.reaches(as_of, UNPROVEN_WITHIN).await.map_err(ApiError::StoreUnavailable)?;
     eraser.check_marks_decided().map_err(ApiError::StoreUnavailable)?;
@@ -160,7 +161,8 @@ async fn status(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
     let challenge = parameters.read("challenge", "64 hexadecimal digits", |it| it.parse().ok())?;
     let challenge = challenge.unwrap_or(Hash([0; 32]));
     let id = bare(id).parse().map_err(|_| ApiError::NotFound)?;
-    let (chain, as_of) = (api.query.genesis().chain(), api.query.height());
+    let chain = api.query.genesis().chain();
+    let as_of = api.query.height();
     let (eraser, confirmers) = api.erasing(as_of).await?;
     let erasure = api.read(move |_| Ok(At { height: as_of, found: eraser.entry(&id)? })).await?;
     let erasure = erasure.found.ok_or(ApiError::NotFound)?;

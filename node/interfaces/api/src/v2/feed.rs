@@ -59,7 +59,8 @@ async fn page(api: &Arc<Api>, shutdown: &ServerShutdown, uri: &Uri) -> Result<Re
     let from = Height(within("from", 1, i64::MAX.cast_unsigned())?.unwrap_or(1));
     let wait = Duration::from_millis(within("wait_ms", 0, WAIT_MS_MAX)?.unwrap_or(0));
     let words = [("all", Wanted::All), ("changes", Wanted::Changes), ("none", Wanted::Nothing)];
-    let (to, wanted) = (parameters.height("to")?, parameters.word("blocks", &words)?);
+    let to = parameters.height("to")?;
+    let wanted = parameters.word("blocks", &words)?;
     tokio::select! {
         _ = api.query.reaches(from, wait.min(api.settings.access.settings().request_timeout / 2)) => {}
         () = shutdown.started() => {}

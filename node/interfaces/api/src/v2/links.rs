@@ -194,7 +194,8 @@ async fn page(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
 
 /// The integers of OpenAPI have a sign.
 fn has_valid_numbers(asked: &NoticeRequest) -> bool {
-    let (from, age_ms) = (asked.from.unwrap_or_default(), asked.open_for_ms.unwrap_or_default());
+    let from = asked.from.unwrap_or_default();
+    let age_ms = asked.open_for_ms.unwrap_or_default();
     let long = [asked.height.0, asked.open_from.0, from.0, age_ms, asked.wait_ms];
     let mut short = asked.classes.iter().flat_map(|it| it.versions.values().chain([&it.policy]));
     long.iter().all(|it| i64::try_from(*it).is_ok()) && short.all(|it| i32::try_from(*it).is_ok())
@@ -242,9 +243,10 @@ async fn carried(api: &Arc<Api>, name: &str, request: Request) -> Result<Respons
 
 async fn json_body(api: &Arc<Api>, request: Request) -> Result<Vec<u8>, ApiError> {
     QueryParameters::ask(api, request.uri(), &[]).await?;
-    match is_json(request.headers()) {
-        true => api.body(request, JSON_BYTES_MAX).await,
-        false => Err(ApiError::MediaTypeJson),
+    if is_json(request.headers()) {
+        api.body(request, JSON_BYTES_MAX).await
+    } else {
+        Err(ApiError::MediaTypeJson)
     }
 }
 

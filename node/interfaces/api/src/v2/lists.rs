@@ -137,7 +137,8 @@ impl List {
             certified::select(height)?;
         }
         let as_of = height;
-        let (api, narrow) = (Arc::clone(api), self.narrow);
+        let api = Arc::clone(api);
+        let narrow = self.narrow;
         let found = tokio::task::spawn_blocking(move || {
             let mut selection = criteria.at(&api.query, as_of)?;
             narrow(&api.query, &mut selection)?;
@@ -212,8 +213,10 @@ impl PageReader<'_> {
         finish: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError>,
     ) -> Result<String, ApiError> {
         let mut page = self.api.search.select(&selection)?.found;
-        let (mut items, mut bytes) = (Vec::with_capacity(page.rows.len()), 0);
-        let (mut last, mut rows) = (None, 0);
+        let mut items = Vec::with_capacity(page.rows.len());
+        let mut bytes = 0;
+        let mut last = None;
+        let mut rows = 0;
         for row in &page.rows {
             if bytes > PAGE_BYTES_MAX {
                 break;

@@ -49,7 +49,8 @@ async fn look_up(api: &Arc<Api>, request: Request) -> Result<Response, ApiError>
         })?;
     let asked = Some(asked).filter(|it| it.ids.len().max(it.idempotency_keys.len()) <= LOOKUP_MAX);
     let wanted = format!("must have at most {LOOKUP_MAX} `ids`, and as many `idempotency_keys`");
-    let (asked, as_of) = (asked.ok_or(ApiError::Value { name: "body", wanted })?, api.latest());
+    let asked = asked.ok_or(ApiError::Value { name: "body", wanted })?;
+    let as_of = api.latest();
     let read = api.read(move |query| {
         let report = |id: TransactionId| {
             // A pruned or damaged block does not change that the transaction is committed.

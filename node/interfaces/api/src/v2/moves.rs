@@ -48,8 +48,8 @@ pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
 
 async fn open_moves(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::ask(api, uri, &["link", "limit", "cursor"]).await?;
-    let (scope, limit) =
-        (CursorScope::to(api.query.genesis().chain(), "moves", &parameters), parameters.limit()?);
+    let scope = CursorScope::to(api.query.genesis().chain(), "moves", &parameters);
+    let limit = parameters.limit()?;
     let after = Cursor::of(&parameters, &scope, None)?.map(|it| it.mark.try_into().map(Hash));
     let after = after.transpose().map_err(|_| ApiError::Cursor)?;
     let to = match parameters.text("link") {
@@ -96,16 +96,15 @@ async fn report(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
     let wanted = format!("a whole number from 0 to {WAIT_MS_MAX}");
     let wait_ms =
         parameters.read("wait_ms", &wanted, |it| number(it).filter(|it| *it <= WAIT_MS_MAX))?;
-    let (wait, since) = (api.poll_time(wait_ms.unwrap_or(0)), Stopwatch::start());
+    let wait = api.poll_time(wait_ms.unwrap_or(0));
+    let since = Stopwatch::start();
     let mut id: Hash = bare(id).to_ascii_lowercase().parse().map_err(|_| ApiError::NotFound)?;
     loop {
         let next = api.query.height().next();
         let found = api.read_links(move |it| it.report(id)).await?.found;
         id = found.as_ref().map_or(id, |it| it.id);
-        let (has_ended, left) = (
-            found.as_ref().is_some_and(|it| it.state != MoveStage::Locked),
-            wait.saturating_sub(since.elapsed()),
-        );
+        let has_ended = found.as_ref().is_some_and(|it| it.state != MoveStage::Locked);
+        let left = wait.saturating_sub(since.elapsed());
         if has_ended || left.is_zero() {
             let found = with_decimals(api, Vec::from_iter(found)).await?.pop();
             return found.map(|it| at(it.item.as_of, Json(it))).ok_or(ApiError::NotFound);

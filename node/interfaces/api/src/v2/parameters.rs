@@ -45,7 +45,8 @@ impl QueryParameters {
         let query = uri.query().unwrap_or_default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let (name, value) = (decode(name)?, decode(value)?);
+            let name = decode(name)?;
+            let value = decode(value)?;
             if name != MIN_HEIGHT && !known.contains(&name.as_str()) {
                 return Err(unknown(name, known));
             }

@@ -182,8 +182,9 @@ async fn history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErr
             .await?;
     let newest_first =
         parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
-    let (most, (since_ms, until_ms), wanted) =
-        (parameters.limit()?, dates(&parameters)?, parameters.height("as_of")?);
+    let most = parameters.limit()?;
+    let (since_ms, until_ms) = dates(&parameters)?;
+    let wanted = parameters.height("as_of")?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let scope = CursorScope::to(
         api.query.genesis().chain(),
@@ -233,7 +234,8 @@ fn page_of(
     numbers: impl Iterator<Item = u32>,
     most: usize,
 ) -> Result<(Vec<Record>, Option<u32>), StoreError> {
-    let (mut items, mut bytes) = (Vec::new(), 0);
+    let mut items = Vec::new();
+    let mut bytes = 0;
     for number in numbers {
         if items.len() == most || bytes > PAGE_BYTES_MAX {
             return Ok((items, Some(number)));

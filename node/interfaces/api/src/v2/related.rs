@@ -43,7 +43,8 @@ pub(super) async fn body(
 
 async fn with_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
-    let (key, height) = (body_key(filters::hash(hash).ok_or_else(malformed_path)?), api.latest());
+    let key = body_key(filters::hash(hash).ok_or_else(malformed_path)?);
+    let height = api.latest();
     let read = api.read(move |query| {
         let Some(id) = query.entry(key, height)? else { return Ok(At { height, found: None }) };
         let place = query.committed_at(&id, height)?;

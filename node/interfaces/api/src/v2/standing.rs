@@ -49,9 +49,10 @@ async fn standing(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiEr
     let height = as_of(api, parameters.height("as_of")?).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let read = api.read(move |query| {
-        let found = match query.is_known(id, height)? {
-            true => Ok(query.standing(id, height)?),
-            false => Err(ApiError::missing("asset", id, height)),
+        let found = if query.is_known(id, height)? {
+            Ok(query.standing(id, height)?)
+        } else {
+            Err(ApiError::missing("asset", id, height))
         };
         // The id of a transfer would look like an asset that nothing stops.
         let checked = |it: Standing| {

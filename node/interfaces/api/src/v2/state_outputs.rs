@@ -143,7 +143,9 @@ impl StateList {
         let UnspentRange { as_of, newest_first, most, .. } = self.range;
         let mut after = self.start.as_ref().map(|it| it.after(query, newest_first)).transpose()?;
         let mut reader = OutputReader::new(false);
-        let (mut items, mut bytes, mut left_out) = (Vec::new(), 0, 0);
+        let mut items = Vec::new();
+        let mut bytes = 0;
+        let mut left_out = 0;
         let mut passed = 0;
         let end = 'parts: loop {
             // One output more shows whether there is another page.

@@ -173,7 +173,9 @@ fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
     }
     let mut filter = Filter::default();
     let mut last_event = None;
-    let (mut next, mut kinds, mut min_height) = (None, Vec::new(), None);
+    let mut next = None;
+    let mut kinds = Vec::new();
+    let mut min_height = None;
     for (at, (name, text)) in pairs.iter().enumerate() {
         let once = ["from", "refused", "min_height"].contains(&name.as_str());
         if once && pairs[..at].iter().any(|(before, _)| before == name) {

@@ -33,7 +33,8 @@ async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError
     let parameters =
         QueryParameters::ask(api, uri, &["asset", "since", "until", "zone", "as_of"]).await?;
     let scope = Scope::of(api, key, &parameters).await?;
-    let (owner, statement) = (scope.owner, scope.read(api, None, ROWS_MAX).await?);
+    let owner = scope.owner;
+    let statement = scope.read(api, None, ROWS_MAX).await?;
     let too_much = ApiError::TooMuch(format!(
         "a download has at most {ROWS_MAX} movements and assets, from {} MiB of transactions: choose a shorter \
          period or one asset, or run `cairn statement --owner {owner} -o csv`",

@@ -33,7 +33,8 @@ fn after<'a>(text: &'a str, start: &str) -> Option<&'a str> {
 
 /// The holdings of a page and its continuations.
 async fn shown(world: &World, path: &str) -> Holdings {
-    let (mut holdings, mut path) = (Holdings::new(), path.to_owned());
+    let mut holdings = Holdings::new();
+    let mut path = path.to_owned();
     loop {
         let reply = browse(world, &format!("/explorer/{path}"), HTML).await;
         assert_eq!(reply.status, StatusCode::OK, "{}", reply.text);
@@ -73,7 +74,8 @@ async fn sums_are_exact_for_a_history_of_any_length() {
     for (payments, of_asset) in [(1, true), (200, true), (600, false)] {
         let world = world();
         let made = paid(&world, payments);
-        let (payer, payee) = ((1, 1000 - payments), (2, 455 + payments));
+        let payer = (1, 1000 - payments);
+        let payee = (2, 455 + payments);
         for (path, rows) in [
             (format!("assets/{}", made.id), vec![payer, payee]),
             (format!("keys/{}", public(1)), vec![payer]),
@@ -112,7 +114,8 @@ async fn pages_say_what_they_lack_while_the_index_is_behind() {
     let settings = ApiSettings { height_timeout: Duration::ZERO, ..ApiSettings::default() };
     let world = World::with_pages(&Explorer, settings);
     world.stop_accounts();
-    let (made, key) = (paid(&world, 1), format!("/explorer/keys/{}", public(2)));
+    let made = paid(&world, 1);
+    let key = format!("/explorer/keys/{}", public(2));
     for path in [format!("/explorer/assets/{}", made.id), format!("{key}/statement"), key.clone()] {
         let Reply { status, text, .. } = browse(&world, &path, HTML).await;
         assert!(status == StatusCode::OK && text.contains("has built its index"), "{text}");

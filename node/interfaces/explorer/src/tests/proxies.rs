@@ -21,7 +21,8 @@ async fn links_are_relative_to_their_page() {
     let world = world();
     let made = asset(" href=\\\"/kept");
     world.commit(&made).await;
-    let (id, owner) = (made.id, key(1).public());
+    let id = made.id;
+    let owner = key(1).public();
     #[rustfmt::skip]
     let table = [
         ("/explorer".to_owned(),                 "./"),

@@ -142,7 +142,8 @@ impl Register {
 async fn a_passport_begins_with_what_stops_the_asset() {
     let register = Register::new(json!({"expires_field": "until", "custody": true})).await;
     let made = register.create(json!({"name": "Bike", "until": "2999-12-31"}), 1).await;
-    let (page, about) = (format!("assets/{}", made.id), json!({"asset": made.id}));
+    let page = format!("assets/{}", made.id);
+    let about = json!({"asset": made.id});
     let imitation =
         json!({"reason": "Frozen", "freeze": {"class": "a", "number": 1, "frozen": true}});
     register.state(STRANGER, imitation, json!({"about": about})).await;
@@ -193,7 +194,8 @@ async fn a_passport_begins_with_what_stops_the_asset() {
 #[tokio::test]
 async fn a_key_says_in_which_class_it_is_frozen() {
     let register = Register::new(json!({})).await;
-    let (page, about) = (format!("keys/{}", public(OWNER)), json!({"key": public(OWNER)}));
+    let page = format!("keys/{}", public(OWNER));
+    let about = json!({"key": public(OWNER)});
     register.freeze(about.clone(), 1).await;
     register
         .expect(&page, &["OWNER ALERT Frozen in a class The authority of a has frozen this key"])
@@ -207,8 +209,8 @@ async fn acts_are_those_of_the_authority_and_amounts_have_decimals() {
     let register = Register::new(json!({"decimals": 3})).await;
     let made = register.create(json!({"name": "Power"}), 1_234_500).await;
     let given = register.act("reassign", (made.id, &made), OWNER, 1_234_500).await;
-    let (asset, [owner, heir]) =
-        (format!("assets/{}", made.id), [OWNER, HEIR].map(|it| format!("keys/{}", public(it))));
+    let asset = format!("assets/{}", made.id);
+    let [owner, heir] = [OWNER, HEIR].map(|it| format!("keys/{}", public(it)));
     let sentence = "The authority of a, AUTHORITY, reassigned 1 234.500 × Power a from OWNER to HEIR. Reason: court order";
     for page in [
         &asset,
@@ -249,7 +251,8 @@ async fn a_record_has_its_present_data_and_a_history_of_changes() {
     let register = Register::new(rules).await;
     let data = |plate, km| json!({"maker": "M", "car": {"vin": "V1", "km": km}, "plate": plate});
     let made = register.create(data("B 1", 5), 1).await;
-    let (id, page) = (made.id, format!("assets/{}", made.id));
+    let id = made.id;
+    let page = format!("assets/{}", made.id);
     assert_eq!(register.found("a/b  1").await, id.to_string());
     let document = json!({"document": data("K 2", 70)});
     let second = register.revise((id, &made), 2, document, json!({"claims": [0, 1]})).await;

@@ -27,7 +27,8 @@ pub(crate) fn unfreeze(call: &Call<'_>) -> Answer {
 
 pub(crate) fn reassign(call: &Call<'_>) -> Answer {
     let body = &call.body;
-    let (from, to) = (call.party(body, FROM)?, Condition::Ed25519(call.party(body, TO)?));
+    let from = call.party(body, FROM)?;
+    let to = Condition::Ed25519(call.party(body, TO)?);
     take(call, AuthorityAct::reassign(body.id("asset")?, from, to, body.required("reason")?))
 }
 

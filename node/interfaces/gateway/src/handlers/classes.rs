@@ -13,8 +13,8 @@ use crate::{
 
 pub(crate) fn declare(call: &Call<'_>) -> Answer {
     let administrator = call.signer(&call.body, "administrator")?;
-    let (name, version) =
-        (call.body.required("name")?, call.body.parsed("version").unwrap_or(1_u32));
+    let name = call.body.required("name")?;
+    let version = call.body.parsed("version").unwrap_or(1_u32);
     let before = match version {
         0 => {
             return Err(call.body.rejection(

@@ -19,7 +19,8 @@ use crate::{
 
 pub(crate) fn hold(call: &Call<'_>) -> Answer {
     let mut payment = Payment::of(call, &call.body)?;
-    let (payer, receiver) = (payment.payer.public(), call.party(&call.body, TO)?);
+    let payer = payment.payer.public();
+    let receiver = call.party(&call.body, TO)?;
     if payer == receiver {
         return Err(Error::from(TermsError::OneParty(payer)).into());
     }
@@ -41,7 +42,8 @@ pub(crate) fn capture(call: &Call<'_>) -> Answer {
 
 pub(crate) fn cancel(call: &Call<'_>) -> Answer {
     let party = call.signer(&call.body, "by")?;
-    let (hold, metadata) = (find(call, &party)?, metadata(&call.body)?);
+    let hold = find(call, &party)?;
+    let metadata = metadata(&call.body)?;
     end(call, &hold.cancel_draft(&party.public(), &metadata), &party, Decimals(0))
 }
 
@@ -73,7 +75,8 @@ pub(crate) fn list(call: &Call<'_>) -> Answer {
 
 /// The hold in the path. Other clients can put several into one transaction.
 fn find(call: &Call<'_>, party: &SigningKey) -> Result<Escrowed, Rejection> {
-    let (id, key) = (call.parameters.id("id")?, party.public());
+    let id = call.parameters.id("id")?;
+    let key = party.public();
     let mut holds = call.client.escrowed_for(&id, &key)?;
     if holds.len() > 1 {
         holds.retain(|it| it.sender == key || it.receiver == key);

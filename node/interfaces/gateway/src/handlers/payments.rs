@@ -27,7 +27,8 @@ pub(super) struct Payment<'a> {
 
 impl<'a> Payment<'a> {
     pub(super) fn of(call: &Call<'_>, fields: &Fields<'a>) -> Result<Self, Rejection> {
-        let (metadata, seals) = (metadata(fields)?, call.seals(fields)?);
+        let metadata = metadata(fields)?;
+        let seals = call.seals(fields)?;
         let (asset, scale) = call.asset(fields)?;
         let transfer = Transfer::of(asset).metadata(metadata).seals(seals);
         Ok(Self {

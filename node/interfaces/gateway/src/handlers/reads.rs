@@ -33,7 +33,8 @@ pub(super) fn has_passed(unix_ms: Option<u64>) -> bool {
 }
 
 pub(crate) fn account(call: &Call<'_>) -> Answer {
-    let (name, key) = (call.parameters.required("name")?, call.account()?);
+    let name = call.parameters.required("name")?;
+    let key = call.account()?;
     let account = Object::default().text("name", &name).text("address", &address_of(&key));
     Ok(Reply::of(account.text("public_key", &key)))
 }
@@ -42,7 +43,8 @@ pub(crate) fn balances(call: &Call<'_>) -> Answer {
     let path = format!("/api/v2/accounts/{}/balances", call.account()?);
     let page: Page<BalanceEntry> = first_page(call.client.pages(&path, call.current_query()?))?;
     let item = |entry: &BalanceEntry| {
-        let (amounts, scale) = (entry.balance.amounts, entry.decimals);
+        let amounts = entry.balance.amounts;
+        let scale = entry.decimals;
         let unless_zero = |shares: i128| (shares != 0).then(|| scale.text(shares));
         Object::default()
             .text("asset_id", &entry.balance.asset_id)
@@ -60,7 +62,8 @@ pub(crate) fn statement(call: &Call<'_>) -> Answer {
     let page = first_page(call.client.statement_entries(&call.account()?, call.current_query()?))?;
     let mut items = Vec::new();
     for entry in &page.items {
-        let (movement, metadata) = (&entry.movement, entry.metadata.as_deref().map(|it| it.get()));
+        let movement = &entry.movement;
+        let metadata = entry.metadata.as_deref().map(|it| it.get());
         let item = Object::default()
             .text("transaction_id", &movement.transaction_id)
             .text("asset_id", &movement.asset_id)
@@ -104,7 +107,8 @@ pub(crate) fn asset(call: &Call<'_>) -> Answer {
 }
 
 pub(crate) fn history(call: &Call<'_>) -> Answer {
-    let (asset, query) = (call.parameters.id("id")?, call.current_query()?);
+    let asset = call.parameters.id("id")?;
+    let query = call.current_query()?;
     let scale = call.scale(&asset)?;
     let page: Page<Step> =
         first_page(call.client.pages(&format!("/api/v2/assets/{asset}/history"), query))?;

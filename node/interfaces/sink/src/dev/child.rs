@@ -46,8 +46,10 @@ impl Child {
         let file = File::options().create(true).append(true).open(&log)?;
         let mut child =
             command.stdin(Stdio::piped()).stderr(file.try_clone()?).stdout(file).spawn()?;
-        let (id, stdin) = (child.id(), Arc::new(child.stdin.take().expect("it is piped")));
-        let (wanted, path) = (Arc::downgrade(&stdin), log.clone());
+        let id = child.id();
+        let stdin = Arc::new(child.stdin.take().expect("it is piped"));
+        let wanted = Arc::downgrade(&stdin);
+        let path = log.clone();
         let waiter = thread::Builder::new().spawn(move || {
             if let (Ok(status), 1..) = (child.wait(), wanted.strong_count()) {
                 let _ =

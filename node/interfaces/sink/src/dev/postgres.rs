@@ -69,7 +69,8 @@ impl Installation {
 
     /// Returns the server once it accepts connections, and its URL.
     pub(super) fn start(&self, directory: &Path, port: u16) -> io::Result<(Child, String)> {
-        let (home, password_file) = (home(directory)?, directory.join("postgres.password"));
+        let home = home(directory)?;
+        let password_file = directory.join("postgres.password");
         let is_new = !home.join("data").exists();
         if is_new {
             write_private(&password_file, &hex::encode(random::<12>()))?;
@@ -133,7 +134,8 @@ fn home(directory: &Path) -> io::Result<PathBuf> {
     chown(&home, other_user(), other_user())?;
     if home != link {
         symlink(&home, link)?;
-        let (directory, home) = (directory.display(), home.display());
+        let directory = directory.display();
+        let home = home.display();
         let _ = writeln!(
             io::stderr(),
             "PostgreSQL runs as nobody, who cannot enter {directory}: its data is in {home}"

@@ -131,7 +131,8 @@ impl<'a> Publisher<'a> {
 
     async fn publish(&mut self, events: Vec<Event>) -> Result<(), Interruption> {
         let mut in_flight = VecDeque::new();
-        let (last, mut previous) = (self.end.sequence + events.len() as u64, None);
+        let last = self.end.sequence + events.len() as u64;
+        let mut previous = None;
         for (sequence, mut event) in (self.end.sequence..).zip(events) {
             let Outgoing { subject, headers } =
                 Outgoing::new(&event, self.settings, sequence, previous.as_deref());
@@ -173,7 +174,8 @@ async fn open_stream(
     jetstream: &jetstream::Context,
     wanted: jetstream::stream::Config,
 ) -> Result<jetstream::stream::Stream, SinkError> {
-    let (name, subject) = (&wanted.name, &wanted.subjects[0]);
+    let name = &wanted.name;
+    let subject = &wanted.subjects[0];
     let stream = jetstream.get_or_create_stream(wanted.clone()).await.map_err(|why| {
         if matches!(why.kind(), CreateStreamErrorKind::JetStream(it) if it.error_code() == ErrorCode::STREAM_MAX_BYTES_REQUIRED) {
             return SinkError::retry(format!("the account at NATS requires a size limit for the stream {name}: set `max_bytes`"));

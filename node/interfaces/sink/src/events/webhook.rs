@@ -44,7 +44,8 @@ const GONE: u16 = 410;
 /// delivered.
 pub async fn run(settings: &Settings, context: &Context) -> Result<(), SinkError> {
     settings.check()?;
-    let (filter, target) = (settings.filter.filter()?, settings.target()?);
+    let filter = settings.filter.filter()?;
+    let target = settings.target()?;
     let endpoint = Endpoint::new(target.clone())?;
     let directory =
         settings.state_dir.as_ref().or(context.directory.as_ref()).ok_or_else(|| {
@@ -129,7 +130,9 @@ impl WebhookSender<'_> {
     async fn deliver(&mut self, event: &Event) -> Result<bool, SinkError> {
         let Self { settings, context, .. } = *self;
         let body = event.to_json();
-        let (mut failures, mut rejections, mut is_last_attempt) = (0, 0, false);
+        let mut failures = 0;
+        let mut rejections = 0;
+        let mut is_last_attempt = false;
         loop {
             if context.is_stopping() {
                 return Ok(false);

@@ -39,7 +39,8 @@ struct OneSided {
 /// # Errors
 /// When the database or the ledger cannot be read.
 pub async fn check(settings: &Settings, context: &Context) -> Result<Report, SinkError> {
-    let (connection, schema) = (settings.connect().await?, &settings.schema);
+    let connection = settings.connect().await?;
+    let schema = &settings.schema;
     let mut report = Report::default();
     // The function outlasts a table that was dropped, which then fails the check.
     let exists = "SELECT WHERE to_regproc($1) IS NOT NULL";

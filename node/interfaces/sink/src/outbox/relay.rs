@@ -56,7 +56,8 @@ impl<'a> Relay<'a> {
 
     /// The valid ones of the next entries, or `None` if none is due.
     async fn take(&self, connection: &Connection) -> Result<Option<Vec<Entry>>, SinkError> {
-        let (schema, chain) = (&self.settings.schema, self.context.ledger.chain());
+        let schema = &self.settings.schema;
+        let chain = self.context.ledger.chain();
         // A relay of another chain must not call the entries invalid.
         let take = format!(
             "SELECT * FROM {schema}.outbox_take(

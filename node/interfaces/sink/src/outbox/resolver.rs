@@ -44,7 +44,8 @@ impl<'a> Resolver<'a> {
         settings: &'a Settings,
         context: &'a Context,
     ) -> Result<Self, SinkError> {
-        let (schema, is_new) = (&settings.schema, "current_user <> ALL (resolvers)");
+        let schema = &settings.schema;
+        let is_new = "current_user <> ALL (resolvers)";
         // A published table refuses even an update of no row, while a prepared transaction delays its replica identity.
         let lacking = format!("SELECT FROM {schema}.outbox_settings WHERE {is_new}");
         if !query(&connection, &lacking, &[]).await?.is_empty() {
@@ -64,8 +65,10 @@ impl<'a> Resolver<'a> {
     }
 
     pub(crate) async fn pass(&mut self) -> Result<Pass, SinkError> {
-        let (schema, reporter) = (&self.settings.schema, &self.context.reporter);
-        let (began, chain) = (Stopwatch::start(), self.context.ledger.chain().to_string());
+        let schema = &self.settings.schema;
+        let reporter = &self.context.reporter;
+        let began = Stopwatch::start();
+        let chain = self.context.ledger.chain().to_string();
         let mut pass = Pass { overdue_ms: None, blocked: None, pause: POLL };
         let waiting = format!("SELECT * FROM {schema}.outbox_waiting()");
         for row in query(&self.connection, &waiting, &[]).await? {
@@ -80,7 +83,8 @@ impl<'a> Resolver<'a> {
                 return Err(other_chain(schema, other, self.context.ledger.chain()));
             }
             let number = |column| row.get::<_, Option<i64>>(column).map(i64::unsigned_abs);
-            let (is_prepared, count) = (row.get("is_prepared"), number("count").unwrap_or(0));
+            let is_prepared = row.get("is_prepared");
+            let count = number("count").unwrap_or(0);
             let kind = if is_prepared { Pending::Prepared } else { Pending::Outbox };
             reporter.pending(kind, count, Duration::from_millis(number("age_ms").unwrap_or(0)));
             pass.overdue_ms = pass.overdue_ms.into_iter().chain(number("overdue_ms")).min();

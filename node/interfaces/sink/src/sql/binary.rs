@@ -39,14 +39,17 @@ impl TableRows {
 
     /// A query that returns the rows. It adds an array for each column to `parameters`.
     pub(crate) fn select(&self, parameters: &mut Parameters) -> String {
-        let (mut numbers, mut values) = (Vec::new(), Vec::new());
+        let mut numbers = Vec::new();
+        let mut values = Vec::new();
         for ((name, kind), array) in self.table.columns.iter().zip(self.arrays()) {
             parameters.0.push((Encoded(array), kind.parameter_types().1));
             numbers.push(format!("${}", parameters.0.len()));
             values
                 .push(format!("{name}{}", if *kind == ColumnType::Keys { "::text[]" } else { "" }));
         }
-        let (values, numbers, names) = (values.join(", "), numbers.join(", "), self.table.names());
+        let values = values.join(", ");
+        let numbers = numbers.join(", ");
+        let names = self.table.names();
         format!("SELECT {values} FROM unnest({numbers}) AS given ({names})")
     }
 

@@ -32,7 +32,8 @@ pub struct CheckSettings {
 
 /// Compares the tables with the verified blocks up to their position. Without `repair` it only reads.
 pub async fn check(settings: &CheckSettings, context: &Context) -> Result<Report, SinkError> {
-    let (database, schema) = (settings.settings.database()?, &settings.settings.schema);
+    let database = settings.settings.database()?;
+    let schema = &settings.settings.schema;
     let work = async {
         let connection = &database.connect().await?;
         if migration::applied(connection, schema, LEDGER, &LEDGER_STEPS).await?
@@ -49,7 +50,8 @@ pub async fn check(settings: &CheckSettings, context: &Context) -> Result<Report
                 "the tables have sealed fields in clear: name the sink's --reader-key".to_owned(),
             ));
         }
-        let (repairs, report) = (settings.repair, Report::default());
+        let repairs = settings.repair;
+        let report = Report::default();
         Check { connection, schema, context, keys, repairs, report, erased_to: Height(0) }
             .run()
             .await
@@ -107,7 +109,8 @@ impl Check<'_> {
                  WHERE (s.transaction_id, s.output_index) = (o.transaction_id, o.output_index))",
                 table.names()
             );
-            let (part, parameters) = ("true".to_owned(), Parameters::default());
+            let part = "true".to_owned();
+            let parameters = Parameters::default();
             self.compare(Comparison { table, part, expected, parameters }).await?;
         }
         self.report.repaired = self.repairs && !self.report.differences.is_empty();
@@ -215,7 +218,8 @@ impl Check<'_> {
     }
 
     async fn difference(&self, comparison: &Comparison) -> Result<Option<TableDifference>, Error> {
-        let (query, parameters) = (comparison.query(self.schema), comparison.parameters.typed());
+        let query = comparison.query(self.schema);
+        let parameters = comparison.parameters.typed();
         let rows =
             self.connection.watched(self.connection.query_typed(&query, &parameters)).await?;
         let Some(first) = rows.first() else { return Ok(None) };
@@ -269,7 +273,9 @@ impl Comparison {
     /// whose plan would depend on statistics.
     fn query(&self, schema: &Schema) -> String {
         let Self { table, part, expected, .. } = self;
-        let (name, key, columns) = (table.name, table.key.join(", "), table.names());
+        let name = table.name;
+        let key = table.key.join(", ");
+        let columns = table.names();
         format!(
             "WITH sides AS (SELECT {columns}, 1 AS side FROM {schema}.{name} WHERE {part} \
                             UNION ALL SELECT *, -1 FROM ({expected}) expected), \
@@ -285,8 +291,9 @@ impl Comparison {
     /// changed: then its own part finds it by its key, and the other part deletes it only if that comes first.
     fn repairs(&self, schema: &Schema) -> [String; 3] {
         let Self { table, part, expected, .. } = self;
-        let (name, key, columns) =
-            (format!("{schema}.{}", table.name), table.key.join(", "), table.names());
+        let name = format!("{schema}.{}", table.name);
+        let key = table.key.join(", ");
+        let columns = table.names();
         let is_same = format!("(t.{}) = (e.{})", table.key.join(", t."), table.key.join(", e."));
         let lacking = format!("(({expected}) EXCEPT SELECT {columns} FROM {name} WHERE {part}) e");
         [

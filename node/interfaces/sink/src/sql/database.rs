@@ -81,7 +81,8 @@ impl Database {
         variable: impl Fn(&str) -> Option<String>,
     ) -> Result<Self, String> {
         let parameters = Parameters::read(text, variable)?;
-        let (servers, config) = (servers(&parameters)?, parameters.driver_config()?);
+        let servers = servers(&parameters)?;
+        let config = parameters.driver_config()?;
         if parameters.get("requirepeer").is_some() && servers.iter().any(Server::is_socket) {
             return Err(
                 "`requirepeer` (PGREQUIREPEER) is not supported: remove it, or use TLS".to_owned()
@@ -134,7 +135,9 @@ impl fmt::Debug for Database {
 
 fn servers(parameters: &Parameters) -> Result<Vec<Server>, String> {
     let list = |key| parameters.get(key).map_or(Vec::new(), |it| it.split(',').collect());
-    let (hosts, addresses, ports) = (list("host"), list("hostaddr"), list("port"));
+    let hosts = list("host");
+    let addresses = list("hostaddr");
+    let ports = list("port");
     let count = hosts.len().max(addresses.len()).max(1);
     let fits = |list: &[&str]| list.is_empty() || list.len() == count;
     if !(fits(&hosts) && fits(&addresses) && (fits(&ports) || ports.len() == 1)) {

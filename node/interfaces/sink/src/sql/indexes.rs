@@ -99,7 +99,8 @@ pub(crate) async fn declare_keys(connection: &Connection, schema: &Schema) -> Re
         "SELECT relname::text FROM pg_index JOIN pg_class ON oid = indrelid \
          WHERE relnamespace = '{schema}'::regnamespace AND indisprimary"
     );
-    let (declared, mut is_complete) = (connection.texts(&query).await?, true);
+    let declared = connection.texts(&query).await?;
+    let mut is_complete = true;
     for name in TABLES.iter().map(|it| it.name).filter(|name| !declared.iter().any(|it| it == name))
     {
         let table = format!("{schema}.{name}");
@@ -123,8 +124,8 @@ pub(crate) async fn suspects(
 ) -> Result<Vec<String>, Error> {
     let tables: Vec<_> =
         TABLES.iter().map(|it| format!("'{schema}.{}'::regclass", it.name)).collect();
-    let (tables, own) =
-        (tables.join(", "), SECONDARY.map(|it| format!("{}_{}", it.0, it.1)).join(","));
+    let tables = tables.join(", ");
+    let own = SECONDARY.map(|it| format!("{}_{}", it.0, it.1)).join(",");
     let query = format!(
         "SELECT name FROM ( \
              SELECT indrelid, 'the index ' || relname FROM pg_index JOIN pg_class ON oid = indexrelid \

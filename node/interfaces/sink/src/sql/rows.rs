@@ -82,11 +82,13 @@ struct Source<'a> {
 impl Builder {
     fn add_block(&mut self, block: &Block) {
         let header = &block.header;
-        let (height, time, recovery) =
-            (header.height, Timestamp(header.time_ms), is_recovery(header));
+        let height = header.height;
+        let time = Timestamp(header.time_ms);
+        let recovery = is_recovery(header);
         let proposer = block.voters.validators().get(usize::from(header.proposer));
         let proposer = proposer.filter(|_| !recovery).map(|it| &it.name);
-        let (id, committed) = (block.position.block, header.committed);
+        let id = block.position.block;
+        let committed = header.committed;
         let refused = header.transactions - committed;
         self.rows.blocks.push(&[&height, &id, &time, &proposer, &committed, &refused, &recovery]);
         if height == Height(1) {
@@ -125,8 +127,11 @@ impl Builder {
     }
 
     fn add_erasure(&mut self, CommittedErasure { mark, signers, erasure, .. }: CommittedErasure) {
-        let (id, height, time) = (mark.erasure, mark.height, Timestamp(mark.time_ms));
-        let (ground, before) = (erasure.ground.name(), erasure.before_ms.map(Timestamp));
+        let id = mark.erasure;
+        let height = mark.height;
+        let time = Timestamp(mark.time_ms);
+        let ground = erasure.ground.name();
+        let before = erasure.before_ms.map(Timestamp);
         self.rows.erasures.push(&[&id, &height, &time, &ground, &distinct(signers), &before]);
         for target in erasure.targets {
             self.rows.erasure_targets.push(&[&target.transaction, &id, &height, &target.asset]);
@@ -151,8 +156,9 @@ impl Builder {
     }
 
     fn add_transaction(&mut self, block: &Block, index: u32, parsed: &Parsed) {
-        let (id, height, time) =
-            (parsed.id(), block.header.height, Timestamp(block.header.time_ms));
+        let id = parsed.id();
+        let height = block.header.height;
+        let time = Timestamp(block.header.time_ms);
         let text = self.opened(parsed);
         // No validator has seen a sealed value, so it may be beyond the limits of the ledger's JSON.
         let opened =
@@ -210,7 +216,8 @@ impl Builder {
         let data = value.get("asset").and_then(|it| it.get("data")).filter(|it| !it.is_null());
         let (class, version) =
             terms.class.as_ref().map(|it| (&it.name, u64::from(it.version))).unzip();
-        let (id, rows) = (parsed.id(), &mut self.rows);
+        let id = parsed.id();
+        let rows = &mut self.rows;
         match (parsed.operation(), terms.declares, terms.about) {
             (Operation::Transfer, ..) if terms.retire.is_some() => "retire",
             (Operation::Transfer, ..) if terms.lock.is_some() => "lock",
@@ -265,8 +272,9 @@ impl Builder {
                     (operation == Operation::ValidatorElection).then(|| parsed.proposal().ok());
                 let (name, key) = proposal.flatten().map(|it| (it.name, it.consensus_key)).unzip();
                 let name = name.flatten().as_deref().map(without_nul);
-                let (by, ballot, power) =
-                    (signers.first(), PublicKey(id.0), parsed.proposed_power());
+                let by = signers.first();
+                let ballot = PublicKey(id.0);
+                let power = parsed.proposed_power();
                 rows.elections.push(&[&id, height, time, &by, &ballot, &name, &key, &power, &data]);
                 "election"
             }
@@ -274,7 +282,8 @@ impl Builder {
     }
 
     fn add_outputs(&mut self, Source { parsed, terms, value, height, .. }: &Source<'_>) {
-        let (id, asset) = (parsed.id(), parsed.asset());
+        let id = parsed.id();
+        let asset = parsed.asset();
         let values = value.get("outputs").and_then(Value::as_array).unwrap_or_default();
         for (index, (output, value)) in (0_u32..).zip(parsed.outputs().iter().zip(values)) {
             let owners = distinct(output.condition.keys());

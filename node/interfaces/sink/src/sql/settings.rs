@@ -54,7 +54,8 @@ impl Settings {
 
     /// Reads the connection string.
     pub fn database(&self) -> Result<Database, SinkError> {
-        let (value, file) = (self.database.as_ref(), self.database_file.as_deref());
+        let value = self.database.as_ref();
+        let file = self.database_file.as_deref();
         let text = cairn_feed::secret(value, file, "CAIRN_DATABASE")?;
         Ok(Database::parse(text.as_ref().map_or("", Secret::expose))?)
     }

@@ -20,7 +20,8 @@ const KEYS_PAUSE: Duration = Duration::from_secs(60);
 
 /// Migrates the schema, and writes blocks until the feed ends. The caller runs it again after [`SinkError::Retry`].
 pub async fn run(settings: &Settings, context: &Context) -> Result<(), SinkError> {
-    let (database, schema) = (settings.database()?, &settings.schema);
+    let database = settings.database()?;
+    let schema = &settings.schema;
     let work = async {
         settings.reader_keys()?;
         let connection = &database.connect().await?;
@@ -58,9 +59,10 @@ impl<'a> Sink<'a> {
         let schema = &settings.schema;
         let initialize = position::initialize(schema, &context.ledger.beginning());
         connection.pipelined(connection.script(&initialize)).await?;
-        let stage = match indexes::missing(connection, schema).await?.is_empty() {
-            true => Stage::Indexed(Instant::now()),
-            false => Stage::Loading(context.ledger.tip().await?.height),
+        let stage = if indexes::missing(connection, schema).await?.is_empty() {
+            Stage::Indexed(Instant::now())
+        } else {
+            Stage::Loading(context.ledger.tip().await?.height)
         };
         Ok(Self { connection, schema, context, settings, stage, erases: false })
     }
@@ -114,10 +116,12 @@ impl<'a> Sink<'a> {
 
     /// Returns whether the tables end with the batch now, by this sink or by another one.
     async fn append(&self, from: &Position, batch: Batch) -> Result<bool, Error> {
-        let (Self { connection, schema, context, .. }, to) = (self, &batch.position().clone());
+        let Self { connection, schema, context, .. } = self;
+        let to = &batch.position().clone();
         // A rotation adds a key to the file.
         let changes = Changes::compute(batch.blocks, self.settings.reader_keys()?).await;
-        let (step, count) = (Step { connection, schema, from, to }, changes.transactions);
+        let step = Step { connection, schema, from, to };
+        let count = changes.transactions;
         match step.append(changes, self.erases).await {
             Ok(true) => {
                 context.reporter.delivered(count);
@@ -171,17 +175,19 @@ impl<'a> Sink<'a> {
 
     /// Bisects below `lost`. The id of a block covers all blocks before it.
     async fn last_common_block(&self, lost: Height) -> Result<Position, Error> {
-        let (ledger, schema) = (&self.context.ledger, self.schema);
-        let (mut common, mut other) =
-            (ledger.beginning(), ledger.tip().await?.height.next().min(lost));
+        let ledger = &self.context.ledger;
+        let schema = self.schema;
+        let mut common = ledger.beginning();
+        let mut other = ledger.tip().await?.height.next().min(lost);
         while common.height.next() < other {
             let middle = ledger.position_at(Height(common.height.0.midpoint(other.0))).await?;
             let Position { height, block, .. } = middle;
             let query =
                 format!("SELECT FROM {schema}.blocks WHERE height = {height} AND id = '{block}'");
-            match self.connection.rows(&query).await?.is_empty() {
-                true => other = height,
-                false => common = middle,
+            if self.connection.rows(&query).await?.is_empty() {
+                other = height;
+            } else {
+                common = middle;
             }
         }
         Ok(common)
@@ -196,9 +202,10 @@ impl<'a> Sink<'a> {
             self.stage = Stage::Indexed(Instant::now());
         }
         if matches!(self.stage, Stage::Indexed(due) if due <= Instant::now()) {
-            self.stage = match indexes::declare_keys(connection, schema).await? {
-                true => Stage::Complete,
-                false => Stage::Indexed(Instant::now() + KEYS_PAUSE),
+            self.stage = if indexes::declare_keys(connection, schema).await? {
+                Stage::Complete
+            } else {
+                Stage::Indexed(Instant::now() + KEYS_PAUSE)
             };
         }
         Ok(())

@@ -39,7 +39,8 @@ impl Step<'_> {
 
     /// Removes the rows of the blocks after `to`.
     pub(crate) async fn rewind(&self) -> Result<bool, Error> {
-        let (Self { connection, schema, .. }, height) = (self, self.to.height);
+        let Self { connection, schema, .. } = self;
+        let height = self.to.height;
         position::lock(connection, schema).await?;
         let is_moved = !connection.rows(&self.advance()).await?.is_empty();
         if is_moved {
@@ -64,8 +65,9 @@ impl Step<'_> {
         let mut parameters = Parameters::default();
         let mut statement = format!("WITH moved AS ({})", self.advance());
         for rows in changes.tables {
-            let (name, columns, select) =
-                (rows.table.name, rows.table.names(), rows.select(&mut parameters));
+            let name = rows.table.name;
+            let columns = rows.table.names();
+            let select = rows.select(&mut parameters);
             statement += &format!(
                 ", {name} AS (INSERT INTO {schema}.{name} ({columns}) {select} WHERE {IS_MOVED})"
             );
@@ -92,7 +94,8 @@ impl Step<'_> {
             return connection.commit().await.map(|()| false);
         }
         for rows in changes.tables {
-            let (name, columns) = (rows.table.name, rows.table.names());
+            let name = rows.table.name;
+            let columns = rows.table.names();
             let statement = format!("COPY {schema}.{name} ({columns}) FROM STDIN (FORMAT binary)");
             // The driver prepares a named statement, and closes it before this transaction ends.
             let copy = async {
@@ -124,7 +127,8 @@ impl Step<'_> {
 
     /// Looks up each row by its key. For a join the planner could choose to read the whole table for each block.
     fn delete_spent(&self, spent: &TableRows, parameters: &mut Parameters) -> String {
-        let (schema, spent) = (self.schema, spent.select(parameters));
+        let schema = self.schema;
+        let spent = spent.select(parameters);
         format!(
             "DELETE FROM {schema}.unspent WHERE ctid = ANY (ARRAY(SELECT (SELECT ctid FROM {schema}.unspent u \
              WHERE (u.transaction_id, u.output_index) = (s.transaction_id, s.output_index)) FROM ({spent}) s))"

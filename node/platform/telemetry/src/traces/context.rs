@@ -65,7 +65,8 @@ mod tests {
     #[test]
     fn only_valid_traceparent_headers_are_accepted() {
         let asks = ParentContext::Sampled { trace: [0xA1; 16], parent: [0xB2; 8] };
-        let (trace, parent) = ("a1".repeat(16), "b2".repeat(8));
+        let trace = "a1".repeat(16);
+        let parent = "b2".repeat(8);
         let of = |version: &str, flags: &str| format!("{version}-{trace}-{parent}-{flags}");
         let zeros = |digits: usize| "0".repeat(digits);
         #[rustfmt::skip]

@@ -14,7 +14,9 @@ use cairn_testing::collector::{Receiver, attribute, traces as traces_of};
 const PLACE: Place = Place { height: Height(1), index: 0 };
 
 fn settings(endpoint: &str, sample: f64) -> TraceSettings {
-    let (endpoint, callers, headers) = (endpoint.to_owned(), true, Vec::new());
+    let endpoint = endpoint.to_owned();
+    let callers = true;
+    let headers = Vec::new();
     TraceSettings { endpoint, sample, callers, headers, ca_file: None }
 }
 
@@ -57,7 +59,10 @@ fn record_all_stages(trace: &Arc<TransactionTrace>) {
     trace.appended(Position(12));
     trace.reach(TraceStage::Read);
     let now = || Some(Stopwatch::start());
-    let (proposed, prevoted, precommitted, decided) = (now(), now(), now(), now());
+    let proposed = now();
+    let prevoted = now();
+    let precommitted = now();
+    let decided = now();
     let place = Place { height: Height(5), index: 2 };
     trace.stored(place, 1, &DecisionTimes { proposed, prevoted, precommitted, decided });
     trace.committed(place);
@@ -73,7 +78,8 @@ fn a_collector_receives_all_stages_of_a_transaction() {
     chosen.headers.push((HeaderName::from_static("x-token"), token));
     assert!(!format!("{chosen:?}").contains("a token"), "{chosen:?}");
     let (traces, metrics) = open(chosen);
-    let (trace_id, parent) = ("ab".repeat(16), "cd".repeat(8));
+    let trace_id = "ab".repeat(16);
+    let parent = "cd".repeat(8);
     let trace = begin(&traces, Some(&format!("00-{trace_id}-{parent}-01"))).unwrap();
     assert_eq!(trace.trace_id(), trace_id);
     record_all_stages(&trace);
@@ -184,7 +190,8 @@ fn spans_of_stages_do_not_overlap_in_any_order() {
 #[test]
 fn the_callers_decision_takes_precedence_over_the_sample_rate() {
     let parent = |flags| format!("00-{}-{}-{flags}", "ab".repeat(16), "cd".repeat(8));
-    let (asks, declines) = (parent("01"), parent("00"));
+    let asks = parent("01");
+    let declines = parent("00");
     #[rustfmt::skip]
     let table = [
         (0.0, None,                    false, "none"),

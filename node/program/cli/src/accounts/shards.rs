@@ -43,7 +43,8 @@ pub(super) fn balance(
     (owner, when): (PublicKey, &When),
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let (shards, mut assets) = (pin(parts, when)?, BTreeMap::new());
+    let shards = pin(parts, when)?;
+    let mut assets = BTreeMap::new();
     for (index, shard @ Pinned { part: Part { client, asset, .. }, .. }) in
         shards.iter().enumerate()
     {
@@ -107,7 +108,8 @@ pub(super) fn holders(parts: &[Part], when: &When, context: &Context) -> Result<
 
 /// The sums, and their JSON with the supply of each shard.
 pub(super) fn supply(parts: &[Part], when: &When) -> Result<(Supply, Value), Failure> {
-    let (shards, mut all) = (pin(parts, when)?, Vec::new());
+    let shards = pin(parts, when)?;
+    let mut all = Vec::new();
     for (shard, asset) in shards.iter().filter_map(|it| Some((it, it.part.asset?))) {
         let SupplyAt { supply, .. } =
             when_indexed(|| shard.part.client.library().supply(&asset, shard.query()))?;
@@ -135,10 +137,8 @@ fn holdings(shards: &[Pinned<'_>]) -> Result<Vec<(Holding, Vec<Value>)>, Failure
         let pages =
             || shard.part.client.library().holders(&asset, shard.query().page_size(PAGE_ROWS));
         for holding in when_indexed::<Vec<_>>(|| pages().items().collect())? {
-            let (holder, amount) = (
-                (holding.public_keys.clone(), holding.signatures, holding.escrow_receiver),
-                holding.amount,
-            );
+            let holder = (holding.public_keys.clone(), holding.signatures, holding.escrow_receiver);
+            let amount = holding.amount;
             let (sum, each) =
                 all.entry(holder).or_insert((Holding { amount: 0, ..holding }, Vec::new()));
             sum.amount = sum.amount.saturating_add(amount);
@@ -150,13 +150,12 @@ fn holdings(shards: &[Pinned<'_>]) -> Result<Vec<(Holding, Vec<Value>)>, Failure
 
 /// Fixes the heights, and says on stderr what the sums mean.
 fn pin<'a>(parts: &'a [Part], when: &When) -> Result<Vec<Pinned<'a>>, Failure> {
-    let (dated, mut shards) = (when.select(Query::new().page_size(1), "--at"), Vec::new());
+    let dated = when.select(Query::new().page_size(1), "--at");
+    let mut shards = Vec::new();
     let any_key = cairn_client::keys::generate().public();
     for (part, (name, height)) in parts.iter().filter_map(|it| Some((it, it.shard.as_ref()?))) {
-        let (client, query) = (
-            part.client.library(),
-            if when.at.is_some() { dated.clone() } else { dated.clone().as_of(*height) },
-        );
+        let client = part.client.library();
+        let query = if when.at.is_some() { dated.clone() } else { dated.clone().as_of(*height) };
         // The head of a statement has the height of a date, and whether it is final.
         let cutoff = when_indexed(|| client.account_statement(&any_key, query.clone()))?.cutoff;
         let links = client.links().map(|it| it.links).unwrap_or_default();

@@ -88,11 +88,10 @@ impl<'a> Sheet<'a> {
 
     pub(super) fn flush(&mut self) -> Result<(), Failure> {
         let held = self.held.drain(..);
-        self.is_read = match self.context.is_csv {
-            true => print::out_csv(&held.map(|(cells, _)| csv::line(&cells)).collect::<String>())?,
-            false => {
-                self.rows.print(held.map(|(cells, json)| Row::line(cells, &json)).collect())?
-            }
+        self.is_read = if self.context.is_csv {
+            print::out_csv(&held.map(|(cells, _)| csv::line(&cells)).collect::<String>())?
+        } else {
+            self.rows.print(held.map(|(cells, json)| Row::line(cells, &json)).collect())?
         };
         self.asset_names.clear();
         Ok(())
@@ -115,9 +114,10 @@ impl<'a> Sheet<'a> {
             note!("asset {id} is from another ledger, and {}", scales::UNIT_OF_VOUCHER);
         }
         // The home of a voucher can be down.
-        let name = match voucher.is_none() && self.drops_blocks() {
-            true => self.name_from_state(&home, &at_home),
-            false => name_on(&home, &at_home),
+        let name = if voucher.is_none() && self.drops_blocks() {
+            self.name_from_state(&home, &at_home)
+        } else {
+            name_on(&home, &at_home)
         };
         let name = name
             .or_else(|error| if at_home == *id { Err(error) } else { name_on(self.client, id) })?;

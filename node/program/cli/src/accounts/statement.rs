@@ -64,7 +64,8 @@ pub(crate) fn run(
         let read = text.as_deref().map(|it| dates::moment_in(it, *zone)).transpose();
         read.map_err(|why| Failure::new(ExitCode::Usage, format!("{flag}: {why}")))
     });
-    let (since, until) = (since?, until?);
+    let since = since?;
+    let until = until?;
     let zone = zone.or(since.into_iter().chain(until).find_map(Moment::zone)).unwrap_or(Zone::UTC);
     if since.zip(until).is_some_and(|(since, until)| since.start_ms() >= until.end_ms()) {
         return Err(Failure::new(ExitCode::Usage, "--since is after --until"));
@@ -76,7 +77,8 @@ pub(crate) fn run(
         since.note_zone("--since");
         first = first.since_ms(since.start_ms());
     }
-    let (library, end) = (client.library(), When { at: until, as_of: *as_of });
+    let library = client.library();
+    let end = When { at: until, as_of: *as_of };
     let first = end.select(first, "--until");
     let AccountStatement { cutoff, opening_height, .. } =
         when_indexed(|| library.account_statement(&owner, first.clone()))?;
@@ -88,13 +90,13 @@ pub(crate) fn run(
         sheet.add(pages, |sheet, &BalanceEntry { balance, decimals, .. }| {
             let Balance { asset_id, amounts, .. } = &balance;
             let name = sheet.asset_name(asset_id, balance.home)?;
-            let cells = match context.is_csv {
-                true => csv::balance_cells(kind, height, &balance, &name, decimals),
-                false => {
-                    let (asset, held) = (with_id(&name, asset_id), described(*amounts, "", decimals));
+            let cells = if context.is_csv {
+csv::balance_cells(kind, height, &balance, &name, decimals)
+} else {
+let asset = with_id(&name, asset_id);
+                    let held = described(*amounts, "", decimals);
                     ["", kind, &asset, "", &held].map(str::to_owned).into()
-                }
-            };
+};
             let is_final = cutoff.is_final || height < cutoff.as_of;
             let json = json!({
                 "kind": kind, "asset_id": asset_id, "height": height, "balance": amounts, "final": is_final,
@@ -117,11 +119,12 @@ pub(crate) fn run(
             let entry: StatementEntry = serde_json::from_str(item.get()).map_err(|why| {
                 Failure::general(format!("{} lists an invalid movement: {why}", client.url()))
             })?;
-            let (name, json) =
-                (sheet.asset_name(&entry.movement.asset_id, entry.movement.home)?, json_of(item));
-            let cells = match context.is_csv {
-                true => csv::movement_cells(&entry, &name, &style),
-                false => table_cells(&entry, &json, &name, &style),
+            let name = sheet.asset_name(&entry.movement.asset_id, entry.movement.home)?;
+            let json = json_of(item);
+            let cells = if context.is_csv {
+                csv::movement_cells(&entry, &name, &style)
+            } else {
+                table_cells(&entry, &json, &name, &style)
             };
             Ok((cells, json))
         },

@@ -44,7 +44,8 @@ impl Destination for ConfiguredStore {
     }
 
     fn open(&self, draft: &Path, genesis: &Arc<Genesis>) -> Result<Arc<dyn Store>, Error> {
-        let (config, chain) = (&self.0, genesis.chain());
+        let config = &self.0;
+        let chain = genesis.chain();
         // The wrong ledger would take the node's prefix in TiKV for good.
         if let Some(own) = genesis_of(config).ok().map(|it| it.chain()).filter(|it| *it != chain) {
             let why = format!(

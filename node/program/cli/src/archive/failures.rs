@@ -197,7 +197,8 @@ fn of_diagnosis(diagnosis: &Diagnosis, place: &str) -> String {
             });
             let earlier = earlier
                 .map(|it| format!("; cairn backup restore --to-height {it} does without it"));
-            let (first, earlier) = (first.unwrap_or_default(), earlier.unwrap_or_default());
+            let first = first.unwrap_or_default();
+            let earlier = earlier.unwrap_or_default();
             format!(
                 "{first}cairn backup create --destination {place} writes the file again from a validator, or with --repair-from from another backup{earlier}"
             )

@@ -108,8 +108,8 @@ impl Deed {
 
     /// A phrase that says who acts. `keys` shows keys.
     pub(crate) fn described(&self, keys: fn(&[PublicKey]) -> String) -> String {
-        let (RegisterChange { authority, freeze, custody, revision, .. }, name) =
-            (&self.change, self.name);
+        let RegisterChange { authority, freeze, custody, revision, .. } = &self.change;
+        let name = self.name;
         let number = revision.unwrap_or_default();
         match (authority, freeze, custody) {
             (Some(act), ..) => {

@@ -78,7 +78,8 @@ pub(super) fn file(file: &Json) -> String {
 /// When and on whose word the data of an item was erased.
 pub(crate) fn erasure(of: &Json) -> Option<String> {
     let erased = &of["erased"];
-    let (id, ground) = (erased["erasure"].as_str()?, erased["ground"].as_str());
+    let id = erased["erasure"].as_str()?;
+    let ground = erased["ground"].as_str();
     // The mark inside a whole transaction has neither a ground nor signers.
     if ground.is_none() && !erased["signers"].is_null() {
         let when = time(&erased["time_ms"]);
@@ -144,9 +145,12 @@ pub(crate) fn readable(value: &Json) -> Json {
 fn without(value: &Json, path: &[&str]) -> Json {
     let [first, rest @ ..] = path else { return Json::Null };
     let Json::Object(members) = value else { return value.clone() };
-    let kept = members.iter().filter_map(|(name, value)| match name == first {
-        true => Some((name.clone(), without(value, rest))).filter(|it| !it.1.is_null()),
-        false => Some((name.clone(), value.clone())),
+    let kept = members.iter().filter_map(|(name, value)| {
+        if name == first {
+            Some((name.clone(), without(value, rest))).filter(|it| !it.1.is_null())
+        } else {
+            Some((name.clone(), value.clone()))
+        }
     });
     let kept: Vec<_> = kept.collect();
     if kept.is_empty() && !members.is_empty() { Json::Null } else { Json::Object(kept) }

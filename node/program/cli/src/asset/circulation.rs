@@ -81,10 +81,11 @@ pub(super) fn retire(
 
 /// Only a deletion retires a record.
 pub(super) fn check_no_record(asset: &TransactionId, ledgers: &Ledgers) -> Result<(), Failure> {
-    match ledgers.standing(asset)?.rules.records {
-        true => Err(Failure::general(format!(
+    if ledgers.standing(asset)?.rules.records {
+        Err(Failure::general(format!(
             "asset {asset} is a record, which is not retired: cairn record delete deletes it"
-        ))),
-        false => Ok(()),
+        )))
+    } else {
+        Ok(())
     }
 }

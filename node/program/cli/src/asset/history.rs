@@ -43,7 +43,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
     arguments.since.inspect(|time| time.note_zone("--since"));
     arguments.until.inspect(|time| time.note_zone("--until"));
-    let (parts, mut lists) = (ledgers.parts(Some(&arguments.asset))?, Vec::new());
+    let parts = ledgers.parts(Some(&arguments.asset))?;
+    let mut lists = Vec::new();
     note_heights(&parts);
     for (part, id) in parts.iter().filter_map(|part| Some((part, part.asset?))) {
         lists.push(timed_rows(part, id, arguments)?.peekable());

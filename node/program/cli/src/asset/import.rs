@@ -184,7 +184,8 @@ fn protect(
     class: Option<&TargetClass>,
     client: Option<&Client>,
 ) -> Result<(), Failure> {
-    let (seals, rules) = (arguments.sealed.seals()?, class.map(|class| &class.rules));
+    let seals = arguments.sealed.seals()?;
+    let rules = class.map(|class| &class.rules);
     let contents: Vec<_> = plan.assets.iter().map(|asset| issuer.content(asset)).collect();
     let Some(client) = client.map(Client::library) else {
         return seals.paths_in(&contents).map(drop).map_err(failure);
@@ -242,9 +243,10 @@ fn check_unchanged(
         return Ok(());
     }
     Rows::new(context.output, &HEAD).print(lines)?;
-    let correction = match is_of_records {
-        true => "An import changes no record: `cairn record update` does",
-        false => "The data of an asset never changes: `cairn attest asset` adds a correction",
+    let correction = if is_of_records {
+        "An import changes no record: `cairn record update` does"
+    } else {
+        "The data of an asset never changes: `cairn attest asset` adds a correction"
     };
     Err(Failure::general(format!(
         "{}: {what}; nothing was written.\n{correction}, \
@@ -259,10 +261,13 @@ fn send(
     client: &Client,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let (mut bulk, interrupt) = (Bulk::new(client, None)?, Interrupt::listen_while_sending()?);
+    let mut bulk = Bulk::new(client, None)?;
+    let interrupt = Interrupt::listen_while_sending()?;
     let progress = Progress::items("importing", surveyed.len() as u64);
     let mut rows = Rows::new(context.output, &HEAD);
-    let (mut sent, mut has_reader, mut advice) = (0, true, "");
+    let mut sent = 0;
+    let mut has_reader = true;
+    let mut advice = "";
     for window in surveyed.chunks(WINDOW) {
         let stopped = |failure: Failure| Failure {
             message: format!("{failure}; the same command continues"),
@@ -323,7 +328,9 @@ fn missing<'r, 'p: 'r>(
     claims: impl Fn(&TargetClass, &Asset) -> Result<Vec<u32>, Failure>,
     printed: &mut Vec<(u64, Row)>,
 ) -> Result<Vec<Item>, Failure> {
-    let (mut numbers, mut writes, mut items) = (Vec::new(), Vec::new(), Vec::new());
+    let mut numbers = Vec::new();
+    let mut writes = Vec::new();
+    let mut items = Vec::new();
     for (draft, existing) in rows {
         let from = draft.asset.row;
         if let Some(existing) = existing {
@@ -366,13 +373,15 @@ fn line_of_existing(row: u64, Existing { id, differences, erased, skipped }: &Ex
 }
 
 fn line(row: u64, report: &Json) -> Row {
-    let status = match report["resubmitted"] == true && report["status"] == "committed" {
-        true => "was there already".to_owned(),
-        false => cell(&report["status"]),
+    let status = if report["resubmitted"] == true && report["status"] == "committed" {
+        "was there already".to_owned()
+    } else {
+        cell(&report["status"])
     };
-    let reason = match report["erased"].is_null() {
-        true => report["reason"]["message"].as_str().unwrap_or_default().to_owned(),
-        false => "its data was erased, and is not written again".to_owned(),
+    let reason = if report["erased"].is_null() {
+        report["reason"]["message"].as_str().unwrap_or_default().to_owned()
+    } else {
+        "its data was erased, and is not written again".to_owned()
     };
     let mut json = report.clone();
     json.set("row", Json::Number(row.to_string()));

@@ -137,7 +137,8 @@ fn holdings(
 ) -> Result<Holdings, Failure> {
     let of_class = arguments.class.as_deref().into_iter().fold(Query::new(), Query::class);
     let of_class = of_class.page_size(PAGE_ROWS as u64);
-    let (mut held, scales) = (Holdings::new(), Scales::on(client)?);
+    let mut held = Holdings::new();
+    let scales = Scales::on(client)?;
     let mut outputs = unspent(client, of_class.clone().owner(owner), arguments);
     let first: Vec<_> =
         outputs.by_ref().take(PAGE_ROWS).collect::<Result<_, _>>().map_err(failure)?;
@@ -207,7 +208,8 @@ fn from_balances(
         asset: Option<AssetOrigin>,
         outputs: Option<u64>,
     }
-    let (mut held, library) = (Holdings::new(), client.library());
+    let mut held = Holdings::new();
+    let library = client.library();
     let path = format!("/api/v2/accounts/{owner}/balances");
     for page in library.pages::<Listed>(&path, query.parameter("include", "holding")) {
         let page = page.map_err(failure)?;

@@ -71,7 +71,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         return Err(Failure::general("--to has an amount already: leave out the other"));
     }
     let ledgers = Ledgers::open(&arguments.connection, context)?;
-    let (keys, is_chosen) = (signers(&arguments.signer, context)?, ledgers.shards().is_none());
+    let keys = signers(&arguments.signer, context)?;
+    let is_chosen = ledgers.shards().is_none();
     let client = ledgers.home(asset)?;
     let asset = asset.resolve(&client)?;
     let decimals = ledgers.decimals(&asset)?;
@@ -82,7 +83,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
         .timeout(Duration::from_millis(arguments.timeout));
     let wanted = shares.into_iter().fold(wanted, Move::amount);
     let wanted = arguments.until.into_iter().fold(wanted, Move::until);
-    let (client, keys) = (client.library(), Vec::from_iter(&keys));
+    let client = client.library();
+    let keys = Vec::from_iter(&keys);
     let wanted = client.shard_name().filter(|_| is_chosen).into_iter().fold(wanted, Move::from);
     let name = arguments.idempotency.idempotency_key.clone().unwrap_or_else(|| {
         let name = format!("move-{}", hex::encode(clock::random::<8>()));
@@ -103,7 +105,9 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 
 /// A move to another federation carries whole shares, and only their home knows the decimals.
 fn unit(client: &cairn_client::Client, moved: &Moved, decimals: Decimals) -> Option<String> {
-    let (record, there, shares) = (&moved.record, &moved.to_ledger, moved.amount);
+    let record = &moved.record;
+    let there = &moved.to_ledger;
+    let shares = moved.amount;
     if decimals.is_zero() && record.home == record.from {
         return None;
     }

@@ -132,7 +132,8 @@ fn retired_in_group(client: &Client, id: &TransactionId, asset: &Json) -> Result
 
 /// Adds `parents_decimals` for the parents that have any.
 fn add_decimals_of_parents(client: &Client, asset: &mut Json) -> Result<(), Failure> {
-    let (scales, mut all) = (Scales::on(client)?, Vec::new());
+    let scales = Scales::on(client)?;
+    let mut all = Vec::new();
     for parent in asset["parents"].elements().iter().filter_map(|it| text(it).parse().ok()) {
         let decimals = Some(scales.of_asset(&parent)?).filter(|it| !it.is_zero());
         all.extend(decimals.map(|it| (parent.to_string(), json!(it).into())));

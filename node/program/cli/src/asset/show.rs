@@ -38,9 +38,13 @@ pub(crate) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, Failure> {
     let ledgers = arguments.source.ledgers(context, Ledgers::reading)?;
-    let (parts, is_json) = (ledgers.parts(Some(&arguments.asset))?, context.output == Output::Json);
-    let (mut asset, mut holders, mut heights) = (Json::Null, Vec::new(), Vec::new());
-    let (mut caveats, mut warnings) = (Caveats::default(), Vec::new());
+    let parts = ledgers.parts(Some(&arguments.asset))?;
+    let is_json = context.output == Output::Json;
+    let mut asset = Json::Null;
+    let mut holders = Vec::new();
+    let mut heights = Vec::new();
+    let mut caveats = Caveats::default();
+    let mut warnings = Vec::new();
     for (part, id) in parts.iter().filter_map(|part| Some((part, part.asset?))) {
         let found = read(&part.client, &id, is_json)?;
         for mut held in found["holders"].elements().iter().cloned() {
@@ -147,7 +151,8 @@ fn read(client: &Client, id: &TransactionId, is_json: bool) -> Result<Json, Fail
 fn unspent(client: &Client, asset: &Json) -> Result<Vec<Json>, Failure> {
     let query = Query::new().parameter("asset_id", text(&asset["id"])).spent(false).sort("-height");
     let query = query.parameter("as_of", &asset["as_of"]).page_size(1000);
-    let (mut outputs, mut missing) = (Vec::new(), amount(asset));
+    let mut outputs = Vec::new();
+    let mut missing = amount(asset);
     for page in client.library().pages::<Item>("/api/v2/outputs", query) {
         for item in &page.map_err(failure)?.items {
             let mut output = json_of(item);
@@ -199,9 +204,10 @@ pub(crate) fn signers_of(condition: &Condition) -> String {
         Condition::Threshold { .. } => format!("({})", signers_of(condition)),
     };
     let names: Vec<_> = subconditions.iter().map(inner).collect();
-    match names.len() == threshold as usize {
-        true => names.join(" and "),
-        false => format!("{threshold} of {}: {}", names.len(), names.join(", ")),
+    if names.len() == threshold as usize {
+        names.join(" and ")
+    } else {
+        format!("{threshold} of {}: {}", names.len(), names.join(", "))
     }
 }
 
@@ -228,7 +234,8 @@ fn kind(asset: &Json) -> &str {
 }
 
 fn fields(asset: &Json) -> Vec<(&str, String)> {
-    let (last, created) = (&asset["last_transaction"], &asset["created"]);
+    let last = &asset["last_transaction"];
+    let created = &asset["created"];
     let mut head = vec![(kind(asset), text(&asset["id"]))];
     head.extend(asset["shard"].as_str().map(|name| ("home", name.to_owned())));
     head.extend(
@@ -306,7 +313,8 @@ fn class(asset: &Json) -> Option<String> {
 /// The shares of an asset, or the subject of a statement and whether it holds. `holders` must be complete.
 fn state(asset: &Json) -> Vec<(&'static str, String)> {
     let held = circulating(asset);
-    let (decimals, about) = (scales::of(asset), &asset["about"]);
+    let decimals = scales::of(asset);
+    let about = &asset["about"];
     let first = decimals.text(amount(asset));
     match kind(asset) {
         "asset" if held == amount(asset) => vec![("amount", first)],

@@ -112,9 +112,12 @@ impl Caveats {
             let why = because(self.reason.as_deref());
             ("FROZEN", format!("by statement {id}, {why}: its owners cannot spend it"))
         });
-        let expiry = expires_ms.map(|ms| match self.standing.is_expired(clock::unix_ms()) {
-            true => ("EXPIRED", format!("since {}: it gets no other owner", utc(ms))),
-            false => (EXPIRES, format!("at {}: then it gets no other owner", utc(ms))),
+        let expiry = expires_ms.map(|ms| {
+            if self.standing.is_expired(clock::unix_ms()) {
+                ("EXPIRED", format!("since {}: it gets no other owner", utc(ms)))
+            } else {
+                (EXPIRES, format!("at {}: then it gets no other owner", utc(ms)))
+            }
         });
         let parents = self.state.frozen_parents.iter().map(|parent| {
             let id = parent.asset_id;

@@ -34,14 +34,15 @@ pub(super) fn read(file: &Path, options: &Options) -> Result<Plan, Failure> {
 /// The shares of a cell. The table has decided what separates its decimals, so it has digits and perhaps a point.
 pub(super) fn shares_in(text: &str, decimals: Decimals) -> Result<u64, String> {
     let shares = if decimals.is_zero() { text.parse().ok() } else { decimals.shares(text).ok() };
-    shares.filter(|it| (1..=AMOUNT_MAX).contains(it)).ok_or_else(|| match decimals.is_zero() {
-            true => format!("the amount {text} is no whole number from 1 to {AMOUNT_MAX}"),
-            false => format!(
+    shares.filter(|it| (1..=AMOUNT_MAX).contains(it)).ok_or_else(|| if decimals.is_zero() {
+format!("the amount {text} is no whole number from 1 to {AMOUNT_MAX}")
+} else {
+format!(
                 "the amount {text} is no multiple of {step} from {step} to {}, and an amount is never rounded",
                 decimals.text(AMOUNT_MAX),
                 step = decimals.text(1)
-            ),
-        })
+            )
+})
 }
 
 /// Checks JSON text against a schema, if there is one. Messages call the text `name`.

@@ -63,7 +63,8 @@ impl Change {
     /// The transfer that the flags describe.
     pub(crate) fn transfer(&self, ledgers: &Ledgers) -> Result<Transfer, Failure> {
         let asset = ledgers.resolve(&self.asset)?;
-        let (transfer, decimals) = (Transfer::of(asset), ledgers.decimals(&asset)?);
+        let transfer = Transfer::of(asset);
+        let decimals = ledgers.decimals(&asset)?;
         let transfer = match &shares(&self.to, self.amount.as_ref(), decimals)?[..] {
             [] => transfer.everything_to(self.to[0].condition.clone()),
             shares => shares.iter().cloned().fold(transfer, Transfer::share),

@@ -125,7 +125,8 @@ impl Delivery {
         issuer: &SigningKey,
     ) -> Result<Printed, Failure> {
         let client = ledgers.choose(|shards| shards.for_create(&create, issuer))?;
-        let (client, create) = (client.library(), create.wait(self.sending.wait.into()));
+        let client = client.library();
+        let create = create.wait(self.sending.wait.into());
         let printed = if self.prepare {
             client.prepare_own_create(&create, issuer).map(|it| unchanged(&it.to_json()))
         } else if self.sending.is_dry_run() {
@@ -142,7 +143,8 @@ impl Delivery {
         transfer: Transfer,
         keys: &[SigningKey],
     ) -> Result<Printed, Failure> {
-        let (transfer, keys) = (transfer.wait(self.sending.wait.into()), Vec::from_iter(keys));
+        let transfer = transfer.wait(self.sending.wait.into());
+        let keys = Vec::from_iter(keys);
         let owners: Vec<_> = keys.iter().map(|key| key.public()).collect();
         let printed = if self.prepare {
             let (client, local) = placed(ledgers, &transfer, &owners, &keys)?;

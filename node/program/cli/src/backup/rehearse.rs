@@ -29,7 +29,8 @@ pub(super) fn run(Arguments { source, scratch, report }: &Arguments) -> Result<P
     let mut blocks = source.blocks(&backup)?;
     let terminal = Terminal::reading("rehearsing", Interrupt::listen()?);
     let audit = blocks.rehearse(scratch, &terminal).map_err(failure)?;
-    let (tip, seconds) = (audit.tip(), watch.seconds());
+    let tip = audit.tip();
+    let seconds = watch.seconds();
     report.write_json(&json!({
         "chain_id": backup.manifest().chain_id, "height": tip.height.0, "seconds": seconds,
         "time_ms": (tip.height.0 > 0).then_some(tip.time_ms), "committed": audit.totals().committed,

@@ -118,7 +118,8 @@ impl Source {
 
     pub(super) fn trusted(&self, backup: &Backup) -> Result<Trusted, Failure> {
         if let Some(file) = &self.genesis {
-            let (trusted, whose) = (read_trusted(file)?, file.display().to_string());
+            let trusted = read_trusted(file)?;
+            let whose = file.display().to_string();
             let remedy = "name the backup of that chain, or the genesis of this one";
             backup.check_chain(&trusted).map_err(|it| failure_naming_chain(it, &whose, remedy))?;
             return Ok(trusted);

@@ -35,7 +35,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     let Arguments { source, incremental, full_every, scratch, report } = arguments;
     let is_incremental = *incremental || full_every.is_some();
     let backup = source.open()?;
-    let (watch, began_ms) = (Stopwatch::start(), unix_ms());
+    let watch = Stopwatch::start();
+    let began_ms = unix_ms();
     let trusted = source.trusted(&backup)?;
     if is_incremental {
         let checked =
@@ -49,9 +50,8 @@ pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     blocks.scratch.clone_from(&scratch.parent);
     let verified = blocks.verify(&Terminal::verifying()).map_err(failure)?;
     let printed = source.summary("verified", &blocks, verified.audit(), watch.seconds());
-    record(&backup, report, || match is_incremental {
-        true => verified.record_as_base(began_ms),
-        false => verified.record(),
+    record(&backup, report, || {
+        if is_incremental { verified.record_as_base(began_ms) } else { verified.record() }
     })?;
     Ok(printed)
 }

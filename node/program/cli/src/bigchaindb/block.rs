@@ -34,7 +34,9 @@ pub(super) fn read(text: &[u8]) -> Result<BlockContent, String> {
     let block: ServedBlock<'_> = serde_json::from_slice(text).map_err(|error| error.to_string())?;
     let text = unescaped(block.transactions.get());
     let mut items = Items::up_to(text.len(), text.as_bytes());
-    let (mut links, mut lines, mut elections) = (Vec::new(), Vec::new(), 0);
+    let mut links = Vec::new();
+    let mut lines = Vec::new();
+    let mut elections = 0;
     while let Some(line) = items.next_item().map_err(|error| error.to_string())? {
         let read: Links = serde_json::from_slice(&line).map_err(|error| error.to_string())?;
         if matches!(read.operation.as_str(), "CREATE" | "TRANSFER") {
@@ -53,7 +55,8 @@ pub(super) fn read(text: &[u8]) -> Result<BlockContent, String> {
 fn parents_first(links: &[Links]) -> Vec<usize> {
     let ids = links.iter().enumerate().filter_map(|(at, it)| Some((it.id.as_str()?, at)));
     let ids: HashMap<&str, usize> = ids.collect();
-    let (mut order, mut is_seen) = (Vec::new(), vec![false; links.len()]);
+    let mut order = Vec::new();
+    let mut is_seen = vec![false; links.len()];
     // An index, and whether its parents are in the order.
     let mut stack: Vec<_> = (0..links.len()).rev().map(|at| (at, false)).collect();
     while let Some((at, is_ready)) = stack.pop() {
@@ -106,7 +109,8 @@ mod tests {
             format!(r#"{{"operation": "CREATE", "metadata": {{"text": "{}"}}}}"#, "x".repeat(size))
         };
         let vote = r#"{"operation": "VALIDATOR_ELECTION"}"#;
-        let (small, large) = (transaction(1), transaction(2 * ITEM_BYTES_MAX));
+        let small = transaction(1);
+        let large = transaction(2 * ITEM_BYTES_MAX);
         let block = format!(r#"{{"height": 5, "transactions": [{small}, {vote}, {large}]}}"#);
         let BlockContent { transactions, elections } = read(block.as_bytes()).unwrap();
         let sizes: Vec<_> = transactions.iter().map(|line| line.len() > ITEM_BYTES_MAX).collect();

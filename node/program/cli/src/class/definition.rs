@@ -66,7 +66,8 @@ impl Definition {
 
     /// A definition stands in `asset.data`, which a person who gives flags has never seen.
     fn fault(&self, message: &str, protocol: Protocol) -> String {
-        let (size, most) = (self.to_json().len(), bytes_max(protocol));
+        let size = self.to_json().len();
+        let most = bytes_max(protocol);
         if size <= most {
             return harmless(
                 &message

@@ -124,9 +124,10 @@ impl RegisterFlags {
             return usage("--authority-may: `nothing` excludes the others");
         }
         if former.is_none() && self.authority.is_empty() {
-            return match may.is_empty() && self.authority_threshold.is_none() {
-                true => Ok(None),
-                false => usage("the class has no authority: --authority KEY names one"),
+            return if may.is_empty() && self.authority_threshold.is_none() {
+                Ok(None)
+            } else {
+                usage("the class has no authority: --authority KEY names one")
             };
         }
         let mut next = former.cloned().unwrap_or_else(|| Authority::of([]));
@@ -240,7 +241,8 @@ pub(super) fn note_changes(current: &Definition, next: &Definition, is_living: b
     let can_accept = is_living && next.rules.records;
     let erasers = |it: &Definition| it.class.erasure.clone().unwrap_or_default().by;
     let has_new_eraser = erasers(next).iter().any(|it| !erasers(current).contains(it));
-    let (current, next) = (&current.rules, &next.rules);
+    let current = &current.rules;
+    let next = &next.rules;
     let has_new_power = Power::ALL.into_iter().any(|it| next.grants(it) && !current.grants(it));
     let has_first_editors = next.editors.is_some() && current.editors.is_none();
     if can_accept && (has_new_eraser || has_new_power || has_first_editors) {
@@ -278,7 +280,8 @@ pub(super) fn described(rules: &RegisterRules) -> Vec<(&'static str, String)> {
         Comparison::Looks2 => "by their looks, without regard to case, invisible characters, kinds of hyphens and quotes, and the kind or number of spaces (`A B` and `AB` differ)",
         _ => "by their looks, without regard to case, invisible characters and the kind or number of spaces (`A B` and `AB` differ)",
     });
-    let (decimals, text) = (rules.decimals, str::to_owned);
+    let decimals = rules.decimals;
+    let text = str::to_owned;
     let writers = if rules.editors.is_some() { "only its editors" } else { "their owners" };
     let single = [
         ("unique values", compare.map(|how| format!("are compared {how}"))),

@@ -42,11 +42,10 @@ pub(super) fn check(
                 continue;
             }
             let issuers_edit = current.rules.editors.as_ref().is_some_and(|it| it.issuers);
-            return Err(never(match issuers_edit && current.class.issuers.contains(key) {
-                true => {
-                    format!("{shown} edits because it is an issuer, until --remove-issuer names it")
-                }
-                false => format!("{shown} is no {role}, and never was one"),
+            return Err(never(if issuers_edit && current.class.issuers.contains(key) {
+                format!("{shown} edits because it is an issuer, until --remove-issuer names it")
+            } else {
+                format!("{shown} is no {role}, and never was one")
             }));
         }
     }

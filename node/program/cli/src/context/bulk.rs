@@ -123,7 +123,8 @@ impl<'a> Bulk<'a> {
                 )));
             }
             _ => {
-                let (code, why) = (&report["reason"]["code"], &report["reason"]["message"]);
+                let code = &report["reason"]["code"];
+                let why = &report["reason"]["message"];
                 *self.counts.refused.entry(text(code)).or_default() += 1;
                 let Some(list) = &mut self.list else { return Ok(()) };
                 // The validator may have refused it before it read the id.

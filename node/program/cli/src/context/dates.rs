@@ -91,7 +91,8 @@ fn last_before(client: &Client, ms: u64) -> Result<u64, Failure> {
         return Ok(last.map_err(failure)?.map_or(0, |step| step.decided.height.0));
     }
     let status = client.get("/api/v2/status")?.json()?;
-    let (mut low, mut high) = (0, status["height"].as_u64().unwrap_or(0) + 1);
+    let mut low = 0;
+    let mut high = status["height"].as_u64().unwrap_or(0) + 1;
     while high - low > 1 {
         let middle = low + (high - low) / 2;
         let header = client.get(&format!("/api/v2/headers/{middle}"))?.json()?;

@@ -50,8 +50,8 @@ impl Ledgers {
 
     /// The same, with a warning if the validator that answers may lack blocks.
     pub(crate) fn reading(connection: &Connection, context: &Context) -> Result<Self, Failure> {
-        let (ledgers, settings) =
-            (Self::open(connection, context)?, context.profile.plain_settings(connection)?);
+        let ledgers = Self::open(connection, context)?;
+        let settings = context.profile.plain_settings(connection)?;
         match ledgers.shards {
             Some(_) => Ok(Self { reading: Some(settings), ..ledgers }),
             None => Client::checked(ledgers.first, &settings).map(Self::from),

@@ -341,7 +341,8 @@ pub(crate) fn run(command: &Command, context: &Context) -> Result<Printed, Failu
 fn show(context: &Context, connection: &Connection, signer: &Signer) -> Result<Printed, Failure> {
     let profile = &context.profile;
     let Settings { ca, api_key, .. } = profile.plain_settings(connection)?;
-    let (urls, shards) = (urls_of(profile, connection)?, profile.shards_file(connection)?);
+    let urls = urls_of(profile, connection)?;
+    let shards = profile.shards_file(connection)?;
     let keys = profile.keys(signer).unwrap_or_default();
     let output = context.output.word();
     let path = |path: &Path| path.display().to_string();
@@ -370,8 +371,8 @@ fn show(context: &Context, connection: &Connection, signer: &Signer) -> Result<P
 
 fn init(context: &Context, connection: &Connection, signer: &Signer) -> Result<Printed, Failure> {
     // Writes the settings that apply, including those of an existing profile.
-    let (urls, shards) =
-        (urls_of(&context.profile, connection)?, context.profile.shards_file(connection)?);
+    let urls = urls_of(&context.profile, connection)?;
+    let shards = context.profile.shards_file(connection)?;
     let settings = Settings { urls, ..context.profile.plain_settings(connection)? };
     let path = context.profile_flag.clone().or_else(default_path).ok_or_else(|| {
         Failure::new(ExitCode::Config, "there is no home directory; --profile FILE names a file")

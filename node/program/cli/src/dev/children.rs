@@ -126,7 +126,8 @@ async fn watch(
     stop: &mut StopSignals,
     ready: impl AsyncFnOnce(&[&ValidatorHome]) -> Result<(), Failure>,
 ) -> Result<(), Failure> {
-    let (mut ready, started) = (Some(ready), Stopwatch::start());
+    let mut ready = Some(ready);
+    let started = Stopwatch::start();
     loop {
         report_ended(children);
         if children.iter().all(|running| running.ended || running.home.is_observer) {
@@ -194,7 +195,8 @@ async fn stop_awaiting_lost_volumes(children: &mut [RunningValidator<'_>]) {
 
 fn check_quorum(ledger: &[RunningValidator<'_>]) -> Result<(), Failure> {
     let validators = ledger.iter().filter(|it| !it.home.is_observer);
-    let (running, all) = (validators.clone().filter(|it| !it.ended).count(), validators.count());
+    let running = validators.clone().filter(|it| !it.ended).count();
+    let all = validators.count();
     if is_quorum(running as u64, all as u64) {
         return Ok(());
     }

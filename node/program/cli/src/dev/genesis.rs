@@ -71,7 +71,10 @@ impl FromStr for FoundingValidator {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let (mut name, mut consensus, mut member, mut power) = (None, None, None, None);
+        let mut name = None;
+        let mut consensus = None;
+        let mut member = None;
+        let mut power = None;
         for part in text.split(',') {
             let (field, value) =
                 part.split_once('=').ok_or_else(|| format!("{part:?} is not field=value"))?;

@@ -424,9 +424,10 @@ fn config_text(
         .filter(|other| other.name != *name && !other.is_observer)
         .map(|other| format!("{} = \"127.0.0.1:{}\"\n", other.name, other.ports()[3].1))
         .collect();
-    let key = match home.is_observer {
-        true => "role = \"observer\"\nkey = \"../observer.key\"".to_owned(),
-        false => format!("member_key = \"../members/{name}.key\""),
+    let key = if home.is_observer {
+        "role = \"observer\"\nkey = \"../observer.key\"".to_owned()
+    } else {
+        format!("member_key = \"../members/{name}.key\"")
     };
     format!(
         "# Made by `cairn dev`, anew at each start. Paths are relative to this file.\n\
@@ -566,7 +567,8 @@ pub(super) mod tests {
     fn log_and_store_are_read_from_the_configuration() {
         let scratch = Scratch::new("kinds");
         assert_eq!(kinds(&scratch.0), None);
-        let (order, store) = (OrderKind::Raft, StoreKind::Tikv);
+        let order = OrderKind::Raft;
+        let store = StoreKind::Tikv;
         let plan = DevOptions { order, store, pd: Some("127.0.0.1:2379"), ..PLAN };
         let homes = create_files(&scratch.0, &plan).unwrap();
         let config = Config::load(&homes[2].config_file(), &Overrides::default()).unwrap();
@@ -582,7 +584,8 @@ pub(super) mod tests {
             let config = Config::load(&homes[3].config_file(), &Overrides::default()).unwrap();
             config.tikv.unwrap().prefix
         };
-        let (one, other) = (Scratch::new("one"), Scratch::new("other"));
+        let one = Scratch::new("one");
+        let other = Scratch::new("other");
         let first = prefix(&one);
         assert_ne!(first, prefix(&other));
         assert_eq!(first, prefix(&one));

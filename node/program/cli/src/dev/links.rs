@@ -21,9 +21,11 @@ const SILENCE: Duration = Duration::from_secs(10);
 pub(super) fn write(ledgers: &[Ledger], recoveries: &[Vec<u64>]) -> Result<(), Failure> {
     let mut text = "# Made by `cairn dev`, anew at each start.\n".to_owned();
     for (index, ledger) in ledgers.iter().enumerate() {
-        let (name, chain, urls) = (ledger.name(), ledger.chain()?, json!(ledger.urls()));
-        let (classes, recoveries) =
-            (index == 0, recoveries.get(index).cloned().unwrap_or_default());
+        let name = ledger.name();
+        let chain = ledger.chain()?;
+        let urls = json!(ledger.urls());
+        let classes = index == 0;
+        let recoveries = recoveries.get(index).cloned().unwrap_or_default();
         // With `connect`, nobody asks the ports of an earlier start until the new ones are elected.
         let _ = write!(
             text,
@@ -39,10 +41,12 @@ pub(super) fn write(ledgers: &[Ledger], recoveries: &[Vec<u64>]) -> Result<(), F
 /// A link that is frozen or closed is only reported: the election that it needs takes running validators.
 pub(super) async fn wait(ledgers: &[Ledger], running: &[&ValidatorHome]) -> Result<(), Failure> {
     let mut recoveries = vec![Vec::new(); ledgers.len()];
-    let (mut fewest, mut waited) = (usize::MAX, Stopwatch::start());
+    let mut fewest = usize::MAX;
+    let mut waited = Stopwatch::start();
     let mut has_said_why = false;
     loop {
-        let (mut missing, mut not_open) = (Vec::new(), BTreeSet::new());
+        let mut missing = Vec::new();
+        let mut not_open = BTreeSet::new();
         for home in running {
             let own = usize::from(home.shard.unwrap_or(0));
             let Some(status) = status(home).await else {

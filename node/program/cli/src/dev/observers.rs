@@ -26,8 +26,9 @@ pub(super) fn create_key(directory: &Path) -> Result<PublicKey, Failure> {
 pub(super) fn settings(home: &ValidatorHome, key: PublicKey) -> String {
     let admits =
         if home.name == "validator-0" { "observers = \"../observers.toml\"\n" } else { "" };
-    match home.is_observer {
-        true => "\n[observer]\nforward_writes = true\n".to_owned(),
-        false => format!("{admits}observer_writes = [\"{key}\"]\n"),
+    if home.is_observer {
+        "\n[observer]\nforward_writes = true\n".to_owned()
+    } else {
+        format!("{admits}observer_writes = [\"{key}\"]\n")
     }
 }

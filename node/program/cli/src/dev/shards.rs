@@ -84,7 +84,8 @@ pub(super) fn plan(
             ..*first
         };
         layout::check(validators, &plan).map_err(|_| {
-            let (port, name) = (first.base_port, name(index));
+            let port = first.base_port;
+            let name = name(index);
             let why = format!("--base-port {port}: the ports of {name} would be above 65535");
             Failure::new(ExitCode::Usage, why)
         })?;

@@ -33,7 +33,8 @@ pub(super) fn check(plan: &ErasurePlan) -> Result<(), Failure> {
         }
         None => "",
     };
-    let (count, lines) = (transactions(lines.len()), listed(lines, "\n  "));
+    let count = transactions(lines.len());
+    let lines = listed(lines, "\n  ");
     Err(Failure::general(format!(
         "{count} cannot be erased this way; nothing was sent\n  {lines}{advice}"
     )))
@@ -42,7 +43,8 @@ pub(super) fn check(plan: &ErasurePlan) -> Result<(), Failure> {
 pub(super) fn text(plan: &ErasurePlan) -> String {
     let distinct =
         |of: fn(&PlanItem) -> &[String]| BTreeSet::from_iter(erasable(plan).flat_map(of));
-    let (count, unique) = (erasable(plan).count(), distinct(|it| &it.unique));
+    let count = erasable(plan).count();
+    let unique = distinct(|it| &it.unique);
     // A transaction with an unproven mark has no fields. Its salt, if it had any, went with them.
     let unsalted = erasable(plan).filter(|it| !it.salted && !it.fields.is_empty()).count();
     let [erased, empty] =

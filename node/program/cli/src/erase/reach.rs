@@ -66,7 +66,9 @@ pub(crate) fn data_beside(own: &Client, asset: TransactionId) -> Result<Vec<Left
 impl Reach {
     /// Begins with assets or vouchers, each on its ledger. It asks only these ledgers and the shards of their list.
     pub(super) fn of(starts: &[(Client, TransactionId)]) -> Result<Self, Failure> {
-        let (mut reach, mut seen, mut queue) = (Self::default(), BTreeSet::new(), VecDeque::new());
+        let mut reach = Self::default();
+        let mut seen = BTreeSet::new();
+        let mut queue = VecDeque::new();
         for (client, asset) in starts {
             if seen.insert((client.library().chain_for_terms().map_err(failure)?, *asset)) {
                 queue.extend(passages(client.library(), asset).map_err(failure)?);
@@ -144,7 +146,8 @@ impl Holding {
 
     /// The plan for its assets with the signers and the ground of a request, if all of it can be carried out.
     pub(super) fn plan(&self, request: &PlanRequest) -> Result<ErasurePlan, Left> {
-        let (transactions, assets) = (Vec::new(), self.assets.clone());
+        let transactions = Vec::new();
+        let assets = self.assets.clone();
         let request = PlanRequest { transactions, assets, ..request.clone() };
         let plan = self.client.library().plan_erasure(&request);
         let plan = plan.map_err(|error| self.left(&failure(error).message, false))?;
@@ -189,7 +192,8 @@ fn passages(client: &cairn_client::Client, asset: &TransactionId) -> Result<Vec<
     if client.find("/api/v2/links")?.is_none() {
         return Ok(Vec::new());
     }
-    let (links, mut passages) = (client.links()?.links, Vec::new());
+    let links = client.links()?.links;
+    let mut passages = Vec::new();
     let destinations = if links.is_empty() { None } else { destinations(client, asset)? };
     for link in links.into_iter().map(|it| it.link) {
         // Without a cap, a refunded move leaves no tally. Only over a closed link can it have arrived nevertheless.
@@ -216,7 +220,8 @@ fn destinations(
     client: &cairn_client::Client,
     asset: &TransactionId,
 ) -> Result<Option<BTreeSet<String>>, Error> {
-    let (path, mut chains) = (format!("/api/v2/assets/{asset}/history"), BTreeSet::new());
+    let path = format!("/api/v2/assets/{asset}/history");
+    let mut chains = BTreeSet::new();
     for step in client.pages::<Item>(&path, Query::new().page_size(1000)).items() {
         let step = match step {
             Ok(step) => step,

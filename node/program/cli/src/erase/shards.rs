@@ -35,7 +35,8 @@ pub(super) fn run(
     }
     let Reach { ledgers, mut left } = Reach::of(&homes)?;
     left.retain(|it| !(arguments.only_here && it.is_outside));
-    let (request, mut plans) = (arguments.authority(keys), Vec::new());
+    let request = arguments.authority(keys);
+    let mut plans = Vec::new();
     for holding in &ledgers {
         match holding.plan(&request) {
             Ok(plan) => plans.push((holding, plan)),
@@ -71,7 +72,9 @@ fn erase(
             Err(error) => left.push(holding.left(&error.message, false)),
         }
     }
-    let (since, mut fields, mut shards) = (Stopwatch::start(), Vec::new(), Vec::<Value>::new());
+    let since = Stopwatch::start();
+    let mut fields = Vec::new();
+    let mut shards = Vec::<Value>::new();
     for (holding, mut committed) in sent {
         if let Err(error) = committed.await_validators(&holding.client, waiting, &since) {
             left.push(holding.left(&error.message, false));

@@ -57,7 +57,8 @@ enum State {
 impl CopyRow {
     /// A copy that is not checked. `detail` says how to check it.
     pub(super) fn unchecked(kind: &'static str, name: &str, detail: &str, need: Need) -> Self {
-        let (name, detail) = (harmless(name), harmless(detail));
+        let name = harmless(name);
+        let detail = harmless(detail);
         Self { shard: None, kind, name, state: State::NotChecked, rests_on: None, detail, need }
     }
 

@@ -35,7 +35,8 @@ pub(super) fn rows(
     settings: &Settings,
     notes: &mut Vec<String>,
 ) -> Vec<CopyRow> {
-    let (mut rows, mut nodes) = (Vec::new(), Vec::<Node>::new());
+    let mut rows = Vec::new();
+    let mut nodes = Vec::<Node>::new();
     for url in named {
         // The node may be of another organisation, so it does not get the API key of the profile.
         let (url, api_key) = match url.rsplit_once("/key/") {
@@ -113,7 +114,8 @@ impl Node {
     }
 
     fn has_erased(&self, erasure: &ErasureEntry) -> Finding {
-        let (own, needed) = (self.status.height, erasure.height);
+        let own = self.status.height;
+        let needed = erasure.height;
         if own < needed {
             return Err(format!("it is at block {own}, and erases when it has block {needed}"));
         }

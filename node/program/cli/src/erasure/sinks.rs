@@ -49,7 +49,8 @@ impl SinkAddress {
         ledgers: &[Ledger],
         context: &Context,
     ) -> Result<Vec<CopyRow>, Failure> {
-        let (ledger, place) = (self.ledger(ledgers)?, self.port.to_string());
+        let ledger = self.ledger(ledgers)?;
+        let place = self.port.to_string();
         let served = AdminPort::new(&self.port, None, context)?.get("/status").and_then(|it| {
             let invalid = |error| Failure::general(format!("this is no status of a sink: {error}"));
             serde_json::from_slice::<Served>(&it.0).map_err(invalid)

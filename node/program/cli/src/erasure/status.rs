@@ -107,7 +107,8 @@ impl Arguments {
 }
 
 fn printed(ledgers: &[Ledger], rows: &[CopyRow]) -> Printed {
-    let (mut fields, mut each) = (Vec::new(), Vec::<Value>::new());
+    let mut fields = Vec::new();
+    let mut each = Vec::<Value>::new();
     for ledger in ledgers {
         let Ok(Some(status)) = &ledger.status else { continue };
         let ErasureEntry { id, height, time_ms, ground, signers, targets, .. } = &status.erasure;

@@ -95,7 +95,8 @@ pub(super) fn list(client: &Client) -> Result<Printed, Failure> {
     let mut hints = String::new();
     for (at, later) in elections.iter().enumerate() {
         if let Some(equal) = elections[..at].iter().find(|it| proposes(it, &change_of(later))) {
-            let (equal, later) = (equal.id, later.id);
+            let equal = equal.id;
+            let later = later.id;
             hints += &format!(
                 "\nElections {equal} and {later} propose the same: approve either, and the vote counts for both.\n"
             );
@@ -147,7 +148,8 @@ pub(super) fn propose(
         ));
     }
     let known = validators(&client, None)?.0;
-    let (before, address) = (known.member(name), fields.address.clone().unwrap_or_default());
+    let before = known.member(name);
+    let address = fields.address.clone().unwrap_or_default();
     let change = fields.member(name, before.as_ref())?;
     if before.as_ref() == Some(&change) {
         let power = change.validator.power;
@@ -183,7 +185,8 @@ pub(super) fn propose(
         return Ok(proposed);
     }
     for earlier in open {
-        let (id, about) = (earlier.id, &earlier.validator.name);
+        let id = earlier.id;
+        let about = &earlier.validator.name;
         if earlier.proposer == key.public() {
             note!("a member has one open election: this ends {id}, which is about {about}");
         }
@@ -220,7 +223,8 @@ struct Voter<'a> {
 impl Voter<'_> {
     /// Votes for an election that proposes this change, and for all equal ones.
     fn vote(&self, election: &Parsed, change: &Member) -> Result<Printed, Failure> {
-        let (Self { client, key, member }, id) = (self, election.id());
+        let Self { client, key, member } = self;
+        let id = election.id();
         let Some(vote) = key.sign_with(|key| build::vote_of(key, election))? else {
             return Err(Failure::general(format!(
                 "{} has no vote in election {id}: --key names the member key of a validator",

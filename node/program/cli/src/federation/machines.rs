@@ -146,7 +146,8 @@ fn take_part(
     };
     file.write(path).map_err(Failure::general)?;
     hand_over(home).map_err(unmade)?;
-    let (there, founders) = (file.members.len() as u64, file.founders);
+    let there = file.members.len() as u64;
+    let founders = file.founders;
     if there < founders {
         let said = format!(
             "{name} is in {path}, with {there} of {founders} members.\n\

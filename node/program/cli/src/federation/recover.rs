@@ -246,9 +246,10 @@ fn admins_of(given: &[Admin], beside: &Path) -> Vec<Admin> {
     let config = Config::load(&beside.join("cairn.toml"), &Overrides::default()).ok();
     let configured = config.map(|Config { listen, api, .. }| {
         let scheme = if api.admin_tls { "https://" } else { "" };
-        match listen.admin.ip().is_unspecified() {
-            true => format!("{scheme}127.0.0.1:{}", listen.admin.port()),
-            false => format!("{scheme}{}", listen.admin),
+        if listen.admin.ip().is_unspecified() {
+            format!("{scheme}127.0.0.1:{}", listen.admin.port())
+        } else {
+            format!("{scheme}{}", listen.admin)
         }
     });
     let local = configured.or_else(|| given.is_empty().then(|| "127.0.0.1:9986".to_owned()));
@@ -323,9 +324,10 @@ fn shown(document: &Document, name: &str) -> Result<Printed, Failure> {
     let changes = document.changes().map_err(Failure::general)?;
     let block = document.block().map_err(Failure::general)?.header.id();
     let (have, total) = document.approved();
-    let next = match is_quorum(have, total) {
-        true => format!("cairn federation recover apply {name}"),
-        false => format!("each member: cairn federation recover sign {name} --key member.key"),
+    let next = if is_quorum(have, total) {
+        format!("cairn federation recover apply {name}")
+    } else {
+        format!("each member: cairn federation recover sign {name} --key member.key")
     };
     let mut fields = vec![
         ("document", name.to_owned()),
@@ -375,9 +377,10 @@ fn read(path: &Path) -> Result<Document, Failure> {
     };
     let mut bytes = Vec::new();
     let size = DOCUMENT_BYTES_MAX;
-    match path == Path::new("-") {
-        true => std::io::stdin().take(size).read_to_end(&mut bytes),
-        false => fs::File::open(path).and_then(|file| file.take(size).read_to_end(&mut bytes)),
+    if path == Path::new("-") {
+        std::io::stdin().take(size).read_to_end(&mut bytes)
+    } else {
+        fs::File::open(path).and_then(|file| file.take(size).read_to_end(&mut bytes))
     }
     .map_err(|error| fail(&error))?;
     let text = text::decode(bytes).map_err(|error| fail(&error))?;

@@ -46,7 +46,8 @@ fn warnings(standings: &Standings) -> Fields {
 
 /// Every member, and then the sum for each party.
 pub(crate) fn with_members(review: &Review, client: &Client) -> Result<Printed, Failure> {
-    let (standings, ledgers) = (standings(review, client)?, Ledgers::from(client.clone()));
+    let standings = standings(review, client)?;
+    let ledgers = Ledgers::from(client.clone());
     let mut fields = warnings(&standings);
     for (index, member) in members(review).enumerate() {
         fields.push(("member", index.to_string()));
@@ -89,7 +90,8 @@ fn members(review: &Review) -> impl Iterator<Item = Json> {
 }
 
 fn printed(review: &Review, standings: &Standings, mut fields: Fields) -> Printed {
-    let (group, mut missing) = (&review.group, Vec::new());
+    let group = &review.group;
+    let mut missing = Vec::new();
     let (state, detail) = match &review.state {
         GroupState::Open => {
             missing = group.missing();

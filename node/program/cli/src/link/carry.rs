@@ -76,8 +76,9 @@ pub(crate) fn run(
         let all = open_moves(&own, link.chain)?.into_iter().chain(theirs.unwrap_or_default());
         Ok(all.map(|it| it.id).collect::<BTreeSet<_>>())
     };
-    let (wanted, since, mut run) =
-        (open_ids().map_err(failure)?, Stopwatch::start(), Run::default());
+    let wanted = open_ids().map_err(failure)?;
+    let since = Stopwatch::start();
+    let mut run = Run::default();
     loop {
         let reported = run.problem.take();
         let round = match &other {
@@ -90,11 +91,9 @@ pub(crate) fn run(
             }
             round => round.map_err(repeatable_failure)?,
         }
-        let (left, all, transactions) = (
-            open_ids().map_err(failure)?.intersection(&wanted).count(),
-            wanted.len(),
-            run.transactions,
-        );
+        let left = open_ids().map_err(failure)?.intersection(&wanted).count();
+        let all = wanted.len();
+        let transactions = run.transactions;
         if left == 0 {
             run.problem.inspect(|why| note!("warning: {}", harmless(why)));
             let fields =

@@ -43,7 +43,8 @@ pub(crate) fn run(
     let class_differences = classes::differences(&own, &other).map_err(failure)?;
     problems.extend_from_slice(&class_differences);
     save_trust.iter().try_for_each(|path| trust::save(&other, path))?;
-    let (height, other_height) = (own.state.as_of, other.state.as_of);
+    let height = own.state.as_of;
+    let other_height = other.state.as_of;
     let mut fields = vec![
         (
             "compared",

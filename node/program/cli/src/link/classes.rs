@@ -33,7 +33,8 @@ fn compare(later: &Side, first: &Side) -> cairn_client::Result<Vec<String>> {
     let policy = later.client.policy()?.policy;
     // After these reads, so that the first shard's node has every version that was delivered.
     first.client.current_height()?;
-    let (names, mut found) = ([later.name.as_str(), first.name.as_str()], Vec::new());
+    let names = [later.name.as_str(), first.name.as_str()];
+    let mut found = Vec::new();
     for class in &classes {
         let original = first.client.class(&class.name)?;
         let (version, is_same) = original

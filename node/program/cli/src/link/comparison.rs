@@ -128,7 +128,9 @@ fn add_moves(
     far: &Side,
     moves: &mut BTreeMap<Hash, (Move, Height)>,
 ) -> Result<(), Failure> {
-    let (to, recoveries, mut from) = (far.state.chain, Some(side.state.recoveries), Height(1));
+    let to = far.state.chain;
+    let recoveries = Some(side.state.recoveries);
+    let mut from = Height(1);
     while from <= side.state.as_of {
         let request =
             NoticeRequest { to, recoveries, from: Some(from), ..NoticeRequest::default() };
@@ -161,7 +163,8 @@ fn stages(
 ) -> cairn_client::Result<(Option<MoveStage>, bool)> {
     let stage =
         |side: &Side| side.client.move_report(id, Duration::ZERO).map(|it| it.map(|it| it.state));
-    let (first, has_arrived) = (stage(source)?, stage(destination)?.is_some());
+    let first = stage(source)?;
+    let has_arrived = stage(destination)?.is_some();
     if Harm::of(first, has_arrived).is_none() {
         return Ok((first, has_arrived));
     }

@@ -118,10 +118,8 @@ pub(crate) fn vote(
     read_trust: ReadTrust,
 ) -> Result<Printed, Failure> {
     let LinkVote { cap, no_cap, as_shard, as_first_shard, voter, sides, .. } = arguments;
-    let (own, trust) = (
-        Side::own(&sides.connection, context)?,
-        arguments.trust.as_deref().map(read_trust).transpose()?,
-    );
+    let own = Side::own(&sides.connection, context)?;
+    let trust = arguments.trust.as_deref().map(read_trust).transpose()?;
     let is_known = own.state.links.iter().any(|it| it.link.name == sides.name);
     let known = is_known.then(|| own.named(&sides.name)).transpose()?;
     let mut link = match (&known, &trust) {

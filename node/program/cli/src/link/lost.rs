@@ -31,7 +31,8 @@ pub(super) fn run(
     let differences = Comparison::of(own, other)?.differences;
     let mut lost: Vec<_> = differences.iter().filter(|it| it.harm == Harm::ArrivalGone).collect();
     lost.sort_by_key(|it| it.locked_at);
-    let (mut delivered, mut problems) = (Vec::new(), Vec::new());
+    let mut delivered = Vec::new();
+    let mut problems = Vec::new();
     let mut departures = Departures { sides, own, no_lost_links, known: BTreeMap::new() };
     for difference in lost {
         let why = match departures.obstacle(difference) {

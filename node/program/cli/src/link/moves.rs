@@ -112,8 +112,8 @@ fn show(id: &Hash, ledgers: &Ledgers) -> Result<Printed, Failure> {
 
 /// The names that a ledger has for chains.
 fn ledger_names(client: &Client) -> Result<impl Fn(ChainId) -> String, Failure> {
-    let (links, own) =
-        (client.links().map_err(failure)?.links, client.shard_name().unwrap_or("this one"));
+    let links = client.links().map_err(failure)?.links;
+    let own = client.shard_name().unwrap_or("this one");
     Ok(move |chain| {
         links.iter().find(|it| it.link.chain == chain).map_or(own, |it| &it.link.name).to_owned()
     })

@@ -74,7 +74,8 @@ impl BothSides {
 
     /// The ledger to which a further link leads. It does not get the API key of the other ledger.
     pub(crate) fn further(&self, link: &Link) -> Result<Side, Failure> {
-        let (urls, ca) = (link.urls.clone(), self.other_ca.clone());
+        let urls = link.urls.clone();
+        let ca = self.other_ca.clone();
         let client = client::Client::with(Settings { urls, ca, api_key: None })?.0;
         let side = Side::read(&link.name, client).map_err(failure)?;
         check_chain(side.client.url(), side.state.chain, link).map(|()| side)
@@ -94,7 +95,8 @@ impl BothSides {
     }
 
     fn connect(&self, urls: &[String]) -> Result<Client, Failure> {
-        let (ca, api_key) = (self.other_ca.clone(), self.other_api_key.clone());
+        let ca = self.other_ca.clone();
+        let api_key = self.other_api_key.clone();
         Ok(client::Client::with(Settings { urls: urls.to_vec(), ca, api_key })?.0)
     }
 }

@@ -51,7 +51,10 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     let mut items = Items::new(reader);
     let progress = Progress::bytes("sending", size);
     let mut rows = Rows::new(context.output, &["transaction", "status", "block", "reason"]);
-    let (mut sent, mut bad, mut unknown, mut advice) = (0, 0, 0, "");
+    let mut sent = 0;
+    let mut bad = 0;
+    let mut unknown = 0;
+    let mut advice = "";
     loop {
         let (batch, end) = gather(&mut items, arguments.batch);
         if !batch.is_empty() {
@@ -98,7 +101,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
 
 /// Each shard gets its transactions in their order. A batch that was extended to the end of a group may need two requests.
 fn post(ledgers: &Ledgers, batch: &[u8], wait: Wait) -> Result<Vec<Json>, Failure> {
-    let (mut by_shard, mut reports) = (BTreeMap::new(), BTreeMap::new());
+    let mut by_shard = BTreeMap::new();
+    let mut reports = BTreeMap::new();
     for (place, line) in lines(batch).enumerate() {
         let client = ledgers.for_signed(line)?;
         let name = client.library().shard_name().map(str::to_owned);
@@ -208,9 +212,10 @@ fn row(report: &Json) -> Row {
         Some(why) => format!("{}: {why}", text(&report["reason"]["code"])),
         None => String::new(),
     };
-    let status = match report["resubmitted"] == true && report["status"] == "committed" {
-        true => "was there already".to_owned(),
-        false => cell(&report["status"]),
+    let status = if report["resubmitted"] == true && report["status"] == "committed" {
+        "was there already".to_owned()
+    } else {
+        cell(&report["status"])
     };
     let cells = vec![text(&report["id"]), status, cell(&report["height"]), reason];
     Row::line(cells, report)

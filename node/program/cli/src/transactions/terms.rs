@@ -101,7 +101,8 @@ pub(super) fn of_register(transaction: &Json) -> Vec<(&'static str, String)> {
         ("as editor", format!("of a record that stays with {}", names::all_shown(&it.from)))
     }));
     fields.extend(terms.accept.as_ref().map(|it| {
-        let (class, version) = (&it.class, it.version);
+        let class = &it.class;
+        let version = it.version;
         let powers = "whose editors, authority and rule of erasure then apply to this record";
         ("accepts", format!("version {version} of the class {class}, {powers}"))
     }));
@@ -129,7 +130,9 @@ pub(super) fn output(
     amount: &str,
 ) -> (&'static str, String) {
     if let Some(lock) = terms.lock.as_ref().filter(|lock| lock.output == index) {
-        let (chain, until, refund) = (lock.to, utc(lock.until), signers_of(&lock.refund));
+        let chain = lock.to;
+        let until = utc(lock.until);
+        let refund = signers_of(&lock.refund);
         return (
             "moved",
             format!(
@@ -140,7 +143,8 @@ pub(super) fn output(
     match terms.escrow.iter().find(|escrow| escrow.output == index) {
         _ if terms.retire == Some(index) => ("retired", format!("amount {amount}, for ever")),
         Some(Escrow { receiver, until, .. }) => {
-            let (receiver, until) = (names::shown(receiver), utc(*until));
+            let receiver = names::shown(receiver);
+            let until = utc(*until);
             (
                 "in escrow",
                 format!(

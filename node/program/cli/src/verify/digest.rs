@@ -78,11 +78,12 @@ impl Digests {
 
 /// Reads the text of a digest, or a file to which digests were appended.
 pub(super) fn parse(argument: &str) -> Result<Digests, String> {
-    let text = match argument.trim_start().starts_with("cairn-digest:") {
-        true => argument.as_bytes().to_vec(),
-        false => read(Path::new(argument)).map_err(|why| {
+    let text = if argument.trim_start().starts_with("cairn-digest:") {
+        argument.as_bytes().to_vec()
+    } else {
+        read(Path::new(argument)).map_err(|why| {
             format!("it does not begin with `cairn-digest:`, and as a file it {why}")
-        })?,
+        })?
     };
     // The files of --save-proof and --output json have it as a member.
     let objects = serde_json::Deserializer::from_slice(&text).into_iter::<serde_json::Value>();
@@ -116,7 +117,8 @@ pub(super) fn extension(
     ExtensionArguments { digest: all, trust, source }: &ExtensionArguments,
     context: &Context,
 ) -> Result<Printed, Failure> {
-    let (old, earlier) = (all.newest(), all.earlier());
+    let old = all.newest();
+    let earlier = all.earlier();
     let proven = match (&source.proof, trust) {
         (Some(_), _) if !earlier.is_empty() => {
             let why = "--proof is for one digest, and the file has several: give that one";

@@ -66,7 +66,8 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
     };
     let File { size, sha256, .. } = file;
     let content = format!("{path} has {size} bytes with SHA-256 {sha256}, and is attached to:");
-    let (mut tables, mut attachments) = (vec![harmless(&content) + "\n"], Vec::new());
+    let mut tables = vec![harmless(&content) + "\n"];
+    let mut attachments = Vec::new();
     for check in &checks {
         let (table, mut json) = proof(check, &file, &basis).map_err(fail)?;
         let state = match &client {
@@ -103,7 +104,8 @@ fn state_rows(
 /// The verdict on a receipt if it proves the file, or why it does not.
 fn proof(check: &ReceiptCheck, file: &File, basis: &Basis) -> Result<(String, Value), String> {
     let proven = check.answer.as_ref().map_err(|_| check.complaint().unwrap_or_default())?;
-    let (source, content) = (&check.source, &check.content);
+    let source = &check.source;
+    let content = &check.content;
     if proven.outcome != Outcome::Committed {
         return Err(format!("{source} shows a refusal, which attaches nothing"));
     }

@@ -50,7 +50,8 @@ pub(crate) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> Result<Printed, Failure> {
     let (trust, basis) = Basis::read(&arguments.genesis)?;
     let pages = verify(arguments, &trust)?;
-    let (first, last) = (&pages[0], &pages[pages.len() - 1]);
+    let first = &pages[0];
+    let last = &pages[pages.len() - 1];
     let missing = match (first.is_first_page(), &last.next_cursor) {
         (false, _) => Some("the first page".to_owned()),
         (true, cursor) => cursor.as_ref().map(|it| format!("the page with cursor={it}")),
@@ -102,7 +103,8 @@ fn verify(arguments: &Arguments, trust: &Trust) -> Result<Vec<ProvenRead>, Failu
         };
         let page = trust.verify_read(&text, &expected);
         let page = page.map_err(|invalid| fail(format!("proves nothing: {invalid}")))?;
-        let (height, latest) = (page.claim.height, page.claim.latest.height);
+        let height = page.claim.height;
+        let latest = page.claim.latest.height;
         match pages.last() {
             Some(before) if !page.continues(before) => {
                 return Err(fail("is not the page after the file before it".to_owned()));

@@ -95,7 +95,8 @@ impl Content {
             ("made from", format!("asset {parent}, of which the group retired shares"))
         }));
         rows.extend(self.terms.group.map(|group| {
-            let (size, hash) = (group.size, group.hash);
+            let size = group.size;
+            let hash = group.hash;
             ("group", format!("one of {size} transactions that were committed together, as {hash}"))
         }));
         rows.extend(self.terms.files.iter().map(|File { name, size, sha256 }| {
@@ -154,7 +155,9 @@ impl Content {
         if let Some(payout) = self.terms.arrival.as_ref().or(self.terms.refund.as_ref()) {
             return self.paid_out(payout);
         }
-        let (terms, asset, data) = (&self.terms, self.asset(), &self.transaction["asset"]["data"]);
+        let terms = &self.terms;
+        let asset = self.asset();
+        let data = &self.transaction["asset"]["data"];
         let keys = keys(&self.transaction["inputs"].elements()[0]["owners_before"]);
         // Otherwise a threshold can name keys that have not signed.
         let all_signed = keys.len() == 1 || terms.class.is_some() || !terms.has_shares();
@@ -234,14 +237,15 @@ impl Content {
     /// The inputs of a reassignment or a withdrawal list the keys of the authority that have signed.
     fn taken(&self, Act { act, from }: &Act) -> Vec<Row> {
         let from = Vec::from_iter(from.iter().map(ToString::to_string));
-        let (from, by) = (joined(&from.iter().map(String::as_str).collect()), self.givers());
+        let from = joined(&from.iter().map(String::as_str).collect());
+        let by = self.givers();
         let mut rows = vec![
             ("asset", self.asset()),
             ("authority", format!("{by} signed for the class, in place of the owner")),
         ];
         rows.extend(self.outputs().map(|(at, output)| {
-            let (amount, to) =
-                (text(&output["amount"]), required_signers(&output["condition"]["details"]));
+            let amount = text(&output["amount"]);
+            let to = required_signers(&output["condition"]["details"]);
             if self.terms.retire == Some(at) {
                 ("withdrawn", format!("{amount} from {from}"))
             } else if *act == Power::Withdraw || joined(&keys(&output["public_keys"])) == from {
@@ -305,8 +309,9 @@ impl Content {
             if self.terms.retire == Some(at) {
                 ("retired", format!("{amount} by {by}"))
             } else if let Some(lock) = lock_of(at) {
-                let (to, chain, until) =
-                    (required_signers(&output["condition"]["details"]), lock.to, utc(lock.until));
+                let to = required_signers(&output["condition"]["details"]);
+                let chain = lock.to;
+                let until = utc(lock.until);
                 let limit = "this receipt does not show whether they arrived or were refunded";
                 (
                     "locked",
@@ -329,7 +334,8 @@ impl Content {
             let to = required_signers(&output["condition"]["details"]);
             return ("given", format!("{amount}{from} to {to}"));
         };
-        let (receiver, until) = (escrow.receiver.to_string(), utc(escrow.until));
+        let receiver = escrow.receiver.to_string();
+        let until = utc(escrow.until);
         let other = keys(&output["public_keys"]).into_iter().find(|key| *key != receiver);
         let other = other.unwrap_or_default();
         ("in escrow", format!("{amount}{from} for {receiver} until {until}, then for {other}"))

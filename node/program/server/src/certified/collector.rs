@@ -66,7 +66,8 @@ impl Certifier {
         question: &Question,
         checkpoint: Height,
     ) -> Result<At<String>, Uncertified> {
-        let (since, mut backoff) = (Stopwatch::start(), BACKOFF);
+        let since = Stopwatch::start();
+        let mut backoff = BACKOFF;
         let Ok(_place) = timeout(ATTEMPTS_WITHIN, self.collections.acquire()).await else {
             return Err(Uncertified::Unavailable("too many certified reads wait here".to_owned()));
         };
@@ -115,8 +116,9 @@ impl Attempt<'_> {
         let recent_ms = unix_ms().saturating_sub(BACKDATED_MS);
         let mut answers: FuturesUnordered<_> =
             self.validators().map(|it| async move { (it, self.confirmation(it).await) }).collect();
-        let (mut chosen, mut backdated, mut failures) =
-            (Confirmations::new(), Vec::new(), Vec::new());
+        let mut chosen = Confirmations::new();
+        let mut backdated = Vec::new();
+        let mut failures = Vec::new();
         while !exceed(&self.set, &chosen, 2) {
             match answers.next().await {
                 Some((by, Ok(it))) if it.statement.time_ms < recent_ms => backdated.push((by, it)),
@@ -148,9 +150,10 @@ impl Attempt<'_> {
             return Err(format!("its clock is {} s behind the one here", age_ms / 1000));
         }
         let height = Height(confirmation.statement.height);
-        match self.certifier.query.reaches(height, BLOCK_WITHIN).await {
-            true => Ok(confirmation),
-            false => Err(format!("it names block {height}, which has not arrived")),
+        if self.certifier.query.reaches(height, BLOCK_WITHIN).await {
+            Ok(confirmation)
+        } else {
+            Err(format!("it names block {height}, which has not arrived"))
         }
     }
 
@@ -179,7 +182,8 @@ impl Attempt<'_> {
         let request = &ReadRequest::Sign(read.clone()).encode();
         let ask = |it| async move { (it, self.signature(it, request.clone(), claim).await) };
         let mut answers: FuturesUnordered<_> = self.validators().map(ask).collect();
-        let (mut signed, mut failures) = (BTreeMap::new(), Vec::new());
+        let mut signed = BTreeMap::new();
+        let mut failures = Vec::new();
         while !exceed(&self.set, &signed, 1) {
             match answers.next().await {
                 Some((by, Ok(signature))) => signed.extend([(by, signature)]),

@@ -61,7 +61,8 @@ impl ReadSigner {
         request: ConfirmationRequest,
     ) -> Result<Bytes, String> {
         let voter = self.voter.read().clone().ok_or("it lacks its consensus key")?;
-        let (time_ms, height) = (unix_ms(), self.eraser.carried_out(&request).await?);
+        let time_ms = unix_ms();
+        let height = self.eraser.carried_out(&request).await?;
         let confirmation = request.confirm(height, time_ms, &voter.key);
         Ok(serde_json::to_vec(&confirmation).expect("it has plain fields").into())
     }

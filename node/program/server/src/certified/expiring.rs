@@ -64,7 +64,9 @@ impl Certifier {
         let mut asked: FuturesUnordered<_> =
             others.map(|peer| async move { (peer, self.take_from(peer, to).await) }).collect();
         let mut answers = Answers { set: &set, given: BTreeMap::from([(me, false)]) };
-        let (eraser, mut since_quorum, mut is_noted) = (&self.signer.eraser, None, false);
+        let eraser = &self.signer.eraser;
+        let mut since_quorum = None;
+        let mut is_noted = false;
         // The indexes of another epoch stand for other validators.
         while Arc::ptr_eq(&set, &self.query.history().epoch().set)
             && eraser.lacks_expiring_to().is_none_or(|it| it == to)
@@ -88,7 +90,9 @@ impl Certifier {
 
     /// Asks until the peer has given its list. Returns whether it calls that whole.
     async fn take_from(&self, peer: Peer, to: Height) -> bool {
-        let (mut after, mut is_whole, mut declines) = (Height(0), true, 0);
+        let mut after = Height(0);
+        let mut is_whole = true;
+        let mut declines = 0;
         while after < to {
             let connections = self.connections.read().clone();
             let request = ReadRequest::Expiring { after, to }.encode();

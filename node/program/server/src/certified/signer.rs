@@ -105,7 +105,8 @@ impl ReadSigner {
     /// The claim that follows from the blocks here, which include the latest one of the read. There is none while
     /// a peer may have hidden data in them behind a false mark of erasure.
     pub(super) async fn claim(&self, read: &ConfirmedRead) -> Result<ReadClaim, Uncertified> {
-        let (latest, chain_id) = (read.latest, self.query.genesis().chain().0);
+        let latest = read.latest;
+        let chain_id = self.query.genesis().chain().0;
         let block_id = match latest {
             Height(0) => chain_id,
             _ => self.stored(move |query| query.header(latest)).await?.id().0,
@@ -117,9 +118,10 @@ impl ReadSigner {
         let has_data = read.question.parameter("source") != Some("state")
             && read.question.path() != "/api/v2/validators";
         let proven_marks = move || async move {
-            match has_data && !is_planted("signer-believes-marks") {
-                true => self.eraser.proven_marks(latest, MARKS_WITHIN).await.map(Some),
-                false => Ok(None),
+            if has_data && !is_planted("signer-believes-marks") {
+                self.eraser.proven_marks(latest, MARKS_WITHIN).await.map(Some)
+            } else {
+                Ok(None)
             }
         };
         let before = proven_marks().await.map_err(Uncertified::Unavailable)?;
@@ -162,7 +164,8 @@ impl ReadSigner {
             return Err(format!("it lacks block {}", read.latest));
         }
         let _computing = share.computing.acquire().await.expect("it is never closed");
-        let ((voter, _), set) = (self.voting()?, self.query.validators_at(read.latest.next()));
+        let (voter, _) = self.voting()?;
+        let set = self.query.validators_at(read.latest.next());
         let is_valid = |(validator, it): (&Peer, &SignedConfirmation)| {
             it.statement.height <= read.latest.0 && it.is_by(&set, *validator)
         };

@@ -106,7 +106,8 @@ impl Duties<'_> {
     /// Takes part in elections and in the upgrade of the protocol, and admits observers.
     fn govern(&self, me: ValidatorIndex) -> AbortHandle {
         let node @ Node { config, mempool, .. } = self.node;
-        let (protocol, mesh) = (self.epoch.history.rules(), &self.epoch.mesh);
+        let protocol = self.epoch.history.rules();
+        let mesh = &self.epoch.mesh;
         let upgrader = protocol.next().map(|protocol| Upgrader {
             protocol,
             desired: config.desired_members.clone().filter(|_| config.approves),

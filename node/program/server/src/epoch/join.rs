@@ -147,8 +147,9 @@ impl Joiner<'_> {
             let is_ahead = offer.height > store.tip().0.height.next();
             is_ahead && offer.outputs >= least && offer.outputs / LARGER_BY > own
         };
-        let (mesh, set, wanted) =
-            (Arc::clone(&epoch.mesh), Arc::clone(&epoch.history.epoch().set), Arc::clone(wanted));
+        let mesh = Arc::clone(&epoch.mesh);
+        let set = Arc::clone(&epoch.history.epoch().set);
+        let wanted = Arc::clone(wanted);
         let compare = async move {
             if are_far_ahead(&mesh, &set, is_worthwhile, &may_fetch).await {
                 wanted.store(true, Ordering::Relaxed);
@@ -180,7 +181,8 @@ impl Joiner<'_> {
         if past.try_add()?.is_none() {
             return Ok(());
         }
-        let (source, known) = (self.connect(history)?, Arc::clone(history));
+        let source = self.connect(history)?;
+        let known = Arc::clone(history);
         let repair = Repair {
             source: Arc::clone(&source),
             store: Arc::clone(&self.node.store),
@@ -283,14 +285,16 @@ impl SnapshotFetch<'_> {
         &self,
         known: &mut KnownValidators,
     ) -> Result<(Block, Header), NotJoined> {
-        let (history, source) = (&mut known.history, &*known.source);
+        let history = &mut known.history;
+        let source = &*known.source;
         let ask = |peer| {
             let answer = source.fetch(peer, Fetch::Snapshot(SnapshotRequest::Offer));
             async move { Some((peer, Offer::decode(&answer.await.ok()?).ok()?)) }
         };
         let offers = join_all(source.reachable().into_iter().map(ask)).await;
         let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
-        let (before, recoveries) = (history.epoch().made, history.recoveries().len());
+        let before = history.epoch().made;
+        let recoveries = history.recoveries().len();
         for (peer, offer) in &offers {
             if let Err(why) = follow_changes(source, history, *peer, offer.changed).await {
                 tracing::debug!(target: "cairn_node::node", %why, from = *peer, "a change of the federation was not taken");
@@ -324,7 +328,8 @@ impl SnapshotFetch<'_> {
                 let trusted = named.iter().chain([&next]).try_for_each(check);
                 trusted.map_err(|error| NotJoined::Because(error.to_string()))?;
                 if history.rules().commits_to_past() {
-                    let (store, set) = (&*self.node.store, &history.epoch().set);
+                    let store = &*self.node.store;
+                    let set = &history.epoch().set;
                     let ids = block_tree::complete(store, source, set, last.header.height).await;
                     ids.map_err(|error| NotJoined::Yet(error.to_string()))?;
                 }
@@ -371,7 +376,8 @@ async fn are_far_ahead(
     };
     let mut events = mesh.events();
     let mut answers: FuturesUnordered<_> = mesh.connected().into_iter().map(ask).collect();
-    let (mut offers, mut ends_at) = (BTreeMap::new(), None);
+    let mut offers = BTreeMap::new();
+    let mut ends_at = None;
     loop {
         // All again, because the own ledger may have grown.
         offers.retain(|_, offer| is_worthwhile(offer));
@@ -404,7 +410,8 @@ async fn follow_changes(
     peer: Peer,
     to: Height,
 ) -> Result<(), ChangeError> {
-    let (mut blocks, mut followed) = (0, Ok(()));
+    let mut blocks = 0;
+    let mut followed = Ok(());
     while history.tip().changed() < to && followed.is_ok() {
         followed = next_change(source, history, peer).await.map(|next| *history = Arc::new(next));
         blocks += u64::from(followed.is_ok());
@@ -439,10 +446,8 @@ async fn fetch_change(
     skips: bool,
 ) -> Result<History, ChangeError> {
     let after = history.tip().changed();
-    let request = match skips {
-        true => SnapshotRequest::StepAfter(after),
-        false => SnapshotRequest::ChangeAfter(after),
-    };
+    let request =
+        if skips { SnapshotRequest::StepAfter(after) } else { SnapshotRequest::ChangeAfter(after) };
     let bytes = source.fetch(peer, Fetch::Snapshot(request)).await?;
     let mut reader = Reader::new("change of the federation", &bytes);
     let elections = if skips { reader.bytes(bytes.len())? } else { &[] };
@@ -458,7 +463,8 @@ async fn certified_pair(
     height: Height,
 ) -> Option<(Block, Header)> {
     let fetch = |height| certified(source, history, peer, height);
-    let (last, next) = (fetch(Height(height.0 - 1)).await?, fetch(height).await?.header);
+    let last = fetch(Height(height.0 - 1)).await?;
+    let next = fetch(height).await?.header;
     // Otherwise a change is missing, and other validators decide at that height.
     let changed = next.federation.as_ref().map_or(Height(0), |link| link.changed);
     let is_current = [changed, height].contains(&history.tip().changed());

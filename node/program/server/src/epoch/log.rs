@@ -92,7 +92,8 @@ pub(crate) fn check_order(
 pub(crate) fn remove_logs_before(data: &Path, made: Height) -> io::Result<()> {
     for entry in fs::read_dir(data)? {
         let name = entry?.file_name();
-        let (path, name) = (data.join(&name), name.to_string_lossy());
+        let path = data.join(&name);
+        let name = name.to_string_lossy();
         let stem = name.split('.').next().unwrap_or_default();
         let of = match stem.strip_prefix("raft-") {
             Some(height) => height.parse().ok(),
@@ -114,7 +115,8 @@ impl LogOpener<'_> {
         signing: &Signing,
         tip: Position,
     ) -> Result<OpenedOrder, Failure> {
-        let (config, protocol) = (&self.node.config, self.history.rules());
+        let config = &self.node.config;
+        let protocol = self.history.rules();
         let set = &self.history.epoch().set;
         let validators = set.validators().len();
         check_order(config, protocol, set)?;
@@ -216,7 +218,8 @@ impl LogOpener<'_> {
         raft.count_syncs(self.node.metrics.fsync.with_label_values(&["raft"]));
         self.mesh.serve(Channel::Order, service);
         let (ended, has_ended) = watch::channel(None);
-        let (watched, period) = (Arc::clone(&raft), self.node.config.scrub_every);
+        let watched = Arc::clone(&raft);
+        let period = self.node.config.scrub_every;
         tokio::spawn(async move {
             let end = tokio::select! {
                 damage = watched.damaged(period) => LogEnd::Damaged(damage),

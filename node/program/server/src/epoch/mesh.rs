@@ -63,7 +63,8 @@ impl Peers {
         contacts.extend(record.left().cloned().map(contact));
         let me = contacts.iter().position(|it| it.member_key == own.public());
         if me.is_none() {
-            let (name, member_key) = (config.name.clone(), own.public());
+            let name = config.name.clone();
+            let member_key = own.public();
             contacts.push(Contact { name, member_key, addresses: Vec::new() });
         }
         let index = me.unwrap_or(contacts.len() - 1);

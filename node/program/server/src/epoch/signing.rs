@@ -62,7 +62,8 @@ fn set_aside_taken_key(
     role: Role,
     findings: &Findings<Problem>,
 ) -> Result<(), Failure> {
-    let (path, epoch) = (data.join("consensus.key"), history.epoch());
+    let path = data.join("consensus.key");
+    let epoch = history.epoch();
     if epoch.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
         return Ok(());
     }
@@ -89,7 +90,8 @@ fn set_aside_key(
 /// Fails if the consensus key lies beside the configuration instead of in the data directory. Without
 /// this, the validator would make another one, and not vote.
 pub(crate) fn check_not_misplaced(config: &Config) -> Result<(), Failure> {
-    let (right, member) = (config.data.join("consensus.key"), config.member_key.parent());
+    let right = config.data.join("consensus.key");
+    let member = config.member_key.parent();
     let beside = [Some(&*config.home), member, config.data.parent()];
     let found = beside.into_iter().flatten().map(|directory| directory.join("consensus.key"));
     let mut found = found.filter(|path| *path != right && path.exists());
@@ -115,7 +117,8 @@ pub(crate) fn open_signing(
     tip: Height,
     findings: &Findings<Problem>,
 ) -> Result<Signing, Failure> {
-    let (path, set) = (data.join("consensus.key"), &history.epoch().set);
+    let path = data.join("consensus.key");
+    let set = &history.epoch().set;
     set_aside_taken_key(data, history, role, findings)?;
     if !path.exists() {
         keys::write_new(&path, &keys::generate())?;
@@ -131,13 +134,14 @@ pub(crate) fn open_signing(
     let named = me.validator(set).consensus_key;
     if key.public() != named {
         let own = key.public();
-        let why = match history.tip().record().is_retired(&own) {
-            true => format!(
+        let why = if history.tip().record().is_retired(&own) {
+            format!(
                 "the chain has replaced its consensus key {own} by {named}; stop it if another process runs as this validator, otherwise restart it, so that it makes a new key"
-            ),
-            false => format!(
+            )
+        } else {
+            format!(
                 "its consensus key is {own}, the chain knows {named}; the old key is gone with its volume, and a new one must be registered"
-            ),
+            )
         };
         return Ok(Signing::never(Role::WithoutKey(me), key.public(), why));
     }

@@ -94,7 +94,8 @@ impl UnconnectedCatchUp {
             return sources;
         }
         let listed = self.listed();
-        let (connected, mut addresses) = (self.mesh.connected(), BTreeSet::new());
+        let connected = self.mesh.connected();
+        let mut addresses = BTreeSet::new();
         addresses.extend(self.configured.iter().cloned().chain(listed));
         for address in connected.iter().flat_map(|peer| self.mesh.addresses(*peer)) {
             addresses.remove(&address);
@@ -104,7 +105,8 @@ impl UnconnectedCatchUp {
                 addresses.extend(self.mesh.addresses(peer));
             }
         }
-        let (ahead, tip) = (self.ahead(addresses).await, self.query.height());
+        let ahead = self.ahead(addresses).await;
+        let tip = self.query.height();
         let will_serve = self.validators().filter(|(peer, key)| {
             connected.contains(peer) && self.reports.height_of(*peer).is_none_or(|it| it > tip)
                 || ahead.iter().any(|(_, answered)| answered == key)
@@ -126,7 +128,8 @@ impl UnconnectedCatchUp {
 
     /// The addresses that answer with a certificate for the next block, and their member keys.
     async fn ahead(&self, addresses: impl IntoIterator<Item = String>) -> Vec<(String, PublicKey)> {
-        let (next, mut asked) = (self.query.height().next(), Vec::new());
+        let next = self.query.height().next();
+        let mut asked = Vec::new();
         for address in addresses {
             asked.push(self.has_block(address, next));
         }
@@ -144,7 +147,8 @@ impl UnconnectedCatchUp {
 
     /// Passes the blocks of one answer to the chain. `None` if it has not stored all of them.
     async fn fetch(&self, address: &str) -> Option<()> {
-        let (set, first) = (&self.history.epoch().set, self.query.height().next());
+        let set = &self.history.epoch().set;
+        let first = self.query.height().next();
         let request = Request::BlocksFrom(first).encode();
         let answer = self.mesh.inquire(address, request, BLOCKS_WITHIN).await?;
         let blocks = fetch::decode(answer.bytes, set).await;

@@ -115,7 +115,8 @@ impl RunningMembers<'_> {
         let (voting, missing): (Vec<_>, Vec<_>) =
             after.filter(|it| it.power > 0).partition(|it| votes(it));
         let power = |validators: &[&Validator]| validators.iter().map(|it| it.power).sum::<u64>();
-        let (sure, total) = (power(&voting), power(&voting) + power(&missing));
+        let sure = power(&voting);
+        let total = power(&voting) + power(&missing);
         let moves = before.contains(change);
         if is_quorum(sure, total)
             || moves && is_quorum(sure + change.power, total) && answers(address)
@@ -168,7 +169,8 @@ impl Elections {
     /// Why the desired members cannot be reached now, or else how the file is outdated.
     pub(super) fn compare(&self, progress: &mut Progress) -> Result<(), String> {
         let mut desired = DesiredMembers::read(&self.desired)?;
-        let (height, history) = (self.query.height(), self.query.history());
+        let height = self.query.height();
+        let history = self.query.history();
         let record = Arc::clone(history.tip().record());
         let timeline = Timeline::of(&history);
         let outdated = desired.keep_edits(&self.desired, &self.data, height, &record, &timeline)?;
@@ -183,7 +185,8 @@ impl Elections {
         progress: &mut Progress,
     ) -> Result<(), String> {
         let open = record.elections().iter().filter(|it| changes.contains(&it.change));
-        let (open, mut withheld): (Vec<_>, _) = (open.cloned().collect(), Ok(()));
+        let open: Vec<_> = open.cloned().collect();
+        let mut withheld = Ok(());
         for election in open.iter().filter(|it| self.approves && self.is_here(&it.change, record)) {
             let voted = self.check_quorum(&election.change, record);
             withheld = withheld.and(voted.and_then(|()| self.vote(election.id)));
@@ -246,7 +249,8 @@ impl Elections {
 
     /// Proposes the first change that the rules allow.
     fn propose(&self, changes: &[Member], record: &Federation) -> Result<(), String> {
-        let (voters, mut refused) = (record.set().validators(), None);
+        let voters = record.set().validators();
+        let mut refused = None;
         let seed = hex::encode(cairn_base::clock::random::<8>());
         for change in changes {
             let build = |key: &dyn Sign| {
@@ -258,7 +262,8 @@ impl Elections {
             match record.change(&draft).and_then(|_| record.admits(next, &draft)) {
                 Ok(()) => {
                     let election = parsed(self.member.sign_with(build)?)?;
-                    let (validator, power) = (&change.validator.name, change.validator.power);
+                    let validator = &change.validator.name;
+                    let power = change.validator.power;
                     tracing::info!(target: "cairn_node::node", validator, power, election = %election.id(), "proposes a change of the validators");
                     submit(Arc::clone(election.bytes()), &self.mempool);
                     return Ok(());

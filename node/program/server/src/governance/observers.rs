@@ -44,7 +44,8 @@ impl DesiredObservers {
     /// Each change that leads there for the member of the validator `own`. Revocations come first: they free
     /// names and places.
     fn changes(&self, admitted: &[Observer], own: &str) -> Vec<(ObserverAction, PublicKey)> {
-        let (mut changes, mut missing) = (Vec::new(), self.observers.clone());
+        let mut changes = Vec::new();
+        let mut missing = self.observers.clone();
         for Observer { name, key, .. } in admitted.iter().filter(|it| it.is_of(own)) {
             if missing.get(name) == Some(key) {
                 missing.remove(name);
@@ -110,7 +111,8 @@ impl ObserverEnrolments {
             .map_err(|why| {
                 format!("{why}; write `[observers]`, and below it `NAME = \"PUBLICKEY\"`")
             })?;
-        let (tip, member) = (self.query.history().tip(), self.member.public());
+        let tip = self.query.history().tip();
+        let member = self.member.public();
         let own = tip.set().validators().iter().find(|it| it.member_key == member);
         let (Some(own), record) = (own, tip.record()) else { return Ok(()) };
         if !record.rules().has_observers() && !desired.observers.is_empty() {
@@ -186,7 +188,8 @@ impl ObserverEnrolments {
         if is_pending || !self.status.borrow().quorum {
             return Ok(());
         }
-        let (chain, height) = (record.set().chain(), self.query.height());
+        let chain = record.set().chain();
+        let height = self.query.height();
         let signed = self.member.sign_with(|member| change.signed(chain, height, member));
         submit(signed.map_err(|error| error.to_string())?, &self.mempool);
         let action = match change.action {

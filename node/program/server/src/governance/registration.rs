@@ -53,8 +53,10 @@ impl Registration {
     /// Runs until the epoch ends: then the chain knows the key.
     pub(crate) async fn run(self) {
         let lacks_key = self.not_voting_because.borrow().clone().unwrap_or_default();
-        let (mut since, mut was_clear) = (Stopwatch::start(), false);
-        let (mut needed, mut submitted) = (QUORUM_FOR, None::<Stopwatch>);
+        let mut since = Stopwatch::start();
+        let mut was_clear = false;
+        let mut needed = QUORUM_FOR;
+        let mut submitted = None::<Stopwatch>;
         loop {
             let obstacle = self.obstacle();
             if std::mem::replace(&mut was_clear, obstacle.is_none()) != obstacle.is_none() {
@@ -93,7 +95,8 @@ impl Registration {
 
     /// Returns whether it has submitted a registration.
     fn submit(&self) -> bool {
-        let (federation, height) = (self.history.tip(), self.query.height());
+        let federation = self.history.tip();
+        let height = self.query.height();
         let signed = block_in_place(|| {
             self.member
                 .sign_with(|member| federation.record().registration(&self.key, height, member))

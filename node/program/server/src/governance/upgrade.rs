@@ -80,7 +80,8 @@ pub(crate) struct Upgrader {
 impl Upgrader {
     /// `unapproved_at` is a height at which the ledger had no approval of this member.
     pub(crate) async fn attempt(&self, unapproved_at: &mut Height) -> Result<(), String> {
-        let (protocol, height) = (self.protocol.number(), self.signer.query.height());
+        let protocol = self.protocol.number();
+        let height = self.signer.query.height();
         if height > *unapproved_at && block_in_place(|| self.signer.has_approved(protocol))? {
             let upgrade = self.collect().await;
             let upgrade = upgrade.map_err(|why| format!("protocol {protocol}: {why}"))?;
@@ -111,8 +112,8 @@ impl Upgrader {
     }
 
     async fn collect(&self) -> Result<Upgrade, String> {
-        let (protocol, set) =
-            (self.protocol.number(), Arc::clone(&self.signer.query.history().epoch().set));
+        let protocol = self.protocol.number();
+        let set = Arc::clone(&self.signer.query.history().epoch().set);
         let mut consents = Vec::new();
         for (peer, validator) in (0..).zip(set.validators()) {
             let name = &validator.name;

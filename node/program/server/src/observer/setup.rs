@@ -55,7 +55,8 @@ impl ObserverSetup {
         directory: &Path,
         must_answer: bool,
     ) -> Result<ObserverSetupReport, Failure> {
-        let (text, config) = (self.config_text(), directory.join("cairn.toml"));
+        let text = self.config_text();
+        let config = directory.join("cairn.toml");
         let checked = Config::parse(&text, directory, &Overrides::default());
         let key_file = checked.map_err(|why| Failure::new(ExitCode::Usage, why))?.member_key;
         let files = [
@@ -93,11 +94,13 @@ impl ObserverSetup {
 
     fn probe(&self, key: &SigningKey) -> Result<(bool, Vec<String>), Failure> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-        let (chain, credential) = (self.trust.genesis().chain(), SharedCredential::of(key));
+        let chain = self.trust.genesis().chain();
+        let credential = SharedCredential::of(key);
         let dials =
             self.peers.iter().map(|it| SourceConnection::dial(&it.1, chain, credential.clone()));
         let answers = runtime.map_err(Failure::general)?.block_on(join_all(dials));
-        let (mut is_admitted, mut unreachable) = (false, Vec::new());
+        let mut is_admitted = false;
+        let mut unreachable = Vec::new();
         for ((_, address), answer) in self.peers.iter().zip(answers) {
             match answer {
                 Ok(_) | Err(DialError::Refused(ObserverRefusal::Full)) => is_admitted = true,

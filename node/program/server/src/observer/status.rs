@@ -73,9 +73,12 @@ pub(super) fn publish(
 /// Adds what the store and the chain say to what the sources say.
 fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
     let Node { store, metrics, .. } = node;
-    let (tip, history) = (node.query.tip(), node.query.history());
-    let (federation, damage) = (history.tip(), count_damage(&**store, metrics));
-    let (record, set) = (federation.record(), federation.set());
+    let tip = node.query.tip();
+    let history = node.query.history();
+    let federation = history.tip();
+    let damage = count_damage(&**store, metrics);
+    let record = federation.record();
+    let set = federation.set();
     let unavailable =
         store.unavailable_because().map(|why| format!("the store cannot be reached: {why}"));
     metrics.store_reachable.set(unavailable.is_none().into());

@@ -28,10 +28,7 @@ pub(crate) async fn recover_when_due(recovery: Arc<ChainRecovery>) {
         tokio::time::sleep(LOOK_EVERY).await;
         let Ok(epoch) = recovery.epoch() else { continue };
         looks = if recovery.is_stuck(&epoch) { LOOKS.min(looks + 1) } else { 0 };
-        let expected = match looks == LOOKS {
-            true => recovery.expect(&epoch).await,
-            false => Ok(None),
-        };
+        let expected = if looks == LOOKS { recovery.expect(&epoch).await } else { Ok(None) };
         *recovery.expected.lock() = expected.clone().ok().flatten();
         let problem = match expected {
             Ok(Some((document, due))) => recovery.recover(&epoch, document, &due).await.err(),
@@ -69,9 +66,10 @@ impl ChainRecovery {
         let is_expected = |Terms { round, without, discards }: &Terms| {
             *round <= latest && without.is_empty() && discards.is_empty()
         };
-        match header(document) == header(&expected) && document.terms().is_some_and(is_expected) {
-            true => Ok(()),
-            false => Err("its own questions to the validators lead to another document".to_owned()),
+        if header(document) == header(&expected) && document.terms().is_some_and(is_expected) {
+            Ok(())
+        } else {
+            Err("its own questions to the validators lead to another document".to_owned())
         }
     }
 

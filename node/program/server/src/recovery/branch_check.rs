@@ -58,7 +58,9 @@ impl BranchCheck {
 
     /// Returns the reason to stop and its evidence, once a peer has provided that.
     async fn watch(&self, peer: Peer) -> (String, CertifiedHeader) {
-        let (mut events, mut pause, mut is_logged) = (self.mesh.events(), RETRY_AFTER, false);
+        let mut events = self.mesh.events();
+        let mut pause = RETRY_AFTER;
+        let mut is_logged = false;
         loop {
             if !self.mesh.is_connected(peer) {
                 pause = RETRY_AFTER;
@@ -71,7 +73,8 @@ impl BranchCheck {
             pause = COMPARE_EVERY;
             let found = first_difference(&self.store, last, |height| self.certified(peer, height));
             let Some((own, other)) = found.await else { continue };
-            let (then, now) = (self.history.at(own.height), &self.history.epoch().set);
+            let then = self.history.at(own.height);
+            let now = &self.history.epoch().set;
             let Some(fork) = Fork::between(&own, &other, then, now) else { continue };
             if let Some(why) = fork.reason_to_stop(&own, &other.header, Stopped::Validator) {
                 return (why, other);
@@ -117,7 +120,8 @@ impl BranchCheck {
     async fn inquire(&self, peer: Peer, at_most: Height) -> Option<CertifiedHeader> {
         let key = self.history.epoch().set.validators().get(usize::from(peer))?.member_key;
         let addresses = self.mesh.addresses(peer);
-        let (mut asked, mut other) = (FuturesUnordered::new(), None);
+        let mut asked = FuturesUnordered::new();
+        let mut other = None;
         for address in &addresses {
             let request = Request::CertifiedHeader(at_most).encode();
             asked.push(self.mesh.inquire(address, request, ANSWER_WITHIN));
@@ -140,7 +144,8 @@ pub(crate) async fn first_difference<F: Future<Output = Option<CertifiedHeader>>
     last: CertifiedHeader,
     ask: impl Fn(Height) -> F,
 ) -> Option<(Header, CertifiedHeader)> {
-    let (mut agreed, mut first) = (0, difference(store, last).await?);
+    let mut agreed = 0;
+    let mut first = difference(store, last).await?;
     while first.0.parent != first.1.header.parent && agreed + 1 < first.0.height.0 {
         let middle = Height(agreed.midpoint(first.0.height.0));
         let theirs =
@@ -162,7 +167,8 @@ async fn difference(
     store: &Arc<dyn Store>,
     theirs: CertifiedHeader,
 ) -> Option<(Header, CertifiedHeader)> {
-    let (store, height) = (Arc::clone(store), theirs.header.height);
+    let store = Arc::clone(store);
+    let height = theirs.header.height;
     let own = spawn_blocking(move || store.header(height)).await.ok()?.ok()??;
     (own != theirs.header).then_some((own, theirs))
 }

@@ -86,12 +86,14 @@ impl ChainRecovery {
         loop {
             // The blocks that this validator copies meanwhile may change the validators.
             let epoch = self.epoch()?;
-            let (own, asked) = (&epoch.own()?.name, epoch.asked(without)?);
+            let own = &epoch.own()?.name;
+            let asked = epoch.asked(without)?;
             self.check_no_quorum(without).map_err(|why| format!("{own}: {why}"))?;
             let answers =
                 join_all(asked.iter().map(|peer| self.ask(&epoch, *peer, &request))).await;
             let (tip, _) = self.store.tip();
-            let (mut reports, mut missing) = (Reports::new(), Vec::new());
+            let mut reports = Reports::new();
+            let mut missing = Vec::new();
             let mut stored = Vec::new();
             for (peer, answer) in asked.iter().zip(answers) {
                 let name = epoch.name(*peer);
@@ -183,7 +185,8 @@ impl ChainRecovery {
         epoch: &RecoveryEpoch,
         reports: &Reports,
     ) -> Result<Document, String> {
-        let (mut registrations, mut intact) = (Body::new(), Vec::new());
+        let mut registrations = Body::new();
+        let mut intact = Vec::new();
         for (peer, report) in reports {
             match &report.registration {
                 Some(text) => registrations.push(self.registration_of(epoch, *peer, text)?),
@@ -214,7 +217,8 @@ impl ChainRecovery {
         peer: Peer,
         text: &str,
     ) -> Result<Arc<[u8]>, String> {
-        let (name, federation) = (epoch.name(peer), self.query.history().tip());
+        let name = epoch.name(peer);
+        let federation = self.query.history().tip();
         let read = || {
             let parsed =
                 transaction::parse(hex::decode(text).ok()?.into(), Strictness::Strict).ok()?;
@@ -260,7 +264,8 @@ impl ChainRecovery {
     ) -> Result<(), String> {
         let mut refusals = Vec::new();
         loop {
-            let (awaited, had_quorum) = (document.awaited(), document.is_approved());
+            let awaited = document.awaited();
+            let had_quorum = document.is_approved();
             let awaited = epoch.peers(|name| awaited.contains(&name.as_str()));
             let request = Request::Approve(document.clone());
             let answers =

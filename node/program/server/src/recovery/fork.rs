@@ -39,7 +39,9 @@ pub(crate) enum Stopped {
 impl Stopped {
     /// Why a recovery stops this process, and what to do.
     pub(crate) fn abandoned_by(self, recovery: &Header) -> String {
-        let (kind, height, other) = (self.kind(), recovery.height, recovery.id());
+        let kind = self.kind();
+        let height = recovery.height;
+        let other = recovery.id();
         let key = match self {
             Self::Validator => "member key, unless another process has replaced it",
             Self::Observer => {
@@ -92,7 +94,10 @@ impl Fork {
         stopped: Stopped,
     ) -> Option<String> {
         let recovery = other;
-        let (kind, height, own, other) = (stopped.kind(), own.height, own.id(), other.id());
+        let kind = stopped.kind();
+        let height = own.height;
+        let own = own.id();
+        let other = other.id();
         match self {
             Self::Abandoned => Some(stopped.abandoned_by(recovery)),
             Self::DecidedTwice => Some(format!(
@@ -128,9 +133,8 @@ pub(crate) fn check_none_recorded(data: &Path) -> Result<(), Failure> {
 /// third. An ordinary certificate needs a quorum, because honest validators also precommit blocks that
 /// lose their round.
 fn has_current_signers(other: &CertifiedHeader, then: &ValidatorSet, now: &ValidatorSet) -> bool {
-    let key_of = |validator: &Validator| match is_recovery(&other.header) {
-        true => validator.member_key,
-        false => validator.consensus_key,
+    let key_of = |validator: &Validator| {
+        if is_recovery(&other.header) { validator.member_key } else { validator.consensus_key }
     };
     let signers = other.certificate.signatures.iter();
     let signers: Vec<PublicKey> =
@@ -155,7 +159,9 @@ mod tests {
     use cairn_store::testing::{Federation, key};
 
     fn signed(header: &Header, keys: &[SigningKey]) -> CertifiedHeader {
-        let (height, round, block) = (header.height, 0, header.id());
+        let height = header.height;
+        let round = 0;
+        let block = header.id();
         let bytes = vote_sign_bytes(&header.chain, VoteKind::Precommit, height, round, Some(block));
         let signatures = (0..).zip(keys).map(|(at, key)| (at, key.sign(&bytes))).collect();
         let certificate = Certificate { height, round, block, signatures };
@@ -165,17 +171,21 @@ mod tests {
     #[test]
     fn only_a_certificate_of_keys_that_still_count_stops_a_validator() {
         let federation = Federation::new(4);
-        let (then, voters) = (&**federation.genesis.set(), &federation.keys[..3]);
+        let then = &**federation.genesis.set();
+        let voters = &federation.keys[..3];
         let members = &[0, 1, 2].map(|at| federation.member(at));
         let of_protocol_1 = federation.commit(&MemoryStore::new(&federation.genesis), &[]);
         let header = |time_ms, extension| {
-            let (current, next) = (Hash([1; 32]), Hash([1; 32]));
+            let current = Hash([1; 32]);
+            let next = Hash([1; 32]);
             let link =
                 FederationLink { current, next, changed: Height(0), extension, lineage: None };
             Header { time_ms, federation: Some(link), ..of_protocol_1.header.clone() }
         };
-        let (own, other) = (&header(1, [0; 16]), &header(2, [0; 16]));
-        let (recovered, recovery) = (&header(3, MARK), &header(4, MARK));
+        let own = &header(1, [0; 16]);
+        let other = &header(2, [0; 16]);
+        let recovered = &header(3, MARK);
+        let recovery = &header(4, MARK);
         let replaced = |count: usize| {
             let mut validators = then.validators().to_vec();
             for (seed, it) in (0..).zip(&mut validators[..count]) {

@@ -38,7 +38,8 @@ pub fn open_store(
 ) -> Result<Arc<dyn Store>, Failure> {
     let store: Arc<dyn Store> = if let Some(copy) = copy {
         let backup = config.pruning_backup().map(|place| blocks_at(place, genesis));
-        let (genesis, findings) = (Arc::clone(genesis), &Findings::ignored());
+        let genesis = Arc::clone(genesis);
+        let findings = &Findings::ignored();
         let store =
             Embedded::open_recording(copy.path(), genesis, DamagedBlocks::Refuse, backup, findings);
         Arc::new(store.map_err(store_failure)?)
@@ -59,8 +60,8 @@ pub fn open_store_in(
     directory: &Path,
     genesis: &Arc<Genesis>,
 ) -> Result<Arc<dyn Store>, Failure> {
-    let (location, findings) =
-        (StoreLocation::new(config, directory, genesis, Arc::default())?, &Findings::ignored());
+    let location = StoreLocation::new(config, directory, genesis, Arc::default())?;
+    let findings = &Findings::ignored();
     if config.store == StoreKind::Embedded {
         return Ok(Arc::new(location.open_embedded(DamagedBlocks::Refuse, findings)?));
     }
@@ -113,7 +114,8 @@ impl StoreLocation {
             || TikvStore::is_in(path);
         let cluster = config.tikv.as_ref().filter(|_| is_used);
         let tikv = cluster.map(|it| Tikv::open(it, genesis.chain(), &metrics)).transpose()?;
-        let (path, validator) = (path.to_owned(), config.name.clone());
+        let path = path.to_owned();
+        let validator = config.name.clone();
         if let Some(tikv) = &tikv {
             let uses_log = config.order == OrderKind::Tikv;
             tikv.record_presence(Presence {
@@ -181,7 +183,8 @@ impl StoreLocation {
         damaged: DamagedBlocks,
         findings: &Findings,
     ) -> Result<Embedded, CannotStart> {
-        let (genesis, backup) = (Arc::clone(&self.genesis), self.backup.clone());
+        let genesis = Arc::clone(&self.genesis);
+        let backup = self.backup.clone();
         let opened = Embedded::open_recording(&self.path, genesis, damaged, backup, findings);
         let opened = opened.map_err(|error| {
             let validators = History::last_validators(&self.genesis, &self.path);
@@ -214,7 +217,8 @@ impl LockedStores {
         active: Arc<dyn Store>,
         highest_stored_height: Height,
     ) -> Result<Arc<dyn Store>, Failure> {
-        let (record, directory) = (self.location.record, self.location.path.clone());
+        let record = self.location.record;
+        let directory = self.location.path.clone();
         let plan = Plan { directory, wanted, highest_stored_height, backends: Box::new(self) };
         ChangingStore::start(active, record, plan).map_err(|error| {
             Failure::general(format!("no thread for the change of the store: {error}"))
@@ -232,7 +236,8 @@ impl Backends for LockedStores {
 
     fn open(&self, kind: StoreKind) -> Result<Arc<dyn Store>, StoreError> {
         let StoreLocation { validator, genesis, metrics, tikv, .. } = &self.location;
-        let (directory, genesis) = (Arc::clone(&self.directory), Arc::clone(genesis));
+        let directory = Arc::clone(&self.directory);
+        let genesis = Arc::clone(genesis);
         if kind == StoreKind::Tikv {
             let space =
                 tikv.as_ref().expect("a configuration with that store has [tikv]").space()?;

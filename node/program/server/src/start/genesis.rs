@@ -39,14 +39,16 @@ pub(super) fn find_me(
     let found = genesis.validators().iter().find(|validator| validator.name == config.name);
     let Some(validator) = found else {
         let names: Vec<_> = genesis.validators().iter().map(|v| v.name.as_str()).collect();
-        let (name, names) = (&config.name, names.join(", "));
+        let name = &config.name;
+        let names = names.join(", ");
         return Err(failed(format!(
             "the genesis names no validator {name}; it names {names}; to join a chain that was upgraded to protocol 2, set `federation.members`"
         )));
     };
     let named = validator.member_key;
     if named != member_key.public() {
-        let (file, own) = (config.member_key.display(), member_key.public());
+        let file = config.member_key.display();
+        let own = member_key.public();
         return Err(Failure::new(
             ExitCode::Key,
             format!(

@@ -124,7 +124,8 @@ impl Running {
             eraser,
             chain_inbox: parking_lot::Mutex::default(),
         };
-        let (node, voting) = (Arc::new(node), signing.zip(listeners.mesh));
+        let node = Arc::new(node);
+        let voting = signing.zip(listeners.mesh);
         let participation = Participation::start(&node, history, voting, status_sender).await?;
         let Node { config, genesis, store, tikv, query, mempool, metrics, .. } = &*node;
         let admin = Admin {
@@ -178,7 +179,8 @@ impl Running {
         let host = ErasingNode { node: Arc::clone(&node), purger, status: sinks_status.clone() };
         servers.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));
         if config.observer.is_none() {
-            let (certifier, member) = (Arc::clone(&node.certifier), node.member_key.public());
+            let certifier = Arc::clone(&node.certifier);
+            let member = node.member_key.public();
             servers.push(tokio::spawn(certifier.keep_taking_expiring(member, stop.clone())));
         }
         let links = LinkSettings {

@@ -60,7 +60,8 @@ fn check_first_protocol(
     let earlier = genesis.without_later_protocol();
     let fits = |earlier: &Genesis| History::read(store, earlier, &config.data).is_ok();
     let Some(earlier) = earlier.filter(fits) else { return Ok(()) };
-    let (named, actual) = (genesis.protocol(), earlier.protocol());
+    let named = genesis.protocol();
+    let actual = earlier.protocol();
     let why = format!(
         "the genesis names protocol {named}, but validators of an earlier version began this chain with protocol {actual}: add the field \"protocol\": {actual} to {} on every node",
         config.genesis.display()
@@ -94,8 +95,10 @@ pub(super) fn open_search(
     query: &Query,
     metrics: &Arc<Metrics>,
 ) -> Result<Arc<Search>, Failure> {
-    let (store, metrics) = (Arc::clone(store), Arc::clone(metrics));
-    let (directory, mut off) = (config.data.join("search"), config.search_off.clone());
+    let store = Arc::clone(store);
+    let metrics = Arc::clone(metrics);
+    let directory = config.data.join("search");
+    let mut off = config.search_off.clone();
     if lacks_history(config, &*store) {
         cairn_search::remove_index(&directory).map_err(Failure::general)?;
         off.get_or_insert_default();

@@ -89,7 +89,8 @@ impl Tikv {
 
     /// Waits for TiKV, and takes the prefix for the chain.
     pub(crate) fn claim(&self) -> Result<Space, Failure> {
-        let (started, mut said) = (Stopwatch::start(), false);
+        let started = Stopwatch::start();
+        let mut said = false;
         loop {
             let prefix = Arc::clone(&self.prefix);
             match self.client.wait(|_| async move { prefix.space().await.cloned() }) {
@@ -216,7 +217,8 @@ impl Tikv {
 
 /// Repeats a call of the start while TiKV does not answer.
 fn wait_for<T>(call: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError> {
-    let (started, mut said) = (Stopwatch::start(), false);
+    let started = Stopwatch::start();
+    let mut said = false;
     loop {
         match call() {
             Err(StoreError::Unreachable(why)) if started.elapsed() < START_TIMEOUT => {

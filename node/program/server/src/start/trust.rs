@@ -27,12 +27,14 @@ pub(super) fn apply(
     };
     let text = text::read(path).map_err(|error| invalid(advise(error).to_string()))?;
     let trust = Trust::from_json(&text).map_err(|error| invalid(error.to_string()))?;
-    let (theirs, ours) = (trust.genesis().chain(), store.tip().0.chain);
+    let theirs = trust.genesis().chain();
+    let ours = store.tip().0.chain;
     if theirs != ours {
         return Err(invalid(format!("it is of chain {theirs}, and the genesis of chain {ours}")));
     }
     history.trusting(trust, store).map_err(|error| {
-        let (data, path) = (config.data.display(), path.display());
+        let data = config.data.display();
+        let path = path.display();
         let why = format!(
             "{data} has another chain than the trust file {path}: {error}; check the file with the members"
         );

@@ -62,7 +62,8 @@ impl QuorumView<'_> {
         let voting = self.validators().filter(|(peer, _)| self.voting.contains(peer));
         let mut powers: Vec<_> = voting.map(|(_, validator)| validator.power).collect();
         powers.sort_unstable_by(|a, b| b.cmp(a));
-        let (mut left, total) = (powers.iter().sum(), self.set.total_power());
+        let mut left = powers.iter().sum();
+        let total = self.set.total_power();
         let mut margin = -1;
         for power in powers {
             if !is_quorum(left, total) {
@@ -79,7 +80,8 @@ impl QuorumView<'_> {
         if let Some(why) = self.unavailable_because {
             return Some(format!("the store cannot be reached: {why}"));
         }
-        let (power, total) = (self.power(), self.set.total_power());
+        let power = self.power();
+        let total = self.set.total_power();
         if !is_quorum(power, total) {
             let names = |what: &str, those: &dyn Fn(&Peer) -> bool| {
                 let those = self.validators().filter(|(peer, _)| those(peer));
@@ -129,7 +131,9 @@ pub(super) mod tests {
 
     #[test]
     fn a_quorum_is_power_that_votes_and_a_leader_if_one_is_needed() {
-        let (four, heavy, one) = (&[1, 1, 1, 1][..], &[1, 5, 1, 1][..], &[1][..]);
+        let four = &[1, 1, 1, 1][..];
+        let heavy = &[1, 5, 1, 1][..];
+        let one = &[1][..];
         let all = vec![0, 1, 2, 3];
         let nobody = Some("the log has no leader");
         #[rustfmt::skip]
@@ -157,7 +161,8 @@ pub(super) mod tests {
             let set = &set(powers);
             let voting: Vec<_> =
                 reachable.iter().copied().filter(|peer| !silent.contains(peer)).collect();
-            let (reachable, voting) = (&reachable[..], &voting[..]);
+            let reachable = &reachable[..];
+            let voting = &voting[..];
             let view = |unavailable_because| QuorumView {
                 set,
                 reachable,

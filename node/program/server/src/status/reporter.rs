@@ -124,9 +124,10 @@ impl LastReported {
         if now.leads != self.leads {
             self.leads = now.leads;
             let order = &now.order;
-            match now.leads {
-                true => tracing::info!(target: TARGET, order, "leads the log"),
-                false => tracing::info!(target: TARGET, order, "leads the log no more"),
+            if now.leads {
+                tracing::info!(target: TARGET, order, "leads the log")
+            } else {
+                tracing::info!(target: TARGET, order, "leads the log no more")
             }
         }
         if self.quorum != Some(now.quorum) && (settled || now.quorum) {
@@ -174,7 +175,8 @@ impl StatusReporter {
         mut chain: watch::Receiver<ChainStatus>,
         status: Arc<watch::Sender<NodeStatus>>,
     ) {
-        let (mut before, mut leader) = (LastReported::default(), None);
+        let mut before = LastReported::default();
+        let mut leader = None;
         loop {
             let now = self.status(&chain.borrow_and_update());
             before.log(&now, self.reports.clock_offset(), self.since.elapsed() > PEERS_WITHIN);
@@ -267,9 +269,12 @@ impl StatusReporter {
         let unavailable_because = self.store.unavailable_because();
         let not_voting_because = self.not_voting_because(chain, behind, &lead);
         self.reports.set_votes(not_voting_because.is_none());
-        let votes = |peer: &Peer| match *peer == self.me {
-            true => not_voting_because.is_none(),
-            false => self.reports.peer_votes(*peer),
+        let votes = |peer: &Peer| {
+            if *peer == self.me {
+                not_voting_because.is_none()
+            } else {
+                self.reports.peer_votes(*peer)
+            }
         };
         let mut voting: Vec<Peer> = reachable.iter().copied().filter(votes).collect();
         let mut relayed = self.reports.relayed_voters(LATELY);
@@ -314,7 +319,8 @@ impl StatusReporter {
     /// The fields that are read from their sources, without those that [`Self::status`] judges.
     fn facts(&mut self, chain: &ChainStatus) -> NodeStatus {
         let DamageCounts { damaged, repaired, read_ms, .. } = self.damage_counts();
-        let (now, store) = (self.since.elapsed(), self.store.status());
+        let now = self.since.elapsed();
+        let store = self.store.status();
         NodeStatus {
             phase: Phase::Running,
             chain_id: self.set.chain().to_string(),
@@ -373,7 +379,8 @@ impl StatusReporter {
     fn damage_counts(&self) -> DamageCounts {
         let DamageCounts { damaged, repaired, .. } = self.store.damage_counts();
         let others = self.metrics.log_recoveries.get() + self.metrics.search_repairs.get();
-        let (damaged, repaired) = (damaged + others, repaired + others);
+        let damaged = damaged + others;
+        let repaired = repaired + others;
         DamageCounts { damaged, repaired, ..self.store.damage_counts() }
     }
 
@@ -422,7 +429,8 @@ impl StatusReporter {
         let stalled_log = stalled_log.and_then(|since| log::stalled_because(since.elapsed()));
         let why = missing.or(stalled_log).or_else(|| {
             is_stalled.then(|| {
-                let (next, seconds) = (height.next(), DECIDED_WITHIN.as_secs());
+                let next = height.next();
+                let seconds = DECIDED_WITHIN.as_secs();
                 format!("block {next} was not decided within {seconds} s, although enough validators say that they vote")
             })
         })?;
@@ -498,11 +506,13 @@ impl StatusReporter {
         } else if let Some(why) = self.history.unconfirmed_because(chain.tip.height) {
             Some(why)
         } else if chain.tip.height < self.highest_stored_height {
-            let (tip, highest) = (chain.tip.height, self.highest_stored_height);
+            let tip = chain.tip.height;
+            let highest = self.highest_stored_height;
             let has_peers = self.set.validators().len() > 1 || self.expects_peers;
-            Some(match chain.best_peer > tip {
-                true => format!("it has {tip} blocks of the {highest} that it had once"),
-                false => lost_blocks_because(tip, highest, has_peers),
+            Some(if chain.best_peer > tip {
+                format!("it has {tip} blocks of the {highest} that it had once")
+            } else {
+                lost_blocks_because(tip, highest, has_peers)
             })
         } else if behind > READY_WITHIN_BLOCKS {
             Some(format!("{behind} blocks behind the best peer"))
@@ -558,9 +568,10 @@ impl StatusReporter {
         metrics.voting_power.set(value_of(self.set.total_power()));
         metrics.validators.set(value_of(self.set.validators().len()));
         metrics.recoveries.set(value_of(self.history.recoveries().len()));
-        metrics.order_backlog.set(match self.needs_log() {
-            true => value_of(self.order.end().borrow().0.saturating_sub(chain.tip.order.0)),
-            false => value_of(chain.ordered_batches),
+        metrics.order_backlog.set(if self.needs_log() {
+            value_of(self.order.end().borrow().0.saturating_sub(chain.tip.order.0))
+        } else {
+            value_of(chain.ordered_batches)
         });
         if let Some(offset) = self.reports.clock_offset() {
             #[expect(clippy::cast_precision_loss, reason = "2^53 ms are 285,000 years")]

@@ -37,9 +37,11 @@ impl Traffic {
         now: Duration,
         connected: &BTreeMap<Peer, PeerTraffic>,
     ) -> BTreeMap<String, PeerConnection> {
-        let (metrics, mut connections) = (&self.metrics, BTreeMap::new());
+        let metrics = &self.metrics;
+        let mut connections = BTreeMap::new();
         for (peer, validator) in (0..).zip(self.set.validators()) {
-            let (label, traffic) = (&[&validator.name], connected.get(&peer));
+            let label = &[&validator.name];
+            let traffic = connected.get(&peer);
             match traffic.and_then(|it| it.round_trip) {
                 Some(it) => metrics.peer_round_trip.with_label_values(label).set(it.as_secs_f64()),
                 // The error says that the series is absent already.

@@ -28,7 +28,8 @@ pub(crate) struct Presence {
 impl Presence {
     /// Renews the records until the prefix is dropped.
     pub(crate) async fn keep_recorded(self, prefix: Weak<Prefix>) {
-        let (mut recorded, mut since) = (vec![], Stopwatch::start());
+        let mut recorded = vec![];
+        let mut since = Stopwatch::start();
         while let Some(space) = prefix.upgrade().map(|it| it.claimed().cloned()) {
             let paths = self.paths();
             if let Some(space) =
@@ -50,7 +51,8 @@ impl Presence {
 
 async fn record(space: &Space, paths: &[String]) -> Result<(), CallError> {
     for path in paths {
-        let (key, now) = (key_of(space, path), space.client().now_ms().await?);
+        let key = key_of(space, path);
+        let now = space.client().now_ms().await?;
         space.client().write(vec![Write::Put(key, now.to_be_bytes().to_vec())]).await?;
     }
     Ok(())

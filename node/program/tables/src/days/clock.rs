@@ -75,9 +75,10 @@ impl Clock {
     pub(super) fn suffix(&self) -> String {
         let Self { time, fraction, zone } = self;
         let is_whole = fraction.trim_end_matches('0').len() <= 1;
-        match *time == Time::midnight() && is_whole && zone.is_empty() {
-            true => String::new(),
-            false => format!("T{time}{fraction}{zone}"),
+        if *time == Time::midnight() && is_whole && zone.is_empty() {
+            String::new()
+        } else {
+            format!("T{time}{fraction}{zone}")
         }
     }
 }

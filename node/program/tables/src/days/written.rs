@@ -87,7 +87,8 @@ fn numeric(text: &str, DateStyle { order, years }: DateStyle) -> Option<Date> {
 /// `march 24th, 2026`, `24-mar-26`, `24mar2026` or `24 de marzo de 2026`. A year of two digits is last, unless
 /// the order says otherwise.
 fn with_month(text: &str, DateStyle { order, years }: DateStyle) -> Option<Date> {
-    let (mut numbers, mut month) = (Vec::new(), None);
+    let mut numbers = Vec::new();
+    let mut month = None;
     let mut rest = text;
     while let Some(first) = rest.chars().next() {
         let is_alike =

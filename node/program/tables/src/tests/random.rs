@@ -98,11 +98,13 @@ impl Random {
         let mut names = vec!["item", "price", "reading", "held", "bought", "last", "new"];
         names.retain(|name| *name == "price" || self.one_in(2));
         let identifiers = ["host", "contact", "accession", "firmware", "gate", "batch"];
-        let (has_identifiers, has_other_row) = (self.one_in(3), self.one_in(6));
+        let has_identifiers = self.one_in(3);
+        let has_other_row = self.one_in(6);
         names.extend(has_identifiers.then(|| identifiers[self.below(identifiers.len())]));
         names.insert(0, "tag");
         let head: Vec<Known> = names.iter().map(|name| Known::Text((*name).to_owned())).collect();
-        let (mut rows, mut assets) = (vec![head.clone()], Vec::new());
+        let mut rows = vec![head.clone()];
+        let mut assets = Vec::new();
         for number in 0..2 + self.below(9) {
             let mut row = vec![Known::Text(format!("T-{number}"))];
             for name in &names[1..] {
@@ -113,8 +115,8 @@ impl Random {
             rows.push(row);
         }
         if has_other_row {
-            let (at, price) =
-                (3 + self.below(rows.len() - 2), names.iter().position(|it| *it == "price"));
+            let at = 3 + self.below(rows.len() - 2);
+            let price = names.iter().position(|it| *it == "price");
             let cents = |row: &Vec<Known>| {
                 if let Known::Number(it, _) = row[price.unwrap()] { it } else { 0 }
             };
@@ -147,7 +149,8 @@ impl Known {
             Self::Date(day) => day.strftime(dates).to_string(),
             Self::Boolean(value) => value.to_string().to_uppercase(),
             Self::Number(digits, places) => {
-                let (unit, width) = (10_i64.pow(*places), *places as usize);
+                let unit = 10_i64.pow(*places);
+                let width = *places as usize;
                 let mut whole = (digits.abs() / unit).to_string();
                 for at in (1..whole.len()).rev().skip(2).step_by(3).filter(|_| has_groups) {
                     whole.insert_str(at, thousands);
@@ -166,7 +169,8 @@ impl Known {
 }
 
 fn csv(table: &Table, random: &mut Random) -> Vec<u8> {
-    let (country, has_groups) = (COUNTRIES[random.below(COUNTRIES.len())], random.one_in(2));
+    let country = COUNTRIES[random.below(COUNTRIES.len())];
+    let has_groups = random.one_in(2);
     let mut writer = csv::WriterBuilder::new();
     if random.one_in(3) {
         writer.quote_style(csv::QuoteStyle::Always).terminator(csv::Terminator::CRLF);
@@ -185,7 +189,8 @@ fn csv(table: &Table, random: &mut Random) -> Vec<u8> {
 
 fn xlsx(table: &Table, random: &mut Random) -> Vec<u8> {
     const RELATIONS: &str = "http://schemas.openxmlformats.org/officeDocument/2006/relationships";
-    let (is_1904, text_style) = (random.one_in(3), 2 * random.below(2));
+    let is_1904 = random.one_in(3);
+    let text_style = 2 * random.below(2);
     let cell = |cell: &Known| match cell {
         Known::Empty => "<c/>".to_owned(),
         Known::Text(_) => {
@@ -277,7 +282,8 @@ fn a_random_table_gives_its_values_or_stops() {
     let writers: [(&str, Writer, u64, usize); 3] =
         [("csv", csv, SEEDS, 80), ("xlsx", xlsx, SEEDS / 5, 99), ("ods", ods, SEEDS / 5, 99)];
     for (name, write, seeds, share) in writers {
-        let (mut ordinary, mut stops) = (0, Vec::new());
+        let mut ordinary = 0;
+        let mut stops = Vec::new();
         for seed in 0..seeds {
             let mut random = Random(cairn_testing::Random::new(seed));
             let table = random.table();

@@ -204,7 +204,8 @@ fn rows_that_only_resemble_totals_are_assets() {
 
 #[test]
 fn each_column_has_a_name_or_a_flag_gives_it_one() {
-    let (index, list) = (",tag\n0,T-1\n1,T-2", "name\nMeyer, Anna\nKim, Bo");
+    let index = ",tag\n0,T-1\n1,T-2";
+    let list = "name\nMeyer, Anna\nKim, Bo";
     #[rustfmt::skip]
     check_texts(&[
         ("a,b\n",                             "",                        Err("no rows")),
@@ -288,7 +289,8 @@ fn flags_decide_only_what_is_doubtful() {
 
 #[test]
 fn the_dates_of_exports_are_read_or_stop_the_import() {
-    let (named, zoned) = ("--date x=month-day-year", "x\n2026-03-24 21:08:01+01");
+    let named = "--date x=month-day-year";
+    let zoned = "x\n2026-03-24 21:08:01+01";
     #[rustfmt::skip]
     check_texts(&[
         ("x\n3/24/2026 9:08:01 PM",            named, Ok("{x:'2026-03-24T21:08:01'}")),

@@ -24,7 +24,8 @@ pub(super) fn dates(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Do
     if let Some(kind) = with_short_years(texts, hints)? {
         return Ok(Some(kind));
     }
-    let (possible, stated) = (orders_of(texts), hints.date.map(|it| it.order));
+    let possible = orders_of(texts);
+    let stated = hints.date.map(|it| it.order);
     match (stated, &possible[..], first) {
         (Some(stated), ..) if possible.contains(&stated) => {
             return Ok(Some(Kind::Date(DateStyle::of(stated))));
@@ -101,9 +102,10 @@ fn with_short_years(texts: &[Text<'_>], hints: Hints) -> Result<Option<Kind>, Do
         !is_number(it.1) && orders_of(&[*it]).is_empty() && !stated_orders(&[*it]).is_empty()
     };
     // Below a text or a date of ISO 8601, earlier releases have left such a value as it is.
-    let found = match orders_of(&[top]).is_empty() || is_year_first(top.1) {
-        true => Some(top).filter(is_short),
-        false => texts.iter().copied().find(is_short),
+    let found = if orders_of(&[top]).is_empty() || is_year_first(top.1) {
+        Some(top).filter(is_short)
+    } else {
+        texts.iter().copied().find(is_short)
     };
     let Some(first @ (_, text)) = found else { return Ok(None) };
     let is_surely_date = text.contains(|it: char| it == ':' || it.is_alphabetic());
@@ -135,7 +137,8 @@ fn stated_dates(texts: &[Text<'_>], style: DateStyle) -> Result<Kind, Doubt> {
     let Some(other) = texts.iter().copied().find(|it| style.read(it.1).is_none()) else {
         return Ok(Kind::Date(style));
     };
-    let (name, orders) = (style.order.name(), stated_orders(texts));
+    let name = style.order.name();
+    let orders = stated_orders(texts);
     let days = other.1.split(['.', ',']).next().and_then(|days| days.parse().ok());
     let doubt = if (DateStyle { years: Years::ANY, ..style }).read(other.1).is_some() {
         let what =

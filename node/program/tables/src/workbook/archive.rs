@@ -43,7 +43,8 @@ impl Archive {
             .collect();
         // Some programs write different times into the two headers, which the reader rejects.
         for (local, central) in headers {
-            let (to, from) = (local.saturating_add(LOCAL_TIME), central + CENTRAL_TIME);
+            let to = local.saturating_add(LOCAL_TIME);
+            let from = central + CENTRAL_TIME;
             if to.max(from) < bytes.len().saturating_sub(4) {
                 bytes.copy_within(from..from + 4, to);
             }
@@ -91,7 +92,8 @@ impl Archive {
     /// Calls `each` with the pieces of an XML file, in their order.
     pub(super) fn walk(&self, name: &str, mut each: impl FnMut(Node<'_>)) -> Result<(), String> {
         self.with_file(name, |file| {
-            let (mut reader, mut buffer) = (Reader::from_reader(BufReader::new(file)), Vec::new());
+            let mut reader = Reader::from_reader(BufReader::new(file));
+            let mut buffer = Vec::new();
             reader.config_mut().expand_empty_elements = true;
             reader.config_mut().check_end_names = false;
             loop {

@@ -77,7 +77,8 @@ pub(super) fn code(digits: &str, format: &str) -> Option<String> {
     };
     let tokens = tokens(&format.replace("General", "0"));
     let is_place = |token: &Token| matches!(token, Token::Symbol('0' | '#'));
-    let (first, last) = (tokens.iter().position(is_place)?, tokens.iter().rposition(is_place)?);
+    let first = tokens.iter().position(is_place)?;
+    let last = tokens.iter().rposition(is_place)?;
     let is_quantity =
         |token: &Token| matches!(token, Token::Symbol('.' | ',' | '%' | '?' | 'E' | 'e'));
     let zeros = tokens.iter().filter(|token| **token == Token::Symbol('0')).count();
@@ -91,7 +92,8 @@ pub(super) fn code(digits: &str, format: &str) -> Option<String> {
     if tokens.iter().any(is_quantity) || !is_code {
         return None;
     }
-    let (mut rest, mut reversed) = (digits.chars().rev(), String::new());
+    let mut rest = digits.chars().rev();
+    let mut reversed = String::new();
     for (at, token) in tokens.iter().enumerate().rev() {
         match token {
             Token::Symbol('0') => reversed.push(rest.next().unwrap_or('0')),
@@ -144,7 +146,8 @@ pub(super) fn of_time(shown: &str) -> Option<Rc<str>> {
 
 /// The first section of a format, without colours, conditions and padding.
 fn tokens(format: &str) -> Vec<Token> {
-    let (mut tokens, mut characters) = (Vec::new(), format.chars());
+    let mut tokens = Vec::new();
+    let mut characters = format.chars();
     while let Some(character) = characters.next() {
         match character {
             ';' => break,

@@ -127,7 +127,8 @@ impl Parser {
         match name {
             "style" | "text-style" | "number-style" => {
                 self.open_style = it.get("name").unwrap_or_default();
-                let (number_style, is_text) = (it.get("data-style-name"), name == "text-style");
+                let number_style = it.get("data-style-name");
+                let is_text = name == "text-style";
                 let style = Style { number_style, is_text, is_hidden: false };
                 self.styles.insert(self.open_style.clone(), style);
             }
@@ -139,11 +140,13 @@ impl Parser {
             }
             "table" => {
                 let style = it.get("style-name").and_then(|name| self.styles.get(&name));
-                let visible = match style.is_some_and(|style| style.is_hidden) {
-                    true => SheetVisible::Hidden,
-                    false => SheetVisible::Visible,
+                let visible = if style.is_some_and(|style| style.is_hidden) {
+                    SheetVisible::Hidden
+                } else {
+                    SheetVisible::Visible
                 };
-                let (name, typ) = (it.get("name").unwrap_or_default(), SheetType::WorkSheet);
+                let name = it.get("name").unwrap_or_default();
+                let typ = SheetType::WorkSheet;
                 self.sheets.push((Sheet { name, typ, visible }, StoredSheet::default()));
                 (self.row, self.columns) = (0, Vec::new());
             }
@@ -169,8 +172,8 @@ impl Parser {
     }
 
     fn open_cell(&mut self, it: Attributes<'_>) {
-        let (rows, columns) =
-            (count(it, "number-rows-spanned"), count(it, "number-columns-spanned"));
+        let rows = count(it, "number-rows-spanned");
+        let columns = count(it, "number-columns-spanned");
         if rows > 1 || columns > 1 {
             let end = (self.row.saturating_add(rows - 1), self.column.saturating_add(columns - 1));
             self.sheet.merged.push(Dimensions { start: (self.row, self.column), end });
@@ -184,7 +187,8 @@ impl Parser {
             Data::Empty
         });
         let formula = it.get("formula");
-        let (is_formula, link) = (formula.is_some(), formula.and_then(|it| link_of_formula(&it)));
+        let is_formula = formula.is_some();
+        let link = formula.and_then(|it| link_of_formula(&it));
         let types = ["office:value-type", "calcext:value-type"].map(|name| it.get(name));
         self.cell = Some(OpenCell {
             stored: StoredCell { data, format: is_text.then(|| "@".into()), is_formula, link },
@@ -245,7 +249,8 @@ impl OpenCell {
     }
 
     fn finish(self) -> StoredCell {
-        let (mut stored, shown) = (self.stored, self.paragraphs.join("\n"));
+        let mut stored = self.stored;
+        let shown = self.paragraphs.join("\n");
         match stored.data {
             _ if self.is_error => stored.data = Data::Error(CellErrorType::Other(shown)),
             Data::Empty if !self.paragraphs.is_empty() => stored.data = Data::String(shown),

@@ -82,7 +82,8 @@ fn milliseconds(days: f64, parts: TimeParts) -> i64 {
 }
 
 fn clock(milliseconds: i64) -> String {
-    let (seconds, rest) = (milliseconds / 1000, milliseconds % 1000);
+    let seconds = milliseconds / 1000;
+    let rest = milliseconds % 1000;
     let fraction = if rest == 0 { String::new() } else { format!(".{rest:03}") };
     format!("{:02}:{:02}:{:02}{fraction}", seconds / 3600, seconds / 60 % 60, seconds % 60)
 }

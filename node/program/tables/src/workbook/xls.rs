@@ -58,7 +58,9 @@ impl Xls {
             .and_then(|mut it| it.read_to_end(&mut stream))
             .map_err(unreadable)?;
         let is_biff_8 = number_at::<2>(&stream, 4) == BIFF_8;
-        let (mut offsets, mut codes, mut styles) = (Vec::new(), BTreeMap::new(), Vec::new());
+        let mut offsets = Vec::new();
+        let mut codes = BTreeMap::new();
+        let mut styles = Vec::new();
         for (kind, data) in records(&stream) {
             match kind {
                 FILE_PASS => return Err(PASSWORD.to_owned()),
@@ -80,14 +82,14 @@ impl Xls {
             epoch: if self.values.has_1904_epoch() { Epoch::Of1904 } else { Epoch::Of1900 },
             ..StoredSheet::default()
         };
-        let (range, formulas) =
-            (self.values.worksheet_range(name)?, self.values.worksheet_formula(name)?);
+        let range = self.values.worksheet_range(name)?;
+        let formulas = self.values.worksheet_formula(name)?;
         let (top, left) = range.start().unwrap_or_default();
         for (row, column, data) in range.used_cells() {
             let position = (top + row as u32, left + column as u32);
             let formula = formulas.get_value(position).filter(|formula| !formula.is_empty());
-            let (is_formula, link) =
-                (formula.is_some(), formula.and_then(|it| link_of_formula(it)));
+            let is_formula = formula.is_some();
+            let link = formula.and_then(|it| link_of_formula(it));
             let row = rows.get(position.0 as usize).copied().unwrap_or(position.0);
             sheet.insert(
                 (row, position.1),
@@ -185,7 +187,8 @@ fn records(mut stream: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
     let mut depth = 0;
     iter::from_fn(move || {
         loop {
-            let (kind, size) = (number_at::<2>(stream, 0), number_at::<2>(stream, 2) as usize);
+            let kind = number_at::<2>(stream, 0);
+            let size = number_at::<2>(stream, 2) as usize;
             let (record, rest) = stream.split_at_checked(4 + size)?;
             stream = rest;
             match kind {

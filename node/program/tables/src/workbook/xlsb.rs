@@ -35,13 +35,15 @@ impl Xlsb {
     pub(super) fn open(archive: Archive, main_part: &str) -> Result<Self, String> {
         let values = calamine::Xlsb::new(archive.bytes()).map_err(unreadable)?;
         let text = |data: &[u8], at: usize| utf16_at(data, at + 4, number_at::<4>(data, at));
-        let (related, mut files) = (archive.related(main_part)?, BTreeMap::new());
+        let related = archive.related(main_part)?;
+        let mut files = BTreeMap::new();
         for (_, data) in records(&archive.content(main_part)?).filter(|(kind, _)| *kind == SHEET) {
             let id = text(data, 8);
             let name = text(data, 12 + 2 * id.len());
             files.extend(related.get(&id).map(|file| (name, file.clone())));
         }
-        let (mut codes, mut styles) = (BTreeMap::new(), Vec::new());
+        let mut codes = BTreeMap::new();
+        let mut styles = Vec::new();
         if archive.has(STYLES_FILE) {
             for (kind, data) in records(&archive.content(STYLES_FILE)?) {
                 match kind {
@@ -79,7 +81,8 @@ impl Workbook for Xlsb {
     fn read(&mut self, name: &str) -> Result<StoredSheet, String> {
         let mut sheet = self.read_values(name).map_err(unreadable)?;
         let file = self.files.get(name).ok_or_else(|| unreadable("a sheet has no file"))?;
-        let (mut row, mut column) = (0, 0_u32);
+        let mut row = 0;
+        let mut column = 0_u32;
         for (kind, data) in records(&self.archive.content(file)?) {
             let first = number_at::<4>(data, 0);
             let mut style = None;
@@ -109,7 +112,8 @@ impl Workbook for Xlsb {
 /// The kind and data of each record.
 fn records(mut bytes: &[u8]) -> impl Iterator<Item = (u32, &[u8])> {
     iter::from_fn(move || {
-        let (kind, size) = (variable_number(&mut bytes)?, variable_number(&mut bytes)?);
+        let kind = variable_number(&mut bytes)?;
+        let size = variable_number(&mut bytes)?;
         Some((kind, bytes.split_off(..size as usize)?))
     })
 }

@@ -24,8 +24,10 @@ pub(super) struct Xlsx {
 impl Xlsx {
     pub(super) fn open(archive: Archive, main_part: &str) -> Result<Self, String> {
         let values = calamine::Xlsx::new(archive.bytes()).map_err(unreadable)?;
-        let (related, mut files) = (archive.related(main_part)?, BTreeMap::new());
-        let (mut may_lack_results, mut is_build_4505) = (true, false);
+        let related = archive.related(main_part)?;
+        let mut files = BTreeMap::new();
+        let mut may_lack_results = true;
+        let mut is_build_4505 = false;
         archive.walk(main_part, |node| match node {
             Node::Open("sheet", it) => {
                 let file = it.get("id").and_then(|id| related.get(&id).cloned());
@@ -50,7 +52,8 @@ impl Xlsx {
         let formats: Vec<Option<Rc<str>>> =
             formats.map(|format| Some(format?.format_code.as_str().into())).collect();
         while let Some((cell, style)) = reader.next_cell_with_style_id()? {
-            let (data, format) = (cell.get_value().clone().into(), formats.get(style).cloned());
+            let data = cell.get_value().clone().into();
+            let format = formats.get(style).cloned();
             let stored = StoredCell { data, format: format.flatten(), ..StoredCell::default() };
             sheet.insert(cell.get_position(), stored);
         }
@@ -75,10 +78,14 @@ impl Workbook for Xlsx {
     }
 
     fn read(&mut self, name: &str) -> Result<StoredSheet, String> {
-        let (epoch, may_lack_results) = (self.epoch, self.may_lack_results);
+        let epoch = self.epoch;
+        let may_lack_results = self.may_lack_results;
         let mut sheet = StoredSheet { epoch, may_lack_results, ..StoredSheet::default() };
         let file = self.files.get(name).ok_or_else(|| unreadable("a sheet has no file"))?;
-        let (mut row, mut has_formulas, mut has_merges, mut has_links) = (0, false, false, false);
+        let mut row = 0;
+        let mut has_formulas = false;
+        let mut has_merges = false;
+        let mut has_links = false;
         let is_hidden =
             |it: Attributes<'_>, size| it.is_true("hidden") || it.parsed(size) == Some(0.0);
         self.archive.walk(file, |node| match node {

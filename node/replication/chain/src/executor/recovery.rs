@@ -72,7 +72,8 @@ impl Executor {
             block: header.id(),
             signatures: Vec::new(),
         };
-        let (body, outcomes) = (registrations.clone(), decisions.outcomes);
+        let body = registrations.clone();
+        let outcomes = decisions.outcomes;
         Ok((Block { header, body, outcomes, certificate }, federation))
     }
 

@@ -123,12 +123,13 @@ impl Executor {
             Some(_) => CommitError::FalseErasure { height: header.height, what },
             None => diverged(what),
         };
-        let executed = match is_recovery(header) {
-            true => self.execute_recovery(&synced.body).map_err(|fault| match fault {
+        let executed = if is_recovery(header) {
+            self.execute_recovery(&synced.body).map_err(|fault| match fault {
                 RecoveryFault::Store(error) => error.into(),
                 fault => differs(fault.to_string()),
-            })?,
-            false => self.execute(replayed(synced, known), Subject::Given(header))?,
+            })?
+        } else {
+            self.execute(replayed(synced, known), Subject::Given(header))?
         };
         executed.matches(header).map_err(|fault| differs(fault.to_string()))?;
         Ok(self.accept(executed).decide(header.clone(), synced.certificate.clone()))

@@ -29,7 +29,8 @@ fn asset(note: &str) -> Signed {
 #[test]
 fn validators_accept_and_store_the_same_block() {
     let federation = Federation::new(4);
-    let (one, two) = (asset("one"), asset("two"));
+    let one = asset("one");
+    let two = asset("two");
     let entries = [entry(3, &[&one]), entry(5, &[]), entry(7, &[&two, &one])];
     let mut tips = Vec::new();
     let mut builder = executor(&federation);
@@ -76,7 +77,8 @@ fn validators_agree_on_votes_and_on_the_one_that_would_conclude() {
 #[test]
 fn a_lying_log_is_found_out_and_the_body_of_a_peer_is_taken() {
     let federation = Federation::new(4);
-    let (one, two) = (asset("one"), asset("two"));
+    let one = asset("one");
+    let two = asset("two");
     let mut builder = executor(&federation);
     builder.take(prepare(&[entry(1, &[&one])], |_| None));
     let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
@@ -126,7 +128,8 @@ fn erased_data_is_taken_only_from_a_certified_block_that_does_not_need_it() {
     let consents = vec![Consent::new(federation.genesis.chain(), 2, true, &member)];
     let bytes = Upgrade { protocol: 2, consents }.transaction(Height(0), &member).into();
     let upgrade = Signed { id: TransactionId::default(), bytes };
-    let (mut builder, mut behind) = (executor(&federation), executor(&federation));
+    let mut builder = executor(&federation);
+    let mut behind = executor(&federation);
     builder.take(prepare(&[entry(1, &[&asset("name"), &upgrade])], |_| None));
     let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
     let stored = builder.commit(&header, federation.certify(&header)).unwrap();
@@ -135,8 +138,8 @@ fn erased_data_is_taken_only_from_a_certified_block_that_does_not_need_it() {
     behind.offer_body(header.id(), block.body.clone());
     assert!(matches!(behind.examine(&header, 1000).unwrap(), Verdict::Mismatch(_)));
 
-    let (mut censored, parts) =
-        (block.clone(), block::Parts::of(&upgrade.bytes, &Outcome::Committed));
+    let mut censored = block.clone();
+    let parts = block::Parts::of(&upgrade.bytes, &Outcome::Committed);
     let data_hash =
         cairn_ledger::ids::Hash(<sha2::Sha256 as sha2::Digest>::digest(&parts.data).into());
     let mark = format!(
@@ -174,7 +177,8 @@ fn a_run_is_executed_on_its_own_changes_and_ends_before_a_fault() {
     let run = behind().commit_run(&blocks[0], &blocks[1..], |_| None).unwrap();
     assert_eq!(Vec::from_iter(run.into_iter().map(|it| Block::clone(&it.block))), blocks);
 
-    let (mut executor, mut wrong) = (behind(), blocks.clone());
+    let mut executor = behind();
+    let mut wrong = blocks.clone();
     wrong[5].body.clone_from(&blocks[4].body);
     assert_eq!(executor.commit_run(&wrong[0], &wrong[1..], |_| None).unwrap().len(), 5);
     assert_eq!(executor.store.tip().0.height, Height(5));
@@ -224,7 +228,8 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
     for protocol in [1, 2] {
         let mut executor = executor(&federation);
         executor.take(prepare(&entries, |_| None));
-        let (tip, candidates) = (executor.store.tip().0, candidates(&body, |_| None));
+        let tip = executor.store.tip().0;
+        let candidates = candidates(&body, |_| None);
         let outcomes = executor.run(&candidates, 0, Meter::unlimited()).unwrap().unwrap().outcomes;
         let decided = (&*candidates, &*outcomes);
         let header = match protocol {
@@ -253,7 +258,8 @@ fn a_body_from_the_journal_outlasts_any_number_of_others() {
 
 #[test]
 fn blocks_of_many_shares_give_the_results_of_one_core() {
-    let (federation, owner) = (Federation::newest(4), key(1));
+    let federation = Federation::newest(4);
+    let owner = key(1);
     let path = std::env::temp_dir().join(format!("cairn-executor-{}", std::process::id()));
     let open =
         || Embedded::open(&path, Arc::clone(&federation.genesis), DamagedBlocks::Refuse).unwrap();
@@ -273,7 +279,8 @@ fn blocks_of_many_shares_give_the_results_of_one_core() {
         assert!(executor.commit(&block.header, block.certificate.clone()).unwrap().block == block);
         blocks.push(block);
     }
-    let (last, mut unspent) = (candidates(&blocks[1].body, |_| None), StateHash::default());
+    let last = candidates(&blocks[1].body, |_| None);
+    let mut unspent = StateHash::default();
     for (signed, parsed) in transfers.iter().zip(last.iter().filter_map(Candidate::admitted)) {
         unspent.add(&signed.output(0), &execution::row_of(parsed.asset(), &parsed.outputs()[0]));
     }
@@ -281,7 +288,8 @@ fn blocks_of_many_shares_give_the_results_of_one_core() {
     executor.store.stop();
     drop(executor);
 
-    let (store, mut reads) = (open(), execution::reads_of(&last, &federation.electorate()));
+    let store = open();
+    let mut reads = execution::reads_of(&last, &federation.electorate());
     reads.outputs.extend(transfers.iter().map(|one| one.output(0)));
     assert_eq!(store.tip(), plain.tip());
     assert!(store.view(&reads).unwrap().outputs == plain.view(&reads).unwrap().outputs);

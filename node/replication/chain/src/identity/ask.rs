@@ -30,7 +30,8 @@ pub(crate) async fn ask_peers(
     request: Bytes,
 ) -> Vec<OwnSignature> {
     let mut check = SignatureCheck::new(set, me);
-    let (mut asked, mut answers) = (BTreeSet::new(), FuturesUnordered::new());
+    let mut asked = BTreeSet::new();
+    let mut answers = FuturesUnordered::new();
     while !(check.is_complete() && answers.is_empty()) {
         for peer in mesh.connected() {
             if !check.is_complete() && !check.has_answer_of(peer) && asked.insert(peer) {

@@ -43,7 +43,8 @@ impl SignatureCheck {
     /// Only the key proves that a signature is this validator's: its index may be another one at the
     /// height of the message.
     fn own_signature(&self, answer: &[u8]) -> Option<OwnSignature> {
-        let (chain, me) = (self.set.chain(), self.me.peer());
+        let chain = self.set.chain();
+        let me = self.me.peer();
         let (record, message) = match Message::decode(answer, VALIDATORS_MAX).ok()? {
             Message::Vote(vote) => {
                 let SignedVote { kind, height, round, block, .. } = vote;
@@ -53,7 +54,8 @@ impl SignatureCheck {
             Message::Proposal(mut proposal) => {
                 proposal.validator = me;
                 let SignedProposal { header, round, valid_round, .. } = &*proposal;
-                let (height, block) = (header.height, header.id());
+                let height = header.height;
+                let block = header.id();
                 let message = proposal_sign_bytes(&chain, height, *round, *valid_round, block);
                 (Record::Proposal(proposal), message)
             }

@@ -40,7 +40,9 @@ fn key(at: u8) -> SigningKey {
 
 /// A vote of a validator, signed with that key.
 fn vote(set: &ValidatorSet, by: u8, key: &SigningKey, height: u64, round: u32) -> SignedVote {
-    let (kind, height, block) = (VoteKind::Prevote, Height(height), Some(BlockId([5; 32])));
+    let kind = VoteKind::Prevote;
+    let height = Height(height);
+    let block = Some(BlockId([5; 32]));
     let signature = key.sign(&vote_sign_bytes(&set.chain(), kind, height, round, block));
     SignedVote { kind, height, round, block, validator: by.into(), signature }
 }
@@ -130,7 +132,9 @@ fn the_newest_signature_is_found_in_messages_certificates_and_blocks() {
     assert_eq!(found(1), Some((1, 3)), "an older one does not replace it");
 
     let signatures = (0..3).map(|by| (by.into(), vote(by, 1, 4).signature)).collect();
-    let (height, round, block) = (Height(1), 4, BlockId([5; 32]));
+    let height = Height(1);
+    let round = 4;
+    let block = BlockId([5; 32]);
     newest.remember(&Message::PolkaCertificate(PolkaCertificate {
         height,
         round,

@@ -164,7 +164,8 @@ impl SimulatedDisk {
 /// A write, cut where the disk may tear it.
 pub(super) fn sectors(at: u64, bytes: &[u8]) -> Vec<(u64, &[u8])> {
     let mut cuts = Vec::new();
-    let (mut at, mut rest) = (at, bytes);
+    let mut at = at;
+    let mut rest = bytes;
     while !rest.is_empty() {
         let room = SECTOR_BYTES - usize::try_from(at).expect("fits memory") % SECTOR_BYTES;
         let (sector, after) = rest.split_at(room.min(rest.len()));

@@ -50,7 +50,8 @@ impl OwnSignature {
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let kind = *SignKind::ALL.get(usize::from(reader.u8()?)).ok_or(reader.malformed())?;
-        let (height, round) = (Height(reader.u64()?), reader.u32()?);
+        let height = Height(reader.u64()?);
+        let round = reader.u32()?;
         let present = reader.u8()?;
         let block = BlockId(reader.array()?);
         if present > 1 {
@@ -171,7 +172,8 @@ impl Guard {
     /// Whether it is the newest signature of its kind here, or older than that.
     pub(super) fn covers(&self, seen: &OwnSignature) -> bool {
         self.last(seen.kind).is_some_and(|last| {
-            let (last_place, place) = ((last.height, last.round), (seen.height, seen.round));
+            let last_place = (last.height, last.round);
+            let place = (seen.height, seen.round);
             last_place > place || (last_place == place && last.signature == seen.signature)
         })
     }

@@ -167,7 +167,8 @@ impl Owner {
             return None;
         }
         let mut fields = Reader::new("journal record", &head[4..]);
-        let (generation, height) = (fields.u64().ok()?, Height(fields.u64().ok()?));
+        let generation = fields.u64().ok()?;
+        let height = Height(fields.u64().ok()?);
         let last = fields.u64().ok()?;
         let end = (at + RECORD_HEADER + payload.len()).next_multiple_of(ALIGN);
         let stamp = Stamp { generation, height, synced: last >> 8 };
@@ -249,7 +250,8 @@ pub(super) fn interpret(
             let block = BlockId(reader.array()?);
             let count = reader.count(BLOCK_TRANSACTIONS_MAX)?;
             let mut transactions = Vec::with_capacity(count);
-            let (mut text, mut room) = (Vec::new(), RECORD_BYTES_MAX);
+            let mut text = Vec::new();
+            let mut room = RECORD_BYTES_MAX;
             for _ in 0..count {
                 if raw.kind == KIND_BODY {
                     transactions.push(reader.bytes(TRANSACTION_BYTES_MAX)?.into());

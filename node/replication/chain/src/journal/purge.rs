@@ -12,7 +12,8 @@ impl Journal {
     /// process must end, as after one of [`Journal::sync`].
     pub fn purge(&mut self) -> Result<(), JournalError> {
         self.sync()?;
-        let (image, end) = (read_all(self.disk.as_ref())?, AREA + self.synced);
+        let image = read_all(self.disk.as_ref())?;
+        let end = AREA + self.synced;
         let stale = usize::try_from(end).ok().and_then(|end| image.get(end..)).unwrap_or_default();
         let Some(last) = stale.iter().rposition(|byte| *byte != 0) else { return Ok(()) };
         // The slot of this height must be durable first: the slot before it attests the stale records.

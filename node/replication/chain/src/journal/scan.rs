@@ -55,7 +55,8 @@ pub(super) fn scan(
         slot.height = first.stamp.height;
         slot.attested = 0;
     }
-    let (mut records, mut end) = (Vec::new(), 0);
+    let mut records = Vec::new();
+    let mut end = 0;
     while let Some(raw) = owner.read_record(area, end)
         && raw.stamp.generation == slot.generation
     {
@@ -84,6 +85,7 @@ pub(super) fn scan(
         at = step.map_or(at + layout::ALIGN, |raw| raw.end.max(at + layout::ALIGN));
     }
     let damaged = synced > end as u64;
-    let (end, stale_end) = (end as u64, stale_end as u64);
+    let end = end as u64;
+    let stale_end = stale_end as u64;
     Ok(Found { slot, page, records, end, stale_end, damaged })
 }

@@ -39,7 +39,9 @@ struct Run {
 
 fn run() -> Run {
     let (disk, mut journal) = new();
-    let (mut sent, mut stored, mut appended) = (Vec::new(), Vec::new(), Vec::new());
+    let mut sent = Vec::new();
+    let mut stored = Vec::new();
+    let mut appended = Vec::new();
     for height in 1..=3 {
         journal.reset(Height(height)).unwrap();
         for (step, kind) in SignKind::ALL.into_iter().enumerate() {
@@ -441,7 +443,8 @@ fn open_with_body(kind: u8, stored: &[&[u8]]) -> Result<Vec<Record>, JournalErro
 
 #[test]
 fn a_body_is_written_packed_and_comes_back_whole() {
-    let (block, mut transactions) = (BlockId([1; 32]), created(20));
+    let block = BlockId([1; 32]);
+    let mut transactions = created(20);
     transactions.push(b"junk".as_slice().into());
     let second = packed(&transactions[1]);
     let (disk, mut journal) = new();
@@ -454,7 +457,8 @@ fn a_body_is_written_packed_and_comes_back_whole() {
 
 #[test]
 fn the_plain_body_of_an_earlier_program_is_read() {
-    let (block, transactions) = (BlockId([1; 32]), created(1));
+    let block = BlockId([1; 32]);
+    let transactions = created(1);
     let records = open_with_body(layout::KIND_BODY, &[&transactions[0][..]]).unwrap();
     assert_eq!(records, [Record::Body { block, transactions }]);
 }

@@ -46,7 +46,8 @@ impl<H: Host> Chain<H> {
 
     /// The time until the next turn is due without an event.
     pub fn next_deadline(&self) -> Option<Duration> {
-        let (timer, log) = (self.timers.next(), self.proposals.next());
+        let timer = self.timers.next();
+        let log = self.proposals.next();
         let turn = self.pace.turn.map(|(at, ..)| at);
         let direct = self.direct.as_ref().and_then(|direct| direct.deadline(self.announced_work));
         let votes = self.verifier.deadline();
@@ -328,7 +329,8 @@ impl<H: Host> Chain<H> {
             }
             Verdict::Invalid(why) | Verdict::Mismatch(why) => {
                 self.metrics.proposals.with_label_values(&["invalid"]).inc();
-                let (height, proposer) = (header.height.0, self.name(header.proposer));
+                let height = header.height.0;
+                let proposer = self.name(header.proposer);
                 tracing::warn!(
                     target: LOG_TARGET, block = %id, height, proposer, why,
                     "a proposal was not voted for"
@@ -336,7 +338,8 @@ impl<H: Host> Chain<H> {
             }
             Verdict::Untimely => {
                 self.metrics.proposals.with_label_values(&["invalid"]).inc();
-                let (height, proposer) = (header.height.0, self.name(header.proposer));
+                let height = header.height.0;
+                let proposer = self.name(header.proposer);
                 let ahead_ms = header.time_ms.saturating_sub(now_ms);
                 tracing::warn!(
                     target: LOG_TARGET,
@@ -371,7 +374,8 @@ impl<H: Host> Chain<H> {
             direct.measured(round_trips);
         }
         self.announced_work = self.has_work();
-        let (end, has_work) = (self.executor.end(), self.announced_work);
+        let end = self.executor.end();
+        let has_work = self.announced_work;
         self.queue_input(Input::Ordered { end, has_work });
     }
 
@@ -409,7 +413,8 @@ impl<H: Host> Chain<H> {
             self.announce(stored, decided_here && at == 0)?;
             if let Some(next) = run.get(at + 1) {
                 // It is not queued, because a new machine takes the scores of the proposers from this one.
-                let (tip, next) = (stored.tip.clone(), next.block.header.clone());
+                let tip = stored.tip.clone();
+                let next = next.block.header.clone();
                 let effects = self.machine.step(Input::CommittedWithNext { tip, next });
                 assert!(effects.is_empty(), "the machine waits for the last block");
             }
@@ -441,7 +446,8 @@ impl<H: Host> Chain<H> {
         self.host.stored(stored, &times, self.executor.bytes());
         self.batches_decided(&stored.block);
         self.executor.free_stored();
-        let (count, waiting) = (stored.block.body.len(), self.waiting());
+        let count = stored.block.body.len();
+        let waiting = self.waiting();
         self.pace.stored(proposed.map(|seen| seen.at), self.timers.now(), count, waiting);
         self.count(&stored.block);
         if !self.history.rules().has_direct_path() {
@@ -547,7 +553,8 @@ impl<H: Host> Chain<H> {
             self.block_sync.discard();
             return false;
         };
-        let (header, certificate) = (block.header.clone(), block.certificate.clone());
+        let header = block.header.clone();
+        let certificate = block.certificate.clone();
         self.block_sync.offer(block);
         self.queue_input(Input::Certified { from, header, certificate });
         true

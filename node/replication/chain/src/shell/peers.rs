@@ -230,14 +230,16 @@ impl Service for Blocks {
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
         match Request::decode(&request).map_err(|error| error.to_string())? {
             Request::CertifiedHeader(height) => {
-                let (store, history) = (self.store.clone(), self.history.clone());
+                let store = self.store.clone();
+                let history = self.history.clone();
                 let read = move || certified::answer(store.as_ref(), &history, from, height);
                 let read = tokio::task::spawn_blocking(read).await;
                 read.map_err(|_| "reading blocks failed".to_owned())?
             }
             _ if from == FORMER_MEMBER => Err("a former member gets only headers".to_owned()),
             Request::BlocksFrom(height) => {
-                let (store, founders) = (self.store.clone(), self.history.epoch().set.founders());
+                let store = self.store.clone();
+                let founders = self.history.epoch().set.founders();
                 let read = move || blocks_from(store.as_ref(), height, founders, READ_WITHIN);
                 tokio::task::spawn_blocking(read)
                     .await
@@ -256,7 +258,8 @@ impl Service for Blocks {
                 serde_json::to_vec(&consent).map(Bytes::from).map_err(|error| error.to_string())
             }
             Request::OwnSignature => {
-                let (verifier, store) = (self.verifier.clone(), self.store.clone());
+                let verifier = self.verifier.clone();
+                let store = self.store.clone();
                 let history = self.history.clone();
                 tokio::task::spawn_blocking(move || {
                     identity::answer(verifier.newest_signatures(), from, store.as_ref(), &history)
@@ -275,7 +278,8 @@ fn blocks_from(
     founders: usize,
     within: Duration,
 ) -> Result<Bytes, String> {
-    let (mut writer, watch) = (Writer::default(), Stopwatch::start());
+    let mut writer = Writer::default();
+    let watch = Stopwatch::start();
     let mut height = from;
     while writer.is_empty() || watch.elapsed() < within {
         let block = match store.block(height) {
@@ -418,7 +422,8 @@ mod tests {
 
     #[test]
     fn peers_get_the_newest_bodies_and_those_that_are_proposed_again() {
-        let (bodies, block) = (ProposedBodies::default(), |number: u8| BlockId([number; 32]));
+        let bodies = ProposedBodies::default();
+        let block = |number: u8| BlockId([number; 32]);
         for number in 1..=10 {
             bodies.put(block(0), vec![Arc::from(&b"again"[..])]);
             bodies.put(block(number), Vec::new());

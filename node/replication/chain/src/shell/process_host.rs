@@ -70,12 +70,15 @@ impl Host for ProcessHost {
     }
 
     fn fetch_body(&mut self, from: Peer, header: Header) {
-        let (mesh, inbox) = (self.mesh.clone(), self.inbox.clone());
+        let mesh = self.mesh.clone();
+        let inbox = self.inbox.clone();
         self.runtime.spawn(peers::fetch_body(mesh, inbox, header, from));
     }
 
     fn fetch_blocks(&mut self, from: Peer, height: Height) {
-        let (mesh, inbox, set) = (self.mesh.clone(), self.inbox.clone(), self.set.clone());
+        let mesh = self.mesh.clone();
+        let inbox = self.inbox.clone();
+        let set = self.set.clone();
         let mut may_fetch = self.may_fetch.clone();
         self.runtime.spawn(async move {
             let _ = may_fetch.wait_for(|may| *may).await;
@@ -136,6 +139,7 @@ fn line_of(evidence: &Evidence) -> String {
             Message::Proposal(Box::new(two.1.clone())),
         ),
     };
-    let (first, second) = (hex::encode(first.encode()), hex::encode(second.encode()));
+    let first = hex::encode(first.encode());
+    let second = hex::encode(second.encode());
     format!(r#"{{"kind":"{kind}","first":"{first}","second":"{second}"}}"#)
 }

@@ -136,7 +136,8 @@ mod tests {
 
     #[test]
     fn proposals_are_dropped_after_their_height() {
-        let (mut proposals, block) = (Proposals::default(), BlockId([1; 32]));
+        let mut proposals = Proposals::default();
+        let block = BlockId([1; 32]);
         assert!(!proposals.take_fetched(&block) && !proposals.is_timely(&block));
         proposals.saw(block, Duration::ZERO);
         proposals.fetched(block);

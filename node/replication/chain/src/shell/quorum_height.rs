@@ -62,7 +62,8 @@ impl QuorumHeightReader {
         me: Peer,
         status: watch::Receiver<ChainStatus>,
     ) -> Self {
-        let (since, last) = (Stopwatch::start(), Mutex::default());
+        let since = Stopwatch::start();
+        let last = Mutex::default();
         Self { mesh, set, me, status, since, last }
     }
 

@@ -101,7 +101,8 @@ impl Reader {
     fn prepare(&self, slice: Waiting) -> JoinHandle<Vec<Prepared>> {
         let Waiting { entries, bytes: _, end } = slice;
         let end = end.expect("a slice was read");
-        let (mempool, metrics) = (self.mempool.clone(), self.metrics.clone());
+        let mempool = self.mempool.clone();
+        let metrics = self.metrics.clone();
         tokio::task::spawn_blocking(move || {
             let watch = Stopwatch::start();
             let mut prepared = prepare(&entries, |bytes| mempool.admitted(bytes));

@@ -41,7 +41,8 @@ mod tests {
 
     #[test]
     fn only_new_votes_through_others_count() {
-        let (mut votes, at) = (RelayedVotes::default(), Duration::from_secs);
+        let mut votes = RelayedVotes::default();
+        let at = Duration::from_secs;
         #[rustfmt::skip]
         let table = [
             (2, 5, 10, false, "it may have died after this vote"),

@@ -58,8 +58,8 @@ impl SigningState {
         signer: Signer,
         start: &mut ChainStart,
     ) -> (Self, Option<SigningKey>) {
-        let (Signer { key, from, journal, replay }, ChainStart { set, tip, executor, .. }) =
-            (signer, start);
+        let Signer { key, from, journal, replay } = signer;
+        let ChainStart { set, tip, executor, .. } = start;
         let validators = set.validators().len();
         let replay: Vec<_> = replay
             .into_iter()
@@ -73,7 +73,8 @@ impl SigningState {
             .collect();
         let is_alone_a_quorum = is_quorum(me.validator(set).power, set.total_power());
         let waited = from > tip.height.next();
-        let (seed, mut key) = (Some(key.seed()), Some(key));
+        let seed = Some(key.seed());
+        let mut key = Some(key);
         let active = key.take_if(|_| is_alone_a_quorum && !waited);
         let state = Self {
             is_active: active.is_some(),
@@ -140,9 +141,12 @@ pub(super) fn watch_peers(
     inbox: &Inbox,
     runtime: &Handle,
 ) -> Vec<JoinHandle<()>> {
-    let (mesh, set) = (parts.mesh.clone(), parts.set().clone());
+    let mesh = parts.mesh.clone();
+    let set = parts.set().clone();
     let duplicate = {
-        let (mesh, set, inbox) = (mesh.clone(), set.clone(), inbox.clone());
+        let mesh = mesh.clone();
+        let set = set.clone();
+        let inbox = inbox.clone();
         async move {
             inbox.put(Event::Duplicate(identity::await_duplicate(&mesh, &set).await));
             identity::await_no_duplicate(&mesh, &set).await;
@@ -151,7 +155,8 @@ pub(super) fn watch_peers(
     };
     let mut tasks = vec![runtime.spawn(duplicate)];
     if awaits_signatures {
-        let (inbox, request) = (inbox.clone(), peers::Request::OwnSignature.encode());
+        let inbox = inbox.clone();
+        let request = peers::Request::OwnSignature.encode();
         tasks.push(runtime.spawn(async move {
             let seen = identity::ask_peers(&mesh, set, me, request).await;
             inbox.put(Event::SignaturesChecked(seen));

@@ -90,7 +90,8 @@ impl Offer {
     /// Reads the answer of a peer.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("offer of a snapshot", bytes);
-        let (height, changed) = (Height(reader.u64()?), Height(reader.u64()?));
+        let height = Height(reader.u64()?);
+        let changed = Height(reader.u64()?);
         Ok(Self { height, changed, outputs: reader.u64()? })
     }
 }
@@ -132,7 +133,8 @@ impl StoredRange {
     /// Reads the answer of a peer.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("range of stored blocks", bytes);
-        let (prunes, after) = (reader.u8()? != 0, Height(reader.u64()?));
+        let prunes = reader.u8()? != 0;
+        let after = Height(reader.u64()?);
         Ok(Self { prunes, after, last: Height(reader.u64()?), block: BlockId(reader.array()?) })
     }
 }
@@ -155,7 +157,8 @@ impl SnapshotServer {
             SnapshotRequest::Offer | SnapshotRequest::Stored(_) => None,
             _ => Arc::clone(&self.permits).acquire_owned().await.ok(),
         };
-        let (store, history) = (Arc::clone(&self.store), Arc::clone(&self.history));
+        let store = Arc::clone(&self.store);
+        let history = Arc::clone(&self.history);
         let answer = tokio::task::spawn_blocking(move || {
             let _permit = permit;
             answer(&*store, &history, request)
@@ -178,7 +181,8 @@ pub fn answer(
     };
     let chunk = |height, range| snapshots()?.chunk(height, range).map(Option::unwrap_or_default);
     let tree = || store.block_tree().follow(store).map(|_| store.block_tree());
-    let (changed, founders) = (history.tip().changed(), history.epoch().set.founders());
+    let changed = history.tip().changed();
+    let founders = history.epoch().set.founders();
     let block = |height| -> Result<_, StoreError> {
         Ok(history
             .or_copy(height, store.block(height))?
@@ -187,7 +191,8 @@ pub fn answer(
     };
     match request {
         SnapshotRequest::Offer => {
-            let (height, outputs) = (store.tip().0.height, snapshots()?.output_count());
+            let height = store.tip().0.height;
+            let outputs = snapshots()?.output_count();
             Ok(Offer { height, changed, outputs }.encode())
         }
         SnapshotRequest::Stored(at_most) => Ok(StoredRange::of(store, history, at_most)?.encode()),
@@ -218,7 +223,8 @@ pub fn answer(
 /// The first block after a height that changed the federation, by bisection. `last` is the last one.
 fn first_change(store: &dyn Store, after: Height, last: Height) -> Result<Height, StoreError> {
     // No change lies after `after` and up to `unchanged`.
-    let (mut unchanged, mut first) = (after, last);
+    let mut unchanged = after;
+    let mut first = last;
     while unchanged.0.saturating_add(1) < first.0 {
         let middle = Height(unchanged.0.midpoint(first.0));
         // Each header names the change before it.

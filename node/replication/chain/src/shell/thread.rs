@@ -59,7 +59,8 @@ impl ChainThread {
     }
 
     fn report(&self) {
-        let (status, metrics) = (self.chain.status(), &self.chain.metrics);
+        let status = self.chain.status();
+        let metrics = &self.chain.metrics;
         metrics.round.set(status.round.map_or(0, i64::from));
         metrics.best_peer_height.set(value_of(status.best_peer.0));
         self.status.send_if_modified(|now| {

@@ -84,7 +84,8 @@ mod tests {
     #[test]
     fn timers_run_out_in_order_and_an_equal_one_is_replaced() {
         let round = |round| Timer::Round { height: Height(1), round, step: RoundStep::Propose };
-        let (soon, never) = (Duration::ZERO, Duration::from_secs(3600));
+        let soon = Duration::ZERO;
+        let never = Duration::from_secs(3600);
         let mut timers = Timers::new(Arc::new(SystemClock(Stopwatch::start())));
         timers.schedule(round(0), soon);
         timers.schedule(Timer::Status, soon);

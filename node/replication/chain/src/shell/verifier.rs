@@ -92,9 +92,10 @@ impl MessageVerifier {
             }
             let verdicts = self.verified.verify_each(&votes);
             for (vote, is_valid) in votes.into_iter().zip(verdicts) {
-                match is_valid {
-                    true => valid.push(self.accept(vote.validator, Message::Vote(vote))),
-                    false => self.count_dropped(vote.validator, INVALID_VOTE),
+                if is_valid {
+                    valid.push(self.accept(vote.validator, Message::Vote(vote)))
+                } else {
+                    self.count_dropped(vote.validator, INVALID_VOTE)
                 }
             }
         }

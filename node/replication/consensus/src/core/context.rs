@@ -301,7 +301,8 @@ impl types::Context for Context {
     ) -> &'a Validator {
         // A nil round has no proposer, but the library may ask for one, and this function must not
         // panic.
-        let (round, count) = (round.as_u32().unwrap_or(0), set.validators.len());
+        let round = round.as_u32().unwrap_or(0);
+        let count = set.validators.len();
         let ordered = set.proposers.as_ref().map(|order| order[round as usize % count]);
         let turn = ordered.unwrap_or_else(|| proposer(height.0, round, count));
         &set.validators[usize::from(turn)]

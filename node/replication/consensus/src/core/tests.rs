@@ -15,7 +15,8 @@ fn core() -> Core {
 }
 
 fn prevote(height: u64, round: u32, validator: u16) -> RulesInput {
-    let (kind, height) = (VoteKind::Prevote, Height(height));
+    let kind = VoteKind::Prevote;
+    let height = Height(height);
     let block = Some(BlockId([6; 32]));
     RulesInput::Vote(SignedVote { kind, height, round, block, validator, signature: [0; 64] })
 }
@@ -64,14 +65,18 @@ fn precommits_that_were_not_validated_decide_nothing() {
     let block = Some(header.id());
     for validator in 1..4 {
         let kind = VoteKind::Precommit;
-        let (height, round, signature) = (Height(1), 0, [0; 64]);
+        let height = Height(1);
+        let round = 0;
+        let signature = [0; 64];
         let vote = SignedVote { kind, height, round, block, validator, signature };
         let _ = core.step(RulesInput::Vote(vote)).unwrap();
     }
     let examined =
         RulesInput::Examined { round: 0, header: header.clone(), proposer: 1, valid: true };
     let _ = core.step(examined).unwrap();
-    let (round, valid_round, signature) = (0, None, [0; 64]);
+    let round = 0;
+    let valid_round = None;
+    let signature = [0; 64];
     let proposal = SignedProposal { header, round, valid_round, validator: 1, signature };
     let outs = core.step(RulesInput::Proposal(proposal)).unwrap();
     assert!(!outs.iter().any(|out| matches!(out, RulesOutput::Decide(_))));

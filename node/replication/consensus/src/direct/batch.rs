@@ -243,7 +243,9 @@ fn id_of(chain: ChainId, content: &[u8]) -> BatchId {
 
 fn read(content: &[u8]) -> Result<(Origin, Body, Option<Delegation>), DecodeError> {
     let mut reader = Reader::new("batch", content);
-    let (validator, height, sequence) = (reader.u16()?, Height(reader.u64()?), reader.u64()?);
+    let validator = reader.u16()?;
+    let height = Height(reader.u64()?);
+    let sequence = reader.u64()?;
     let previous = (reader.count(1)? == 1).then(|| BatchId::read(&mut reader)).transpose()?;
     let count = reader.count(BATCH_TRANSACTIONS_MAX)?;
     let transactions = (0..count).map(|_| reader.bytes(TRANSACTION_BYTES_MAX).map(Into::into));
@@ -273,10 +275,12 @@ mod tests {
     #[test]
     fn a_delegate_signs_only_for_the_member_and_the_chain_that_its_delegation_names() {
         let key = |seed| SigningKey::from_seed([seed; 32]);
-        let (member_key, consensus_key) = (key(1).public(), key(2).public());
+        let member_key = key(1).public();
+        let consensus_key = key(2).public();
         let alice = Validator { name: "alice".to_owned(), consensus_key, member_key, power: 1 };
         let genesis = Genesis::of_protocol(3, "test".to_owned(), [7; 16], vec![alice]).unwrap();
-        let (own, other) = (genesis.chain(), ChainId([1; 32]));
+        let own = genesis.chain();
+        let other = ChainId([1; 32]);
         for (chain, member, signer, holds) in
             [(own, 1, 9, true), (other, 1, 9, false), (own, 3, 9, false), (own, 1, 8, false)]
         {

@@ -100,7 +100,8 @@ impl Contents {
     }
 
     pub(crate) fn wait_for(&mut self, header: Header, now: Duration) {
-        let (next, hurried) = (Some(Step::AskSender), BTreeSet::new());
+        let next = Some(Step::AskSender);
+        let hurried = BTreeSet::new();
         self.awaited.entry(header.id()).or_insert(Awaited { header, since: now, next, hurried });
     }
 

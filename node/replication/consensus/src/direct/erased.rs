@@ -16,7 +16,8 @@ pub(crate) fn as_proposed<'b, 'h>(
 ) -> Cow<'b, Body> {
     let mut body = Cow::Borrowed(&block.body);
     let Some((_, mark)) = block.marks().next() else { return body };
-    let (held, mut by_refusal) = (held.collect::<Vec<_>>(), HashMap::new());
+    let held = held.collect::<Vec<_>>();
+    let mut by_refusal = HashMap::new();
     for index in block.marks().map(|(index, _)| index as usize) {
         let outcome = &block.outcomes[index];
         let refusal = match outcome {

@@ -229,7 +229,8 @@ impl DirectPath {
 
     /// Takes a batch from a peer, which need not be its origin.
     pub fn received(&mut self, from: Peer, batch: &Arc<SignedBatch>, now: Duration) {
-        let (origin, is_proposed) = (batch.origin(), self.contents.awaits(&batch.id()));
+        let origin = batch.origin();
+        let is_proposed = self.contents.awaits(&batch.id());
         // Only its origin can say that a batch from before this validator's start is in no block.
         let may_be_replayed = self.pool.is_from_before(origin) && from != origin.validator;
         if !self.is_other(from) {

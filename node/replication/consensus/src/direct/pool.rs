@@ -248,7 +248,8 @@ impl Pool {
         is_proposed: bool,
         now: Duration,
     ) -> Offered {
-        let (id, origin @ Origin { validator, sequence, .. }) = (batch.id(), batch.origin());
+        let id = batch.id();
+        let origin @ Origin { validator, sequence, .. } = batch.origin();
         if self.holds(&id) {
             return Offered::Dropped;
         }
@@ -268,11 +269,12 @@ impl Pool {
         if is_too_early || !self.has_room(*validator, is_proposed) {
             return Offered::Dropped;
         }
-        let (queue, ordered) =
-            (&mut self.queues[usize::from(*validator)], self.references.get(&id));
+        let queue = &mut self.queues[usize::from(*validator)];
+        let ordered = self.references.get(&id);
         queue.is_log_late &= ordered.is_none();
         queue.load += batch.load();
-        let (batch, ordered) = (Arc::clone(batch), ordered.copied());
+        let batch = Arc::clone(batch);
+        let ordered = ordered.copied();
         let held = Held { batch, candidates: None, arrived: now, ordered, is_for_vote_only: false };
         queue.held.insert((*sequence, id), held);
         self.places.insert(id, (*validator, *sequence));
@@ -411,7 +413,8 @@ impl Pool {
         }
         let mut all: Vec<_> = due.iter().flatten().collect();
         all.sort_by_key(|held| held.arrived);
-        let (mut counts, mut load) = (vec![0; due.len()], 0);
+        let mut counts = vec![0; due.len()];
+        let mut load = 0;
         for origin in all.iter().map(|held| usize::from(held.batch.origin().validator)) {
             load += due[origin][counts[origin]].batch.load();
             if load > BLOCK_BYTES_MAX {
@@ -478,7 +481,8 @@ impl Pool {
         let ended = |held: &Held| Some(Ended { ending: ending(held)?, batch: held.batch.clone() });
         let ended: Vec<_> = self.all().filter_map(ended).collect();
         for Ended { batch, ending } in &ended {
-            let (id, validator) = (batch.id(), batch.origin().validator);
+            let id = batch.id();
+            let validator = batch.origin().validator;
             let Held { arrived, .. } = self.remove(&id).expect("it was held");
             self.queues[usize::from(validator)].is_log_late |=
                 *ending == Ending::Direct && now >= arrived + self.log_wait;

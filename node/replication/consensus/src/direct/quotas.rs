@@ -8,7 +8,9 @@ use cairn_ledger::limits::BLOCK_BYTES_MAX;
 /// the others divide what one leaves unused. Among equals the origin `first` comes first.
 pub(crate) fn divide(loads: &[Vec<usize>], first: usize) -> Vec<usize> {
     let origins = loads.len();
-    let (mut counts, mut taken, mut room) = (vec![0; origins], vec![0; origins], BLOCK_BYTES_MAX);
+    let mut counts = vec![0; origins];
+    let mut taken = vec![0; origins];
+    let mut room = BLOCK_BYTES_MAX;
     loop {
         let in_turn = (0..origins).map(|at| (first + at) % origins);
         let next = in_turn.filter_map(|origin| Some((origin, *loads[origin].get(counts[origin])?)));
@@ -29,8 +31,10 @@ mod tests {
 
     #[test]
     fn an_origin_that_floods_gets_what_the_others_leave() {
-        let (quarter, tiny) = (BLOCK_BYTES_MAX / 4, BLOCK_BYTES_MAX / 1024);
-        let (large, small) = (|count| vec![quarter; count], |count| vec![tiny; count]);
+        let quarter = BLOCK_BYTES_MAX / 4;
+        let tiny = BLOCK_BYTES_MAX / 1024;
+        let large = |count| vec![quarter; count];
+        let small = |count| vec![tiny; count];
         #[rustfmt::skip]
         let table = [
             ([large(9), vec![],   vec![],     vec![]],   [4, 0, 0, 0],   "alone"),

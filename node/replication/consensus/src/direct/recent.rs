@@ -66,7 +66,8 @@ fn roll(hash: u64, fingerprint: &u64) -> u64 {
 
 impl RecentBlocks {
     pub(crate) fn add(&mut self, height: Height, body: &Body) {
-        let (mut sorted, mut prefixes) = (fingerprints(body), vec![0; body.len() + 1]);
+        let mut sorted = fingerprints(body);
+        let mut prefixes = vec![0; body.len() + 1];
         for (at, fingerprint) in sorted.iter().enumerate() {
             prefixes[at + 1] = roll(prefixes[at], fingerprint);
         }

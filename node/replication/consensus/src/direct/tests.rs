@@ -222,7 +222,9 @@ fn a_peer_that_is_not_heard_is_asked_for_through_others() {
 
     validator.path.note(2, Note::Relay { messages: 0b10, batches: 0b10 });
     let mut relayed = |from, height, round| {
-        let (kind, height, signature) = (VoteKind::Prevote, Height(height), [0; 64]);
+        let kind = VoteKind::Prevote;
+        let height = Height(height);
+        let signature = [0; 64];
         let vote = SignedVote { kind, height, round, block: None, validator: 1, signature };
         validator.path.relay(from, &Message::Vote(vote), 0) == [2]
     };
@@ -247,7 +249,8 @@ fn a_height_without_batches_gets_an_empty_one() {
 fn a_proposed_batch_is_taken_and_checked_first_whatever_its_origin_has_sent() {
     let mut validator = Validator::new(false);
     let full = |at| validator.sign(*validator.batch(1, at, &[]).origin(), vec![[0].into(); 1024]);
-    let (flood, proposed): (Vec<_>, _) = ((0..20).map(full).collect(), full(20));
+    let flood: Vec<_> = (0..20).map(full).collect();
+    let proposed = full(20);
     validator.wait_for(&flood.iter().collect::<Vec<_>>());
     flood.iter().for_each(|batch| validator.path.received(1, batch, ms(0)));
     validator.path.decided(Height(11), &body(&["other"]), ms(0));

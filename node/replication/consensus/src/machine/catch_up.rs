@@ -55,7 +55,8 @@ impl Machine {
         let height = tip.next();
         self.fetch = Some(Fetch { from });
         effects.push(Effect::FetchBlocks { from, height });
-        let (timer, after) = (Timer::Blocks(height), self.timeouts.fetch);
+        let timer = Timer::Blocks(height);
+        let after = self.timeouts.fetch;
         effects.push(Effect::Schedule { timer, after });
     }
 
@@ -172,7 +173,8 @@ impl Machine {
         {
             return;
         }
-        let (height, ours) = (header.height, self.tip.block);
+        let height = header.height;
+        let ours = self.tip.block;
         let signers: Vec<_> = certificate.signatures.iter().map(|(index, _)| *index).collect();
         self.halt(
             format!(

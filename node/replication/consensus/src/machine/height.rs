@@ -145,7 +145,8 @@ impl Machine {
         self.schedule_status(effects);
         self.feed(RulesInput::StartHeight(self.tip.height.next()), effects);
         let entry = self.current.entry.clone();
-        let (mut proposals, mut votes) = (Vec::new(), Vec::new());
+        let mut proposals = Vec::new();
+        let mut votes = Vec::new();
         for round in self.current.rounds().values() {
             proposals.extend(round.proposals.iter().cloned());
             votes.extend(round.prevotes.values().chain(round.precommits.values()).cloned());
@@ -178,7 +179,8 @@ impl Machine {
         if let Message::Status(status) = message {
             return self.status(from, status, effects);
         }
-        let (height, tip) = (message.height(), self.tip.height);
+        let height = message.height();
+        let tip = self.tip.height;
         if let Message::Vote(SignedVote { validator, .. }) = &message {
             let voted = self.voted.entry(*validator).or_default();
             *voted = height.max(*voted);

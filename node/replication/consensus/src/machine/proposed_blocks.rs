@@ -222,7 +222,8 @@ impl Machine {
         if let Some(from) = order.get(asked % order.len().max(1)) {
             effects.push(Effect::FetchBody { header: proposed.header.clone(), from: *from });
         }
-        let (timer, after) = (Timer::Body(block), self.timeouts.fetch);
+        let timer = Timer::Body(block);
+        let after = self.timeouts.fetch;
         effects.push(Effect::Schedule { timer, after });
     }
 }

@@ -100,7 +100,8 @@ impl Machine {
     /// absence.
     pub(super) fn first_proposer_is_absent(&self) -> bool {
         let first = self.proposer(0);
-        let (view, tip) = (self.peers.get(&first), self.tip.height);
+        let view = self.peers.get(&first);
+        let tip = self.tip.height;
         if self.is_me(first) || self.turns.is_none() {
             return !self.is_me(first) && view.is_none();
         }

@@ -167,7 +167,8 @@ pub(crate) fn take_polka(
     reader: &mut Reader<'_>,
     validators: usize,
 ) -> Result<PolkaCertificate, DecodeError> {
-    let (height, round) = (Height(reader.u64()?), take_round_number(reader)?);
+    let height = Height(reader.u64()?);
+    let round = take_round_number(reader)?;
     let block = BlockId(reader.array()?);
     let count = reader.count(validators)?;
     let mut signatures: Vec<(u16, [u8; 64])> = Vec::with_capacity(count);
@@ -196,7 +197,8 @@ fn put_round(writer: &mut Writer, certificate: &RoundCertificate) {
 }
 
 fn take_round(reader: &mut Reader<'_>, validators: usize) -> Result<RoundCertificate, DecodeError> {
-    let (height, round) = (Height(reader.u64()?), take_round_number(reader)?);
+    let height = Height(reader.u64()?);
+    let round = take_round_number(reader)?;
     let kind = match reader.u8()? {
         1 => RoundCertificateKind::Precommit,
         2 => RoundCertificateKind::Skip,
@@ -229,12 +231,14 @@ fn put_status(writer: &mut Writer, status: &Status) {
 }
 
 fn take_status(reader: &mut Reader<'_>, validators: usize) -> Result<Status, DecodeError> {
-    let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
+    let height = Height(reader.u64()?);
+    let block = BlockId(reader.array()?);
     let round = take_round_option(reader)?;
     let count = reader.count(STATUS_ROUNDS_MAX)?;
     let mut seen: Vec<SeenVotes> = Vec::with_capacity(count);
     for _ in 0..count {
-        let (round, proposal) = (take_round_number(reader)?, take_flag(reader)?);
+        let round = take_round_number(reader)?;
+        let proposal = take_flag(reader)?;
         let prevotes = take_bitmap(reader, validators)?;
         let precommits = take_bitmap(reader, validators)?;
         if seen.last().is_some_and(|previous| previous.round >= round) {

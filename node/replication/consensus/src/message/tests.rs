@@ -308,7 +308,8 @@ fn a_vote_is_verified_once_and_a_forged_one_spoils_no_other() {
 
 #[test]
 fn a_vote_waits_only_while_it_cannot_complete_a_quorum() {
-    let (one, other) = (Some(BlockId([8; 32])), Some(BlockId([9; 32])));
+    let one = Some(BlockId([8; 32]));
+    let other = Some(BlockId([9; 32]));
     let usual = [(1, one), (2, one), (3, one), (4, one), (5, one), (6, one)];
     let split = [(1, one), (2, other), (3, None), (4, one), (5, one), (6, one)];
     let flood = [(1, one), (1, other), (1, None), (1, one), (2, one), (3, one)];

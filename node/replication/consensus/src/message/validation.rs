@@ -122,7 +122,8 @@ pub(super) fn holds_more_than(
     thirds: u128,
     signers: impl Iterator<Item = Peer>,
 ) -> Result<(), &'static str> {
-    let (mut have, mut previous) = (0_u64, None);
+    let mut have = 0_u64;
+    let mut previous = None;
     for index in signers {
         let validator = set.validators().get(usize::from(index));
         if previous.is_some_and(|previous| previous >= index) {

@@ -252,7 +252,8 @@ mod tests {
                 let each = all.iter().zip(&offsets);
                 each.map(|(clocks, own)| time(clocks, unix(*own), at(10))).collect()
             };
-            let (written, judged) = (times(Clocks::block_time), times(Clocks::voting_time));
+            let written = times(Clocks::block_time);
+            let judged = times(Clocks::voting_time);
             let earliest = written.iter().min().unwrap();
             assert!(
                 judged.iter().all(|time| time >= earliest),

@@ -35,7 +35,8 @@ impl RoundTrips {
     pub fn to_quorum(&self) -> Duration {
         let mut all: Vec<_> = self.measured.iter().map(|(peer, time)| (*time, *peer)).collect();
         all.sort_unstable();
-        let (mut power, total) = (0, self.powers.iter().sum());
+        let mut power = 0;
+        let total = self.powers.iter().sum();
         let completing = all.into_iter().find(|(_, peer)| {
             power += self.powers[usize::from(*peer)];
             is_quorum(power, total)
@@ -50,7 +51,8 @@ mod tests {
 
     #[test]
     fn one_slow_peer_does_not_set_the_round_trip() {
-        let (mut trips, ms) = (RoundTrips::new(vec![1; 4], Some(0)), Duration::from_millis);
+        let mut trips = RoundTrips::new(vec![1; 4], Some(0));
+        let ms = Duration::from_millis;
         trips.measured(1, ms(38));
         trips.measured(9, ms(1));
         assert_eq!(trips.to_quorum(), ms(0), "a guest is no part of a quorum");

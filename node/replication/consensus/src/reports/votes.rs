@@ -147,7 +147,8 @@ mod tests {
 
     #[test]
     fn blocks_that_others_decide_alone_are_counted() {
-        let (here, caught_up) = (true, true);
+        let here = true;
+        let caught_up = true;
         #[rustfmt::skip]
         let table = [
             // for each block: seconds since the previous one, decided here, caught up, voted for it;
@@ -162,7 +163,8 @@ mod tests {
             ([vec![(5, !here, caught_up, false); 4], vec![(5, here, caught_up, true)]].concat(), true, "it takes part again"),
         ];
         for (blocks, takes_part, why) in table {
-            let (mut record, mut now) = (MissedBlocks::default(), 0);
+            let mut record = MissedBlocks::default();
+            let mut now = 0;
             for (height, (seconds, decided_here, caught_up, voted)) in (1..).zip(blocks) {
                 now += seconds;
                 if voted {

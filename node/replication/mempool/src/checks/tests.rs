@@ -34,7 +34,8 @@ impl Source for Backlog {
 /// A scheduler, its clients and its peers.
 fn with_cores(cores: usize) -> (Scheduler, Arc<Backlog>, Arc<Backlog>) {
     let mut scheduler = Scheduler::new(cores);
-    let (clients, peers) = (Arc::<Backlog>::default(), Arc::<Backlog>::default());
+    let clients = Arc::<Backlog>::default();
+    let peers = Arc::<Backlog>::default();
     scheduler.register(Lane::Clients, &clients);
     scheduler.register(Lane::Peers, &peers);
     (scheduler, clients, peers)
@@ -91,7 +92,8 @@ fn forged() -> Arc<[u8]> {
 #[test]
 fn suspects_are_verified_apart_and_all_verdicts_are_those_of_a_block() {
     let valid = |note: &str| create(&key(1), note, &[(&[key(1).public()], 1)]).bytes;
-    let (forged, malformed) = (forged(), Arc::<[u8]>::from(&b"malformed"[..]));
+    let forged = forged();
+    let malformed = Arc::<[u8]>::from(&b"malformed"[..]);
     let bodies = [
         (true, vec![Arc::clone(&forged), valid("a")]),
         (false, vec![valid("b"), malformed, forged]),

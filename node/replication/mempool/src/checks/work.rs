@@ -60,7 +60,8 @@ impl From<Verdict> for Candidate {
 /// for the answers to clients, which read the store. Returns the number of batches in which it was verified.
 pub(super) fn check(mut works: Vec<Work>) -> usize {
     works.sort_by_key(|work| work.is_suspect);
-    let (mut works, mut batches) = (works.into_iter().map(ParsedWork::of).peekable(), 0);
+    let mut works = works.into_iter().map(ParsedWork::of).peekable();
+    let mut batches = 0;
     while let Some(first) = works.next() {
         let is_alone = first.is_alone;
         let mut batch = vec![first];

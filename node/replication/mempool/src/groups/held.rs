@@ -132,7 +132,8 @@ impl HeldMembers {
 
     fn insert(&mut self, copy: HeldCopy) {
         self.serial += 1;
-        let (serial, claim) = (self.serial, &copy.claim);
+        let serial = self.serial;
+        let claim = &copy.claim;
         self.members.entry(claim.transaction.id()).or_default().insert(claim.client, serial);
         self.groups.entry(group_key(claim)).or_default().serials.insert(serial);
         let holdings = self.clients.entry(claim.client).or_default();
@@ -167,7 +168,8 @@ impl HeldMembers {
     fn remove_copy(&mut self, serial: Serial) -> Waiters {
         let copy = self.copies.remove(&serial).expect("each index has only held copies");
         let claim = &copy.claim;
-        let (id, key) = (claim.transaction.id(), group_key(claim));
+        let id = claim.transaction.id();
+        let key = group_key(claim);
         self.bytes -= claim.bytes();
         let senders = self.members.get_mut(&id).expect("it has this copy");
         senders.remove(&claim.client);

@@ -52,7 +52,8 @@ pub(super) fn whole(
         }
         selection
     };
-    let (mut selections, mut is_crowded) = (vec![select(&|_| true)], false);
+    let mut selections = vec![select(&|_| true)];
+    let mut is_crowded = false;
     if count(&selections[0]) > COMBINATIONS_MAX {
         let mut clients: Vec<ClientId> = counts.keys().copied().collect();
         clients.sort_by_cached_key(|client| Reverse(counts[client]));
@@ -94,7 +95,8 @@ fn claimants<'c>(claims: &'c [Claim], counts: &HashMap<ClientId, usize>) -> Vec<
     for claim in claims {
         let at = *indexes.entry(claim.member_hash()).or_insert(claimants.len());
         if at == claimants.len() {
-            let (senders, fewest_claims) = (Vec::new(), usize::MAX);
+            let senders = Vec::new();
+            let fewest_claims = usize::MAX;
             claimants.push(Claimant { shortest: claim, senders, fewest_claims });
         }
         let claimant = &mut claimants[at];

@@ -25,7 +25,8 @@ fn position(batch: &Outgoing, transaction: &Admitted) -> usize {
 
 #[tokio::test]
 async fn a_polite_client_enters_a_full_mempool_and_leaves_in_the_next_batch() {
-    let (mempool, polite) = (filled_with(&many(40)), one("pp"));
+    let mempool = filled_with(&many(40));
+    let polite = one("pp");
     let _sent = mempool.next_batch(4, BATCH_BYTES_MAX).await;
     assert!(mempool.submit_all(GREEDY, vec![one("more")], None).is_err());
     mempool.submit_all(POLITE, vec![Arc::clone(&polite)], None).unwrap();

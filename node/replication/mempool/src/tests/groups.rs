@@ -38,7 +38,9 @@ fn group_of(size: usize) -> Vec<Arc<Admitted>> {
 /// Another transaction that claims the position of a member.
 fn impostor(member: &Admitted, note: &str) -> Arc<Admitted> {
     let position = member.group().unwrap();
-    let (hash, index, size) = (position.hash, position.index, position.size);
+    let hash = position.hash;
+    let index = position.index;
+    let size = position.size;
     let group = format!(r#","group":{{"hash":"{hash}","index":{index},"size":{size}}}"#);
     signed(prepared(&format!(r#"{{"note":"{note}"}}"#), &group))
 }
@@ -55,7 +57,8 @@ async fn false_members_from_few_clients_hold_up_no_group() {
         (3, 12, 1, "three strangers each claim more than each party"),
     ];
     for (strangers, parties, claims, why) in table {
-        let (mempool, members) = (without_log(), group_of(12));
+        let mempool = without_log();
+        let members = group_of(12);
         for (index, member) in members.iter().enumerate().skip(1) {
             for number in 0..strangers * claims {
                 let false_one = impostor(member, &number.to_string());
@@ -70,7 +73,8 @@ async fn false_members_from_few_clients_hold_up_no_group() {
 
 #[tokio::test]
 async fn a_true_member_is_accepted_early_amid_too_many_combinations() {
-    let (mempool, members) = (without_log(), group_of(12));
+    let mempool = without_log();
+    let members = group_of(12);
     for member in &members[1..] {
         for note in ["a", "b"] {
             hold(&mempool, STRANGER, &impostor(member, note)).unwrap();
@@ -84,7 +88,8 @@ async fn a_true_member_is_accepted_early_amid_too_many_combinations() {
 
 #[tokio::test]
 async fn the_client_that_holds_most_bytes_gives_way_and_loses_only_its_own_copies() {
-    let (mempool, members) = (without_log(), group_of(3));
+    let mempool = without_log();
+    let members = group_of(3);
     let padded = |member: &Admitted| {
         let spaces = vec![b' '; 60_000];
         admitted_bytes(&[&member.bytes()[..1], &spaces[..], &member.bytes()[1..]].concat())
@@ -102,7 +107,8 @@ async fn the_client_that_holds_most_bytes_gives_way_and_loses_only_its_own_copie
 
 #[tokio::test]
 async fn among_clients_that_hold_equally_many_places_the_oldest_gives_way() {
-    let (mempool, members) = (without_log(), group_of(2));
+    let mempool = without_log();
+    let members = group_of(2);
     let first_of = |number: usize| {
         let member = prepared(&format!(r#"{{"number":{number}}}"#), "");
         signed(bind(&[member.clone(), member]).remove(0))
@@ -132,8 +138,10 @@ async fn a_copy_that_is_submitted_alone_ends_the_wait_of_a_held_member_only_if_i
         (Rule::Expired, false, false),
     ];
     for (rule, is_first, stays) in table {
-        let (mempool, members) = (without_log(), group_of(2));
-        let (member, id) = (&members[0], members[0].id());
+        let mempool = without_log();
+        let members = group_of(2);
+        let member = &members[0];
+        let id = members[0].id();
         let submit_alone = || mempool.submit_all(STRANGER, vec![Arc::clone(member)], None).unwrap();
         if is_first {
             submit_alone();

@@ -213,7 +213,8 @@ pub(crate) struct Log(Arc<Inner>);
 
 /// Lists the numbers of the segments in a directory, in order, and the spare files.
 fn list(directory: &Path) -> io::Result<(Vec<u64>, Vec<PathBuf>)> {
-    let (mut numbers, mut spares) = (Vec::new(), Vec::new());
+    let mut numbers = Vec::new();
+    let mut spares = Vec::new();
     for item in fs::read_dir(directory)? {
         let path = item?.path();
         let stem = path.file_stem().and_then(|stem| stem.to_str()).unwrap_or_default();
@@ -727,7 +728,8 @@ impl RaftLogStorage<Types> for Log {
     }
 
     async fn save_vote(&mut self, vote: &Vote) -> Result<(), StorageError> {
-        let (log, vote) = (self.clone(), *vote);
+        let log = self.clone();
+        let vote = *vote;
         blocking(move || log.write_vote(&vote))
             .await
             .map_err(|error| self.storage_error(ErrorSubject::Vote, ErrorVerb::Write, error))

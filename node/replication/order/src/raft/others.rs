@@ -40,7 +40,8 @@ impl Others {
         let request = request.encode(&self.chain);
         let mut asking = JoinSet::new();
         for peer in peers {
-            let (transport, request) = (Arc::clone(&self.transport), request.clone());
+            let transport = Arc::clone(&self.transport);
+            let request = request.clone();
             asking.spawn(async move { (peer, transport.ask(peer, request, ANSWER_WITHIN).await) });
         }
         asking

@@ -25,7 +25,8 @@ pub(super) fn append(
         }
     }
     let mut ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
-    let (is_sorted, last) = (ids.clone().is_sorted(), ids.next_back());
+    let is_sorted = ids.clone().is_sorted();
+    let last = ids.next_back();
     let commit = request.leader_commit.min(last);
     if !is_sorted || commit.map(|id| id.index) > last.map(|id| id.index) {
         return Err("a later entry has an earlier term".to_owned());

@@ -233,7 +233,8 @@ mod tests {
     #[test]
     fn a_member_votes_as_if_what_it_lost_were_still_there() {
         // A record of 0 means that the log lost nothing.
-        let (kept, none) = (Some(0), None);
+        let kept = Some(0);
+        let none = None;
         #[rustfmt::skip]
         let table: &[Row] = &[
             (4, kept,    &[],                       [None, None],        "nobody has answered"),

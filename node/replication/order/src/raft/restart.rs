@@ -101,7 +101,9 @@ fn decode(bytes: &[u8]) -> Result<Answer<LogId>, DecodeError> {
     let mut reader = Reader::new("raft answer", bytes);
     let vote = read_vote(&mut reader)?.leader_id;
     let mut entry = || read_optional(&mut reader);
-    let (last, lost, had) = (entry()?, entry()?, entry()?);
+    let last = entry()?;
+    let lost = entry()?;
+    let had = entry()?;
     reader.finish()?;
     Ok(Answer { last, lost, had, vote: (vote.term, vote.node_id) })
 }

@@ -159,7 +159,9 @@ impl Segment {
         let sum = reader.u32().ok()?;
         let length = reader.u32().ok()? as usize;
         let synced = reader.u32().ok()? as usize;
-        let (index, term, node) = (reader.u64().ok()?, reader.u64().ok()?, reader.u64().ok()?);
+        let index = reader.u64().ok()?;
+        let term = reader.u64().ok()?;
+        let node = reader.u64().ok()?;
         let kind = Kind::from_byte(reader.u8().ok()?)?;
         if length > kind.most_bytes() {
             return None;

@@ -260,7 +260,8 @@ async fn what_was_acknowledged_survives_leaders_and_restarts() {
 #[tokio::test(start_paused = true)]
 async fn who_lost_sight_of_the_leader_deposes_nobody() {
     let (cluster, leader) = Cluster::settled().await;
-    let (away, term) = ((leader + 1) % 3, cluster.view(leader).term());
+    let away = (leader + 1) % 3;
+    let term = cluster.view(leader).term();
     cluster.router.cut.lock().insert(away);
     // Enough time for several elections.
     tokio::time::sleep(2 * succession::LEASE + Duration::from_secs(2)).await;

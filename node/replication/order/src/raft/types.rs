@@ -123,7 +123,9 @@ pub(crate) fn write_log_id(writer: &mut Writer, id: &LogId) {
 }
 
 pub(crate) fn read_log_id(reader: &mut Reader<'_>) -> Result<LogId, DecodeError> {
-    let (term, node, index) = (reader.u64()?, reader.u64()?, reader.u64()?);
+    let term = reader.u64()?;
+    let node = reader.u64()?;
+    let index = reader.u64()?;
     if term.max(node).max(index) > NUMBER_MAX {
         return Err(reader.malformed());
     }
@@ -150,7 +152,9 @@ pub(crate) fn write_vote(writer: &mut Writer, vote: &Vote) {
 }
 
 pub(crate) fn read_vote(reader: &mut Reader<'_>) -> Result<Vote, DecodeError> {
-    let (term, node, committed) = (reader.u64()?, reader.u64()?, reader.u8()?);
+    let term = reader.u64()?;
+    let node = reader.u64()?;
+    let committed = reader.u8()?;
     if term.max(node) > NUMBER_MAX || committed > 1 {
         return Err(reader.malformed());
     }

@@ -177,7 +177,8 @@ mod tests {
 
     #[test]
     fn bans_grow_up_to_a_limit_and_are_forgotten() {
-        let (mut complaints, mut now) = (Complaints::new(vec![1; 4]), 0);
+        let mut complaints = Complaints::new(vec![1; 4]);
+        let mut now = 0;
         for expected in [30, 60, 120, 240, 480, 960, 960] {
             assert_eq!(depose(&mut complaints, 3, now), Some(expected));
             now += expected;
@@ -212,10 +213,12 @@ mod tests {
             let total: u64 = powers.iter().sum();
             let is_liar =
                 |peer: Peer| 3 * powers[..=usize::from(peer)].iter().sum::<u64>() <= total;
-            let (mut lies, mut all) =
-                (Complaints::new(powers.clone()), Complaints::new(powers.clone()));
+            let mut lies = Complaints::new(powers.clone());
+            let mut all = Complaints::new(powers.clone());
             for step in 0..400 {
-                let (by, leader, now) = (roll(count), roll(count + 1), at(step / 4));
+                let by = roll(count);
+                let leader = roll(count + 1);
+                let now = at(step / 4);
                 if is_liar(by) {
                     assert_eq!(lies.add(by, leader, now), None, "seed {seed}");
                 }

@@ -163,7 +163,9 @@ impl Follower<'_> {
         let view = &self.inner.view;
         let seen = view.term().max(self.rolled_back);
         if (1..lease.term).contains(&seen) && (1..view.next()).contains(&lease.began) {
-            let (end, began, term) = (view.next() - 1, lease.began, lease.term);
+            let end = view.next() - 1;
+            let began = lease.began;
+            let term = lease.term;
             tracing::error!(target: "cairn_node::order::tikv::follow", end, began, epoch = term, "the log in TiKV was rolled back below its end");
             self.rolled_back = lease.term;
             self.placed = self.locate(view.released()).await?;
@@ -263,7 +265,8 @@ impl Follower<'_> {
         self.lost = None;
         let floor = retention::floor(&**keys).await?;
         let last = keys.last(slot::key(floor + 1), slot::key(after + 2)).await?;
-        let (mut end, mut term) = (floor, 0);
+        let mut end = floor;
+        let mut term = 0;
         if let Some((key, value)) = last {
             let first = slot::position(&key).unwrap_or(0);
             match Slot::decode(self.inner.chain(), first, value) {

@@ -28,7 +28,9 @@ impl Inner {
             // No more slots can follow until the damage was repaired.
             return self.view.alarm().map_or_else(|| Ok(Vec::new()), |it| Err(unreadable(it)));
         }
-        let (mut next, mut bytes, mut taken) = (after.0 + 1, 0_usize, Vec::new());
+        let mut next = after.0 + 1;
+        let mut bytes = 0_usize;
+        let mut taken = Vec::new();
         while next <= end {
             let slot = match self.slot_of(next, end).await {
                 Ok(slot) => slot,
@@ -57,7 +59,8 @@ impl Inner {
         if let Some(slot) = self.view.find(position) {
             return Ok(slot);
         }
-        let (from, to) = (slot::key(position), slot::key(end + 1));
+        let from = slot::key(position);
+        let to = slot::key(end + 1);
         let scanned = self.record_result(self.keys.scan(from.clone(), to, FETCH).await);
         let mut pairs = scanned.map_err(unreadable)?;
         // Readers usually continue at the beginning of a slot. Otherwise the slot begins earlier.
@@ -93,9 +96,10 @@ impl Inner {
             Ok(floor) if floor >= position => ReadError::Released(Position(floor)),
             Ok(_) => {
                 tracing::error!(target: "cairn_node::order::tikv::read", alarm = why, "the log in TiKV is not what was written");
-                match self.is_independent {
-                    true => ReadError::Released(*self.view.end().borrow()),
-                    false => unreadable(why),
+                if self.is_independent {
+                    ReadError::Released(*self.view.end().borrow())
+                } else {
+                    unreadable(why)
                 }
             }
             Err(error) => unreadable(error),

@@ -133,7 +133,8 @@ impl Retention {
     /// because it shows where the log continues.
     async fn delete(&mut self, inner: &Inner, up_to: u64) -> Result<(), CallError> {
         loop {
-            let (from, to) = (slot::key(self.from), slot::key(up_to + 2));
+            let from = slot::key(self.from);
+            let to = slot::key(up_to + 2);
             let names = inner.keys.names(from, to, DELETED).await?;
             let Some((last, gone)) = names.split_last() else { return Ok(()) };
             let Some(first) = slot::position(last).filter(|_| !gone.is_empty()) else {

@@ -104,8 +104,10 @@ impl Slot {
         if version != VERSION {
             return Err(SlotError::Version(version));
         }
-        let (term, entry) = (reader.u64()?, reader.array()?);
-        let (found, writer) = (reader.u64()?, reader.u16()?);
+        let term = reader.u64()?;
+        let entry = reader.array()?;
+        let found = reader.u64()?;
+        let writer = reader.u16()?;
         if found != first {
             return Err(SlotError::Elsewhere(found));
         }

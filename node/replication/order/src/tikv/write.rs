@@ -91,7 +91,8 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
         if done || unfit.is_some() {
             lease.holder = None;
         }
-        let (renewing, value) = (Instant::now(), lease.encode());
+        let renewing = Instant::now();
+        let value = lease.encode();
         let asked = keys.replace(lease::KEY.to_vec(), Some(there.clone()), value.clone());
         if done {
             // The result is ignored: without a release the lease expires.
@@ -239,7 +240,8 @@ async fn insert_slot(term: &Term, slot: &Slot) -> InsertOutcome {
     if !term.holds() {
         return InsertOutcome::NotAttempted;
     }
-    let (key, value) = (slot.key(), slot.encode(inner.chain()));
+    let key = slot.key();
+    let value = slot.encode(inner.chain());
     loop {
         match inner.record_result(inner.keys.insert(key.clone(), value.clone()).await) {
             Ok(Inserted::Yes) => break,

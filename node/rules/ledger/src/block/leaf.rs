@@ -67,7 +67,8 @@ impl Parts {
             return Self { rest: Vec::new(), data: transaction.to_vec() };
         }
         let spans = data_spans(transaction);
-        let (mut rest, mut data) = (Vec::with_capacity(transaction.len()), Vec::new());
+        let mut rest = Vec::with_capacity(transaction.len());
+        let mut data = Vec::new();
         write_rest(transaction, &spans, |piece| rest.extend_from_slice(piece));
         write_data(transaction, &spans, |piece| data.extend_from_slice(piece));
         Self { rest, data }
@@ -123,7 +124,8 @@ impl PartHashes {
 
     /// The hashes of a committed transaction.
     pub(crate) fn at(transaction: &[u8], spans: &DataSpans, kept: Option<Hash>) -> Self {
-        let (mut rest, mut data) = (Sha256::new(), Sha256::new());
+        let mut rest = Sha256::new();
+        let mut data = Sha256::new();
         write_rest(transaction, spans, |piece| rest.update(piece));
         write_data(transaction, spans, |piece| data.update(piece));
         Self { rest: rest.finalize().into(), data: Hash(data.finalize().into()), kept }
@@ -146,7 +148,8 @@ impl PartHashes {
     }
 
     pub(crate) fn leaf(&self, index: u32, outcome: &Outcome) -> Hash {
-        let (mut leaf, tag) = (Writer::with_capacity(128), self.kept.map_or(TAG_2, |_| TAG_3));
+        let mut leaf = Writer::with_capacity(128);
+        let tag = self.kept.map_or(TAG_2, |_| TAG_3);
         leaf.u8(merkle::LEAF_PREFIX).raw(tag).u32(index).raw(&self.rest).raw(&self.data.0);
         if let Some(kept) = &self.kept {
             leaf.raw(&kept.0);
@@ -184,7 +187,8 @@ pub(crate) fn data_spans(transaction: &[u8]) -> DataSpans {
 }
 
 fn write_rest(transaction: &[u8], spans: &DataSpans, mut write: impl FnMut(&[u8])) {
-    let (mut spans, mut from) = (spans.each_ref(), 0);
+    let mut spans = spans.each_ref();
+    let mut from = 0;
     spans.sort_unstable_by_key(|span| span.start);
     for span in spans.into_iter().filter(|span| span.start < span.end) {
         write(&transaction[from..span.start]);

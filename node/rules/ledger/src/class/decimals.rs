@@ -48,7 +48,8 @@ impl Decimals {
 
     /// A number of shares with all decimal places, such as `12.500`. It may have a sign.
     pub fn text(self, shares: impl ToString) -> String {
-        let (shares, places) = (shares.to_string(), usize::from(self.0));
+        let shares = shares.to_string();
+        let places = usize::from(self.0);
         let (sign, digits) = shares.split_at(usize::from(shares.starts_with(['-', '+'])));
         if places == 0 || digits.is_empty() || !digits.bytes().all(|it| it.is_ascii_digit()) {
             return shares;

@@ -100,7 +100,8 @@ fn expiry(text: &str, protocol: Protocol) -> Option<u64> {
 /// The milliseconds from midnight in UTC to a time such as `18:00:00.5+01:00`.
 fn time_in_utc(text: &str, protocol: Protocol) -> Option<i64> {
     let (clock, zone) = text.split_at(text.find(['Z', 'z', '+', '-'])?);
-    let (mut clock, mut zone) = (clock.to_owned(), zone.to_owned());
+    let mut clock = clock.to_owned();
+    let mut zone = zone.to_owned();
     if protocol.has_living_registers() && text.is_ascii() {
         if clock.len() == "18:00".len() {
             clock.push_str(":00");
@@ -134,7 +135,8 @@ fn time_in_utc(text: &str, protocol: Protocol) -> Option<i64> {
 
 /// Reads numbers with exactly these counts of digits.
 fn numbers<const N: usize>(text: &str, separator: char, lengths: [usize; N]) -> Option<[i64; N]> {
-    let (mut parts, mut found) = (text.split(separator), [0; N]);
+    let mut parts = text.split(separator);
+    let mut found = [0; N];
     for (number, length) in found.iter_mut().zip(lengths) {
         let is_valid =
             |part: &&str| part.len() == length && part.bytes().all(|it| it.is_ascii_digit());

@@ -128,7 +128,8 @@ pub fn from_base64url(text: &[u8], exact: bool) -> Option<Vec<u8>> {
     let mut decoded = Vec::with_capacity(groups.len() + 1);
     decoded.extend(groups.iter().map(&mut decode));
     decoded.push(decode(&last));
-    let (mut bytes, length) = (decoded.into_flattened(), groups.len() * 3 + rest.len() * 3 / 4);
+    let mut bytes = decoded.into_flattened();
+    let length = groups.len() * 3 + rest.len() * 3 / 4;
     let is_exact = bytes.drain(length..).all(|byte| byte == 0);
     (union != NOT_A_DIGIT && rest.len() != 1 && (is_exact || !exact)).then_some(bytes)
 }

@@ -93,7 +93,9 @@ fn elections_are_committed_or_refused_as_by_bigchaindb() {
         let bytes = build::create_asset(operation, data, "null", &outputs, signers).unwrap();
         last_refusal(&powers, &[candidate(bytes.into()).1])
     };
-    let (member0, member3, stranger) = (member(0), member(3), key(50));
+    let member0 = member(0);
+    let member3 = member(3);
+    let stranger = key(50);
     let consensus = SigningKey::from_seed([1; 32]);
     let validators = Operation::ValidatorElection;
     let migration = Operation::ChainMigrationElection;
@@ -210,7 +212,8 @@ fn a_vote_is_checked_like_a_transfer() {
     );
     let rest = vote(id, &key(50), at(split.0, 1), &yes_to(id, 1)).1;
     let (yes_id, said_yes) = vote(id, &member(1), at(id, 1), &yes_to(id, 2));
-    let (made, made_too) = (&made, &made_too);
+    let made = &made;
+    let made_too = &made_too;
     #[rustfmt::skip]
     let table: [(&[&Candidate], String, &str); 9] = [
         (&[made, &split.1, &rest], String::new(), "one part directly, one by a delegate"),
@@ -238,7 +241,9 @@ fn delegated_votes_count_from_their_delegation_on() {
     let delegate = key(50);
     let to_delegate = [Share::to(delegate.public(), 1)];
     let vote_to = |who: u8| vote(id, &member(who), at(id, who), &to_delegate);
-    let ((first, one), (_, two), (_, three)) = (vote_to(0), vote_to(1), vote_to(2));
+    let (first, one) = vote_to(0);
+    let (_, two) = vote_to(1);
+    let (_, three) = vote_to(2);
     let spent = vote(id, &delegate, at(first, 0), &[Share::vote_for(id, 1)]).1;
     let all = [made.clone(), one.clone(), two.clone(), spent.clone()];
     assert_eq!(last_refusal(&powers, &all), "", "the delegate's votes were counted before");
@@ -246,7 +251,8 @@ fn delegated_votes_count_from_their_delegation_on() {
 
     // A TRANSFER of votes is not checked against the election; the next VOTE is.
     let transfer = |who: u8| {
-        let (from, spent) = (member(who), at(id, who));
+        let from = member(who);
+        let spent = at(id, who);
         let spend = Spend::of(from.public(), spent);
         let bytes = build::transfer(id, "null", &[spend], &to_delegate, &[&from]).unwrap();
         candidate(bytes.into()).1
@@ -295,7 +301,8 @@ fn votes_go_to_ids_that_are_no_public_keys_and_other_outputs_do_not() {
         "KEY_FORMAT `{}` is not a public key: the base58 of 32 bytes that encode a point of edwards25519 would be",
         PublicKey(id.0)
     );
-    let (voter, share) = (member(0), [Share::vote_for(id, 1)]);
+    let voter = member(0);
+    let share = [Share::vote_for(id, 1)];
     let spend = [Spend::of(voter.public(), at(id, 0))];
     let transfer = build::transfer(id, "null", &spend, &share, &[&voter]).unwrap();
     assert_eq!(refused(transfer), no_key, "a transfer");

@@ -54,7 +54,8 @@ impl Request<'_> {
         view: &View,
         target: &Target,
     ) -> Result<(), Refusal> {
-        let (ground, asset) = (self.ground, target.asset);
+        let ground = self.ground;
+        let asset = target.asset;
         if ground == Ground::Election {
             return Ok(());
         }
@@ -66,7 +67,8 @@ impl Request<'_> {
             );
             return Err(Rule::ErasureGround.at("asset.data.ground", why));
         };
-        let (name, seconds) = (&own.name, own.erasure.retention_seconds.unwrap_or_default());
+        let name = &own.name;
+        let seconds = own.erasure.retention_seconds.unwrap_or_default();
         let has_ended = |before: u64| before.saturating_add(1000 * seconds) <= self.time_ms;
         let version = registry.version(view, name);
         let current = registry.class(view, registry::class_key(name, version));

@@ -132,7 +132,8 @@ impl Erasure {
         targets.sort_unstable_by_key(|it| it.transaction);
         targets.dedup_by_key(|it| it.transaction);
         let before_ms = before_ms.filter(|_| ground == Ground::Retention);
-        let (mut all, mut room) = (Vec::<Self>::new(), 0);
+        let mut all = Vec::<Self>::new();
+        let mut room = 0;
         for mut target in targets {
             target.outputs.retain(|_| ground == Ground::Owner);
             let bytes = target.to_value().to_string().len() + 1;

@@ -154,7 +154,8 @@ pub fn erased_form(bytes: &[u8], outcome: &Outcome, mark: Mark) -> Result<Arc<[u
             (refused_text(id, why), asset.flatten(), Default::default())
         }
         Outcome::Committed => {
-            let (parsed, earlier) = (erasable(bytes)?, Form::read(bytes, outcome));
+            let parsed = erasable(bytes)?;
+            let earlier = Form::read(bytes, outcome);
             let (metadata, kept) = parsed.kept();
             (earlier.map_or_else(|| with_metadata(bytes, metadata), |form| form.text), None, kept)
         }
@@ -172,7 +173,8 @@ impl Block {
     /// When no erasure can cover it.
     pub fn erase(&mut self, index: u32, mark: Mark) -> Result<bool, Uncovered> {
         super::Erasable::at(self, index)?;
-        let (bytes, outcome) = (&mut self.body[index as usize], &self.outcomes[index as usize]);
+        let bytes = &mut self.body[index as usize];
+        let outcome = &self.outcomes[index as usize];
         let erased = erased_form(bytes, outcome, mark)?;
         Ok(std::mem::replace(bytes, erased) != *bytes)
     }

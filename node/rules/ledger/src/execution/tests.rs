@@ -168,7 +168,8 @@ fn codes(execution: &Execution) -> Vec<&'static str> {
 
 #[test]
 fn transactions_see_the_changes_of_earlier_ones_in_the_block() {
-    let (alice, bob) = (key(1), key(2));
+    let alice = key(1);
+    let bob = key(2);
     let (asset, made) = candidate(create(&alice, &[5, 7], 0));
     let (first, moved) = candidate(transfer(
         &alice,
@@ -203,10 +204,12 @@ fn transactions_see_the_changes_of_earlier_ones_in_the_block() {
 
 #[test]
 fn one_block_or_two_give_the_same_state() {
-    let (alice, bob) = (key(1), key(2));
+    let alice = key(1);
+    let bob = key(2);
     let (asset, made) = candidate(create(&alice, &[5], 0));
     let (_, moved) = candidate(transfer(&alice, asset, &[output(asset, 0)], &[(bob.public(), 5)]));
-    let (mut whole, mut cut) = (Ledger::default(), Ledger::default());
+    let mut whole = Ledger::default();
+    let mut cut = Ledger::default();
     whole.block(&[made.clone(), moved.clone()]);
     cut.block(&[made]);
     cut.block(&[moved]);
@@ -216,12 +219,15 @@ fn one_block_or_two_give_the_same_state() {
 
 #[test]
 fn a_spent_output_cannot_be_spent_again_in_this_block_or_a_later_one() {
-    let (alice, bob, carol) = (key(1), key(2), key(3));
+    let alice = key(1);
+    let bob = key(2);
+    let carol = key(3);
     let (asset, made) = candidate(create(&alice, &[5], 0));
     let to = |who: &SigningKey| {
         candidate(transfer(&alice, asset, &[output(asset, 0)], &[(who.public(), 5)]))
     };
-    let ((first, to_bob), (_, to_carol)) = (to(&bob), to(&carol));
+    let (first, to_bob) = to(&bob);
+    let (_, to_carol) = to(&carol);
     let mut ledger = Ledger::default();
     let execution = ledger.block(&[
         made.clone(),
@@ -257,7 +263,8 @@ fn a_transaction_ordered_before_the_one_it_spends_is_refused() {
 #[test]
 fn refused_candidates_are_recorded_and_change_nothing() {
     let refusal = Refusal::Duplicate(TransactionId([4; 32]));
-    let (bytes, claimed_id) = (Arc::from(&b"{"[..]), None);
+    let bytes = Arc::from(&b"{"[..]);
+    let claimed_id = None;
     let turned_away = Candidate::Refused { bytes, claimed_id, refusal: refusal.clone() };
     let (id, made) = candidate(create(&key(1), &[1], 0));
     assert_eq!(reads_of(std::slice::from_ref(&turned_away), &electorate()), Reads::default());
@@ -310,7 +317,9 @@ fn block_boundaries_do_not_change_outcomes_or_state() {
         }
     }
     let run = |sizes: &[usize]| {
-        let (mut ledger, mut outcomes, mut rest) = (Ledger::default(), vec![], &candidates[..]);
+        let mut ledger = Ledger::default();
+        let mut outcomes = vec![];
+        let mut rest = &candidates[..];
         for size in sizes.iter().cycle() {
             let (block, after) = rest.split_at((*size).min(rest.len()));
             outcomes.extend(ledger.block(block).outcomes);

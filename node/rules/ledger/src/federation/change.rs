@@ -81,7 +81,8 @@ impl Federation {
         if !is_host_port(&address) && (proposal.address.is_some() || known.is_none()) {
             return Err("`address` in the metadata is not host:port".to_owned());
         }
-        let (consensus_key, power) = (proposal.consensus_key, proposal.power);
+        let consensus_key = proposal.consensus_key;
+        let power = proposal.power;
         Ok(Member { validator: Validator { name, consensus_key, member_key, power }, address })
     }
 
@@ -125,7 +126,8 @@ impl Federation {
         if reaches_thirds(concerned, total, 1) && !is_smallest {
             return Err(Refusal::PowerChange);
         }
-        let (elections, proposals_restored) = (Vec::new(), BTreeMap::new());
+        let elections = Vec::new();
+        let proposals_restored = BTreeMap::new();
         let mut next = Self { set, details, elections, proposals_restored, left, ..self.clone() };
         if let Some(old) = old_key.filter(|old| *power == 0 || old != consensus_key) {
             next.retire(old);

@@ -149,7 +149,8 @@ impl Federation {
         }
         let equal = self.elections.iter().filter(|it| it.change == change);
         let approvers: BTreeSet<_> = equal.flat_map(|it| &it.approvers).copied().collect();
-        let (id, votes) = (transaction.id(), power_of(&approvers, self.set.validators()));
+        let id = transaction.id();
+        let votes = power_of(&approvers, self.set.validators());
         self.elections.retain(|election| election.proposer != proposer);
         self.elections.push(Election { id, proposer, change, votes, shares: 0, approvers });
     }
@@ -194,12 +195,14 @@ fn power_of(members: &BTreeSet<PublicKey>, validators: &[Validator]) -> u64 {
 }
 
 fn read_election(reader: &mut Reader<'_>) -> Result<Election, DecodeError> {
-    let (id, proposer) = (TransactionId(reader.array()?), PublicKey(reader.array()?));
+    let id = TransactionId(reader.array()?);
+    let proposer = PublicKey(reader.array()?);
     let votes = reader.u64()?;
     // The validator is written as a list of one.
     reader.count(1)?;
     let name = read_text(reader, NAME_BYTES_MAX)?;
-    let (consensus_key, member_key) = (PublicKey(reader.array()?), PublicKey(reader.array()?));
+    let consensus_key = PublicKey(reader.array()?);
+    let member_key = PublicKey(reader.array()?);
     let validator = Validator { name, consensus_key, member_key, power: reader.u64()? };
     let change = Member { validator, address: read_text(reader, ADDRESS_BYTES_MAX)? };
     Ok(Election { id, proposer, change, votes, shares: 0, approvers: BTreeSet::new() })

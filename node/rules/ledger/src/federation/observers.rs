@@ -169,14 +169,15 @@ impl Federation {
         if before.check_enrolment_rate(height, transaction).is_err() {
             return;
         }
-        let (signer, Enrolments { list, last }) =
-            (&before.set.validators()[at], &mut self.enrolments);
+        let signer = &before.set.validators()[at];
+        let Enrolments { list, last } = &mut self.enrolments;
         let last = last.entry(signer.member_key).or_default();
         last.id = transaction.id();
         list.retain(|it| !change.revokes(it, &signer.name));
         if let ObserverAction::Admit(name) = &change.action {
             last.restored = Height(last.restored.max(height).0 + ADMISSION_BLOCKS);
-            let (name, member) = (name.clone(), signer.name.clone());
+            let name = name.clone();
+            let member = signer.name.clone();
             list.push(Observer {
                 name,
                 key: change.key,
@@ -233,7 +234,8 @@ impl Enrolments {
             });
         }
         while !reader.is_done() {
-            let (member, id) = (PublicKey(reader.array()?), TransactionId(reader.array()?));
+            let member = PublicKey(reader.array()?);
+            let id = TransactionId(reader.array()?);
             read.last.insert(member, LastChange { id, restored: Height(reader.u64()?) });
         }
         Ok(read)

@@ -54,12 +54,15 @@ impl Federation {
         member: &dyn Sign,
     ) -> Option<Vec<u8>> {
         let known = self.set.validators().iter().find(|it| it.member_key == member.public())?;
-        let (name, chain, old) = (&known.name, self.set.chain(), known.consensus_key);
+        let name = &known.name;
+        let chain = self.set.chain();
+        let old = known.consensus_key;
         let new = format!(r#""consensus_key":"{key}","validator":"{name}""#);
         let binding = format!(r#""chain_id":"{chain}","replaces":"{old}""#);
-        let (data, metadata) = match self.protocol.binds_governance_to_chain() {
-            true => (format!("{{{new},{binding}}}"), format!("{{{fields}}}")),
-            false => (format!("{{{new}}}"), format!("{{{fields},{binding}}}")),
+        let (data, metadata) = if self.protocol.binds_governance_to_chain() {
+            (format!("{{{new},{binding}}}"), format!("{{{fields}}}"))
+        } else {
+            (format!("{{{new}}}"), format!("{{{fields},{binding}}}"))
         };
         let built = build::statement(&data, &metadata, member);
         Some(built.expect("names and keys need no escapes in JSON"))
@@ -78,13 +81,15 @@ impl Federation {
     /// those of its block.
     pub(super) fn register(&mut self, height: Height, transaction: &Parsed, rules: Protocol) {
         let Some((at, registration)) = self.own_registration(transaction) else { return };
-        let (key, old) = (registration.key, self.set.validators()[at].consensus_key);
+        let key = registration.key;
+        let old = self.set.validators()[at].consensus_key;
         let is_bound = registration.chain == Some(self.set.chain());
         #[cfg(feature = "planted-bugs")]
         let is_bound = is_bound || super::plants::Plant::RegistrationOfAnyChain.is_planted();
-        let is_valid = match rules.binds_governance_to_chain() {
-            true => registration.is_bound_in_data && is_bound && registration.replaces == Some(old),
-            false => !registration.is_bound_in_data,
+        let is_valid = if rules.binds_governance_to_chain() {
+            registration.is_bound_in_data && is_bound && registration.replaces == Some(old)
+        } else {
+            !registration.is_bound_in_data
         };
         let is_early = height < self.registers_from(at);
         if !is_valid || key == old || is_early || self.retired.contains(&key) {

@@ -27,7 +27,8 @@ fn consensus(at: u8) -> PublicKey {
 /// The founder `at`, with another power.
 fn founder(at: u8, power: u64) -> Member {
     let name = format!("v{at}");
-    let (consensus_key, member_key) = (consensus(at), member(at).public());
+    let consensus_key = consensus(at);
+    let member_key = member(at).public();
     let validator = Validator { name, consensus_key, member_key, power };
     Member { validator, address: "host:1".to_owned() }
 }
@@ -63,7 +64,8 @@ impl Chain {
     }
 
     fn propose(&mut self, by: u8, change: &Member) -> Result<TransactionId, String> {
-        let (voters, seed) = (self.federation.set().validators(), self.height.to_string());
+        let voters = self.federation.set().validators();
+        let seed = self.height.to_string();
         let voters = (self.federation.set().chain(), voters);
         let bytes = build::proposal(change, &seed, voters, &member(by)).unwrap();
         let id = crate::transaction::claimed_id(&bytes).unwrap();
@@ -277,7 +279,8 @@ fn an_upgrade_needs_the_support_of_all_and_the_approval_of_a_quorum() {
     ];
     for (from, protocol, letters, sender, expected, why) in table {
         let genesis = founders_of(from, &[1, 1, 1, 3]).0;
-        let (chain, before) = (genesis.chain(), FederationTip::founded(&genesis));
+        let chain = genesis.chain();
+        let before = FederationTip::founded(&genesis);
         let consents = (0..).zip(letters.chars()).map(|(at, letter)| match letter {
             'c' => Consent::new(crate::ids::ChainId([0; 32]), protocol, true, &member(at)),
             'p' => Consent::new(chain, protocol + 1, true, &member(at)),
@@ -329,7 +332,8 @@ fn an_election_keeps_a_key_that_was_registered_meanwhile() {
 #[test]
 fn a_registration_counts_only_on_its_chain_and_for_the_key_that_it_replaces() {
     let key_of = |chain: &Chain| chain.federation.set().validators()[1].consensus_key;
-    let (mut second, mut third) = (Chain::of(2, &[1; 4]), Chain::of(3, &[1; 4]));
+    let mut second = Chain::of(2, &[1; 4]);
+    let mut third = Chain::of(3, &[1; 4]);
     let stale = third.registration(1, 11);
     for foreign in [Chain::of(3, &[2; 4]).registration(1, 10), second.registration(1, 10)] {
         third.block(foreign);
@@ -350,7 +354,8 @@ fn a_registration_counts_only_on_its_chain_and_for_the_key_that_it_replaces() {
 fn an_election_names_its_chain_from_protocol_3_on() {
     for (protocol, expected) in [(2, ""), (3, "CHAIN_MISMATCH")] {
         let mut chain = Chain::of(protocol, &[1; 4]);
-        let (voters, change) = (chain.federation.set().validators().to_vec(), founder(4, 1));
+        let voters = chain.federation.set().validators().to_vec();
+        let change = founder(4, 1);
         let unnamed = build::validator_election(&change, "1", &voters, &member(0));
         let foreign = build::proposal(&change, "1", (ChainId([1; 32]), &voters), &member(0));
         for election in [unnamed, foreign] {

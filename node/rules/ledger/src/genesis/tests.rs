@@ -82,7 +82,9 @@ fn every_field_changes_the_chain_id() {
     ];
     let mut seen = HashSet::new();
     for (number, mutate) in mutations.iter().enumerate() {
-        let (mut name, mut salt, mut validators) = ("test".to_owned(), [7; 16], validators(4));
+        let mut name = "test".to_owned();
+        let mut salt = [7; 16];
+        let mut validators = validators(4);
         mutate(&mut name, &mut salt, &mut validators);
         let genesis = Genesis::new(name, salt, validators).unwrap();
         assert!(seen.insert(genesis.chain()), "mutation {number} does not change the chain id");
@@ -127,7 +129,8 @@ fn an_invalid_record_is_rejected_with_a_reason() {
         (|_, validators| validators[1].power = u64::MAX, "power of v1"),
     ];
     for (mutate, expected) in cases {
-        let (mut name, mut validators) = (long.clone(), validators(4));
+        let mut name = long.clone();
+        let mut validators = validators(4);
         mutate(&mut name, &mut validators);
         let error = Genesis::new(name, [0; 16], validators).unwrap_err().to_string();
         assert!(error.contains(expected), "{error}\nshould say: {expected}");
@@ -163,7 +166,8 @@ fn an_invalid_file_is_rejected_with_a_reason() {
 
 #[test]
 fn the_protocol_is_part_of_the_record() {
-    let (first, second) = (founders_of(1, &[1; 4]).0, founders_of(2, &[1; 4]).0);
+    let first = founders_of(1, &[1; 4]).0;
+    let second = founders_of(2, &[1; 4]).0;
     assert_ne!(first.chain(), second.chain());
     assert_eq!(Genesis::from_json(&second.to_json()).unwrap(), second);
     assert_eq!((first.protocol(), second.protocol()), (1, 2));

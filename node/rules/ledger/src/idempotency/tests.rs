@@ -51,7 +51,8 @@ fn one_transaction_is_committed_for_each_payer_and_key() {
         let to = [Share::to(key(3).public(), 5)];
         build::transfer(asset, &keyed(payer, text), &[spend], &to, &[&key(payer)]).unwrap()
     };
-    let (first, mut ledger) = (pay(0, "invoice 17"), ledger(3));
+    let first = pay(0, "invoice 17");
+    let mut ledger = ledger(3);
     let used = format!(
         "IDEMPOTENCY_KEY_USED ValidationError: the payer has used this idempotency key in \
          transaction `{}`",
@@ -80,9 +81,11 @@ fn one_transaction_is_committed_for_each_payer_and_key() {
 
 #[test]
 fn the_row_of_a_key_is_no_output() {
-    let (made, mut ledger) = (created(&keyed(1, "a"), 1), ledger(3));
+    let made = created(&keyed(1, "a"), 1);
+    let mut ledger = ledger(3);
     let row = IdempotencyKey::of_text(key(1).public(), "a").row();
-    let (spend, to) = (Spend::of(key(1).public(), row), Share::to(key(1).public(), 1));
+    let spend = Spend::of(key(1).public(), row);
+    let to = Share::to(key(1).public(), 1);
     let theft = build::transfer(row.transaction, "null", &[spend], &[to], &[&key(1)]).unwrap();
     assert!(outcomes(&mut ledger, &[&made, &theft])[1].starts_with("INPUT_NOT_FOUND"));
 }

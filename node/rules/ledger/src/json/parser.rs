@@ -41,7 +41,8 @@ pub fn parse_nested(
 
 /// The value at the start of `text` by the strict rules, and its length in bytes.
 pub fn parse_prefix(text: &str, depth_max: usize) -> Option<(Value<'_>, usize)> {
-    let (bytes, strictness) = (text.as_bytes(), Strictness::Strict);
+    let bytes = text.as_bytes();
+    let strictness = Strictness::Strict;
     let mut parser = Parser { text, bytes, at: 0, depth: 0, depth_max, strictness };
     Some((parser.value().ok()?, parser.at))
 }

@@ -50,7 +50,8 @@ impl Delivery {
         rules: Protocol,
     ) -> Result<Self, Refusal> {
         data.only(&["link", "proof", "settles", "classes"])?;
-        let (proof, settles) = (data.required("proof")?, data.required("settles")?);
+        let proof = data.required("proof")?;
+        let settles = data.required("settles")?;
         let link = data.required("link")?.integer(1..=u32::MAX)?;
         let evidence = proof.binary(Evidence::decode)?;
         Notice::check_protocol(evidence.notices.iter().map(|it| &it.notice), rules, proof)?;

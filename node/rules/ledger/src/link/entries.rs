@@ -117,7 +117,8 @@ impl Link {
 impl Delivery {
     /// Its entries, without the tallies.
     pub(crate) fn entries(&self, id: TransactionId) -> Vec<Entry> {
-        let (mut entries, link) = (Vec::new(), padded(&self.link.to_be_bytes()));
+        let mut entries = Vec::new();
+        let link = padded(&self.link.to_be_bytes());
         for notice in self.notices() {
             match notice {
                 Notice::Locked(it) | Notice::Expired(it) => {
@@ -138,7 +139,8 @@ impl Delivery {
 impl Move {
     /// The keys that a carrier reads for it on the one of its chains that is not `other`.
     pub fn keys(&self, other: ChainId) -> impl Iterator<Item = OutputReference> + use<> {
-        let (id, chain) = (self.id(), if other == self.to { self.from } else { self.to });
+        let id = self.id();
+        let chain = if other == self.to { self.from } else { self.to };
         let count = self.count(chain, Direction::In, Tally::default());
         let of_asset = count.first_keys().chain([Slot::HomeChain.of(count.asset.0)]);
         of_asset.chain(Slot::STEPS.map(|it| it.of(id.0)))
@@ -148,7 +150,8 @@ impl Move {
 impl Payout {
     /// The entries of a voucher's first arrival.
     pub(crate) fn voucher_entries(&self, id: TransactionId) -> impl Iterator<Item = Entry> + use<> {
-        let (record, voucher) = (&self.record, self.record.asset_on(self.record.to));
+        let record = &self.record;
+        let voucher = self.record.asset_on(self.record.to);
         let class = record.class.as_ref().filter(|_| self.keeps_class);
         let kind = class.map(|it| (registry::kind_key(voucher), it.key().transaction));
         let chain = (Slot::HomeChain.of(voucher.0), TransactionId(record.home.0));

@@ -31,7 +31,8 @@ pub struct Certified {
 impl Certified {
     /// That of a block on which `voters` have voted.
     pub fn of(block: &Block, voters: &ValidatorSet) -> Self {
-        let (header, certificate) = (block.header.clone(), block.certificate.clone());
+        let header = block.header.clone();
+        let certificate = block.certificate.clone();
         Self { header, certificate, voters: voters.clone() }
     }
 
@@ -95,7 +96,8 @@ impl Evidence {
     /// [`super::Link::accepts`] check the header.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("proof", bytes);
-        let (block, mut notices) = (Certified::take(&mut reader, None)?, Vec::new());
+        let block = Certified::take(&mut reader, None)?;
+        let mut notices = Vec::new();
         while !reader.is_done() {
             let before = notices.last().map_or(&[][..], |it: &ProvenNotice| &it.path);
             let proven = ProvenNotice::take(&mut reader, before)?;
@@ -126,9 +128,10 @@ pub struct ProvenNotice {
 impl ProvenNotice {
     /// All notices of a committed transaction, which has this index and this Merkle path in its block.
     pub fn all_of(transaction: &Parsed, index: u32, path: &[Hash]) -> Vec<Self> {
-        let hashes = match transaction.is_erased {
-            true => PartHashes::of(transaction.bytes(), &Outcome::Committed),
-            false => transaction.part_hashes(),
+        let hashes = if transaction.is_erased {
+            PartHashes::of(transaction.bytes(), &Outcome::Committed)
+        } else {
+            transaction.part_hashes()
         };
         Self::all_with(transaction, &hashes, index, path)
     }
@@ -139,7 +142,8 @@ impl ProvenNotice {
     }
 
     fn all_with(transaction: &Parsed, hashes: &PartHashes, index: u32, path: &[Hash]) -> Vec<Self> {
-        let (notices, (metadata, kept)) = (transaction.notices(), transaction.kept());
+        let notices = transaction.notices();
+        let (metadata, kept) = transaction.kept();
         let parts = [Hash(hashes.rest), hashes.data, kept.hash_without_notices(metadata)];
         let tree = Tree::of(notices.iter().map(Notice::leaf).collect());
         let proven = notices.iter().cloned().enumerate().map(|(at, notice)| {
@@ -157,7 +161,8 @@ impl ProvenNotice {
     }
 
     fn is_in(&self, header: &Header) -> bool {
-        let ([at, count], [Hash(rest), data, kept]) = (self.position.map(u32::from), self.parts);
+        let [at, count] = self.position.map(u32::from);
+        let [Hash(rest), data, kept] = self.parts;
         let root =
             merkle::climb(self.notice.leaf(), at, count, &self.inner_path).and_then(|root| {
                 let parts = PartHashes { rest, data, kept: Some(kept_with_notices(kept, root)) };
@@ -179,12 +184,15 @@ impl ProvenNotice {
     }
 
     fn take(reader: &mut Reader<'_>, before: &[Hash]) -> Result<Self, DecodeError> {
-        let (notice, position, index) = (Notice::take(reader)?, reader.array()?, reader.u32()?);
+        let notice = Notice::take(reader)?;
+        let position = reader.array()?;
+        let index = reader.u32()?;
         let [inner, own, shared] = reader.array::<3>()?.map(usize::from);
         let mut hash = || reader.array().map(Hash);
         let parts = [hash()?, hash()?, hash()?];
         let mut hashes = |count| (0..count).map(|_| hash()).collect::<Result<Vec<_>, _>>();
-        let (inner_path, mut path) = (hashes(inner)?, hashes(own)?);
+        let inner_path = hashes(inner)?;
+        let mut path = hashes(own)?;
         path.extend_from_slice(&before[before.len().saturating_sub(shared)..]);
         if shared_end(&path, before) != shared {
             return Err(reader.malformed());

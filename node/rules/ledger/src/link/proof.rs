@@ -47,7 +47,8 @@ impl LinkProof {
         let block = Certified::take(&mut reader, None)?;
         let proof = match reader.u8()? {
             1 => {
-                let (validators, rest) = (Hash(reader.array()?), Hash(reader.array()?));
+                let validators = Hash(reader.array()?);
+                let rest = Hash(reader.array()?);
                 Self::Change { block, validators, rest }
             }
             2 => Self::Recovery(block),

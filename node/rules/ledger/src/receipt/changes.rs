@@ -101,7 +101,8 @@ pub(super) fn needed<'a>(
     last: &Signatures,
 ) -> (Vec<Step>, Option<&'a ValidatorSet>) {
     let Some(first) = changes.first() else { return (Vec::new(), None) };
-    let (mut steps, mut trusted) = (Vec::new(), &*first.voters);
+    let mut steps = Vec::new();
+    let mut trusted = &*first.voters;
     while !changes.is_empty() {
         let furthest = match (0..changes.len()).find(|at| is_required(&changes[*at..])) {
             Some(required) => required,
@@ -137,9 +138,10 @@ impl Signatures {
     ) -> Option<Self> {
         let signers = certificate.signatures.iter().map(|(index, signature)| {
             let validator = voters.validators().get(usize::from(*index))?;
-            let key = match is_recovery(header) {
-                true => SignerKey::Member(validator.member_key),
-                false => SignerKey::Consensus(validator.consensus_key),
+            let key = if is_recovery(header) {
+                SignerKey::Member(validator.member_key)
+            } else {
+                SignerKey::Consensus(validator.consensus_key)
             };
             Some(Signer { name: validator.name.clone(), signature: *signature, key })
         });

@@ -130,7 +130,9 @@ impl Document {
         if !is_recovery(&header) || says != (header.chain, Some(header.height.0)) {
             return Err(damaged("its block is no recovery of this chain at this height"));
         }
-        let (height, round, block) = (header.height, self.round_number(), header.id());
+        let height = header.height;
+        let round = self.round_number();
+        let block = header.id();
         let certificate = Certificate { height, round, block, signatures }.encode(VALIDATORS_MAX);
         // From protocol 2 on, the number of founders does not count.
         let block = Block::decode(&Block::join(&chain, &certificate)?, 0)?;
@@ -251,7 +253,8 @@ impl Document {
     }
 
     fn sign_bytes(&self, header: &Header) -> Vec<u8> {
-        let (Header { chain, height, .. }, round) = (header, self.round_number());
+        let Header { chain, height, .. } = header;
+        let round = self.round_number();
         vote_sign_bytes(chain, VoteKind::Precommit, *height, round, Some(header.id()))
     }
 

@@ -27,7 +27,8 @@ fn recovery(powers: &[u64], lost: &[u8]) -> Result<(Arc<Genesis>, Document), Rec
         build::registration(&format!("v{at}"), &new, Height(0), &member(*at)).unwrap().into()
     };
     let body: Body = lost.iter().map(register).collect();
-    let (candidates, electorate) = (candidates(&body, |_| None), federation.electorate());
+    let candidates = candidates(&body, |_| None);
+    let electorate = federation.electorate();
     let reads = reads_of(&candidates, &electorate).transactions.into_iter();
     let view = View { transactions: reads.map(|id| (id, false)).collect(), ..View::default() };
     let execution = execute(view, &StateHash::default(), &electorate, &candidates);
@@ -80,7 +81,8 @@ fn members_recover_a_chain_that_has_no_quorum_left() {
 #[test]
 fn signatures_are_made_with_member_keys_and_joined() {
     let (genesis, mut document) = recovery(&[1; 4], &[2, 3]).unwrap();
-    let (mut copy, unsigned) = (document.clone(), document.clone());
+    let mut copy = document.clone();
+    let unsigned = document.clone();
     let consensus = SigningKey::from_seed([1; 32]);
     assert!(document.sign(&consensus).unwrap_err().to_string().contains("member key"));
     document.sign(&member(0)).unwrap();

@@ -51,7 +51,8 @@ impl Checker<'_, '_> {
         for at in 0..rows.len() {
             check_signers(&authority, transaction, at, &format!("inputs[{at}].owners_before"))?;
         }
-        let (first, retired) = (rows[0], transaction.retired().map(|it| it.index));
+        let first = rows[0];
+        let retired = transaction.retired().map(|it| it.index);
         if !first.is_owned_by(from) || rows.iter().any(|it| it.condition != first.condition) {
             return Err(RegisterRule::AuthorityPower
                 .at(ACT, "must spend outputs of one owner, whose keys are `from`"));

@@ -31,8 +31,8 @@ impl Checker<'_, '_> {
         class: &Class,
         transaction: &Parsed,
     ) -> Result<(), Refusal> {
-        let (schema, lacks_salt) =
-            (class.metadata_schema.as_ref(), class.salted && !transaction.is_salted());
+        let schema = class.metadata_schema.as_ref();
+        let lacks_salt = class.salted && !transaction.is_salted();
         let seals = class.sealed.iter().any(|it| it.field.starts_with("metadata"));
         if transaction.is_erased || schema.is_none() && !seals && !lacks_salt {
             return Ok(());
@@ -335,7 +335,8 @@ impl Checker<'_, '_> {
         rule: Rule,
         vote_key: impl Fn(&PublicKey) -> OutputReference,
     ) -> Result<(), Refusal> {
-        let (mut votes, mut total) = (0, 0);
+        let mut votes = 0;
+        let mut total = 0;
         for voter in self.electorate.voters() {
             let vote = self.registry.get(view, vote_key(&voter.key));
             votes += vote.map_or(0, |_| voter.power);
@@ -354,7 +355,8 @@ pub(super) fn unknown_class(field: &str, name: &str) -> Refusal {
 }
 
 fn other_unique_fields(field: &str, class: &Class) -> Refusal {
-    let (name, fields) = (&class.name, class.unique.join(", "));
+    let name = &class.name;
+    let fields = class.unique.join(", ");
     let why =
         format_args!("must list the unique fields of `{name}`, which never change: [{fields}]");
     Rule::ClassMismatch.at(field, why)

@@ -53,7 +53,8 @@ impl Checker<'_, '_> {
         ground: Ground,
         target: &Target,
     ) -> Result<(), Refusal> {
-        let (asset, signers) = (target.asset, erasure.signers(0));
+        let asset = target.asset;
+        let signers = erasure.signers(0);
         match ground {
             // Otherwise a thief could erase what identifies the asset.
             Ground::Owner if matches!(self.registry.kind(view, asset), Kind::OfClass(_)) => {
@@ -80,7 +81,8 @@ impl Checker<'_, '_> {
         erasure: &Parsed,
         target: &Target,
     ) -> Result<(), Refusal> {
-        let (record, id) = (target.asset, target.transaction);
+        let record = target.asset;
+        let id = target.transaction;
         if !self.registry.rules_of(view, record).is_some_and(|it| it.records) {
             return Ok(());
         }

@@ -62,12 +62,14 @@ pub(super) fn check_election(election: &Parsed) -> Result<(), Refusal> {
 impl Checker<'_, '_> {
     /// Checks a CREATE that may be the registration of a key, or an upgrade.
     pub(super) fn check_governance(&self, transaction: &Parsed) -> Result<(), Refusal> {
-        let (registration, upgrade) = (Registration::of(transaction), Upgrade::of(transaction));
+        let registration = Registration::of(transaction);
+        let upgrade = Upgrade::of(transaction);
         let Some(record) = self.electorate.record() else { return Ok(()) };
         if registration.is_none() && upgrade.is_none() {
             return Ok(());
         }
-        let (set, signer) = (record.set(), self.signing_member(transaction));
+        let set = record.set();
+        let signer = self.signing_member(transaction);
         let Some(member) = set.validators().iter().find(|it| Some(it.member_key) == signer) else {
             return Err(Refusal::ElectionChange(format!(
                 "`asset.data` has the form of a key's registration or of an upgrade, so `{SIGNERS}` must be the member key of one validator"
@@ -91,7 +93,8 @@ impl Checker<'_, '_> {
     /// Checks that a VOTE spends ballots. The state forgets an election that has ended, so a member's vote that comes
     /// too late is known by its shape.
     pub(super) fn check_ballots(&mut self, view: &View, vote: &Parsed) -> Result<(), Refusal> {
-        let (election, electorate) = (vote.asset(), self.electorate);
+        let election = vote.asset();
+        let electorate = self.electorate;
         let mut open = electorate.record().into_iter().flat_map(|record| record.elections());
         let mut owners = vote.inputs().iter().flat_map(|input| &input.owners_before);
         if open.any(|it| it.id == election)

@@ -124,7 +124,8 @@ impl Checker<'_, '_> {
         class: &Class,
         key: OutputReference,
     ) -> Result<(), Refusal> {
-        let (name, source) = (&class.name, self.registry.class_source(view));
+        let name = &class.name;
+        let source = self.registry.class_source(view);
         if source.is_some() {
             self.check_shared(view, key, "metadata.$cairn.class")?;
         }

@@ -73,7 +73,9 @@ impl Checker<'_, '_> {
             let why = format_args!("names the class `{name}`, which is closed already");
             return Err(Rule::ClassVersion.at(FIELD, why));
         }
-        let (issuers, administrators, version) = (Vec::new(), Vec::new(), version + 1);
+        let issuers = Vec::new();
+        let administrators = Vec::new();
+        let version = version + 1;
         let last = Class { version, issuers, administrators, threshold: 1, ..(*current).clone() };
         let rules = self
             .registry
@@ -129,7 +131,8 @@ impl Checker<'_, '_> {
             let why = format_args!("must have {next}, the number of the next motion for this link");
             return Err(Rule::LinkNumber.at(FIELD, why));
         }
-        let (name, number) = (&current.name, current.number + 1);
+        let name = &current.name;
+        let number = current.number + 1;
         let frozen = Link { number, state: LinkState::Frozen, ..(*current).clone() };
         match sent.declaration() {
             None => Ok(()),
@@ -153,7 +156,8 @@ impl Checker<'_, '_> {
     /// Otherwise the other ledger could always take the number of the frozen version first. A freeze in another way waits
     /// too, or the motion would still be elected when the link is reopened.
     pub(super) fn check_not_freezing(&mut self, view: &View, link: &Link) -> Result<(), Refusal> {
-        let (name, chain) = (&link.name, link.chain);
+        let name = &link.name;
+        let chain = link.chain;
         let number = self.registry.freezes(view, chain) + 1;
         if !self.is_elected(view, &Motion::FreezeLink { chain, number }) {
             return Ok(());

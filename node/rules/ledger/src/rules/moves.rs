@@ -52,7 +52,8 @@ impl Checker<'_, '_> {
         lock: &Parsed,
         record: &Move,
     ) -> Result<(), Refusal> {
-        let (link, now) = (self.open_link(view, record.to, LOCK)?, self.time.expected_ms);
+        let link = self.open_link(view, record.to, LOCK)?;
+        let now = self.time.expected_ms;
         if !(1..=MOVE_MS_MAX + CLOCK_DRIFT_MS_MAX).contains(&record.until.saturating_sub(now)) {
             let why = "must be in the future, by at most 24 hours";
             return Err(Rule::MoveDeadline.at("metadata.$cairn.move.until", why));
@@ -72,7 +73,8 @@ impl Checker<'_, '_> {
     fn check_movable(&mut self, view: &View, link: &Link, record: &Move) -> Result<(), Refusal> {
         let asset = record.asset_on(record.from);
         let class = self.registry.class_of(view, asset);
-        let (named, rules) = (record.class.as_ref(), self.registry.rules_of(view, asset));
+        let named = record.class.as_ref();
+        let rules = self.registry.rules_of(view, asset);
         let why = if !record.goes_home() && self.registry.is_voucher(view, asset) {
             "has a voucher, which only goes to its home, with `home_asset`"
         } else if named.map(|it| (&it.name, it.version))
@@ -210,12 +212,13 @@ impl Checker<'_, '_> {
         record: &Move,
         cap: u64,
     ) -> Result<(), Refusal> {
-        let (field, asset, direction) = match link.chain == record.to {
-            true => (LOCK, record.asset, Direction::Out),
-            false => (ARRIVAL, record.asset_on(record.to), Direction::In),
+        let (field, asset, direction) = if link.chain == record.to {
+            (LOCK, record.asset, Direction::Out)
+        } else {
+            (ARRIVAL, record.asset_on(record.to), Direction::In)
         };
-        let (name, away) =
-            (&link.name, self.registry.tallies(view, link.chain, asset).excess(direction));
+        let name = &link.name;
+        let away = self.registry.tallies(view, link.chain, asset).excess(direction);
         if away + u128::from(record.amount) > u128::from(cap) {
             let why = format_args!(
                 "exceeds the cap of the link `{name}`: {away} of {cap} shares are used"

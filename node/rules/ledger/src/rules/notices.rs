@@ -45,7 +45,8 @@ impl Checker<'_, '_> {
         delivery: &Delivery,
     ) -> Result<(), Refusal> {
         let link = self.open_link(view, delivery.chain(), PROOF)?;
-        let (Link { name, number, .. }, header) = (&*link, &delivery.evidence.block.header);
+        let Link { name, number, .. } = &*link;
+        let header = &delivery.evidence.block.header;
         if delivery.link != *number {
             let why = format_args!("must be {number}, the current version of the link `{name}`");
             return Err(Rule::LinkNumber.at("asset.data.link", why));

@@ -104,7 +104,8 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         rows: &[&OutputRow],
     ) -> Result<Option<Rc<Class>>, Refusal> {
-        let (asset, terms) = (transaction.asset(), transaction.register_terms());
+        let asset = transaction.asset();
+        let terms = transaction.register_terms();
         let Some(own) = self.accepted_version(view, asset) else {
             return match terms {
                 Some(RegisterTerms { revision: Some(_), .. }) => Err(records::other_class()),
@@ -228,7 +229,8 @@ impl Checker<'_, '_> {
 
 /// Whether a TRANSFER only retires or merges shares of one owner.
 fn keeps_owner(transaction: &Parsed, rows: &[&OutputRow]) -> bool {
-    let (owner, retired) = (rows[0].condition, transaction.retired().map(|it| it.index));
+    let owner = rows[0].condition;
+    let retired = transaction.retired().map(|it| it.index);
     let mut kept = (0..).zip(transaction.outputs()).filter(|(index, _)| Some(*index) != retired);
     transaction.terms().is_none_or(|it| it.escrow.is_empty() && it.lock.is_none())
         && transaction

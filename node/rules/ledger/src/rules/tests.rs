@@ -114,7 +114,8 @@ fn expect_story(story: &[(&Vec<u8>, &str)]) {
 
 #[test]
 fn malformed_terms_are_refused_and_earlier_protocols_refuse_all() {
-    let (hash, class) = (chain(), json!({"name": "a", "version": 1}));
+    let hash = chain();
+    let class = json!({"name": "a", "version": 1});
     let file = |name| json!({"files": [{"name": name, "size": 3, "sha256": hash}]});
     let table = [
         (file("deed.pdf"), "ok"),

@@ -32,7 +32,8 @@ impl Version {
     /// the authority.
     pub(super) fn replaced_authority<'t>(&self, declaration: &'t Parsed) -> Option<&'t Authority> {
         let Declaration::Class(class) = declaration.declaration()? else { return None };
-        let (rules, former) = (declaration.declared_rules()?, self.authority()?);
+        let rules = declaration.declared_rules()?;
+        let former = self.authority()?;
         let given = rules.authority.as_ref()?;
         // A short declaration must not cost the copying of long schemas.
         if (&class.data_schema, &class.metadata_schema)
@@ -40,7 +41,8 @@ impl Version {
         {
             return None;
         }
-        let (keys, threshold) = (given.keys.clone(), given.threshold);
+        let keys = given.keys.clone();
+        let threshold = given.threshold;
         let mut wanted = (*self.rules).clone();
         wanted.authority = Some(Authority { keys, threshold, ..former.clone() });
         let next = Class { version: self.class.version + 1, ..(*self.class).clone() };
@@ -160,7 +162,8 @@ pub(super) fn not_acceptable() -> Refusal {
 /// Checks that the authority of `old` has signed, if it has one.
 fn check_consent(declaration: &Parsed, old: &Version) -> Result<(), Refusal> {
     let Some(authority) = old.authority() else { return Ok(()) };
-    let (given, needed) = (count_signers(authority, declaration, 0), authority.needed());
+    let given = count_signers(authority, declaration, 0);
+    let needed = authority.needed();
     if given < needed {
         let why = format_args!(
             "has {given} of the keys of the present authority: {needed} must sign to replace it or to drop a power, or else the members vote for new keys"

@@ -20,7 +20,8 @@ pub(super) struct External {
 
 impl External {
     pub(super) fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignError> {
-        let (key, signature) = (self.public, (self.request.0)(message)?);
+        let key = self.public;
+        let signature = (self.request.0)(message)?;
         let wrong = || SignError(format!("the signer has signed with another key than {key}"));
         holds(&Claim { key, message, signature }).then_some(signature).ok_or_else(wrong)
     }

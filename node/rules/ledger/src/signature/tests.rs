@@ -27,7 +27,8 @@ fn verdicts(claims: &[Claim<'_>]) -> Vec<bool> {
     assert_eq!(all_hold(claims), plain);
     let equations: Vec<_> =
         claims.iter().enumerate().filter_map(|(at, it)| Some((at, Equation::of(it)?))).collect();
-    let (terms, all) = (combination(&equations), equations.iter().all(|(at, _)| plain[*at]));
+    let terms = combination(&equations);
+    let all = equations.iter().all(|(at, _)| plain[*at]);
     assert_eq!(portable_sum(&equations, &terms).is_some_and(|sum| sum.is_small_order()), all);
     // `cairn_simd` reads only the terms. Its own tests compare it with this sum on every processor.
     let points = terms.iter().map(|(_, point)| point.decompress());

@@ -30,7 +30,8 @@ pub(super) fn read(
     strictness: Strictness,
 ) -> Result<TransactionBody, Refusal> {
     let array = |name| transaction.get(name).and_then(Value::as_array).expect(SHAPE);
-    let (inputs, outputs) = (array("inputs"), array("outputs"));
+    let inputs = array("inputs");
+    let outputs = array("outputs");
     if inputs.len() > INPUTS_MAX || outputs.len() > OUTPUTS_MAX {
         return Err(Refusal::TooMany { inputs: inputs.len(), outputs: outputs.len() });
     }

@@ -162,7 +162,8 @@ pub fn registration(
 /// Builds and signs the vote of a member for an election, with all of its votes. `None` if it has
 /// none there.
 pub fn vote_of(member: &dyn Sign, election: &super::Parsed) -> Option<Vec<u8>> {
-    let (id, own) = (election.id(), Condition::Ed25519(member.public()));
+    let id = election.id();
+    let own = Condition::Ed25519(member.public());
     let (index, ballot) = (0..).zip(election.outputs()).find(|(_, it)| it.condition == own)?;
     let spend = Spend::of(member.public(), OutputReference { transaction: id, index });
     let outputs = [Share::vote_for(id, ballot.amount)];
@@ -213,7 +214,8 @@ pub fn prepare(
         spends: Some(*output),
         signatures: BTreeMap::new(),
     });
-    let (asset, metadata) = (object([("id", text(asset))]), read("metadata", metadata)?);
+    let asset = object([("id", text(asset))]);
+    let metadata = read("metadata", metadata)?;
     Ok(with_unsigned(Operation::Transfer, asset, metadata, &inputs, outputs, |unsigned| {
         Prepared::of(unsigned, prepared.collect())
     }))
@@ -226,8 +228,8 @@ pub fn prepare_create(
     outputs: &[Share],
     issuers: &[PublicKey],
 ) -> Result<Prepared, BuildError> {
-    let (asset, metadata) =
-        (object([("data", read("asset data", data)?)]), read("metadata", metadata)?);
+    let asset = object([("data", read("asset data", data)?)]);
+    let metadata = read("metadata", metadata)?;
     let condition = Condition::all_of(issuers);
     let inputs = [(None, condition.clone(), issuers.to_vec())];
     let prepared = PreparedInput { condition, spends: None, signatures: BTreeMap::new() };

@@ -52,12 +52,12 @@ pub(super) fn check_names(transaction: &Value<'_>) -> Result<(), Refusal> {
 /// names in `asset.data` may be those of JSON Schema, such as `$ref`.
 pub(super) fn check_other_names(transaction: &Value<'_>, has_schemas: bool) -> Result<(), Refusal> {
     parts(transaction).try_for_each(|(object, value)| {
-        let check = |key: &Text<'_>, _: &Value<'_>| match has_schemas
-            && object == "asset"
-            && !key.contains('\0')
-        {
-            true => Ok(()),
-            false => check_name(key, object),
+        let check = |key: &Text<'_>, _: &Value<'_>| {
+            if has_schemas && object == "asset" && !key.contains('\0') {
+                Ok(())
+            } else {
+                check_name(key, object)
+            }
         };
         let members = value.as_object().into_iter().flatten();
         members

@@ -64,7 +64,8 @@ impl Operation {
 /// checked.
 pub(super) fn check(operation: Operation, transaction: &Value<'_>) -> CheckResult {
     let field = |name| transaction.get(name).expect("required fields are there by now");
-    let (asset, outputs) = (field("asset"), field("outputs"));
+    let asset = field("asset");
+    let outputs = field("outputs");
     check_inputs(operation, asset, field("inputs"))?;
     let data = asset.get("data").unwrap_or(&Value::Null);
     match operation {
@@ -218,7 +219,8 @@ fn decode(text: &[u8], alphabet: &[u8], bits: usize, group: usize) -> Option<Vec
         return None;
     }
     let mut bytes = Vec::with_capacity(digits.len() * bits / 8);
-    let (mut buffer, mut held) = (0_usize, 0);
+    let mut buffer = 0_usize;
+    let mut held = 0;
     for digit in digits {
         buffer = buffer << bits | digit;
         held += bits;

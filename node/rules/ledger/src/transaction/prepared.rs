@@ -134,7 +134,8 @@ impl Prepared {
 
     /// The same, with the error of an [external](SigningKey::external) signer.
     pub fn try_sign(&mut self, keys: &[&SigningKey]) -> Result<usize, SignError> {
-        let (messages, mut added) = (self.messages(), 0);
+        let messages = self.messages();
+        let mut added = 0;
         for (input, message) in self.inputs.iter_mut().zip(messages) {
             let named = input.condition.keys();
             for key in keys.iter().filter(|key| named.contains(&key.public())) {

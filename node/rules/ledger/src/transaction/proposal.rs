@@ -52,7 +52,8 @@ impl Registration {
         };
         let chain = binding.and_then(|binding| field(binding, "chain_id"));
         let replaces = binding.and_then(|binding| field(binding, "replaces"));
-        let (validator, key) = (field(data, "validator")?, field(data, "consensus_key")?);
+        let validator = field(data, "validator")?;
+        let key = field(data, "consensus_key")?;
         let is_complete = !is_bound_in_data || chain.is_some() && replaces.is_some();
         let is_for_recovery =
             transaction.get("metadata").and_then(|it| it.get("recovery")).is_some();

@@ -43,8 +43,8 @@ mod tests {
     /// before it is signed. Key 1 is the owner.
     fn created(data: &str, change: (&str, &str), signer: u8) -> String {
         let owner = key(1).public();
-        let (condition, uri) =
-            (Condition::Ed25519(owner), Condition::Ed25519(owner).fingerprint().uri());
+        let condition = Condition::Ed25519(owner);
+        let uri = Condition::Ed25519(owner).fingerprint().uri();
         let text = |id: &str, fulfillment: &str| {
             let text = format!(
                 r#"{{"asset":{{"data":{data}}},"id":{id},"inputs":[{{"fulfillment":{fulfillment},"fulfills":null,"owners_before":["{owner}"]}}],"metadata":null,"operation":"CREATE","outputs":[{{"amount":"1","condition":{{"details":{{"public_key":"{owner}","type":"ed25519-sha-256"}},"uri":"{uri}"}},"public_keys":["{owner}"]}}],"version":"2.0"}}"#
@@ -72,8 +72,10 @@ mod tests {
     #[test]
     fn only_protocol_2_accepts_any_language_and_any_spelling_of_numbers() {
         let good = |data| created(data, ("", ""), 1);
-        let (language, number) = (r#"{"language":"ja"}"#, r#"{"btc":0.00005}"#);
-        let (zero, version) = ((r#""amount":"1""#, r#""amount":"0""#), ("2.0", "2.1"));
+        let language = r#"{"language":"ja"}"#;
+        let number = r#"{"btc":0.00005}"#;
+        let zero = (r#""amount":"1""#, r#""amount":"0""#);
+        let version = ("2.0", "2.1");
         let large = good(r#"{"btc":0.00005,"ean":1000000000000000000004}"#);
         #[rustfmt::skip]
         let table = [

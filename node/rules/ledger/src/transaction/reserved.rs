@@ -124,7 +124,8 @@ pub(crate) fn is_only_salt(reserved: &Value<'_>) -> bool {
 
 /// Canonical metadata with the members that outlast an erasure. Their names were checked, and need no escapes.
 fn kept_metadata(reserved: &Value<'_>, key: Option<IdempotencyKey>) -> Vec<u8> {
-    let (members, mut text) = (reserved.as_object().unwrap_or_default(), Vec::with_capacity(256));
+    let members = reserved.as_object().unwrap_or_default();
+    let mut text = Vec::with_capacity(256);
     for (name, value) in members.iter().filter(|(name, _)| name != "salt" && name != "files") {
         let start = if text.is_empty() { r#"{"$cairn":{""# } else { ",\"" };
         [start, name, "\":"].iter().for_each(|it| text.extend_from_slice(it.as_bytes()));
@@ -341,12 +342,14 @@ impl Reserved {
             Declares::Observer => Declaration::Observer(ObserverChange::read(data)?),
             Declares::Erasure => Declaration::Erasure(Erasure::read(data)?),
             Declares::ErasureVote => {
-                let (parts, voter) = (erasure::read_vote(data)?, transaction.signers(0).next());
+                let parts = erasure::read_vote(data)?;
+                let voter = transaction.signers(0).next();
                 self.entries.extend(voter.map(|it| (registry::erasure_vote_key(&parts, it), id)));
                 Declaration::ErasureVote(parts)
             }
             Declares::LinkVote => {
-                let (link, voter) = (Link::read(field)?, transaction.signers(0).next());
+                let link = Link::read(field)?;
+                let voter = transaction.signers(0).next();
                 self.entries.extend(voter.map(|it| (link.vote_key(it), id)));
                 Declaration::LinkVote(Box::new(link))
             }
@@ -361,7 +364,8 @@ impl Reserved {
 
     fn add_entries(&mut self, transaction: &Parsed) {
         self.add_move(transaction);
-        let (id, mut entries) = (transaction.id, std::mem::take(&mut self.entries));
+        let id = transaction.id;
+        let mut entries = std::mem::take(&mut self.entries);
         entries.extend(self.exclusive_keys().map(|key| (key, id)));
         entries.extend(self.motion_key(transaction).map(|key| (key, id)));
         entries.extend(self.kind().map(|kind| (registry::kind_key(id), kind)));

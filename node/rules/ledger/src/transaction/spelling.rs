@@ -46,7 +46,8 @@ fn find(value: &Value<'_>, spelling: Spelling, path: &mut String) -> Option<Resp
     let length = path.len();
     match value {
         Value::Number(text) => {
-            let (signed, canonical) = (spelling.of(text), Spelling::Python.of(text));
+            let signed = spelling.of(text);
+            let canonical = Spelling::Python.of(text);
             (signed != canonical).then(|| RespelledNumber {
                 path: cut(path),
                 signed: cut(&signed),

@@ -255,8 +255,10 @@ mod tests {
             assert_eq!(found.canonical().map(first), expected, "{a:?} {b:?}");
             assert_eq!(found.zero_lanes() != 0, expected == [0; 5], "{a:?} {b:?}");
         };
-        let (x, y) = (Reduced::splat(a), Reduced::splat(b));
-        let (ab, aa) = (product(a, b), product(a, a));
+        let x = Reduced::splat(a);
+        let y = Reduced::splat(b);
+        let ab = product(a, b);
+        let aa = product(a, a);
         check(x, a.map(i128::from));
         check(x.times(&y).reduce(), ab);
         check(x.times(&y).plus(&x.square()), std::array::from_fn(|at| ab[at] + aa[at]));

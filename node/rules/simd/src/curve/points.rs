@@ -43,7 +43,8 @@ pub(super) struct Addends([Reduced; 4]);
 impl Points {
     #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn identity() -> Self {
-        let (zero, one) = (small(0).wide(), small(1).wide());
+        let zero = small(0).wide();
+        let one = small(1).wide();
         Self { x: zero, y: one, z: one, t: zero }
     }
 
@@ -79,9 +80,12 @@ impl Points {
         let Addends([difference, sum, t, z]) = other;
         let a = self.y.minus(&self.x).times(&difference.blend(negative, sum));
         let b = self.y.plus(&self.x).times(&sum.blend(negative, difference));
-        let (e, h) = (b.minus(&a), b.plus(&a));
-        let (c, d) = (self.t.reduce().times(t), self.z.reduce().times(z));
-        let (f, g) = (d.minus(&c), d.plus(&c));
+        let e = b.minus(&a);
+        let h = b.plus(&a);
+        let c = self.t.reduce().times(t);
+        let d = self.z.reduce().times(z);
+        let f = d.minus(&c);
+        let g = d.plus(&c);
         self.x = e.times(&f.blend(negative, &g));
         self.y = h.times(&g.blend(negative, &f));
         self.z = f.times(&g);
@@ -92,8 +96,10 @@ impl Points {
     #[cfg_attr(not(test), target_feature(enable = "avx512ifma"))]
     pub(super) fn double(&mut self, count: u32) {
         for remaining in (0..count).rev() {
-            let (a, b) = (self.x.reduce().square(), self.y.reduce().square());
-            let (g, h) = (a.minus(&b), a.plus(&b));
+            let a = self.x.reduce().square();
+            let b = self.y.reduce().square();
+            let g = a.minus(&b);
+            let h = a.plus(&b);
             let e = h.wide().minus(&self.x.plus(&self.y).square());
             let zz = self.z.reduce().square();
             let f = zz.plus(&zz).wide().plus(&g.wide());
@@ -133,7 +139,8 @@ impl Points {
             let high = _mm512_add_epi64(low, _mm512_set1_epi64(bit as i64));
             for at in (0..8).filter(|at| at & bit == 0) {
                 for part in 0..4 {
-                    let (first, second) = (tables[at].0[part], tables[at + bit].0[part]);
+                    let first = tables[at].0[part];
+                    let second = tables[at + bit].0[part];
                     tables[at].0[part] = first.pick(low, &second);
                     tables[at + bit].0[part] = first.pick(high, &second);
                 }

@@ -6,7 +6,8 @@ use super::*;
 
 /// Seeded bytes. Half of the results have long runs of the bytes at which carries change.
 fn bytes(random: &mut blake3::OutputReader) -> [u8; 32] {
-    let (mut bytes, mut choices) = ([0; 32], [0; 3]);
+    let mut bytes = [0; 32];
+    let mut choices = [0; 3];
     random.fill(&mut bytes);
     random.fill(&mut choices);
     let [kind, from, length] = choices.map(usize::from);
@@ -46,8 +47,10 @@ fn sums_are_those_of_the_library() {
         terms.push((-Scalar::ONE, sum.compress()));
         assert!(is_small_order(&terms), "round {round}");
 
-        let (at, bit) = (round / 3 % terms.len(), round % 256);
-        let (mut other_scalar, mut other_point) = (terms.clone(), terms);
+        let at = round / 3 % terms.len();
+        let bit = round % 256;
+        let mut other_scalar = terms.clone();
+        let mut other_point = terms;
         let mut power = [0; 32];
         power[bit / 8] = 1 << (bit % 8);
         other_scalar[at].0 += Scalar::from_bytes_mod_order(power);

@@ -50,7 +50,8 @@ impl CertifiedFile {
             voters: Some(voters.digits()?),
             changes: changes.into_iter().map(read_change).collect::<Result<_, _>>()?,
         };
-        let (state_hash, path) = (state_hash.bytes()?, path.hashes()?);
+        let state_hash = state_hash.bytes()?;
+        let path = path.hashes()?;
         Ok(Self { digest, header, decision, state_hash, path, consistency })
     }
 }

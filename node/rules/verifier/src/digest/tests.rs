@@ -41,20 +41,23 @@ fn assert_holds_only_unchanged(proof: &Value, holds: impl Fn(&[[u8; 32]]) -> boo
 #[test]
 fn each_path_of_the_published_trees_holds_only_unchanged() {
     let trees: Value = serde_json::from_slice(&vector("trees")).unwrap();
-    let (ids, roots) = (hashes(&trees["block_ids"]), hashes(&trees["roots"]));
+    let ids = hashes(&trees["block_ids"]);
+    let roots = hashes(&trees["roots"]);
     let tree = |size: &Value| {
         let size = size.as_u64().unwrap();
         (size, roots[size as usize - 1])
     };
     for proof in trees["inclusion"].as_array().unwrap() {
         let index = proof["height"].as_u64().unwrap() - 1;
-        let (leaf, (size, root)) = (merkle::block_leaf(&ids[index as usize]), tree(&proof["size"]));
+        let leaf = merkle::block_leaf(&ids[index as usize]);
+        let (size, root) = tree(&proof["size"]);
         assert_holds_only_unchanged(proof, |path| {
             merkle::root_from_path(leaf, index, size, path) == Some(root)
         });
     }
     for proof in trees["consistency"].as_array().unwrap() {
-        let (old, new) = (tree(&proof["from"]), tree(&proof["to"]));
+        let old = tree(&proof["from"]);
+        let new = tree(&proof["to"]);
         assert_holds_only_unchanged(proof, |path| merkle::is_consistent(old, new, path));
         let path = hashes(&proof["path"]);
         assert!(!merkle::is_consistent((old.0, [0; 32]), new, &path), "{proof}");
@@ -63,7 +66,8 @@ fn each_path_of_the_published_trees_holds_only_unchanged() {
 }
 
 fn verify(kind: &str, case: &Value) -> Result<Value, VerifyError> {
-    let (digest, receipt) = (case["digest"].as_str(), case["receipt"].as_str());
+    let digest = case["digest"].as_str();
+    let receipt = case["receipt"].as_str();
     let proof = case["proof"].as_str().unwrap().as_bytes();
     let trust = Trust::read(&vector(case["trust"].as_str().unwrap_or("genesis"))).unwrap();
     if kind == "digests" {

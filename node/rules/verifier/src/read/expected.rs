@@ -52,7 +52,8 @@ impl Expected {
     }
 
     pub(super) fn check(&self, claim: &ReadClaim) -> Result<(), VerifyError> {
-        let (ReadClaim { question, height, time_ms, .. }, latest) = (claim, claim.latest.height);
+        let ReadClaim { question, height, time_ms, .. } = claim;
+        let latest = claim.latest.height;
         let fail = |field, wanted: String| Err(VerifyError::field(field, wanted));
         if let Some(asked) = self.question.as_ref().map(Question::signed)
             && asked != *question

@@ -67,7 +67,8 @@ impl fmt::Display for Question {
 }
 
 fn respelled(text: &str) -> Option<String> {
-    let (mut rest, mut spelled) = (text.bytes(), String::new());
+    let mut rest = text.bytes();
+    let mut spelled = String::new();
     while let Some(written) = rest.next() {
         let byte = match written {
             b'+' => b' ',

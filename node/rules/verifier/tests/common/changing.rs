@@ -67,7 +67,8 @@ impl Changing {
 
     /// Replaces consensus keys by a block that member keys sign. Returns its receipt.
     pub(crate) fn recover(&mut self, lost: &[usize]) -> String {
-        let (voters, changes) = (self.set(), self.changes.clone());
+        let voters = self.set();
+        let changes = self.changes.clone();
         let block = self.replace(lost, true);
         self.recoveries.push(block.header.reference());
         Receipt::after(&block, 0, &voters, &changes).unwrap().to_json()
@@ -110,7 +111,8 @@ impl Changing {
 
     /// The same with the last block as checkpoint.
     pub(crate) fn checkpoint(&self) -> Trust {
-        let (mut trust, validators) = (self.trust(), Arc::new(self.set()));
+        let mut trust = self.trust();
+        let validators = Arc::new(self.set());
         trust.set_checkpoint(Checkpoint { block: self.last, validators }).unwrap();
         trust
     }
@@ -124,7 +126,8 @@ impl Changing {
     }
 
     fn replace(&mut self, replaced: &[usize], is_recovery: bool) -> Block {
-        let (mut next, mut keys) = (self.validators.clone(), self.keys.clone());
+        let mut next = self.validators.clone();
+        let mut keys = self.keys.clone();
         for at in replaced {
             let mut seed = self.last.block_id.0;
             seed[0] = *at as u8;
@@ -150,7 +153,8 @@ impl Changing {
     }
 
     fn block(&mut self, next: &Federation, is_recovery: bool) -> Block {
-        let (mut block, set) = (self.model.clone(), self.set());
+        let mut block = self.model.clone();
+        let set = self.set();
         let header = &mut block.header;
         (header.height, header.parent) = (self.last.height.next(), self.last.block_id);
         header.federation = header.federation.take().map(|link| FederationLink {

@@ -99,7 +99,9 @@ impl Chain {
 
     /// The certificate that these validators sign in round 1.
     pub(crate) fn certify(&self, header: &Header, signers: &[u16]) -> Certificate {
-        let (height, round, block) = (header.height, 1, header.id());
+        let height = header.height;
+        let round = 1;
+        let block = header.id();
         let chain = self.genesis.chain();
         let message = vote_sign_bytes(&chain, VoteKind::Precommit, height, round, Some(block));
         let sign = |at: &u16| (*at, self.keys[usize::from(*at)].sign(&message));
@@ -126,7 +128,8 @@ pub(crate) fn create(data: &str) -> Arc<[u8]> {
 
 /// A TRANSFER of the asset from its first owner to client `to`.
 pub(crate) fn transfer(asset: &[u8], to: u8) -> Arc<[u8]> {
-    let (asset, alice) = (id_of(asset), client(201));
+    let asset = id_of(asset);
+    let alice = client(201);
     let spend = Spend::of(alice.public(), OutputReference { transaction: asset, index: 0 });
     let share = Share::to(client(to).public(), 1);
     build::transfer(asset, "null", &[spend], &[share], &[&alice]).unwrap().into()
@@ -172,7 +175,8 @@ pub(crate) fn weighted() -> (Chain, Block) {
 /// 13, which that key has signed too. Also returns the receipt of its transaction.
 pub(crate) fn changed() -> (Chain, Block, String) {
     let mut chain = Chain::of_protocol(2, "bicycles", &[1, 1, 1, 1]);
-    let (mut member, key) = ([1; 32], client(99));
+    let mut member = [1; 32];
+    let key = client(99);
     member[0] = 0;
     let member = SigningKey::from_seed(member);
     let registration: Arc<[u8]> =

@@ -27,7 +27,8 @@ struct Draft {
 /// The contents of `reads.json`.
 pub(crate) fn vectors() -> Value {
     let mut chain = Changing::new(3);
-    let (founded, genesis) = (Draft::on(&mut chain), chain.genesis.to_json());
+    let founded = Draft::on(&mut chain);
+    let genesis = chain.genesis.to_json();
     let mut reads = [signed_cases(&founded), altered_cases(&founded)].concat();
     let [checkpoint, recovered] = changing_cases(chain, &founded, &mut reads);
     let other = four().0.genesis.to_json();
@@ -97,7 +98,8 @@ fn altered_cases(draft: &Draft) -> Vec<Value> {
         ("an unsigned field",       "read",                            |it| it["owner"] = "me".into()),
     ];
     let case = |(name, field, alter): (&str, &str, Alter)| {
-        let (mut case, mut file) = (draft.case(name, "genesis", field), draft.file());
+        let mut case = draft.case(name, "genesis", field);
+        let mut file = draft.file();
         alter(&mut file);
         case["read"] = file.to_string().into();
         case
@@ -108,7 +110,8 @@ fn altered_cases(draft: &Draft) -> Vec<Value> {
 /// Adds reads across changes of the validators. Returns the trust files with a checkpoint and a recovery.
 fn changing_cases(mut chain: Changing, founded: &Draft, reads: &mut Vec<Value>) -> [String; 2] {
     (0..2).for_each(|at| chain.register(at));
-    let (changed, checkpoint) = (Draft::on(&mut chain), chain.checkpoint().to_json());
+    let changed = Draft::on(&mut chain);
+    let checkpoint = chain.checkpoint().to_json();
     let former = Draft { chain: founded.chain.clone(), ..changed.clone() };
     chain.set_power(3, 3);
     let mut third = Draft::on(&mut chain);
@@ -145,7 +148,8 @@ fn changing_cases(mut chain: Changing, founded: &Draft, reads: &mut Vec<Value>) 
 impl Draft {
     /// A true read that just meets its requirements.
     fn on(chain: &mut Changing) -> Self {
-        let (blocks, height) = (chain.proof(), chain.height().0);
+        let blocks = chain.proof();
+        let height = chain.height().0;
         let claim = ReadClaim {
             chain_id: chain.genesis.chain().0,
             latest: BlockReference { height, block_id: chain.last.block_id.0 },
@@ -169,7 +173,8 @@ impl Draft {
     }
 
     fn case(&self, name: &str, trust: &str, field: &str) -> Value {
-        let (read, field) = (self.file().to_string(), Some(field).filter(|it| !it.is_empty()));
+        let read = self.file().to_string();
+        let field = Some(field).filter(|it| !it.is_empty());
         json!({"name": name, "trust": trust, "expected": self.expected, "field": field, "read": read})
     }
 

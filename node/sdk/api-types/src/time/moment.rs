@@ -36,7 +36,8 @@ impl Moment {
             return Ok(Self { first_ms: ms, last_ms: ms, is_day: false, zone: Some(Zone::UTC) });
         }
         let pieces = Pieces::parse(text).map_err(|_| TimeError::NoTime)?;
-        let (zone, written) = (zone_of(&pieces)?, pieces.date());
+        let zone = zone_of(&pieces)?;
+        let written = pieces.date();
         let rules = zone.unwrap_or(default).rules();
         let (years, shift) = if written.year() > 9000 { (CYCLE_YEARS, CYCLE_MS) } else { (0, 0) };
         let day = valid(Date::new(written.year() - years, written.month(), written.day()))?;

@@ -32,7 +32,8 @@ fn times_agree_with_the_vectors() {
 fn periods_agree_with_the_vectors() {
     for (text, case) in cases("periods") {
         let ms = period_ms(&text).expect(&text);
-        let (seconds, words) = (ms.div_ceil(1000), period_in_words(ms));
+        let seconds = ms.div_ceil(1000);
+        let words = period_in_words(ms);
         assert_eq!(json!({ "text": text, "seconds": seconds, "words": words }), case);
     }
     for (text, case) in cases("invalid_periods") {

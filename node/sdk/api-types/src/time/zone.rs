@@ -91,13 +91,15 @@ impl fmt::Display for Zone {
 impl LocalTime {
     /// Its day, such as `2026-12-31`. A year after 9999 has a sign, as in ISO 8601.
     pub fn day(&self) -> String {
-        let (year, rest) = (self.year, self.clock.strftime("%m-%d"));
+        let year = self.year;
+        let rest = self.clock.strftime("%m-%d");
         if year > 9999 { format!("+{year:06}-{rest}") } else { format!("{year}-{rest}") }
     }
 
     /// As people read it, such as `31 Dec 2026, 18:00:00 UTC`.
     pub fn in_words(&self) -> String {
-        let (day, time) = (self.clock.strftime("%-d %b"), self.clock.strftime("%H:%M:%S"));
+        let day = self.clock.strftime("%-d %b");
+        let time = self.clock.strftime("%H:%M:%S");
         format!("{day} {}, {time} {}", self.year, Zone::fixed(self.offset))
     }
 }

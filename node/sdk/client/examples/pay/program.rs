@@ -5,7 +5,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     // The validators' URLs, and the genesis that you have from a member whom you trust.
     let client = Client::new(std::env::var("CAIRN_URL")?.split(','))?;
     let trust = Trust::read(&std::fs::read("genesis.json")?)?;
-    let (alice, bob) = (keys::generate(), keys::generate());
+    let alice = keys::generate();
+    let bob = keys::generate();
 
     // Create 1,000 points.
     let points = Create::new(json!({ "name": "Coffee points" })).to(alice.public(), 1000);

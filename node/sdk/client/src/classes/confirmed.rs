@@ -149,7 +149,8 @@ impl Client {
 
     /// Fails unless the ledger has exactly this version of a class.
     pub(crate) fn confirm_version(&self, class: &Class) -> Result<()> {
-        let (Class { name, version, .. }, seen) = (class, self.seen_height());
+        let Class { name, version, .. } = class;
+        let seen = self.seen_height();
         if self.remembered_class(name, *version).is_some_and(|it| it == *class) {
             return Ok(());
         }
@@ -174,8 +175,8 @@ impl Client {
     }
 
     pub(super) fn remember_rules(&self, found: &ClassVersion) {
-        let (rules, mut known) =
-            (found.register_rules().unwrap_or_default(), self.confirmed_classes());
+        let rules = found.register_rules().unwrap_or_default();
+        let mut known = self.confirmed_classes();
         if known.rules.len() >= REMEMBERED_MAX {
             known.rules.clear();
         }
@@ -266,7 +267,8 @@ mod tests {
 
     #[test]
     fn a_creation_takes_the_version_that_two_nodes_call_current_and_asks_them_once() {
-        let ((old, lie), (new, truth)) = (deal(1, false), deal(2, true));
+        let (old, lie) = deal(1, false);
+        let (new, truth) = deal(2, true);
         let stubs = [node(&lie), Stub::silent(), node(&truth), node(&truth)];
         let client = client_of(&stubs.each_ref());
         for _ in 0..2 {
@@ -286,7 +288,8 @@ mod tests {
 
     #[test]
     fn an_asset_keeps_the_demand_that_one_node_leaves_out() {
-        let ((_, lie), (sealed, truth)) = (deal(1, false), deal(1, true));
+        let (_, lie) = deal(1, false);
+        let (sealed, truth) = deal(1, true);
         let stubs = [&lie, &truth, &truth].map(|it| Stub::start(vec![(200, it.as_str())]));
         let client = client_of(&stubs.each_ref());
         for _ in 0..2 {
@@ -296,10 +299,12 @@ mod tests {
 
     #[test]
     fn the_absence_of_a_demand_needs_two_nodes_only_for_a_write_with_data() {
-        let ((forged, lie), (_, truth)) = (deal(1, false), deal(1, true));
+        let (forged, lie) = deal(1, false);
+        let (_, truth) = deal(1, true);
         for (data, is_allowed) in [(r#"{"price":1}"#, false), ("null", true)] {
             let stubs = [&lie, &truth].map(|it| Stub::start(vec![(200, it.as_str())]));
-            let (client, contents) = (client_of(&stubs.each_ref()), [free_form(data, "null")]);
+            let client = client_of(&stubs.each_ref());
+            let contents = [free_form(data, "null")];
             client.0.state.takes_salt.store(true, std::sync::atomic::Ordering::Relaxed);
             let found = client.protection(&contents, Some(&forged), &Seals::default());
             assert_eq!(found.is_ok(), is_allowed, "{data}");

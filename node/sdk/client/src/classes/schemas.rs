@@ -109,7 +109,9 @@ mod tests {
     fn no_test_of_the_official_suite_gets_another_verdict() {
         let folder = std::env::var("CAIRN_JSON_SCHEMA_SUITE").unwrap();
         let files = std::fs::read_dir(folder).unwrap().map(|it| it.unwrap().path());
-        let (mut agreeing, mut refused, mut differing) = (0, 0, Vec::new());
+        let mut agreeing = 0;
+        let mut refused = 0;
+        let mut differing = Vec::new();
         for file in files.filter(|it| it.extension().is_some_and(|it| it == "json")) {
             for group in
                 serde_json::from_slice::<Vec<Group>>(&std::fs::read(&file).unwrap()).unwrap()
@@ -122,10 +124,11 @@ mod tests {
                 for case in group.tests {
                     let data =
                         json::parse(case.data.get().as_bytes(), json::Strictness::Strict).unwrap();
-                    match read.check_value(&data, "it").is_ok() == case.valid {
-                        true => agreeing += 1,
-                        false => differing
-                            .push(format!("{file:?}: {}: {}", group.description, case.description)),
+                    if read.check_value(&data, "it").is_ok() == case.valid {
+                        agreeing += 1;
+                    } else {
+                        differing
+                            .push(format!("{file:?}: {}: {}", group.description, case.description))
                     }
                 }
             }

@@ -42,7 +42,8 @@ impl Member {
     fn of(prepared: Prepared) -> Option<Self> {
         let text = prepared.to_json();
         let value = json::parse(&text, Strictness::Strict).ok()?;
-        let (metadata, inputs) = (value.get("metadata")?, value.get("inputs")?.as_array()?);
+        let metadata = value.get("metadata")?;
+        let inputs = value.get("inputs")?.as_array()?;
         let terms = terms_in(&text_of(metadata))?;
         let spends_nothing = |input: &Value<'_>| input.get("fulfills").is_some_and(Value::is_null);
         let (asset, spends) =

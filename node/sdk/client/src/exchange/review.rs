@@ -112,7 +112,8 @@ impl Client {
         {
             return Err(TermsError::InputTwice(*output).into());
         }
-        let (mut makers, mut inputs) = (BTreeMap::new(), Vec::new());
+        let mut makers = BTreeMap::new();
+        let mut inputs = Vec::new();
         for member in &group.members {
             let Some(asset) = member.asset else { continue };
             let made = member.spends.iter().map(|output| {
@@ -214,7 +215,8 @@ impl Client {
         else {
             return Err(unproven());
         };
-        let (mut members, mut transactions) = (Vec::new(), Vec::new());
+        let mut members = Vec::new();
+        let mut transactions = Vec::new();
         for (index, id) in
             (index..).zip(self.ids_of_group(&first, (height, index), group.members.len())?)
         {

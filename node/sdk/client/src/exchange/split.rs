@@ -29,7 +29,8 @@ pub struct Split {
 impl Split {
     /// Retires this amount of an asset. [`Split::part`] adds the new assets.
     pub fn of(parent: TransactionId, amount: u64) -> Self {
-        let (metadata, seals) = ("null".to_owned(), Seals::default());
+        let metadata = "null".to_owned();
+        let seals = Seals::default();
         Self { parent, amount, metadata, parts: Vec::new(), seals, idempotency_key: None }
     }
 
@@ -118,9 +119,10 @@ impl Client {
     ) -> Result<Vec<Sent>> {
         check_size(split.parts.len() + 1)?;
         // A false definition could leave a part without the class, and so its data in clear.
-        let class = match split.parts.iter().any(|it| cairn_seal::has_data(&it.content())) {
-            true => self.confirmed_class_of_asset(&split.parent)?,
-            false => self.class_of_asset(&split.parent)?,
+        let class = if split.parts.iter().any(|it| cairn_seal::has_data(&it.content())) {
+            self.confirmed_class_of_asset(&split.parent)?
+        } else {
+            self.class_of_asset(&split.parent)?
         };
         let split = split.inheriting(self, owner.public(), class.as_ref())?;
         let contents = split.parts.iter().map(Create::content);
@@ -201,7 +203,8 @@ mod tests {
 
     #[test]
     fn one_validator_that_denies_a_register_takes_no_part_out_of_its_class() {
-        let (plain, register) = (|| listing("version", "1"), || listing("decimals", "2"));
+        let plain = || listing("version", "1");
+        let register = || listing("decimals", "2");
         let ask = |stubs: &[&Stub]| class_of_part(&client_of(stubs));
         assert_eq!(ask(&[&plain(), &plain()]).unwrap(), None);
         assert_eq!(ask(&[&plain(), &register(), &register()]).unwrap().unwrap(), "stone");

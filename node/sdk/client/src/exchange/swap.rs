@@ -67,14 +67,16 @@ impl Client {
     /// Chooses outputs of both parties, and signs the own side. The offer is [`Review::group`]. It
     /// reserves nothing, and becomes stale when either party spends one of those outputs.
     pub fn offer(&self, swap: &Swap, key: &SigningKey) -> Result<Review> {
-        let (own, other) = (key.public(), swap.with);
+        let own = key.public();
+        let other = swap.with;
         if own == other {
             return Err(TermsError::OneParty(own).into());
         }
         check_size(swap.gives.len() + swap.gets.len())?;
         swap.seals
             .check_group(&Vec::from_iter(swap.metadata.values().map(|it| free_form("null", it))))?;
-        let (mut members, mut assets) = (Vec::new(), Vec::new());
+        let mut members = Vec::new();
+        let mut assets = Vec::new();
         for (legs, from, to) in [(&swap.gives, own, other), (&swap.gets, other, own)] {
             for &(asset, amount) in legs {
                 if assets.contains(&asset) {
@@ -164,8 +166,8 @@ impl Review {
 
 /// The canonical text of the caller's part of metadata.
 fn without_terms(metadata: &str) -> Result<String> {
-    let (mut members, mut text) =
-        (value_of("metadata", metadata)?.as_object().unwrap_or_default().to_vec(), Vec::new());
+    let mut members = value_of("metadata", metadata)?.as_object().unwrap_or_default().to_vec();
+    let mut text = Vec::new();
     members.retain(|(name, _)| name != "$cairn");
     json::write_canonical(&json::Value::Object(members), &mut text);
     Ok(String::from_utf8_lossy(&text).into_owned())
@@ -185,7 +187,8 @@ mod tests {
 
     #[test]
     fn a_transfer_that_also_updates_its_record_is_no_side_of_a_swap() {
-        let (key, asset) = (SigningKey::from_seed([1; 32]).public(), TransactionId([7; 32]));
+        let key = SigningKey::from_seed([1; 32]).public();
+        let asset = TransactionId([7; 32]);
         let output = OutputReference { transaction: asset, index: 0 };
         let spends = [Spend { output, condition: Condition::Ed25519(key), owners: vec![key] }];
         let revision = r#""revision":{"class":{"name":"car","version":1},"number":2},"#;

@@ -39,7 +39,8 @@ impl Response {
         mut response: ureq::http::Response<Body>,
     ) -> Result<Self, ureq::Error> {
         let number = |name: &str| response.headers().get(name)?.to_str().ok()?.parse().ok();
-        let (retry_after, height) = (number("retry-after"), number("cairn-height"));
+        let retry_after = number("retry-after");
+        let height = number("cairn-height");
         let mut read = Self {
             url: url.to_owned(),
             status: response.status().as_u16(),
@@ -85,9 +86,10 @@ impl Response {
 
     pub(crate) fn error(&self) -> Error {
         let answer = Box::new(self.error_answer());
-        match self.is_unavailable() {
-            true => Transient::Unavailable(answer).into(),
-            false => Error::Rejected(answer),
+        if self.is_unavailable() {
+            Transient::Unavailable(answer).into()
+        } else {
+            Error::Rejected(answer)
         }
     }
 

@@ -99,7 +99,8 @@ impl RecordTransaction<'_> {
             .into_iter()
             .map(|(record, it)| Unchanged { record, revision: it.revision })
             .collect();
-        let (mut changes, owners) = (Vec::from_iter(changes.into_values()), public_keys(keys)?);
+        let mut changes = Vec::from_iter(changes.into_values());
+        let owners = public_keys(keys)?;
         match (changes.first_mut(), inserts.first_mut()) {
             (Some(first), _) => first.unchanged = unchanged,
             (None, Some(first)) => first.unchanged = unchanged,
@@ -164,10 +165,8 @@ impl Client {
             return Err(Error::invalid(self.url(), Fault::OtherName(listed.revision_id)));
         }
         let text = String::from_utf8_lossy(made.bytes());
-        let (whole, path) = (
-            value_of("transaction", &text)?,
-            if listed.revision == 1 { ["asset", "data"] } else { ["metadata", DOCUMENT] },
-        );
+        let whole = value_of("transaction", &text)?;
+        let path = if listed.revision == 1 { ["asset", "data"] } else { ["metadata", DOCUMENT] };
         let data = whole.get(path[0]).and_then(|it| it.get(path[1])).filter(|it| !it.is_null());
         listed.data = data.and_then(|it| RawValue::from_string(text_of(it)).ok());
         listed.deleted = made.retired().is_some();

@@ -51,9 +51,10 @@ impl Client {
         let mut own = RegisterTerms::default();
         own.accept = Some(Acceptance::new(current.name, current.version, standing.acceptances + 1));
         let schema = self.accepted_class(record, first, &standing)?.metadata_schema;
-        let given = match schema.is_none_or(|it| it.check(&Value::Null, "metadata").is_ok()) {
-            true => "null".to_owned(),
-            false => self.blank_metadata(record, &Seals::default())?.0,
+        let given = if schema.is_none_or(|it| it.check(&Value::Null, "metadata").is_ok()) {
+            "null".to_owned()
+        } else {
+            self.blank_metadata(record, &Seals::default())?.0
         };
         let protection = self.protection_for(record, &given, &Seals::default())?;
         let metadata = self.with_terms(&given, &Terms { chain, ..Terms::default() })?;
@@ -110,9 +111,10 @@ impl Client {
         first: Class,
         standing: &Standing,
     ) -> Result<Class> {
-        match standing.accepted_version > first.version {
-            true => self.version_of(asset, &first.name, standing.accepted_version),
-            false => Ok(first),
+        if standing.accepted_version > first.version {
+            self.version_of(asset, &first.name, standing.accepted_version)
+        } else {
+            Ok(first)
         }
     }
 }

@@ -37,8 +37,10 @@ impl Client {
         keys: &ReaderKeys,
         signer: &SigningKey,
     ) -> Result<Vec<(String, PublicKey, Sent)>> {
-        let (sealed, names) = (self.sealed(id)?, Vec::from_iter(to.0.keys().map(String::as_str)));
-        let (own, mut grants) = (self.grants(id, (&sealed, &names), keys)?, Vec::new());
+        let sealed = self.sealed(id)?;
+        let names = Vec::from_iter(to.0.keys().map(String::as_str));
+        let own = self.grants(id, (&sealed, &names), keys)?;
+        let mut grants = Vec::new();
         for (name, readers) in &to.0 {
             for Field { path, .. } in selected(sealed.open(keys, &own), &[name])? {
                 for reader in readers {

@@ -113,7 +113,8 @@ impl Client {
 
     /// What the ledger has for each number, and the place of the next key.
     fn entries(&self, reader: PublicKey) -> Result<(Vec<Entry>, Publication)> {
-        let (chain, mut entries) = (self.chain_for_terms()?, Vec::new());
+        let chain = self.chain_for_terms()?;
+        let mut entries = Vec::new();
         for number in 1..=KEYS_MAX {
             let place = Publication { chain, reader, number };
             match self.confirmed_entry(&place)? {
@@ -133,7 +134,8 @@ impl Client {
         if self.urls().len() == 1 {
             return self.current_height().and_then(|_| self.entry(place));
         }
-        let (mut unused, mut unreadable) = (0, 0);
+        let mut unused = 0;
+        let mut unreadable = 0;
         for validator in self.in_turn().map(|at| self.only(at, TURN)) {
             match validator.current_height().and_then(|_| validator.entry(place)) {
                 Ok(Entry::Unused) if unused == 0 => unused += 1,

@@ -46,7 +46,9 @@ impl Protection {
             prepared.try_sign(keys)?;
             Result::<_>::Ok(prepared.signed().ok_or(PaymentError::SignatureMissing)?)
         };
-        let (signed, prepared, clear) = (sign(draft)?, draft.clone(), draft.to_json());
+        let signed = sign(draft)?;
+        let prepared = draft.clone();
+        let clear = draft.to_json();
         let unsalted =
             Repeatable { signed, ids: Vec::new(), keys: Vec::new(), prepared, draft: clear };
         let clear = &unsalted.draft;
@@ -58,16 +60,18 @@ impl Protection {
         let Derived { salt, idempotency_key } = Derived::of(clear, signer, copy);
         let key = IdempotencyKey { payer: signer.public(), hash: idempotency_key };
         let is_sealed = self.seals(clear);
-        let keyed = match is_sealed || creates_with_terms(clear) {
-            true => with_terms(draft, &key.add_to("null"))?,
-            false => draft.clone(),
+        let keyed = if is_sealed || creates_with_terms(clear) {
+            with_terms(draft, &key.add_to("null"))?
+        } else {
+            draft.clone()
         };
         let prepared = self.with_salt(keyed, salt, Some(signer))?;
         let signed = sign(&prepared)?;
         // A validator could guess a sealed value from the id without salt.
-        let ids = match is_sealed {
-            true => [None, claimed_id(&sign(&protect(draft, salt, &Fields::new(), None)?)?)],
-            false => [claimed_id(&unsalted.signed), claimed_id(&signed)],
+        let ids = if is_sealed {
+            [None, claimed_id(&sign(&protect(draft, salt, &Fields::new(), None)?)?)]
+        } else {
+            [claimed_id(&unsalted.signed), claimed_id(&signed)]
         };
         let ids = ids.into_iter().flatten().collect();
         Ok(Repeatable { signed, ids, keys: vec![key], prepared, ..unsalted })
@@ -84,7 +88,8 @@ impl Client {
         if !keys.is_empty() {
             self.current_height()?;
         }
-        let (mut by_id, mut by_key) = (Vec::new(), Vec::new());
+        let mut by_id = Vec::new();
+        let mut by_key = Vec::new();
         while by_id.len() < ids.len() || by_key.len() < keys.len() {
             let asked = Lookup {
                 ids: ids[by_id.len()..].iter().take(LOOKUP_MAX).copied().collect(),
@@ -94,7 +99,8 @@ impl Client {
             by_id.extend(found.ids);
             by_key.extend(found.idempotency_keys);
         }
-        let (mut by_id, mut by_key) = (by_id.into_iter(), by_key.into_iter());
+        let mut by_id = by_id.into_iter();
+        let mut by_key = by_key.into_iter();
         let first = |it: &Repeatable| {
             let own = by_id.by_ref().take(it.ids.len()).chain(by_key.by_ref().take(it.keys.len()));
             own.fold(None, Option::or)

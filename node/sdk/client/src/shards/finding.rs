@@ -156,13 +156,15 @@ impl Shards {
     fn search(&self, id: TransactionId, is_thorough: bool) -> Result<&Client> {
         let (sender, receiver) = mpsc::channel();
         for shard in &self.0 {
-            let (shard, sender) = (shard.clone(), sender.clone());
+            let shard = shard.clone();
+            let sender = sender.clone();
             thread::spawn(move || {
                 drop(sender.send((shard.index(), claim(&shard, &id, is_thorough))))
             });
         }
         drop(sender);
-        let (mut claims, mut failure) = (vec![Claim::Nothing; self.0.len()], None);
+        let mut claims = vec![Claim::Nothing; self.0.len()];
+        let mut failure = None;
         for (index, answer) in receiver {
             match answer {
                 Ok(Claim::Exclusive) => return Ok(&self.0[index]),

@@ -50,7 +50,9 @@ impl Shards {
         owners: &[PublicKey],
         keys: &[&SigningKey],
     ) -> Result<Transfer> {
-        let (asset, amount, mut local) = (transfer.asset, total(transfer)?, transfer.clone());
+        let asset = transfer.asset;
+        let amount = total(transfer)?;
+        let mut local = transfer.clone();
         local.asset = self.id_on(shard, &asset)?;
         let named = owners.first().zip(transfer.idempotency_key.as_ref());
         let is_paid = || named.map_or(Ok(false), |(payer, text)| shard.has_used(*payer, text));
@@ -136,7 +138,8 @@ impl Shards {
         keys: &[&SigningKey],
         last: impl Fn(&Self, &Client, &Move, &[&SigningKey]) -> Result<Moved>,
     ) -> Result<Vec<Moved>> {
-        let (owners, home) = (public_keys(keys)?, self.home(&wanted.asset)?);
+        let owners = public_keys(keys)?;
+        let home = self.home(&wanted.asset)?;
         if wanted.to_ledger != home.label() {
             // A wrong name must not leave the shares half way.
             home.link(&self.hop(home, wanted)?.to_ledger, None)?;
@@ -181,7 +184,8 @@ impl Shards {
     /// The shard that an earlier call with this idempotency key has left, whatever its destination was. The lock
     /// there then compares both calls. A shard that is down is passed over, so that it stops no moves of others.
     fn earlier_source(&self, wanted: &Move, payer: PublicKey) -> Result<Option<&Client>> {
-        let (home, mut used) = (self.home(&wanted.asset)?.index(), Vec::new());
+        let home = self.home(&wanted.asset)?.index();
+        let mut used = Vec::new();
         for shard in &self.0 {
             match has_run(shard, wanted, payer) {
                 Ok(true) if shard.label() == wanted.to_ledger => {
@@ -247,7 +251,9 @@ impl Spread<'_> {
 
     /// The amount of a call, by default everything. Fails if all shards together have less.
     fn wanted(&self, shards: &Shards, amount: Option<u64>) -> Result<u64> {
-        let (keys, asset, spendable) = (self.keys.clone(), self.asset, self.total());
+        let keys = self.keys.clone();
+        let asset = self.asset;
+        let spendable = self.total();
         if amount.is_none_or(|amount| amount > spendable) {
             shards.check_complete()?;
             self.check_at_rest(shards)?;

@@ -68,7 +68,8 @@ impl Shards {
     /// Pays on the shard of [`Shards::for_transfer`]. What the keys lack there moves first, with
     /// [`crate::Notice::MovingFirst`].
     pub fn transfer(&self, transfer: &Transfer, keys: &[&SigningKey]) -> Result<OnShard<Sent>> {
-        let (owners, (_, asset)) = (public_keys(keys)?, self.locate(&transfer.asset)?);
+        let owners = public_keys(keys)?;
+        let (_, asset) = self.locate(&transfer.asset)?;
         for choice in 0..CHOICES_MAX {
             let funded = if choice == 0 { self.with_change_for(transfer, &owners)? } else { None };
             let (shard, local) = match funded {
@@ -115,7 +116,8 @@ impl Shards {
         if let Some(output) = transfer.named.first() {
             return self.having(&output.transaction);
         }
-        let (home, amount) = (self.home(&transfer.asset)?, total(transfer)?);
+        let home = self.home(&transfer.asset)?;
+        let amount = total(transfer)?;
         if transfer.needs_home() {
             return Ok(home);
         }

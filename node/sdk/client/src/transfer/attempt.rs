@@ -27,15 +27,16 @@ pub(super) fn attempt(
     how: impl Into<Submission>,
     earlier: &[Parsed],
 ) -> Result<Attempt> {
-    let (mut rival_wait, mut was_refused) = (RivalWait::start(), false);
-    let (mut has_lost_attempt, mut was_sent) = (false, false);
+    let mut rival_wait = RivalWait::start();
+    let mut was_refused = false;
+    let mut has_lost_attempt = false;
+    let mut was_sent = false;
     let how = how.into();
     let mut unconfirmed = 0;
     loop {
-        let mut answer = client.submit(transfer.bytes(), how).map_err(|error| match was_sent {
-            true => error.leaves_unknown(transfer.id()),
-            false => error,
-        })?;
+        let mut answer = client
+            .submit(transfer.bytes(), how)
+            .map_err(|error| if was_sent { error.leaves_unknown(transfer.id()) } else { error })?;
         was_sent = true;
         if answer.is_success() {
             return client.sent(&answer, transfer.bytes()).map(Attempt::Sent);
@@ -86,14 +87,14 @@ fn check_rival(
     (rival, earlier): (TransactionId, &[Parsed]),
 ) -> Result<()> {
     // The next request may reach another validator.
-    let (path, height) = (format!("/api/v2/transactions/{rival}"), answer.height.unwrap_or(0));
+    let path = format!("/api/v2/transactions/{rival}");
+    let height = answer.height.unwrap_or(0);
     let found = client.read(&path, Query::new(), Height(height)).and_then(Response::success);
     let report = found.and_then(|it| it.json()).map_err(|it| it.leaves_unknown(transfer.id()))?;
-    match signed_transaction(&report).is_some_and(|it| is_rival(&it, transfer, earlier)) {
-        true => Ok(()),
-        false => {
-            Err(answer.invalid(Fault::UnprovenDoubleSpend(rival)).leaves_unknown(transfer.id()))
-        }
+    if signed_transaction(&report).is_some_and(|it| is_rival(&it, transfer, earlier)) {
+        Ok(())
+    } else {
+        Err(answer.invalid(Fault::UnprovenDoubleSpend(rival)).leaves_unknown(transfer.id()))
     }
 }
 
@@ -131,7 +132,8 @@ mod tests {
     use crate::{Wait, client_of};
 
     fn transfer(signer: u8, index: u32, amount: u64) -> Parsed {
-        let (key, asset) = (SigningKey::from_seed([signer; 32]), TransactionId([1; 32]));
+        let key = SigningKey::from_seed([signer; 32]);
+        let asset = TransactionId([1; 32]);
         let spend = Spend::of(key.public(), OutputReference { transaction: asset, index });
         let share = Share::to(key.public(), amount);
         let bytes = build::transfer(asset, "null", &[spend], &[share], &[&key]).unwrap();
@@ -154,7 +156,8 @@ mod tests {
 
     #[test]
     fn the_same_signatures_in_another_fulfillment_are_no_rival() {
-        let (own, key) = (transfer(1, 0, 5), SigningKey::from_seed([1; 32]));
+        let own = transfer(1, 0, 5);
+        let key = SigningKey::from_seed([1; 32]);
         let sign = |condition, key: &SigningKey| {
             let output = own.inputs()[0].spends.unwrap();
             let spend = Spend { output, condition, owners: vec![key.public()] };
@@ -171,8 +174,11 @@ mod tests {
 
     #[test]
     fn a_payment_is_lost_only_to_a_rival_that_its_owner_has_signed() {
-        let (own, earlier, rival) = (transfer(1, 0, 5), transfer(1, 0, 6), transfer(1, 0, 7));
-        let (pending, by_block) = (problem("INPUT_PENDING", ""), problem("DOUBLE_SPEND", ""));
+        let own = transfer(1, 0, 5);
+        let earlier = transfer(1, 0, 6);
+        let rival = transfer(1, 0, 7);
+        let pending = problem("INPUT_PENDING", "");
+        let by_block = problem("DOUBLE_SPEND", "");
         let report = |of: &Parsed| {
             (200, &*format!(r#"{{"id":"{}","status":"committed","as_of":1}}"#, of.id()).leak())
         };
@@ -209,10 +215,13 @@ mod tests {
 
     #[test]
     fn with_several_validators_two_must_name_the_same_rival() {
-        let (own, kept) = (transfer(1, 0, 5), transfer(1, 0, 7));
-        let (named, shown) = (refused_for(&kept)[0], refused_for(&kept)[1]);
+        let own = transfer(1, 0, 5);
+        let kept = transfer(1, 0, 7);
+        let named = refused_for(&kept)[0];
+        let shown = refused_for(&kept)[1];
         let report = format!(r#"{{"id":"{}","status":"committed","as_of":1}}"#, own.id());
-        let (committed, other) = ((200, &*report), refused_for(&transfer(1, 0, 8))[0]);
+        let committed = (200, &*report);
+        let other = refused_for(&transfer(1, 0, 8))[0];
         let busy = (429, r#"{"status":429}"#);
         #[rustfmt::skip]
         let table = [

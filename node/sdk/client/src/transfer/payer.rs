@@ -47,7 +47,8 @@ impl<'a> Payer<'a> {
         keys: &'a [&'a SigningKey],
         payment: &'a mut Payment,
     ) -> Self {
-        let (sent, lost) = (Vec::new(), Vec::new());
+        let sent = Vec::new();
+        let lost = Vec::new();
         Self { wallet, keys, payment, height: Height(0), sent, lost, change: None }
     }
 
@@ -83,7 +84,8 @@ impl<'a> Payer<'a> {
 
     fn earlier(&self) -> Result<Option<Earlier>> {
         let Payment { key, transfer, protection, .. } = &*self.payment;
-        let (client, named) = (self.wallet.client, &transfer.named);
+        let client = self.wallet.client;
+        let named = &transfer.named;
         if key.is_none() && !named.is_empty() && protection.salting == Salting::On {
             return client.repeated(&self.repeatable(&self.wallet.named(named)?)?, protection);
         }
@@ -128,7 +130,9 @@ impl<'a> Payer<'a> {
         if !self.payment.transfer.named.is_empty() {
             return self.wallet.named(&self.payment.transfer.named).map(Choice::Spend);
         }
-        let (client, amount, room) = (self.wallet.client, self.payment.amount, self.payment.room());
+        let client = self.wallet.client;
+        let amount = self.payment.amount;
+        let room = self.payment.room();
         let mut held = self.wallet.holdings(amount, room, self.height)?;
         let makers = held.own.iter().chain(&held.shared).map(|it| it.spend.output.transaction);
         if let Some(id) = makers.into_iter().find(|id| self.lost.contains(id)) {

@@ -94,7 +94,8 @@ impl Payment {
         payer: PublicKey,
         name: Option<&str>,
     ) -> Result<Self> {
-        let (amount, named) = (total(transfer)?, &transfer.named[..]);
+        let amount = total(transfer)?;
+        let named = &transfer.named[..];
         if let Some(at) = (1..named.len()).find(|at| named[..*at].contains(&named[*at])) {
             return Err(PaymentError::NamedTwice(named[at]).into());
         }
@@ -117,12 +118,11 @@ impl Payment {
         let request = transfer.request.clone().or(everything);
         let metadata = key
             .map_or_else(|| metadata.to_owned(), |key| key.add_with(request.as_deref(), metadata));
-        let protection = match has_data || !transfer.seals.is_empty() {
-            true => {
-                let name = transfer.idempotency_key.as_deref().map(|text| (payer, text));
-                client.protection_for_named(&transfer.asset, &metadata, &transfer.seals, name)?
-            }
-            false => Protection::default(),
+        let protection = if has_data || !transfer.seals.is_empty() {
+            let name = transfer.idempotency_key.as_deref().map(|text| (payer, text));
+            client.protection_for_named(&transfer.asset, &metadata, &transfer.seals, name)?
+        } else {
+            Protection::default()
         };
         Ok(Self {
             transfer: transfer.clone(),
@@ -266,7 +266,8 @@ impl Payment {
         client: &Client,
         payer: Option<&SigningKey>,
     ) -> Result<Earlier> {
-        let (transaction, outputs) = (&earlier.transaction, earlier.transaction.outputs());
+        let transaction = &earlier.transaction;
+        let outputs = earlier.transaction.outputs();
         if transaction.operation() != Operation::Transfer || transaction.asset() != self.asset {
             return Err(earlier.differs(Difference::Asset));
         }

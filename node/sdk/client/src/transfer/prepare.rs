@@ -69,7 +69,8 @@ impl Transfer {
         payer: PublicKey,
     ) -> Result<Option<Template<'_>>> {
         let Payment { amount, metadata, protection, .. } = Payment::of(self, client, &[payer])?;
-        let (key, content) = (self.idempotency_key.as_deref(), Content::Asset(self.asset));
+        let key = self.idempotency_key.as_deref();
+        let content = Content::Asset(self.asset);
         let template = Template { key, content, metadata, shares: self.shares.clone(), protection };
         Ok((amount.is_some() && self.named.is_empty()).then_some(template))
     }
@@ -78,7 +79,9 @@ impl Transfer {
 /// Several owners spend what they hold together. What each holds alone is spent only if the amount is
 /// all that they have, because otherwise it is not known who gives how much.
 fn choose(wallet: &Wallet<'_>, payment: &Payment) -> Result<Vec<Unspent>> {
-    let (owners, amount, room) = (wallet.keys, payment.amount, payment.room());
+    let owners = wallet.keys;
+    let amount = payment.amount;
+    let room = payment.room();
     let mut held = wallet.holdings(amount.filter(|_| owners.len() == 1), room, Height(0))?;
     let mut alone: Vec<Unspent> = Vec::new();
     if owners.len() > 1 && amount != Some(sum(&held.own).saturating_add(sum(&held.shared))) {

@@ -145,7 +145,8 @@ impl Turn<'_> {
     fn make_round(self, wallet: &Wallet<'_>) {
         let busy = self.rest_if_busy();
         let orders = self.take_orders();
-        let (began, taken) = (Stopwatch::start(), orders.len());
+        let began = Stopwatch::start();
+        let taken = orders.len();
         let mut memory = lock(&self.0.memory);
         let ended = Round::new(wallet, &mut memory, orders).run();
         let mut line = lock(&self.0.line);

@@ -97,9 +97,10 @@ impl<'a> Round<'a> {
         let outputs = if amounts.is_empty() { Vec::new() } else { self.funds(&amounts)? };
         let waiting = self.orders.len();
         let chain = self.sign_chain(&amounts, outputs);
-        match self.orders.len() == waiting {
-            true => self.pay_first_alone(),
-            false => self.send_chain(chain),
+        if self.orders.len() == waiting {
+            self.pay_first_alone()
+        } else {
+            self.send_chain(chain)
         }
         Ok(())
     }

@@ -27,7 +27,8 @@ impl Room {
 
     /// How many of the first outputs fit, by their size and their sum. One always counts as fitting.
     pub(super) fn takes(self, outputs: &[Unspent]) -> usize {
-        let (mut bytes, mut amount) = (0, 0_u64);
+        let mut bytes = 0;
+        let mut amount = 0_u64;
         let fitting = outputs.iter().take(INPUTS_MAX).take_while(|output| {
             bytes += OWNER_BYTES * output.spend.owners.len();
             amount = amount.saturating_add(output.amount);
@@ -77,7 +78,8 @@ pub(super) fn covering(outputs: &[Unspent], amount: u64) -> Option<&[Unspent]> {
 
 /// Groups of outputs that one transaction each can turn into one output with the same condition.
 pub(super) fn merges(outputs: Vec<Unspent>) -> Vec<Vec<Unspent>> {
-    let (mut rest, mut merges) = (outputs, Vec::new());
+    let mut rest = outputs;
+    let mut merges = Vec::new();
     while let Some(condition) = rest.first().map(|output| output.spend.condition.clone()) {
         let equal: Vec<_> = rest.extract_if(.., |it| it.spend.condition == condition).collect();
         let most = Room::beside(0, condition.keys().len()).takes(&equal);
@@ -136,7 +138,8 @@ mod tests {
         let owners: Vec<PublicKey> = owners.iter().map(|seed| key(*seed).public()).collect();
         let amounts = runs.iter().flat_map(|(count, amount)| vec![*amount; *count]);
         let output = |(index, amount)| {
-            let (condition, owners) = (Condition::all_of(&owners), owners.clone());
+            let condition = Condition::all_of(&owners);
+            let owners = owners.clone();
             let spend =
                 Spend { output: OutputReference { transaction: ASSET, index }, condition, owners };
             Unspent { asset: ASSET, amount, spend }

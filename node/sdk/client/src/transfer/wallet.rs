@@ -34,9 +34,10 @@ pub(super) struct Holdings {
 impl Holdings {
     /// The outputs for an amount. Shared ones are spent only if the own ones are too few.
     pub(super) fn select(&self, amount: Option<u64>, room: Room) -> Selection {
-        match amount.is_some_and(|amount| sum(&self.own) >= amount) {
-            true => select(&self.own, amount, room),
-            false => select(&[&self.own[..], &self.shared].concat(), amount, room),
+        if amount.is_some_and(|amount| sum(&self.own) >= amount) {
+            select(&self.own, amount, room)
+        } else {
+            select(&[&self.own[..], &self.shared].concat(), amount, room)
         }
     }
 }
@@ -74,7 +75,8 @@ impl Wallet<'_> {
         is_enough: impl Fn(&Holdings) -> bool,
         min_height: Height,
     ) -> Result<Holdings> {
-        let (mut held, mut seen) = (Holdings::default(), HashSet::new());
+        let mut held = Holdings::default();
+        let mut seen = HashSet::new();
         for key in self.keys {
             for page in self.client.unspent_pages(key, Some(&self.asset), min_height) {
                 let new = page?.into_iter().filter(|it| seen.insert(it.output.spend.output));
@@ -84,9 +86,10 @@ impl Wallet<'_> {
                     } else if !can_spend(&output.spend.condition, self.keys) {
                         held.locked.push(output);
                     } else if has_condition {
-                        match output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
-                            true => held.own.push(output),
-                            false => held.shared.push(output),
+                        if output.spend.owners.iter().all(|owner| self.keys.contains(owner)) {
+                            held.own.push(output)
+                        } else {
+                            held.shared.push(output)
                         }
                     }
                 }
@@ -118,10 +121,12 @@ impl Wallet<'_> {
 
     /// The same, each with whether it has shares outside an escrow.
     fn made(&self, outputs: &[OutputReference]) -> Result<Vec<(Unspent, bool)>> {
-        let (mut makers, mut state) = (HashMap::new(), Vec::<Unspent>::new());
+        let mut makers = HashMap::new();
+        let mut state = Vec::<Unspent>::new();
         let mut is_store_away = false;
         let one = |output: &OutputReference| {
-            let (output, asset) = (*output, self.asset);
+            let output = *output;
+            let asset = self.asset;
             // Each further read would wait for all its retries.
             if is_store_away && let Some(found) = state.iter().find(|it| it.spend.output == output)
             {
@@ -160,9 +165,10 @@ impl Wallet<'_> {
                 });
                 return Ok((found, is_free));
             }
-            Err(match found.spend.owners.iter().any(|owner| self.keys.contains(owner)) {
-                true => self.needs_others(&found.spend),
-                false => PaymentError::NotOwned { output, keys: self.keys.to_vec() }.into(),
+            Err(if found.spend.owners.iter().any(|owner| self.keys.contains(owner)) {
+                self.needs_others(&found.spend)
+            } else {
+                PaymentError::NotOwned { output, keys: self.keys.to_vec() }.into()
             })
         };
         outputs.iter().map(one).collect()
@@ -173,7 +179,8 @@ impl Wallet<'_> {
         if held.in_escrow > 0 {
             self.client.notify(&Notice::EscrowedAmountStays(held.in_escrow));
         }
-        let (keys, asset) = (self.keys.to_vec(), self.asset);
+        let keys = self.keys.to_vec();
+        let asset = self.asset;
         let spendable = sum(&held.own).saturating_add(sum(&held.shared));
         let Some(amount) = amount.filter(|_| spendable > 0) else {
             if let Some(locked) = held.locked.first() {
@@ -209,7 +216,8 @@ pub(crate) fn output_of(maker: &Parsed, index: u32, asset: TransactionId) -> Res
         return Err(PaymentError::OtherAsset { output, found: maker.asset(), asset }.into());
     }
     let found = maker.outputs().get(index as usize).ok_or(PaymentError::NoSuchOutput(output))?;
-    let (condition, owners) = (found.condition.clone(), found.public_keys.clone());
+    let condition = found.condition.clone();
+    let owners = found.public_keys.clone();
     Ok(Unspent { asset, amount: found.amount, spend: Spend { output, condition, owners } })
 }
 
@@ -231,7 +239,8 @@ mod tests {
 
     #[test]
     fn an_output_whose_condition_is_pruned_pays_nothing() {
-        let (asset, keys) = (TransactionId([1; 32]), [SigningKey::from_seed([2; 32]).public()]);
+        let asset = TransactionId([1; 32]);
+        let keys = [SigningKey::from_seed([2; 32]).public()];
         let row = |index: u32, amount: &str, details: Value| {
             json!({
                 "transaction_id": asset, "output_index": index, "asset_id": asset, "amount": amount,
@@ -255,7 +264,8 @@ mod tests {
     fn a_listed_output_is_spent_only_as_its_transaction_has_it() {
         let [alice, thief] = [1, 2].map(|seed| SigningKey::from_seed([seed; 32]));
         let made = build::create("null", "null", &[Share::to(alice.public(), 9)], &alice).unwrap();
-        let (asset, keys) = (claimed_id(&made).unwrap(), [alice.public()]);
+        let asset = claimed_id(&made).unwrap();
+        let keys = [alice.public()];
         let own = Spend::of(keys[0], OutputReference { transaction: asset, index: 0 });
         let subconditions = [&alice, &thief].map(|key| Condition::Ed25519(key.public())).to_vec();
         let either = Spend {

@@ -110,7 +110,8 @@ impl Chain {
     }
 
     fn new_keys(&self) -> ([u8; 4], Vec<Parsed>) {
-        let (keys, record) = (self.keys.map(|it| it + 4), self.federation.record());
+        let keys = self.keys.map(|it| it + 4);
+        let record = self.federation.record();
         let register = |(key, member)| {
             record.registration(&seeded(key).public(), self.next(), &seeded(member))
         };
@@ -124,7 +125,8 @@ impl Chain {
 
     /// Each block begins with a refusal.
     fn sealed(mut self, federation: Option<FederationLink>, committed: &[Parsed]) -> Self {
-        let (chain, count) = (self.genesis.chain(), committed.len() as u32);
+        let chain = self.genesis.chain();
+        let count = committed.len() as u32;
         let header = Header {
             chain,
             height: self.next(),
@@ -206,8 +208,8 @@ impl Transport for Node {
         let number = |name, default: usize| {
             query.split('&').find_map(|it| it.strip_prefix(name)?.parse().ok()).unwrap_or(default)
         };
-        let (from, wait) =
-            (number("from=", 1), Duration::from_millis(number("wait_ms=", 0) as u64));
+        let from = number("from=", 1);
+        let wait = Duration::from_millis(number("wait_ms=", 0) as u64);
         let mut chain = self.chain.subscribe();
         drop(timeout(wait, chain.wait_for(|it| it.blocks.len() >= from)).await);
         let is_for_tip = query.contains("from=") && query.contains("blocks=");

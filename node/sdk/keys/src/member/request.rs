@@ -122,7 +122,8 @@ pub(crate) fn ask(settings: &Settings, message: &[u8]) -> Result<[u8; 64], Signe
 
 fn ask_command(mut child: Child, message: &[u8], limit: Duration) -> Result<Vec<u8>, SignerError> {
     let started = Stopwatch::start();
-    let (answer, errors) = (collect(child.stdout.take()), collect(child.stderr.take()));
+    let answer = collect(child.stdout.take());
+    let errors = collect(child.stderr.take());
     // A message fits into the pipe. If the command does not read it, its status says why.
     let _ = child.stdin.take().map(|mut input| input.write_all(message));
     while started.elapsed() < limit {
@@ -159,7 +160,8 @@ fn collect(pipe: Option<impl Read + Send + 'static>) -> JoinHandle<Vec<u8>> {
 /// Uses tokio, because the standard library connects without a time limit.
 fn ask_socket(path: &Path, message: &[u8], limit: Duration) -> Result<Vec<u8>, SignerError> {
     let exchange = async {
-        let (mut stream, mut answer) = (UnixStream::connect(path).await?, Vec::new());
+        let mut stream = UnixStream::connect(path).await?;
+        let mut answer = Vec::new();
         stream.write_all(message).await?;
         stream.shutdown().await?;
         stream.take(OUTPUT_BYTES_MAX).read_to_end(&mut answer).await?;

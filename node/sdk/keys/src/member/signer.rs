@@ -88,7 +88,8 @@ impl Signer {
     /// The same with a message whose signature is needed anyway, and is then remembered.
     pub(crate) fn check_with(&self, message: &[u8]) -> Result<(), SignerError> {
         let _turn = self.turn.lock();
-        let (first, second) = (self.request(message)?, self.request(message)?);
+        let first = self.request(message)?;
+        let second = self.request(message)?;
         if first == second { Ok(()) } else { Err(SignerError::NotDeterministic) }
     }
 
@@ -158,7 +159,8 @@ impl State {
                 self.signatures.truncate(REMEMBERED);
             }
             Err(error) => {
-                let (error, since_request) = (error.clone(), Stopwatch::start());
+                let error = error.clone();
+                let since_request = Stopwatch::start();
                 self.outage = Some(Outage { error, since_request, failures });
             }
         }

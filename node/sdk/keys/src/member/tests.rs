@@ -64,7 +64,8 @@ impl Drop for Socket {
 #[test]
 fn only_a_valid_signature_of_a_command_that_succeeds_is_used() {
     let right = key().sign(b"m");
-    let (hex, base64) = (hex::encode(right), STANDARD.encode(right));
+    let hex = hex::encode(right);
+    let base64 = STANDARD.encode(right);
     for text in [
         format!("test $(cat /dev/stdin) = m && echo {hex}"),
         format!("echo vault:v12:{base64}"),

@@ -79,7 +79,9 @@ fn the_rows_that_a_read_needs_do_not_grow_with_the_history() {
 #[test]
 fn a_payment_among_known_keys_writes_few_bytes_and_does_not_read_the_tree() {
     const KEYS: u64 = 300;
-    let (chain, asset, owner) = (Chain::new(), id(1), |number: u64| PublicKey(id(1000 + number).0));
+    let chain = Chain::new();
+    let asset = id(1);
+    let owner = |number: u64| PublicKey(id(1000 + number).0);
     let table = Arc::new(Table::open(Some(&chain.directory)).unwrap());
     let mut now = AccountsAt { table, height: Height(0) };
     let outputs = (0..).zip((0..KEYS).map(|it| shares(owner(it), 1_000_000))).collect();
@@ -104,7 +106,8 @@ fn a_condition_that_repeats_one_key_is_a_holder_of_its_own() {
     add(&mut now, issue(id(1), 3));
     let mut twice = shares(OWNER, 1);
     twice.owners.signatures = 2;
-    let (outputs, complex_outputs) = (vec![(0, twice)], vec![0]);
+    let outputs = vec![(0, twice)];
+    let complex_outputs = vec![0];
     add(&mut now, Posting { outputs, complex_outputs, ..spend(id(1), shares(OWNER, 1)) });
     let holders = |height| -> Vec<_> {
         let listed = now.earlier(Height(height)).holders(&id(1), 0, 10).unwrap();

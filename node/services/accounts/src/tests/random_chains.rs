@@ -37,7 +37,8 @@ struct Model {
 #[tokio::test]
 async fn all_reads_at_all_heights_agree_with_a_scan() {
     for seed in 1..=3 {
-        let (chain, mut model) = (Chain::new(), Model { seed, ..Model::default() });
+        let chain = Chain::new();
+        let mut model = Model { seed, ..Model::default() };
         let mut accounts = chain.open();
         for height in 1..=BLOCKS {
             let mut body: Vec<_> =
@@ -57,8 +58,8 @@ async fn all_reads_at_all_heights_agree_with_a_scan() {
         }
         let now = chain.now(&accounts).await;
         for height in 0..=BLOCKS {
-            let (then, step) =
-                (now.earlier(Height(height)), model.steps.partition_point(|it| it.0 <= height));
+            let then = now.earlier(Height(height));
+            let step = model.steps.partition_point(|it| it.0 <= height);
             model.compare_assets(&then, step);
             for owner in 0..KEYS {
                 model.compare_account(&then, step, owner);
@@ -94,9 +95,11 @@ impl Model {
         let step = self.steps.len() + 1;
         let inputs = self.choose_inputs(step);
         let mut left = if inputs.is_empty() { 40 } else { inputs.iter().map(|it| it.amount).sum() };
-        let (mut terms, mut outputs) = (Terms::default(), Vec::new());
+        let mut terms = Terms::default();
+        let mut outputs = Vec::new();
         while left > 0 {
-            let (output, first) = (outputs.len() as u32, self.below(KEYS as usize) as u32);
+            let output = outputs.len() as u32;
+            let first = self.below(KEYS as usize) as u32;
             let amount = left.min(1 + self.below(50) as u64);
             let mut owners = vec![first, (first + 1 + self.below(3) as u32) % KEYS];
             match self.below(10) {
@@ -197,8 +200,8 @@ impl Model {
     }
 
     fn compare_statement(&mut self, then: &AccountsAt, step: usize, owner: u32) {
-        let (opening, newest_first) =
-            (self.below(then.height.0 as usize + 2) as u64, self.below(2) == 0);
+        let opening = self.below(then.height.0 as usize + 2) as u64;
+        let newest_first = self.below(2) == 0;
         let chosen = self.below(2 * step + 1);
         let asset = self.steps[..step].get(chosen).map(|it| it.2);
         let mut expected = Vec::new();
@@ -242,7 +245,8 @@ fn sign(inputs: &[Made], shares: &[Share], metadata: &str) -> Vec<u8> {
         let condition = share(&made.owners, 1).condition;
         Spend { output: made.at, owners: condition.keys(), condition }
     };
-    let (spends, keys) = (inputs.iter().map(spend).collect::<Vec<_>>(), [0, 1, 2, 3].map(key));
+    let spends = inputs.iter().map(spend).collect::<Vec<_>>();
+    let keys = [0, 1, 2, 3].map(key);
     build::transfer(first.asset, metadata, &spends, shares, &keys.each_ref()).unwrap()
 }
 

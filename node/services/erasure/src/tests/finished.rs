@@ -207,7 +207,8 @@ async fn a_start_and_a_new_erasure_need_nothing_of_the_backup() {
     world.commit(&cy.bytes);
     world.commit(&erased.body[1]);
     world.scan();
-    let (transactions, signers) = (vec![cy.id], vec![key(1).public()]);
+    let transactions = vec![cy.id];
+    let signers = vec![key(1).public()];
     let request = PlanRequest { transactions, signers, ..PlanRequest::default() };
     let tip = world.eraser.query.height();
     world.eraser.reaches(tip, Duration::ZERO).await.unwrap();

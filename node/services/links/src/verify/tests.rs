@@ -73,7 +73,8 @@ fn a_shorter_branch_is_found_also_if_it_changes_the_validators() {
 #[test]
 fn a_later_block_of_former_validators_only_delays_their_change() {
     let other = Federation::newest(4);
-    let (link, change) = (link_to(other.genesis.set(), 0), changing(&other, 7));
+    let link = link_to(other.genesis.set(), 0);
+    let change = changing(&other, 7);
     for (head, is_doubted) in [(6, false), (8, true)] {
         let mut seen = SeenHeaders::default();
         seen.check(&link, None, &heads(&other, &[head])).unwrap();
@@ -88,7 +89,8 @@ fn a_recovery_that_takes_back_the_validators_freezes_the_link_after_a_restart() 
     let other = Federation::newest(4);
     let five = Federation::newest(5).genesis.set().encode();
     let later = ValidatorSet::read(&mut Reader::new("set", &five), other.genesis.chain()).unwrap();
-    let (link, mut index) = (link_to(&later, 9), Index::default());
+    let link = link_to(&later, 9);
+    let mut index = Index::default();
     index.note_validators(&link, &NoticePage { validators: Some(later), ..heads(&other, &[9]) });
     let index: Index = serde_json::from_slice(&serde_json::to_vec(&index).unwrap()).unwrap();
 

@@ -64,7 +64,8 @@ impl<'t> Parser<'t> {
     fn new(text: &'t str) -> Result<Self, FilterError> {
         let parser = Self { text, at: 0, comparisons: 0 };
         if text.len() > FILTER_BYTES_MAX {
-            let (size, most) = (text.len(), FILTER_BYTES_MAX);
+            let size = text.len();
+            let most = FILTER_BYTES_MAX;
             return Err(parser.wanted(format!("the text has {size} bytes, at most {most} fit")));
         }
         Ok(parser)
@@ -94,9 +95,10 @@ impl<'t> Parser<'t> {
         if self.takes("(") {
             let condition = self.any(depth + 1)?;
             self.skip_space();
-            return match self.takes(")") {
-                true => Ok(condition),
-                false => Err(self.wanted("\"and\", \"or\" or \")\"")),
+            return if self.takes(")") {
+                Ok(condition)
+            } else {
+                Err(self.wanted("\"and\", \"or\" or \")\""))
             };
         }
         if self.takes_word("not") {
@@ -277,7 +279,8 @@ impl<'t> Parser<'t> {
         let before = self.at;
         self.skip_space();
         let ends = |rest: &str| !rest.chars().next().is_some_and(is_of_key);
-        let (rest, length) = (self.rest(), word.len());
+        let rest = self.rest();
+        let length = word.len();
         let takes = rest.get(..length).is_some_and(|start| start.eq_ignore_ascii_case(word))
             && ends(&rest[length..]);
         self.at = if takes { self.at + word.len() } else { before };

@@ -292,12 +292,15 @@ impl Lookup<'_> {
     /// The documents with values at this path that are not in its column, if there are any.
     pub(super) fn odd(&self, path: &Path) -> tantivy::Result<Option<Box<dyn Query>>> {
         let name = path_name(path);
-        Ok((self.odd_count(path)? > 0).then(|| match path.is_decimal {
-            true => all_of(vec![
-                (Occur::Must, self.term(exists_term(&name))),
-                (Occur::MustNot, self.term(decimal_term(&name))),
-            ]),
-            false => self.term(odd_term(&name)),
+        Ok((self.odd_count(path)? > 0).then(|| {
+            if path.is_decimal {
+                all_of(vec![
+                    (Occur::Must, self.term(exists_term(&name))),
+                    (Occur::MustNot, self.term(decimal_term(&name))),
+                ])
+            } else {
+                self.term(odd_term(&name))
+            }
         }))
     }
 
@@ -454,7 +457,8 @@ mod tests {
     #[test]
     fn two_ranges_meet_where_both_hold() {
         let number = |number: f64| Edge::Number(number);
-        let (low, high) = (f64::NEG_INFINITY, f64::INFINITY);
+        let low = f64::NEG_INFINITY;
+        let high = f64::INFINITY;
         let below = |edge| range(Side::Below, &number(edge));
         let from = |edge| range(Side::AboveOrAt, &number(edge));
         let above = |edge| range(Side::Above, &number(edge));

@@ -78,10 +78,14 @@ pub(crate) struct Options {
 
 impl Default for Options {
     fn default() -> Self {
-        let (pause, pause_max) = (Duration::from_millis(200), Duration::from_secs(2));
+        let pause = Duration::from_millis(200);
+        let pause_max = Duration::from_secs(2);
         let unasked = Duration::from_secs(5);
-        let (batch_documents, batch_bytes) = (50_000, 64 * 1024 * 1024);
-        let (retry, finish_merges, nice) = (Duration::from_secs(1), false, 10);
+        let batch_documents = 50_000;
+        let batch_bytes = 64 * 1024 * 1024;
+        let retry = Duration::from_secs(1);
+        let finish_merges = false;
+        let nice = 10;
         Self { batch_documents, batch_bytes, pause, pause_max, unasked, retry, finish_merges, nice }
     }
 }
@@ -212,7 +216,8 @@ impl Feed {
     }
 
     fn log(&mut self, error: &FeedError) {
-        let (error, path) = (error.to_string(), self.state.path.display());
+        let error = error.to_string();
+        let path = self.state.path.display();
         if !self.logged.contains(&error) {
             tracing::error!(
                 target: LOG_TARGET, error, %path,
@@ -309,8 +314,10 @@ impl Feed {
 
     /// Adds each new block. The index has its own loop, because it also wakes for purges and for its delayed commits.
     fn follow(&mut self, opened: &mut Opened, writer: &mut Writer) -> Result<(), FeedError> {
-        let (mut tips, mut asked) = (self.store.tips(), self.state.asked.subscribe());
-        let (mut waiting, mut paths) = (self.state.waiting.subscribe(), Paths::new());
+        let mut tips = self.store.tips();
+        let mut asked = self.state.asked.subscribe();
+        let mut waiting = self.state.waiting.subscribe();
+        let mut paths = Paths::new();
         while *asked.borrow_and_update() == Asked::Follow {
             let tip = *tips.borrow_and_update();
             self.hide_until_backfilled(opened.watermark.height);
@@ -473,7 +480,8 @@ impl Feed {
         if height < self.goal {
             return;
         }
-        let (searcher, columns) = (opened.reader.searcher(), opened.columns.known());
+        let searcher = opened.reader.searcher();
+        let columns = opened.columns.known();
         self.state.findings.mark_repaired(IndexProblem::Unusable);
         *self.state.snapshot.write() = Some(Arc::new(Snapshot { searcher, columns, height }));
         self.state.heights.send_replace(height);

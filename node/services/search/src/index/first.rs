@@ -121,7 +121,8 @@ fn text_rank(texts: &StrColumn, text: &str) -> tantivy::Result<u64> {
         return Ok(2 * ordinal + 1);
     }
     // Binary search.
-    let (mut low, mut high) = (0, dictionary.num_terms() as u64);
+    let mut low = 0;
+    let mut high = dictionary.num_terms() as u64;
     let mut term = String::new();
     while low < high {
         let middle = low + (high - low) / 2;

@@ -172,7 +172,9 @@ impl Paths {
 impl PathNode {
     fn new(name: Name) -> Self {
         let (children, found, column) = Default::default();
-        let (exists, odd, decimal) = (exists_term(&name), odd_term(&name), decimal_term(&name));
+        let exists = exists_term(&name);
+        let odd = odd_term(&name);
+        let decimal = decimal_term(&name);
         Self { name, exists, odd, decimal, takes_column: true, children, found, column }
     }
 }

@@ -262,10 +262,8 @@ fn word_terms(value: &Value<'_>) -> String {
 
 /// The terms that all documents with a word of a search have.
 pub(super) fn search_terms(word: &str) -> Vec<String> {
-    let pairs: Vec<String> = match is_run(word) {
-        true => pairs(word).map(str::to_owned).collect(),
-        false => Vec::new(),
-    };
+    let pairs: Vec<String> =
+        if is_run(word) { pairs(word).map(str::to_owned).collect() } else { Vec::new() };
     if pairs.is_empty() { vec![word_term(word).into_owned()] } else { pairs }
 }
 

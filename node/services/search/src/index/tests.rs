@@ -323,7 +323,8 @@ proptest! {
         asked in vec(asked(), 30),
         words in vec(WORDS, 10),
     ) {
-        let (mut ledger, mut scratch) = (Ledger::new(), Scratch::absent());
+        let mut ledger = Ledger::new();
+        let mut scratch = Scratch::absent();
         let mut search = ledger.search(&scratch);
         for (before, steps) in &blocks {
             match before {
@@ -403,8 +404,9 @@ fn a_page_ends_early_rather_than_reading_all_outputs_of_an_owner() {
     let mut ledger = Ledger::new();
     let shares = vec![1; 30];
     for number in 0..20 {
-        let (data, metadata, shares) =
-            (format!("{{\"n\":{number}}}"), "null".to_owned(), shares.clone());
+        let data = format!("{{\"n\":{number}}}");
+        let metadata = "null".to_owned();
+        let shares = shares.clone();
         ledger.commit(&[Step::Create { issuer: 1, data, metadata, shares }]);
     }
     let scratch = Scratch::absent();
@@ -430,7 +432,8 @@ fn a_page_of_a_long_list_reads_as_much_as_one_of_a_short_list() {
         (0..transfers).for_each(|_| ledger.commit(std::slice::from_ref(&transfer)));
         let scratch = Scratch::absent();
         let search = ledger.search(&scratch);
-        let (owner, asset) = (Some(key(1).public()), Some(ledger.assets[0]));
+        let owner = Some(key(1).public());
+        let asset = Some(ledger.assets[0]);
         [(owner, None), (None, asset), (owner, asset)].map(|(owner, asset)| {
             let first = Selection { rows: Rows::Outputs, owner, asset, most: 5, ..everything() };
             let after = search.select(&first).unwrap().found.next;
@@ -601,7 +604,8 @@ fn an_index_that_cannot_be_used_is_made_again() {
 
 #[test]
 fn one_changed_byte_anywhere_in_an_index_is_found() {
-    let (ledger, scratch) = (numbers(12), Scratch::absent());
+    let ledger = numbers(12);
+    let scratch = Scratch::absent();
     assert_whole(&ledger, &ledger.search(&scratch));
     let note = scratch.0.join("README");
     fs::write(&note, b"of somebody else").unwrap();
@@ -623,7 +627,8 @@ fn one_changed_byte_anywhere_in_an_index_is_found() {
 #[test]
 fn an_index_that_a_search_cannot_read_is_made_again() {
     // So few commits start no merge, which would delete files meanwhile.
-    let (ledger, scratch) = (numbers(3), Scratch::absent());
+    let ledger = numbers(3);
+    let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     assert_whole(&ledger, &search);
     let before = files(&scratch);
@@ -646,8 +651,10 @@ fn an_index_that_a_search_cannot_read_is_made_again() {
 
 #[test]
 fn a_merge_does_not_hide_a_damaged_file() {
-    let (mut ledger, scratch) = (numbers(1), Scratch::absent());
-    let (store, metrics) = (Arc::clone(&ledger.store), Arc::<Metrics>::default());
+    let mut ledger = numbers(1);
+    let scratch = Scratch::absent();
+    let store = Arc::clone(&ledger.store);
+    let metrics = Arc::<Metrics>::default();
     let index =
         Index::open(&scratch.0, store.clone(), Arc::clone(&metrics), SWIFT, Findings::ignored());
     let search = Search { store, index: Some(index.unwrap()), off: None };
@@ -667,7 +674,8 @@ fn a_merge_does_not_hide_a_damaged_file() {
 
 #[test]
 fn an_index_that_is_removed_while_it_is_written_is_made_again() {
-    let (mut ledger, scratch) = (numbers(3), Scratch::absent());
+    let mut ledger = numbers(3);
+    let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     assert_whole(&ledger, &search);
     fs::remove_dir_all(&scratch.0).unwrap();
@@ -677,13 +685,16 @@ fn an_index_that_is_removed_while_it_is_written_is_made_again() {
 
 #[test]
 fn the_index_waits_at_a_damaged_block_until_it_is_repaired() {
-    let (data, scratch) = (Scratch::absent(), Scratch::absent());
+    let data = Scratch::absent();
+    let scratch = Scratch::absent();
     let federation = Federation::new(4);
     let genesis = Arc::clone(&federation.genesis);
     let open = || -> Arc<dyn Store> {
         Arc::new(Embedded::open(&data.0, Arc::clone(&genesis), DamagedBlocks::Fetch).unwrap())
     };
-    let (store, unspent, assets) = (open(), Vec::new(), Vec::new());
+    let store = open();
+    let unspent = Vec::new();
+    let assets = Vec::new();
     let mut ledger = Ledger { federation, store, unspent, assets };
     (0..6).for_each(|number| ledger.commit(&[numbered(number)]));
     let block = ledger.store.block(Height(4)).unwrap().unwrap();
@@ -711,12 +722,15 @@ fn the_index_waits_at_a_damaged_block_until_it_is_repaired() {
 
 #[test]
 fn no_search_is_answered_while_the_blocks_before_a_snapshot_are_absent() {
-    let (directories, federation) = ([(); 3].map(|()| Scratch::absent()), Federation::new(4));
+    let directories = [(); 3].map(|()| Scratch::absent());
+    let federation = Federation::new(4);
     let [source, joined] = [0, 1].map(|at| {
         let genesis = Arc::clone(&federation.genesis);
         Arc::new(Embedded::open(&directories[at].0, genesis, DamagedBlocks::Fetch).unwrap())
     });
-    let (store, unspent, assets) = (source.clone(), Vec::new(), Vec::new());
+    let store = source.clone();
+    let unspent = Vec::new();
+    let assets = Vec::new();
     let mut ledger = Ledger { federation, store, unspent, assets };
     (0..3).for_each(|number| ledger.commit(&[numbered(number)]));
     ledger.store = joined.clone();
@@ -757,7 +771,8 @@ fn an_index_of_another_chain_or_history_is_made_again() {
 
 #[test]
 fn commits_do_not_wait_for_the_index() {
-    let (mut ledger, scratch) = (Ledger::new(), Scratch::absent());
+    let mut ledger = Ledger::new();
+    let scratch = Scratch::absent();
     // An index that would make nothing searchable for an hour.
     let hour = Duration::from_secs(3600);
     let options = Options { pause: hour, unasked: hour, ..Options::default() };
@@ -775,7 +790,8 @@ fn commits_do_not_wait_for_the_index() {
 
 #[test]
 fn what_was_read_is_shown_when_somebody_waits_for_it() {
-    let (mut ledger, scratch) = (Ledger::new(), Scratch::absent());
+    let mut ledger = Ledger::new();
+    let scratch = Scratch::absent();
     let options = Options { unasked: Duration::from_secs(3600), ..Options::default() };
     let search = ledger.search_with(&scratch, options);
     wait(&search, Height(0));

@@ -49,8 +49,11 @@ pub(super) struct Watermark {
 
 impl Watermark {
     fn nothing(chain: ChainId) -> Self {
-        let (height, block) = (Height(0), BlockId(chain.0));
-        let (columns, documents, checksum) = (Vec::new(), Some(0), None);
+        let height = Height(0);
+        let block = BlockId(chain.0);
+        let columns = Vec::new();
+        let documents = Some(0);
+        let checksum = None;
         Self { layout: LAYOUT, chain, height, block, columns, documents, checksum }
     }
 
@@ -62,8 +65,8 @@ impl Watermark {
         columns: &Columns,
         documents: usize,
     ) -> Self {
-        let (columns, documents) =
-            (columns.write(), self.documents.map(|before| before + documents as u64));
+        let columns = columns.write();
+        let documents = self.documents.map(|before| before + documents as u64);
         Self { height, block, columns, documents, ..*self }
     }
 
@@ -113,7 +116,8 @@ pub(super) struct Listed {
 }
 
 fn unusable(path: &Path, why: &dyn ToString) -> Unopened {
-    let (path, mut why) = (path.to_owned(), why.to_string());
+    let path = path.to_owned();
+    let mut why = why.to_string();
     // Some errors contain everything that was read.
     why.truncate(why.floor_char_boundary(WHY_BYTES_MAX));
     Unopened::Unusable { path, why }
@@ -253,7 +257,8 @@ impl Opened {
     pub(super) fn make(path: &Path, fields: &Fields, chain: ChainId) -> tantivy::Result<Self> {
         clear(path)?;
         let index = Index::create_in_dir(path, fields.schema.clone())?;
-        let (watermark, columns) = (Watermark::nothing(chain), Columns::default());
+        let watermark = Watermark::nothing(chain);
+        let columns = Columns::default();
         Ok(Self { reader: reader(&index)?, index, watermark, columns })
     }
 }
@@ -277,7 +282,9 @@ fn is_whole(file: &File, goes_on: &dyn Fn() -> bool) -> io::Result<bool> {
     let mut footer = vec![0; length as usize];
     file.read_exact_at(&mut footer, end)?;
     let footer: Footer = serde_json::from_slice(&footer)?;
-    let (mut hasher, mut at, mut piece) = (crc32fast::Hasher::new(), 0, vec![0; CHECKED_BYTES]);
+    let mut hasher = crc32fast::Hasher::new();
+    let mut at = 0;
+    let mut piece = vec![0; CHECKED_BYTES];
     while at < end {
         if !goes_on() {
             return Ok(false);

@@ -51,7 +51,8 @@ pub struct AbandonedErasure {
 impl Blocks<'_> {
     /// Reads the later blocks of the backup. A damaged file is no error, because it may be why they are left out.
     pub fn abandoned(&self, monitor: &dyn Monitor) -> Result<Abandoned, Error> {
-        let (place, manifest) = (self.backup.place(), self.backup.manifest());
+        let place = self.backup.place();
+        let manifest = self.backup.manifest();
         let chain = CertifiedChain::founded((**self.trusted.genesis()).clone());
         let blocks = manifest.height - self.height;
         let mut abandoned = Abandoned { blocks, unread: blocks, ..Abandoned::default() };

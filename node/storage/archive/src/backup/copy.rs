@@ -87,7 +87,8 @@ impl Blocks<'_> {
         monitor: &dyn Monitor,
         mut send: impl FnMut(Height, &[&[u8]]) -> Result<(), CallerError>,
     ) -> Result<Copied, Error> {
-        let (mut elections, mut uncopyable) = (0, Uncopyable::default());
+        let mut elections = 0;
+        let mut uncopyable = Uncopyable::default();
         let scratch = self.scratch.as_deref();
         let audit = visit(&mut self.reader, (&self.trusted, scratch), monitor, |block| {
             let mut transactions = Vec::new();

@@ -260,7 +260,8 @@ impl Writer<'_, '_> {
                 Err(error) => error.into_damage().and_then(|_| place.put(&file.name, &packed))?,
             }
         }
-        let (after, earlier) = (before.after_file(place, &file)?, self.manifest.clone());
+        let after = before.after_file(place, &file)?;
+        let earlier = self.manifest.clone();
         after.record(&mut self.manifest);
         if !after.is_certified() {
             self.manifest.unchecked_from.get_or_insert(file.first);

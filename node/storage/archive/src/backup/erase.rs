@@ -207,7 +207,8 @@ impl Writer<'_, '_> {
     /// Takes any validator's body of each block with a false mark, if that has none. Returns whether it took one.
     fn mend_marks(&self, file: &BlocksFile, blocks: &mut [Block], erasures: &Erasures) -> bool {
         let is_sound = |block: &Block| erasures.false_marks(block).next().is_none();
-        let (mut copies, mut is_mended) = (self.upstream.copies_of(file), false);
+        let mut copies = self.upstream.copies_of(file);
+        let mut is_mended = false;
         // The caller reports the marks that are left.
         while !blocks.iter().all(is_sound)
             && let Some(records) = copies.next()

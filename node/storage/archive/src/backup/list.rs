@@ -19,7 +19,8 @@ pub struct Listing {
 pub fn list(place: &Place) -> Result<Listing, Error> {
     loop {
         let read = ManifestFile::read(place)?.existing()?;
-        let (findings, mut manifest) = (Findings { place, read: &read }, read.clone());
+        let findings = Findings { place, read: &read };
+        let mut manifest = read.clone();
         let seen = mark_visible(place, &mut manifest)?;
         if !seen.is_empty() {
             if findings.is_outdated() {

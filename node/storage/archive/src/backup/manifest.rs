@@ -131,7 +131,8 @@ impl BlocksFile {
     /// The file with this name, without its hash.
     pub(super) fn named(name: &str, bytes: u64) -> Option<Self> {
         let mut parts = name.strip_prefix(BLOCKS)?.strip_prefix('/')?.split('-');
-        let (first, last) = (parts.next()?.parse().ok()?, parts.next()?.parse().ok()?);
+        let first = parts.next()?.parse().ok()?;
+        let last = parts.next()?.parse().ok()?;
         let file = Self { name: name.to_owned(), first, last, bytes, sha256: String::new() };
         (file.has_valid_name() && (1..=last).contains(&first)).then_some(file)
     }
@@ -236,7 +237,8 @@ impl Manifest {
 
     /// Fails unless the backup is of the chain of a genesis.
     pub(super) fn check_chain(&self, genesis: &Genesis, place: &Place) -> Result<(), Error> {
-        let (own, other) = (&self.chain_id, genesis.chain());
+        let own = &self.chain_id;
+        let other = genesis.chain();
         if *own == other.to_string() {
             return Ok(());
         }

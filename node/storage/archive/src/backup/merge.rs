@@ -166,7 +166,9 @@ mod tests {
     fn a_year_of_hourly_runs_leaves_few_files_and_writes_each_block_a_few_times() {
         // The bytes of a run; the most files; how often a byte is written again.
         for (bytes, files_max, times_max) in [(500, 40, 6), (50_000, 140, 3), (5 << 20, 8760, 0)] {
-            let (mut files, mut done, mut written) = (Vec::new(), 0, 0);
+            let mut files = Vec::new();
+            let mut done = 0;
+            let mut written = 0;
             for _ in 0..8760 {
                 files.push(file(bytes));
                 written += run(&mut files, &mut done);
@@ -179,7 +181,8 @@ mod tests {
     #[test]
     fn the_files_of_an_earlier_version_are_merged_in_ten_runs() {
         for (bytes, files_max) in [(500, 30), (50_000, 130)] {
-            let (mut files, mut done) = (vec![file(bytes); 8763], 0);
+            let mut files = vec![file(bytes); 8763];
+            let mut done = 0;
             (0..10).for_each(|_| _ = run(&mut files, &mut done));
             assert!(files.len() <= files_max, "{bytes}: {}", files.len());
         }

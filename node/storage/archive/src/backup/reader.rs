@@ -29,7 +29,8 @@ pub(super) fn height_before(place: &Place, manifest: &Manifest, ms: u64) -> Resu
     let time = |(chain, _): (&[u8], &[u8])| block::front(chain).map_or(0, |header| header.time_ms);
     let read = |file| content(place, file);
     // The last file that begins before it.
-    let (mut low, mut high) = (0, files.len());
+    let mut low = 0;
+    let mut high = files.len();
     while high - low > 1 {
         let middle = low + (high - low) / 2;
         let is_before = pairs(&read(&files[middle])?).next().is_some_and(|it| time(it) < ms);
@@ -83,7 +84,9 @@ pub(super) fn stream(
 
 /// The offset after each block with its certificate, and the hash of [`summary`].
 fn scan(mut records: impl Read) -> io::Result<(Vec<u64>, String)> {
-    let (mut ends, mut hash, mut pair) = (Vec::new(), Sha256::new(), Vec::new());
+    let mut ends = Vec::new();
+    let mut hash = Sha256::new();
+    let mut pair = Vec::new();
     loop {
         pair.clear();
         for _ in 0..2 {
@@ -106,7 +109,8 @@ pub(super) fn unpack(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error>
     let BlocksFile { name, first, last, .. } = file;
     let fail = |defect| damaged(place, file, defect);
     let packed = place.get(name)?.ok_or_else(|| fail(Defect::Missing))?.content;
-    let (mut records, mut rest) = (Vec::new(), &*packed);
+    let mut records = Vec::new();
+    let mut rest = &*packed;
     let unpacked = GzDecoder::new(&mut rest).take(FILE_BYTES_MAX).read_to_end(&mut records);
     unpacked.map_err(|error| fail(Defect::Compression(error)))?;
     let used: usize = pairs(&records).map(|it| 8 + it.0.len() + it.1.len()).sum();
@@ -119,7 +123,8 @@ pub(super) fn unpack(place: &Place, file: &BlocksFile) -> Result<Vec<u8>, Error>
 
 /// The number of blocks, and their hash without certificates.
 pub(super) fn summary(records: &[u8]) -> (u64, String) {
-    let (mut count, mut hash) = (0, Sha256::new());
+    let mut count = 0;
+    let mut hash = Sha256::new();
     for (chain, _) in pairs(records) {
         hash.update(chain);
         count += 1;

@@ -54,7 +54,8 @@ impl<'a> Rebuild<'a> {
         // Without a block that follows the genesis, nothing shows which of the two is the wrong one.
         let chain = self.fields["chain_id"].as_str().filter(|_| survey.manifest.height == 0);
         if let Some(listed) = chain.filter(|it| *it != genesis.chain().to_string()) {
-            let (found, expected) = (listed.to_owned(), genesis.chain());
+            let found = listed.to_owned();
+            let expected = genesis.chain();
             return Err(place.fail(MANIFEST, FileFault::NotOfGenesis { found, expected }));
         }
         survey.left_out.iter().for_each(|file| place.notify(Notice::LeftOut(file)));
@@ -71,7 +72,8 @@ impl<'a> Rebuild<'a> {
 
     /// Fails if there is a sign that the backup should end at another block.
     fn check_end(&self, survey: &Survey, to_height: Option<u64>) -> Result<(), Error> {
-        let (height, listed) = (survey.manifest.height, self.fields["height"].as_u64());
+        let height = survey.manifest.height;
+        let listed = self.fields["height"].as_u64();
         let is_later =
             |it: &LeftOut| it.file.last > height && !matches!(it.reason, Exclusion::Deleted);
         let doubt = match to_height {
@@ -100,7 +102,8 @@ fn genesis(place: &Place, given: Option<&Genesis>) -> Result<(Genesis, bool), Er
         stored.and_then(|it| Genesis::from_json(&String::from_utf8_lossy(&it.content)).ok());
     match (stored, given) {
         (Some(stored), Some(given)) if stored.chain() != given.chain() => {
-            let (found, expected) = (stored.chain(), given.chain());
+            let found = stored.chain();
+            let expected = given.chain();
             Err(place.fail(GENESIS, FileFault::NotGivenGenesis { found, expected }))
         }
         (Some(stored), _) => Ok((stored, true)),

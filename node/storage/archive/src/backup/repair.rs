@@ -79,7 +79,8 @@ impl<'a> Writer<'a, '_> {
 
     /// The chain after the certified blocks.
     fn resume(&mut self) -> Result<CertifiedChain, Error> {
-        let (place, genesis) = (self.place, &self.upstream.genesis);
+        let place = self.place;
+        let genesis = &self.upstream.genesis;
         CertifiedChain::resume(place, &self.manifest, genesis.clone()).or_else(|error| {
             self.manifest.mark_damaged(&error.into_damage()?.file);
             CertifiedChain::resume(place, &self.manifest, genesis.clone())
@@ -105,7 +106,8 @@ impl<'a> Writer<'a, '_> {
         before: &CertifiedChain,
         unlisted: &OnceCell<Spare<'a>>,
     ) -> Result<Result<CertifiedChain, Gap>, Error> {
-        let (place, file) = (self.place, self.manifest.files[at].clone());
+        let place = self.place;
+        let file = self.manifest.files[at].clone();
         let damage = match before.after_file(place, &file) {
             Ok(after) => {
                 after.record(&mut self.manifest);

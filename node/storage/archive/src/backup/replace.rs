@@ -15,7 +15,8 @@ use crate::{Error, error::Defect};
 impl Writer<'_, '_> {
     /// Puts these records in the place of the file at an index.
     pub(super) fn replace(&mut self, at: usize, records: &[u8]) -> Result<(), Error> {
-        let (place, old) = (self.place, self.manifest.files[at].clone());
+        let place = self.place;
+        let old = self.manifest.files[at].clone();
         let mut manifest = self.manifest.clone();
         manifest.mark_erasures();
         manifest.supersede(&old.name, place.version(&old.name)?);

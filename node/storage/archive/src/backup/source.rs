@@ -78,7 +78,8 @@ impl Backup {
         let genesis = genesis.map_err(|error| self.diagnose(error, None))?;
         let found = &self.manifest.chain_id;
         if let Some(expected) = chain.filter(|it| !it.eq_ignore_ascii_case(found)) {
-            let (found, expected) = (found.clone(), expected.to_owned());
+            let found = found.clone();
+            let expected = expected.to_owned();
             return Err(self.place.fail(GENESIS, FileFault::NotOfNamedChain { found, expected }));
         }
         Ok(Trusted::of(Arc::new(genesis)))

@@ -191,7 +191,8 @@ impl World {
 
     /// A backup as an earlier version wrote it, with one file for each block.
     fn back_up_unmerged(&self, name: &str) {
-        let (place, genesis) = (self.place(name), &self.federation.genesis);
+        let place = self.place(name);
+        let genesis = &self.federation.genesis;
         for height in 1..=self.height() {
             let records = self.records(height as usize, 1);
             write_file(&place, &Manifest::new(genesis), height, &records).unwrap();
@@ -400,7 +401,8 @@ fn an_older_manifest_is_continued_with_the_files_that_it_lacks() {
 
 #[test]
 fn unlisted_files_of_another_branch_do_not_continue_a_backup() {
-    let (world, abandoned) = (World::new(), World::new());
+    let world = World::new();
+    let abandoned = World::new();
     for chain in [&world, &abandoned] {
         chain.write_many(2);
         chain.back_up("a");
@@ -511,7 +513,8 @@ fn an_incremental_verification_does_not_clear_a_block_that_a_full_one_has_refuse
 #[test]
 fn an_incremental_verification_accepts_no_mark_without_its_erasure() {
     let (world, assets) = World::with_verified_files(3);
-    let (place, mut manifest) = (world.place("a"), world.manifest("a"));
+    let place = world.place("a");
+    let mut manifest = world.manifest("a");
     let mark = Mark { erasure: assets[2].id, height: Height(3), time_ms: 3000 };
     world.blocks.borrow_mut()[0].erase(0, mark).unwrap();
     manifest.files[0] = write_file(&place, &manifest, 1, &world.records(1, 1)).unwrap();
@@ -641,7 +644,8 @@ fn a_run_that_stops_or_loses_in_a_merge_leaves_no_copy_of_erased_data() {
     let assets = world.write_many(40);
     world.back_up_unmerged("a");
     cairn_testing::copy_all(&world.path("a"), &world.path("before"));
-    let (before, merged) = (world.manifest("a"), world.back_up("a"));
+    let before = world.manifest("a");
+    let merged = world.back_up("a");
     world.erase(&assets[2]);
     // The merged files are written and not listed; the small ones are not listed and still there.
     world.copy_files("a", "before", &merged.files);
@@ -661,7 +665,8 @@ fn a_merged_file_that_cannot_be_removed_is_named_once_it_has_erased_data() {
     let locked = world.manifest("a").files[2].name.clone();
     let path = world.path("a").join(&locked);
     // A folder cannot be removed as a file.
-    let (mut manifest, place) = (world.back_up("a"), world.place("a"));
+    let mut manifest = world.back_up("a");
+    let place = world.place("a");
     fs::create_dir(&path).unwrap();
     manifest.retire(&locked, None);
     ManifestFile::read(&place).unwrap().replace(&manifest).unwrap();
@@ -754,7 +759,8 @@ fn a_node_reads_the_manifest_only_when_it_has_changed() {
     let world = World::new();
     world.write_many(40);
     world.back_up_unmerged("a");
-    let (place, mut inspection) = (world.place("a"), Inspection::default());
+    let place = world.place("a");
+    let mut inspection = Inspection::default();
     let manifest = inspection.list(&place).unwrap();
     let first = place.traffic();
     assert!(Arc::ptr_eq(&manifest, &inspection.list(&place).unwrap()));

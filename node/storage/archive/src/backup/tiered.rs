@@ -246,7 +246,8 @@ impl TieredStore {
 
     /// The open election at a place, from the node's own copy, so that a vote in it does not wait for the backup.
     fn open_election(&self, place: Place) -> Option<Arc<[u8]>> {
-        let (history, wanted) = ((self.history)()?, Some(Located::Committed(place)));
+        let history = (self.history)()?;
+        let wanted = Some(Located::Committed(place));
         let is_there = |id| self.store.locate(&id).is_ok_and(|found| found == wanted);
         let is_open = history.tip().record().elections().iter().any(|it| is_there(it.id));
         let mut copy = is_open.then(|| history.copy(place.height)).flatten()?;
@@ -340,7 +341,8 @@ impl TieredStore {
 
     /// Adds the erasures of the blocks that were committed since the last [`Self::fill`].
     fn catch_up(&self) -> Result<(), Fault> {
-        let (watch, tip) = (Stopwatch::start(), self.store.tip().0.height);
+        let watch = Stopwatch::start();
+        let tip = self.store.tip().0.height;
         loop {
             let next = self.erasures.read_to().next();
             if next > tip {

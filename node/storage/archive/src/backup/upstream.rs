@@ -63,7 +63,8 @@ impl<'a> Upstream<'a> {
     /// Chooses the validator with the most blocks: one that is cut off answers, too. All must be of one chain.
     /// `rate` limits the reading, in megabytes a second.
     pub fn choose(ports: Vec<AdminPort<'a>>, rate: Option<u64>) -> Result<Self, Error> {
-        let (mut found, mut failed) = (Vec::new(), Vec::new());
+        let mut found = Vec::new();
+        let mut failed = Vec::new();
         for port in ports {
             match Self::open(port, rate) {
                 Ok(opened) => found.push(opened),
@@ -125,7 +126,8 @@ impl<'a> Upstream<'a> {
         place: &Place,
         chain: &CertifiedChain,
     ) -> Result<(), Error> {
-        let (last, mut asked) = (chain.height(), 0);
+        let last = chain.height();
+        let mut asked = 0;
         let Some(id) = chain.block().filter(|_| last > 0) else { return Ok(()) };
         let fault = loop {
             // A validator may have pruned every block of the backup.

@@ -19,8 +19,10 @@ impl<'a> Blocks<'a> {
     /// Verifies every certificate, signature and rule, and the claims of the manifest.
     pub fn verify(&mut self, monitor: &dyn Monitor) -> Result<Verified<'a>, Error> {
         let backup = self.backup;
-        let (place, manifest) = (backup.place(), backup.manifest());
-        let (mut last, mut changes) = (None, Vec::new());
+        let place = backup.place();
+        let manifest = backup.manifest();
+        let mut last = None;
+        let mut changes = Vec::new();
         let scratch = self.scratch.as_deref();
         let audit = visit(&mut self.reader, (&self.trusted, scratch), monitor, |block| {
             let header = &block.header;

@@ -63,7 +63,8 @@ impl<'a> Export<'a> {
     /// Writes `out` and the file of its certificates, which must not exist. A failed export leaves no files.
     pub fn to_files(&self, out: &Path, monitor: &dyn Monitor) -> Result<Exported, Error> {
         let proof = certificates_of(out);
-        let (chain_draft, proof_draft) = (DraftFile::new(out)?, DraftFile::new(&proof)?);
+        let chain_draft = DraftFile::new(out)?;
+        let proof_draft = DraftFile::new(&proof)?;
         let fail = |error| Error::unwritable(out, error);
         let mut chain = RecordWriter::apart(&chain_draft.file, self.genesis).map_err(fail)?;
         let mut certificates =
@@ -87,8 +88,9 @@ impl<'a> Export<'a> {
 
     /// Reads all erasures, which the validator may not have carried out yet, and checks the marks.
     fn erasures(&self, monitor: &dyn Monitor) -> Result<ErasureSet, Error> {
-        let (mut erasures, mut claims, mut next) =
-            (ErasureSet::default(), Claims::default(), Height(1));
+        let mut erasures = ErasureSet::default();
+        let mut claims = Claims::default();
+        let mut next = Height(1);
         while let Some(block) = self.store.block(next)? {
             check_interrupt(monitor)?;
             claims.note(&block).map_err(Error::StoredMark)?;
@@ -105,7 +107,9 @@ impl<'a> Export<'a> {
         monitor: &dyn Monitor,
         mut take: impl FnMut(&[u8], &[u8]) -> Result<(), Error>,
     ) -> Result<(Height, u64), Error> {
-        let (mut last, mut transactions, total) = (Height(0), 0, self.store.tip().0.height.0);
+        let mut last = Height(0);
+        let mut transactions = 0;
+        let total = self.store.tip().0.height.0;
         let erasures = self.erasures(monitor)?;
         while let Some(block) = self.store.block(last.next())? {
             check_interrupt(monitor)?;

@@ -40,7 +40,8 @@ impl LedgerReader {
         if head(&mut certificates, &proof, genesis)? {
             return Err(Error::ledger(&proof, LedgerFault::NoCertificates(name)));
         }
-        let (chain, certificates) = (Box::new(chain), Box::new(certificates));
+        let chain = Box::new(chain);
+        let certificates = Box::new(certificates);
         Ok(Self { name, chain, certificates: Some(certificates), bytes: 0, size: Some(size) })
     }
 
@@ -119,7 +120,8 @@ fn open(path: &Path) -> Result<(BufReader<File>, u64), Error> {
 /// Reads the header. Returns whether it is that of a stream.
 fn head(reader: &mut impl Read, name: &str, genesis: &Genesis) -> Result<bool, Error> {
     let fail = |fault| Error::ledger(name, fault);
-    let (mut magic, mut chain) = ([0; APART.len()], [0; 32]);
+    let mut magic = [0; APART.len()];
+    let mut chain = [0; 32];
     let read = reader.read_exact(&mut magic).and_then(|()| reader.read_exact(&mut chain));
     read.map_err(|_| fail(LedgerFault::NoHeader))?;
     if magic != *APART && magic != *STREAM {

@@ -29,7 +29,8 @@ fn names(scratch: &Scratch) -> Vec<String> {
 fn chain() -> (Federation, MemoryStore) {
     let federation = Federation::new(1);
     let store = MemoryStore::new(&federation.genesis);
-    let (alice, bob) = (key(1), key(2));
+    let alice = key(1);
+    let bob = key(2);
     let asset = create(&alice, "a", &[(&[alice.public()], 1)]);
     federation.commit(&store, std::slice::from_ref(&asset.bytes));
     let spends = [(&alice, asset.output(0))];
@@ -87,8 +88,10 @@ fn an_exported_ledger_is_imported_byte_for_byte() {
 
 #[test]
 fn a_state_on_disk_gives_the_outcomes_of_one_in_memory() {
-    let (scratch, federation) = (Scratch::new("spilled"), Federation::newest(1));
-    let (store, alice) = (MemoryStore::new(&federation.genesis), key(1));
+    let scratch = Scratch::new("spilled");
+    let federation = Federation::newest(1);
+    let store = MemoryStore::new(&federation.genesis);
+    let alice = key(1);
     let terms = TermsScenario::new(federation.genesis.chain(), vec![federation.member(0)]);
     // The first block has several shares. A duplicate and a double spend follow it.
     let assets: Vec<_> =
@@ -179,7 +182,8 @@ fn a_rejected_ledger_leaves_no_files_and_names_the_height() {
 
 /// The end of each block's record in a stream, after the header.
 fn ends(stream: &[u8]) -> Vec<usize> {
-    let (mut at, mut ends) = (22 + 32, Vec::new());
+    let mut at = 22 + 32;
+    let mut ends = Vec::new();
     loop {
         for _ in 0..2 {
             let length = u32::from_be_bytes(stream[at..at + 4].try_into().unwrap()) as usize;
@@ -226,7 +230,8 @@ fn a_truncated_or_changed_stream_is_rejected_with_the_height() {
     refused(&longer, stream.len(), "longer");
     // Complete blocks in the wrong order.
     let block = |at: usize| &stream[if at == 0 { 54 } else { ends[at - 1] }..ends[at]];
-    let (head, tail) = (&stream[..54], &stream[ends[2]..]);
+    let head = &stream[..54];
+    let tail = &stream[ends[2]..];
     for (order, fault) in
         [(&[0, 2][..], ends[0]), (&[0, 0, 1, 2], ends[0]), (&[1, 2], 54), (&[0, 1], ends[1])]
     {
@@ -265,12 +270,13 @@ fn two_files_must_belong_together() {
 fn a_checkpoint_with_other_validators_is_refused_as_a_validator_refuses_it() {
     let scratch = Scratch::new("checkpoint");
     let (federation, store) = chain();
-    let (out, genesis) = (scratch.0.join("ledger"), &federation.genesis);
+    let out = scratch.0.join("ledger");
+    let genesis = &federation.genesis;
     blocks(&store, &federation).to_files(&out, &Unattended).unwrap();
     let block = store.header(Height(2)).unwrap().unwrap().reference();
     for (power, is_trusted) in [(1, true), (2, false)] {
-        let (mut trust, mut named) =
-            (Trust::of(Arc::clone(genesis)), genesis.validators().to_vec());
+        let mut trust = Trust::of(Arc::clone(genesis));
+        let mut named = genesis.validators().to_vec();
         named[0].power = power;
         let validators = Arc::new(genesis.set().with(named).unwrap());
         trust.set_checkpoint(Checkpoint { block, validators }).unwrap();

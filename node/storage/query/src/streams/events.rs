@@ -132,7 +132,8 @@ impl TransactionFields {
         change.edited_by = editor;
         let change = (committed && change != RegisterChange::default()).then(|| Box::new(change));
         let class_about = change.as_ref().and_then(|it| Some(it.freeze.as_ref()?.class.clone()));
-        let (owners, action) = (owners(&read, change.as_deref()), Action::of(&terms));
+        let owners = owners(&read, change.as_deref());
+        let action = Action::of(&terms);
         let mut fields = Self {
             id,
             asset,

@@ -71,8 +71,11 @@ fn given(asset: &Signed, to: u32) -> Signed {
 /// Stores three blocks: two assets; two transfers of one of them, of which one is refused, and a
 /// malformed transaction; one more asset.
 fn store_blocks(chain: &Chain) -> [Signed; 5] {
-    let (a, b, c) = (asset("a"), asset("b"), asset("c"));
-    let (moved, again) = (given(&a, 2), given(&a, 3));
+    let a = asset("a");
+    let b = asset("b");
+    let c = asset("c");
+    let moved = given(&a, 2);
+    let again = given(&a, 3);
     let nonsense = Signed { id: TransactionId::default(), bytes: Arc::from(&b"{\"id\": 7"[..]) };
     chain.commit(&[&a, &b]);
     chain.commit(&[&moved, &again, &nonsense]);
@@ -194,7 +197,8 @@ async fn portions_are_limited_and_consecutive() {
     let many: Vec<_> = (0..400).map(|number| asset(&number.to_string())).collect();
     chain.commit(&many.iter().collect::<Vec<_>>());
     let mut event_stream = chain.follow(StreamPosition::of(Height(0)), &Filter::default());
-    let (mut lines, mut portions) = (Vec::new(), 0);
+    let mut lines = Vec::new();
+    let mut portions = 0;
     while let StreamUpdate::Events(portion) = event_stream.next_update().await.unwrap() {
         assert!(portion.lines().len() <= PORTION_BYTES + 1024, "{}", portion.lines().len());
         lines.extend_from_slice(&portion.lines());
@@ -233,7 +237,8 @@ async fn a_block_is_read_once_for_all_streams() {
 async fn the_number_of_streams_is_limited() {
     let chain = Chain::with(StreamLimits { streams: 2, ..StreamLimits::default() });
     let follow = || chain.streams.follow(StreamKind::V1, None, Filter::committed());
-    let (first, second) = (follow().unwrap(), follow().unwrap());
+    let first = follow().unwrap();
+    let second = follow().unwrap();
     assert!(follow().is_none());
     let open = chain.streams.metrics.streams.with_label_values(&["v1"]);
     assert_eq!(open.get(), 2);
@@ -328,7 +333,8 @@ proptest! {
 
 #[test]
 fn filters_select_acts_freezes_and_handovers_by_what_they_name() {
-    let (id, named) = (TransactionId([9; 32]), key(2).public());
+    let id = TransactionId([9; 32]);
+    let named = key(2).public();
     let filters = [
         Filter { owners: vec![named], ..Filter::default() },
         Filter { assets: vec![id], ..Filter::default() },

@@ -54,7 +54,8 @@ impl Copier<'_> {
 
     /// Copies the next blocks. Returns whether the copy has all that the source had before this call.
     pub(crate) fn advance(&self) -> Result<bool, Setback> {
-        let ((tip, state), pruned_to) = (self.source.tip(), self.source.pruned_to());
+        let (tip, state) = self.source.tip();
+        let pruned_to = self.source.pruned_to();
         let copied = self.copy.tip().0.height;
         if pruned_to > Height(0) && copied == Height(0) {
             return self.install_snapshot().map(|()| false);
@@ -96,9 +97,11 @@ impl Copier<'_> {
 
     fn install_snapshot(&self) -> Result<(), Setback> {
         let (tip, _) = self.source.tip();
-        let (height, state_root) = (tip.height, tip.state_root);
+        let height = tip.height;
+        let state_root = tip.state_root;
         self.source.block_tree().catch_up(self.source).map_err(wait)?;
-        let (last, mut failure) = (self.block(height)?, None);
+        let last = self.block(height)?;
+        let mut failure = None;
         let installed = {
             let parts = snapshot_parts(snapshots(self.source), height);
             let mut parts = parts.map_while(|it| it.map_err(|error| failure = Some(error)).ok());
@@ -112,7 +115,8 @@ impl Copier<'_> {
 
     /// The first blocks of a range, for one step.
     fn blocks(&self, first: Height, last: Height) -> Result<Vec<Arc<Block>>, Setback> {
-        let (mut blocks, mut bytes) = (Vec::new(), 0);
+        let mut blocks = Vec::new();
+        let mut bytes = 0;
         for height in (first.0..=last.0).take(STEP_BLOCKS) {
             let block = self.block(Height(height))?;
             bytes += block.body.iter().map(|it| it.len()).sum::<usize>();

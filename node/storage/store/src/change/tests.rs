@@ -59,7 +59,8 @@ impl Node {
     }
 
     fn start(&self, wanted: StoreKind) -> ChangingStore {
-        let (directory, backends) = (self.folders.0.clone(), Box::new(self.folders.clone()));
+        let directory = self.folders.0.clone();
+        let backends = Box::new(self.folders.clone());
         let record =
             Record::read(&directory, if backends.exists(NEW) { NEW } else { OLD }).unwrap();
         let active = backends.open(record.active).unwrap();
@@ -136,8 +137,8 @@ fn erasures_reach_the_copy_and_pruning_waits_for_it() {
     let store = node.start(NEW);
     (0..2).for_each(|_| store.step().unwrap());
     drop(store);
-    let (store, mark) =
-        (node.start(NEW), Mark { erasure: TransactionId([1; 32]), height: Height(4), time_ms: 1 });
+    let store = node.start(NEW);
+    let mark = Mark { erasure: TransactionId([1; 32]), height: Height(4), time_ms: 1 };
     (0..3).for_each(|_| node.commit(&store));
     let erase = || store.erase(&[Height(4)], &mut |block| _ = block.erase(0, mark).unwrap());
     assert!(erase().is_err(), "the copy is not open");

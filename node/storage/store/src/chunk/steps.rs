@@ -40,7 +40,8 @@ pub(crate) fn take(
     if kind == SPENT {
         return Ok((at, None));
     }
-    let (asset, amount) = (TransactionId(reader.array()?), reader.u64()?);
+    let asset = TransactionId(reader.array()?);
+    let amount = reader.u64()?;
     if kind == PLAIN {
         let owner = PublicKey(reader.array()?);
         let condition = Fingerprint::of_key(&owner);
@@ -56,7 +57,8 @@ pub(crate) fn take(
 
 /// The outputs that some steps create. Any other step is an error.
 pub(crate) fn take_created(steps: &[u8]) -> Result<Vec<(OutputReference, OutputRow)>, DecodeError> {
-    let (mut reader, mut outputs) = (Reader::new("unspent outputs", steps), Vec::new());
+    let mut reader = Reader::new("unspent outputs", steps);
+    let mut outputs = Vec::new();
     while !reader.is_done() {
         let (at, row) = take(&mut reader)?;
         outputs.push((at, row.ok_or_else(|| reader.malformed())?));

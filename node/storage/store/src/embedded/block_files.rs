@@ -51,7 +51,8 @@ impl BlockFiles {
         has_peers: bool,
         findings: Findings,
     ) -> Self {
-        let (directory, damage) = (log.directory().to_owned(), Mutex::new(damage));
+        let directory = log.directory().to_owned();
+        let damage = Mutex::new(damage);
         let (recent, revision, rewriting) = Default::default();
         Self { genesis, directory, log, recent, revision, rewriting, damage, has_peers, findings }
     }
@@ -120,9 +121,10 @@ impl BlockFiles {
     }
 
     fn check_trusted(&self, height: Height) -> Result<(), StoreError> {
-        match self.damage().distrusted.contains(&height) {
-            true => Err(StoreError::Damaged { height }),
-            false => Ok(()),
+        if self.damage().distrusted.contains(&height) {
+            Err(StoreError::Damaged { height })
+        } else {
+            Ok(())
         }
     }
 

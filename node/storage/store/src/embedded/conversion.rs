@@ -85,9 +85,12 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     let height = saved.as_ref().map_or(tree.height, |it| it.height.max(tree.height));
     let known = Progress { height, unread, ..Progress::default() };
     let (log, _) = opening.open_log(&known, *pruned_to, Height(0))?;
-    let saved = saved.map_err(|it| match is_damage(&it) {
-        true => corrupt(&path, 0, it.to_string()),
-        false => io_error("reading", &path)(it),
+    let saved = saved.map_err(|it| {
+        if is_damage(&it) {
+            corrupt(&path, 0, it.to_string())
+        } else {
+            io_error("reading", &path)(it)
+        }
     })?;
     let first = tree.height.min(saved.height);
     if first < *pruned_to || saved.height == Height(0) {

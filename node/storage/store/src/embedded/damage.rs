@@ -33,7 +33,8 @@ impl Damage {
         lacking: impl Iterator<Item = Height>,
         is_absent: impl Fn(Height) -> bool,
     ) -> Self {
-        let (mut heights, mut absent) = (BTreeSet::new(), Heights::default());
+        let mut heights = BTreeSet::new();
+        let mut absent = Heights::default();
         for height in lacking {
             if is_absent(height) {
                 absent.insert(height);

@@ -33,7 +33,8 @@ impl Scrub {
 
     /// Returns the number of their blocks. Of other segments it reads only the first block.
     fn pack_plain_segments(&self) -> Result<usize, StoreError> {
-        let (log, mut heights) = (self.blocks.log(), Vec::new());
+        let log = self.blocks.log();
+        let mut heights = Vec::new();
         for (segment, first) in log.first_heights()? {
             let first = first.max(log.pruned_to().next());
             if log.span(first)?.is_some_and(|it| it.segment == segment) && self.is_plain(first) {
@@ -56,7 +57,8 @@ impl Scrub {
         heights: &[Height],
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<(), StoreError> {
-        let (log, tip) = (self.blocks.log(), self.index.height());
+        let log = self.blocks.log();
+        let tip = self.index.height();
         // Compaction would take their records for leftovers.
         if log.has_forgotten_blocks() {
             return Err(StoreError::Unreachable(
@@ -74,9 +76,12 @@ impl Scrub {
         let mut unfinished = None;
         for segment in segments {
             self.index.check_running()?;
-            let (watch, before, usage) = (Stopwatch::start(), log.height(), usage.get(&segment));
+            let watch = Stopwatch::start();
+            let before = log.height();
+            let usage = usage.get(&segment);
             let rewriting = self.blocks.rewriting();
-            let (mut payloads, mut has_pruned) = (BTreeMap::new(), false);
+            let mut payloads = BTreeMap::new();
+            let mut has_pruned = false;
             for height in by_segment.remove(&segment).unwrap_or_default() {
                 match self.erased_payload(height, segment, edit) {
                     Ok(payload) => payloads.extend(payload.map(|payload| (height, payload))),

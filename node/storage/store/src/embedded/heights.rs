@@ -80,7 +80,8 @@ mod tests {
     proptest! {
         #[test]
         fn it_behaves_like_a_set(steps in prop::collection::vec((any::<bool>(), 0..20_u64, 0..20_u64), 0..20)) {
-            let (mut heights, mut model) = (Heights::default(), BTreeSet::new());
+            let mut heights = Heights::default();
+            let mut model = BTreeSet::new();
             for (inserts, start, end) in steps {
                 if inserts {
                     heights.insert_all(Height(start)..Height(end));

@@ -49,19 +49,24 @@ impl Opened {
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let (chain, is_alone) = (genesis.chain(), damaged == DamagedBlocks::Refuse);
+        let chain = genesis.chain();
+        let is_alone = damaged == DamagedBlocks::Refuse;
         let is_of_chain = |path: &Path| segments::are_of_chain(&path.join("blocks"), &chain);
         let opened = Directory::claim(path, chain, findings, is_of_chain)
             .map(|it| Arc::new(it.with_backup(backup)))
-            .and_then(|it| match is_alone {
-                true => Self::read_or_refill(it, genesis, options, findings),
-                false => Self::read(it, genesis, damaged, options, findings),
+            .and_then(|it| {
+                if is_alone {
+                    Self::read_or_refill(it, genesis, options, findings)
+                } else {
+                    Self::read(it, genesis, damaged, options, findings)
+                }
             });
         let (Err(StoreError::Corrupt { path: file, at, what }), true) = (&opened, is_alone) else {
             return opened;
         };
         // A single validator has no peers, so the error lists the intact blocks.
-        let (directory, framing) = (path.join("blocks"), Framing::new(&chain));
+        let directory = path.join("blocks");
+        let framing = Framing::new(&chain);
         let segment_bytes = options.segment_bytes;
         let scan = Scan { directory: &directory, framing: &framing, segment_bytes };
         let what = format!("{what}; {}", scan.intact()?);
@@ -244,7 +249,8 @@ impl Opening<'_> {
         let lacking = damaged.into_iter().chain(missing.iter()).filter(|it| kept.contains(it));
         // A validator starts with a damaged last block, but not with an absent one.
         let is_absent = |it: Height| head.index.progress(|p| p.is_unread(it) && it < p.snapshot);
-        let (genesis, damage) = (Arc::clone(&self.genesis), Damage::of(lacking, is_absent));
+        let genesis = Arc::clone(&self.genesis);
+        let damage = Damage::of(lacking, is_absent);
         let has_peers = self.damaged == DamagedBlocks::Fetch;
         let blocks = BlockFiles::new(genesis, log, damage, has_peers, self.findings.clone());
         blocks.set_pruned(*pruned_to)?;
@@ -259,7 +265,8 @@ impl Opening<'_> {
         dropped_to: Height,
     ) -> Result<(Log, Heights), StoreError> {
         let known = known_of(saved, pruned_to, dropped_to);
-        let (chain, bytes) = (self.genesis.chain(), self.options.segment_bytes);
+        let chain = self.genesis.chain();
+        let bytes = self.options.segment_bytes;
         Log::open(self.blocks, &chain, bytes, known, self.damaged, self.findings)
     }
 
@@ -271,7 +278,9 @@ impl Opening<'_> {
         (pruned_to, dropped_to): (Height, Height),
     ) -> Result<Replayed, StoreError> {
         let blocks = Blocks { genesis: &self.genesis, directory: self.blocks, log };
-        let (limits, damaged, findings) = (self.options.index, self.damaged, self.findings);
+        let limits = self.options.index;
+        let damaged = self.damaged;
+        let findings = self.findings;
         let replay = Replay { blocks, limits, damaged, dropped_to, findings };
         let (height, block, has_state) =
             index.progress(|it| (it.height, it.block, it.state.is_some()));

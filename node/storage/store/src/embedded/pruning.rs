@@ -31,7 +31,8 @@ impl Embedded {
     /// Removes the segments without blocks, and compacts those of which at most half is in use.
     fn remove_segments(&self) -> Result<(), StoreError> {
         let log = self.blocks.log();
-        let (open, usage) = (log.last_segment(), log.usage()?);
+        let open = log.last_segment();
+        let usage = log.usage()?;
         for (segment, _) in usage.range(..open).filter(|(_, it)| it.bytes <= it.length / 2) {
             self.index.check_running()?;
             let _rewriting = self.blocks.rewriting();

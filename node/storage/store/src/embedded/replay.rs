@@ -137,8 +137,8 @@ impl Replay<'_> {
     /// Brings an index up to the last block. If damaged blocks are fetched, the first one ends the log, because the
     /// blocks after it cannot be executed.
     pub(super) fn run(&self, index: Index) -> Result<Replayed, StoreError> {
-        let (log, mut state) =
-            (self.blocks.log, index.progress(|it| it.state.clone()).unwrap_or_default());
+        let log = self.blocks.log;
+        let mut state = index.progress(|it| it.state.clone()).unwrap_or_default();
         let mut progress = ProgressLog::start("reading blocks", log.height().0);
         while index.height() < log.height() {
             progress.reached(index.height().0);
@@ -184,7 +184,8 @@ impl Replay<'_> {
     }
 
     fn finish(&self, index: Index, state: StateHash) -> Result<Replayed, StoreError> {
-        let (height, index) = (self.blocks.log.height(), Arc::new(index));
+        let height = self.blocks.log.height();
+        let index = Arc::new(index);
         if height == Height(0) {
             let tip = Tip { state_root: state.root(), ..Tip::genesis(self.blocks.genesis.chain()) };
             return Ok(Replayed { head: Head { tip, header: None, state, index }, damaged: None });

@@ -115,7 +115,8 @@ impl Scan<'_> {
         let mut ranges: Vec<(u64, u64)> = Vec::new();
         for (Height(height), span) in places.iter(Height(1)) {
             let Some(span) = span.filter(|it| it.sectors > 0) else { continue };
-            let (path, at) = (segment_path(self.directory, span.segment), u64::from(span.sector));
+            let path = segment_path(self.directory, span.segment);
+            let at = u64::from(span.sector);
             let record = read_back(&path, at * SECTOR as u64, span.sectors as usize * SECTOR);
             if !record.is_ok_and(|record| self.is_whole(Height(height), &record)) {
                 continue;
@@ -125,9 +126,8 @@ impl Scan<'_> {
                 _ => ranges.push((height, height)),
             }
         }
-        let shown = ranges.iter().take(RANGES_MAX).map(|(first, last)| match first == last {
-            true => first.to_string(),
-            false => format!("{first} to {last}"),
+        let shown = ranges.iter().take(RANGES_MAX).map(|(first, last)| {
+            if first == last { first.to_string() } else { format!("{first} to {last}") }
         });
         let more = if ranges.len() > RANGES_MAX { " and others" } else { "" };
         Ok(match shown.collect::<Vec<_>>().join(", ") {
@@ -244,10 +244,13 @@ impl Scan<'_> {
         committed: Height,
     ) -> Result<Found, StoreError> {
         let Progress { places, last, unreadable, absent_to, checked_to, .. } = progress;
-        let (mut segment, mut sector) = (end.segment, end.sector);
-        let (mut torn, mut damage) = (Vec::new(), None);
+        let mut segment = end.segment;
+        let mut sector = end.sector;
+        let mut torn = Vec::new();
+        let mut damage = None;
         let damaged = |Span { segment, sector, .. }: Span, height| {
-            let (path, at) = (segment_path(self.directory, segment), u64::from(sector));
+            let path = segment_path(self.directory, segment);
+            let at = u64::from(sector);
             corrupt(&path, at * SECTOR as u64, format!("block {height} is damaged"))
         };
         let next = places.height().next();

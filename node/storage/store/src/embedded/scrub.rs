@@ -67,11 +67,13 @@ impl Scrub {
         self.pack_plain_blocks();
         let wait = |time| pause(time, || self.index.check_running().is_ok());
         loop {
-            let (watch, before) = (Stopwatch::start(), self.counts());
+            let watch = Stopwatch::start();
+            let before = self.counts();
             let is_resumed = self.position_file().read() != ScrubPosition::default();
             let has_ended = self.continue_pass(period, &wait);
             let now = self.counts();
-            let (blocks, damaged) = (now.blocks - before.blocks, now.damaged - before.damaged);
+            let blocks = now.blocks - before.blocks;
+            let damaged = now.damaged - before.damaged;
             if !has_ended || !wait(Duration::ZERO) {
                 return;
             }

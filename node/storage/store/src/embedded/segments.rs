@@ -380,7 +380,8 @@ impl Log {
 
     fn prepare_next(&self, tail: &mut Tail) {
         let path = segment_path(&self.directory, tail.segment + 1);
-        let (directory, bytes) = (self.directory.clone(), self.segment_bytes);
+        let directory = self.directory.clone();
+        let bytes = self.segment_bytes;
         let make = move || {
             // The rest of the space is for what has to be written.
             check_room(&directory, RESERVE_BYTES + bytes).map_err(io_error("making", &path))?;
@@ -546,9 +547,12 @@ pub(super) fn read_back(path: &Path, at: u64, length: usize) -> Result<Vec<u8>, 
 }
 
 fn unreadable(path: &Path, at: u64) -> impl Fn(io::Error) -> StoreError {
-    move |error| match is_damage(&error) {
-        true => corrupt(path, at, error.to_string()),
-        false => io_error("reading", path)(error),
+    move |error| {
+        if is_damage(&error) {
+            corrupt(path, at, error.to_string())
+        } else {
+            io_error("reading", path)(error)
+        }
     }
 }
 

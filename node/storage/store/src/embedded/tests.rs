@@ -70,7 +70,8 @@ fn open_with(
 }
 
 fn open_log(directory: &Path, chain: &ChainId) -> Result<Log, StoreError> {
-    let (bytes, known) = (OPTIONS.segment_bytes, Known::default());
+    let bytes = OPTIONS.segment_bytes;
+    let known = Known::default();
     Log::open(directory, chain, bytes, known, DamagedBlocks::Refuse, &Findings::ignored())
         .map(|(log, _)| log)
 }
@@ -141,10 +142,13 @@ fn a_store_that_was_not_stopped_is_complete() {
 /// Which data the threads had written when the process was killed differs in each run.
 #[test]
 fn the_state_is_correct_after_many_restarts() {
-    let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
+    let scratch = Scratch::in_memory();
+    let federation = Federation::new(4);
     let open = || open(&scratch.0, &federation).unwrap();
-    let (alice, bob) = (key(1), key(2));
-    let (a, b) = ([alice.public()], [alice.public(), bob.public()]);
+    let alice = key(1);
+    let bob = key(2);
+    let a = [alice.public()];
+    let b = [alice.public(), bob.public()];
     let mut store = open();
     let mut unspent = 0;
     for block in 0..40 {
@@ -168,7 +172,8 @@ fn the_state_is_correct_after_many_restarts() {
 
 #[test]
 fn the_past_survives_a_restart_before_the_first_block() {
-    let (scratch, federation) = (Scratch::in_memory(), Federation::newest(1));
+    let scratch = Scratch::in_memory();
+    let federation = Federation::newest(1);
     let store = open(&scratch.0, &federation).unwrap();
     crate::add_past(&store).unwrap();
     let tip = store.tip();
@@ -183,7 +188,8 @@ fn a_truncated_index_is_completed_from_blocks() {
     let (scratch, scenario) = stored_scenario();
     for path in files(&scratch.0.join("index")).into_iter().chain([scratch.0.join("blocks/places")])
     {
-        let (name, bytes) = (path.strip_prefix(&scratch.0).unwrap(), fs::read(&path).unwrap());
+        let name = path.strip_prefix(&scratch.0).unwrap();
+        let bytes = fs::read(&path).unwrap();
         for length in [0, 7, 30, bytes.len() / 2, bytes.len() - 1] {
             let copy = Scratch::copy_of(&scratch.0);
             fs::write(copy.0.join(name), &bytes[..length]).unwrap();
@@ -416,7 +422,8 @@ fn figures() {
             made.collect::<Vec<_>>()
         })
         .collect();
-    let (mut views, mut commits) = (0.0, 0.0);
+    let mut views = 0.0;
+    let mut commits = 0.0;
     for transactions in &made {
         let (block, changes) = federation.decide(&store, transactions);
         let reads = Reads {

@@ -23,7 +23,8 @@ impl UnspentCache {
 
     /// A row that has an unspent output with this key.
     pub(super) fn get(&self, key: u64) -> Option<u64> {
-        let (hash, is_it) = (mix(key, self.salt), |it: &(u64, u64)| it.0 == key);
+        let hash = mix(key, self.salt);
+        let is_it = |it: &(u64, u64)| it.0 == key;
         self.young.find(hash, is_it).or_else(|| self.old.find(hash, is_it)).map(|it| it.1)
     }
 

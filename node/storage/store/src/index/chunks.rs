@@ -34,8 +34,10 @@ impl Index {
                 format!("it has the state after blocks {oldest} to {tip}, not after {height}");
             return Err(StoreError::Unreachable(why));
         }
-        let (ids, mut rows) = (range.ids(), ChunkRows::default());
-        let (first, last) = (id_key(ids.start()), id_key(ids.end()));
+        let ids = range.ids();
+        let mut rows = ChunkRows::default();
+        let first = id_key(ids.start());
+        let last = id_key(ids.end());
         let families = [
             (Family::Spenders, first << 16, last << 16 | 0xFFFF),
             (Family::Transactions, first, last),

@@ -87,8 +87,9 @@ impl<'a> Tree<'a> {
 }
 
 fn failed(path: &Path, error: fjall::Error) -> StoreError {
-    match sorted::is_damaged(&error) {
-        true => corrupt(path, 0, error.to_string()),
-        false => sorted::failed("reading", path, error),
+    if sorted::is_damaged(&error) {
+        corrupt(path, 0, error.to_string())
+    } else {
+        sorted::failed("reading", path, error)
     }
 }

@@ -43,7 +43,8 @@ impl Draft {
     ) -> Result<(Self, StateHash), StoreError> {
         let height = last.header.height;
         let build = || {
-            let (mut draft, mut reader) = (Self::create(home, limits)?, ChunkReader::default());
+            let mut draft = Self::create(home, limits)?;
+            let mut reader = ChunkReader::default();
             for part in parts {
                 let SnapshotPart::Chunk(chunk) = part else {
                     reader.end_partition()?;

@@ -130,8 +130,11 @@ impl Indexer {
         limits: Limits,
         findings: &Findings,
     ) -> Self {
-        let (home, tips) = (head.index.home.clone(), watch::Sender::new(head.tip.height));
-        let (work, seconds, findings) = (Monitor::default(), OnceLock::new(), findings.clone());
+        let home = head.index.home.clone();
+        let tips = watch::Sender::new(head.tip.height);
+        let work = Monitor::default();
+        let seconds = OnceLock::new();
+        let findings = findings.clone();
         Self { home, limits, head: RwLock::new(head), blocks, work, tips, seconds, findings }
     }
 
@@ -175,7 +178,8 @@ impl Indexer {
     /// Unless they follow the last block.
     pub(crate) fn assert_next(&self, blocks: &[(&Arc<Block>, &Changes)]) -> Tip {
         let head = self.head.read();
-        let (mut tip, mut outputs) = (head.tip.clone(), head.state.rows());
+        let mut tip = head.tip.clone();
+        let mut outputs = head.state.rows();
         for (block, changes) in blocks {
             crate::assert_next(&tip, block);
             assert_eq!(
@@ -206,7 +210,8 @@ impl Indexer {
 
     /// Adds a block below the tip, if the index has not read it. The caller has checked it.
     pub(crate) fn add_earlier(&self, block: &Block) -> Result<(), StoreError> {
-        let (index, height) = (self.index(), block.header.height);
+        let index = self.index();
+        let height = block.header.height;
         if index.progress(|it| it.is_unread(height)) {
             let foreign = |why| StoreError::Foreign(format!("block {height} {why}"));
             self.add_rows(&index, &Rows::replayed(block).map_err(foreign)?);
@@ -232,7 +237,8 @@ impl Indexer {
 
     /// Adds a stored block that the index has not read, while the store is opened.
     pub(crate) fn read_earlier(&self, height: Height) -> Result<(), StoreError> {
-        let (index, (_, rows)) = (self.index(), self.blocks.read_rows(height)?);
+        let index = self.index();
+        let (_, rows) = self.blocks.read_rows(height)?;
         index.flush_above(self.limits.replay_weight())?;
         self.add_rows(&index, &rows);
         Ok(())
@@ -374,7 +380,8 @@ impl Indexer {
     /// Adds the damage of the index to that of the blocks.
     pub(crate) fn with_counts(&self, blocks: DamageCounts) -> DamageCounts {
         let own = self.work.lock().counts;
-        let (damaged, repaired) = (blocks.damaged + own.damaged, blocks.repaired + own.repaired);
+        let damaged = blocks.damaged + own.damaged;
+        let repaired = blocks.repaired + own.repaired;
         DamageCounts { damaged, repaired, ..blocks }
     }
 
@@ -385,9 +392,10 @@ impl Indexer {
     /// Ends long work when the process is about to end.
     pub(crate) fn check_running(&self) -> Result<(), StoreError> {
         let work = self.work.lock();
-        match work.stopping || work.abandoned || work.interrupted {
-            true => Err(StoreError::Unreachable("the process is about to end".to_owned())),
-            false => Ok(()),
+        if work.stopping || work.abandoned || work.interrupted {
+            Err(StoreError::Unreachable("the process is about to end".to_owned()))
+        } else {
+            Ok(())
         }
     }
 

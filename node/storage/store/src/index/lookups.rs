@@ -37,7 +37,8 @@ pub(super) struct Lookup<'a> {
 impl Lookup<'_> {
     /// The entries with a key, the newest row first.
     fn entries(&self, family: Family, key: u64) -> Result<Vec<Entry>, StoreError> {
-        let (mut found, hash) = (Vec::new(), mix(key, self.index.salt));
+        let mut found = Vec::new();
+        let hash = mix(key, self.index.salt);
         self.tables.memtables().for_each(|it| it.find(family, key, &mut found));
         for run in &self.tables.runs {
             run.find(family, (key, hash), &mut found)?;

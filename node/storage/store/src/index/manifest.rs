@@ -72,10 +72,12 @@ impl Progress {
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
+        let height = Height(reader.u64()?);
+        let block = BlockId(reader.array()?);
         let header = reader.flag()?.then(|| Header::read(reader)).transpose()?;
         let state = reader.flag()?.then(|| StateHash::read(reader)).transpose()?;
-        let (snapshot, pruned_to) = (Height(reader.u64()?), Height(reader.u64()?));
+        let snapshot = Height(reader.u64()?);
+        let pruned_to = Height(reader.u64()?);
         let unread = (0..reader.u64()?).map(|_| Ok(Height(reader.u64()?)..Height(reader.u64()?)));
         let unread = unread.collect::<Result<_, DecodeError>>()?;
         Ok(Self { height, block, header, state, snapshot, unread, pruned_to })
@@ -117,7 +119,9 @@ impl Manifest {
 
     fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("manifest of the index", bytes);
-        let (salt, row_bytes, last_run) = (reader.u64()?, reader.u64()?, reader.u64()?);
+        let salt = reader.u64()?;
+        let row_bytes = reader.u64()?;
+        let last_run = reader.u64()?;
         let runs = read_runs(&mut reader)?;
         let progress = Progress::read(&mut reader)?;
         reader.finish().map(|()| Self { salt, row_bytes, runs, last_run, progress })
@@ -134,7 +138,9 @@ pub(super) fn write_runs(writer: &mut Writer, runs: &[RunName]) {
 pub(super) fn read_runs(reader: &mut Reader<'_>) -> Result<Vec<RunName>, DecodeError> {
     let mut runs = Vec::new();
     for _ in 0..reader.u64()? {
-        let (number, bytes, pages) = (reader.u64()?, reader.u64()?, reader.u64()?);
+        let number = reader.u64()?;
+        let bytes = reader.u64()?;
+        let pages = reader.u64()?;
         runs.push(RunName { number, bytes, pages, checksum: reader.u64()? });
     }
     Ok(runs)

@@ -32,7 +32,8 @@ impl Encoded {
     pub(crate) fn of(block: &Rows) -> Self {
         let mut encoded = Self::default();
         encoded.entries.reserve(block.len() + block.committed.len() + 1);
-        let (mut created, mut spent) = (block.created.iter().peekable(), &block.spent[..]);
+        let mut created = block.created.iter().peekable();
+        let mut spent = &block.spent[..];
         let mut outputs = Vec::new();
         for it in &block.committed {
             outputs.clear();
@@ -132,7 +133,8 @@ impl Memtable {
     }
 
     pub(super) fn add(&mut self, encoded: Encoded) {
-        let (offset, salt) = (self.end(), self.salt);
+        let offset = self.end();
+        let salt = self.salt;
         self.rows.extend_from_slice(&encoded.rows.rows.finish());
         for (family, entry) in encoded.entries {
             let entries = &mut self.entries[family as usize];

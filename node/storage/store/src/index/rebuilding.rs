@@ -96,7 +96,8 @@ impl Rebuild<'_> {
         let origin = BlockOrigin { chain: self.genesis.chain(), path: &self.home.path };
         let mut state = StateHash::default();
         // The past, until protocol 4 makes it a part of the state.
-        let (mut sum, mut frontier) = (RowSum::default(), Frontier::default());
+        let mut sum = RowSum::default();
+        let mut frontier = Frontier::default();
         for height in (1..=last.0).map(Height) {
             progress.reached(height.0);
             let block = match (height > self.pruned_to).then(|| kept.read(height)) {

@@ -238,7 +238,8 @@ impl Row {
         let mut reader = Reader::new("row of the index", checked_body(reader)?);
         let row = match reader.u8()? {
             kind @ (CREATE | TRANSFER) => {
-                let (index, id) = (take_u32(&mut reader)?, TransactionId(reader.array()?));
+                let index = take_u32(&mut reader)?;
+                let id = TransactionId(reader.array()?);
                 let asset = if kind == CREATE { id } else { TransactionId(reader.array()?) };
                 let spent = 0..take_count(&mut reader, TRANSACTION_BYTES_MAX)?;
                 let spent = spent.map(|_| take_reference(&mut reader)).collect::<Result<_, _>>()?;
@@ -337,7 +338,8 @@ pub(super) fn check(
     has_read: &dyn Fn(u64, u64) -> bool,
 ) -> Result<(), StoreError> {
     file.seek(SeekFrom::Start(at)).map_err(unreadable(path, at))?;
-    let (mut file, mut bytes) = (BufReader::with_capacity(256 << 10, file), vec![]);
+    let mut file = BufReader::with_capacity(256 << 10, file);
+    let mut bytes = vec![];
     while at < end {
         let malformed = |error: DecodeError| corrupt(path, at, error.to_string());
         // No row is shorter, and no length is longer.
@@ -360,7 +362,8 @@ mod tests {
 
     #[test]
     fn any_output_of_a_row_is_found_behind_outputs_of_every_kind() {
-        let (id, key) = (TransactionId([1; 32]), PublicKey([2; 32]));
+        let id = TransactionId([1; 32]);
+        let key = PublicKey([2; 32]);
         let plain = |amount| Output::Plain(amount, key).row(id).unwrap();
         let condition = Fingerprint { threshold: true, sha256: [PLAIN; 32], cost: 70_000 };
         let joint = OutputRow { condition, owners: [key, key].into(), ..plain(300) };

@@ -86,7 +86,8 @@ pub(super) struct Run {
 
 impl Run {
     pub(super) fn open(directory: &Path, name: RunName, salt: u64) -> Result<Self, StoreError> {
-        let (path, at) = (path_of(directory, name.number), name.pages * PAGE_BYTES as u64);
+        let path = path_of(directory, name.number);
+        let at = name.pages * PAGE_BYTES as u64;
         let file = File::open(&path).map_err(unreadable(&path, 0))?;
         let mut footer = vec![0; (name.bytes - at) as usize];
         file.read_exact_at(&mut footer, at).map_err(unreadable(&path, at))?;
@@ -143,7 +144,9 @@ impl Run {
         bounds: Bounds,
         backwards: bool,
     ) -> Entries<'static> {
-        let (run, mut pages, mut read) = (Arc::clone(self), self.pages(family, &bounds), vec![]);
+        let run = Arc::clone(self);
+        let mut pages = self.pages(family, &bounds);
+        let mut read = vec![];
         Box::new(std::iter::from_fn(move || {
             while read.is_empty() {
                 let page = if backwards { pages.next_back() } else { pages.next() }?;
@@ -172,7 +175,8 @@ impl Run {
         bounds: &Bounds,
         found: &mut Vec<Entry>,
     ) -> Result<(), StoreError> {
-        let (mut page, at) = ([0; PAGE_BYTES], number * PAGE_BYTES as u64);
+        let mut page = [0; PAGE_BYTES];
+        let at = number * PAGE_BYTES as u64;
         self.file.read_exact_at(&mut page, at).map_err(unreadable(&self.path, at))?;
         let mut reader = Reader::new("page of the index", &page);
         let mut read = || {
@@ -185,8 +189,10 @@ impl Run {
                 if key > bounds.end().0 {
                     break;
                 }
-                let (height, index) = (Height(take(&mut reader)?), take_u32(&mut reader)?);
-                let (position, row) = (position(Place { height, index }), take(&mut reader)?);
+                let height = Height(take(&mut reader)?);
+                let index = take_u32(&mut reader)?;
+                let position = position(Place { height, index });
+                let row = take(&mut reader)?;
                 found.extend(Some(Entry { key, position, row }).filter(|it| it.is_in(bounds)));
             }
             Ok(())
@@ -203,9 +209,12 @@ fn checksum((salt, run): (u64, u64), number: u64, page: &[u8]) -> u32 {
 }
 
 fn read_footer(footer: &[u8]) -> Result<Vec<Section>, DecodeError> {
-    let (mut reader, mut sections, mut first_page) = (Reader::new("footer", footer), vec![], 0);
+    let mut reader = Reader::new("footer", footer);
+    let mut sections = vec![];
+    let mut first_page = 0;
     for _ in Family::ALL {
-        let (entries, pages) = (reader.u64()?, reader.u64()?);
+        let entries = reader.u64()?;
+        let pages = reader.u64()?;
         let fences = (0..pages).map(|_| Ok((reader.u64()?, reader.u64()?)));
         let mut fences: Vec<_> = fences.collect::<Result<_, DecodeError>>()?;
         let mut words: Vec<_> =
@@ -256,7 +265,8 @@ impl RunWriter {
             if PAGE_HEAD_BYTES + self.page.0.len() + ENTRY_BYTES_MAX > PAGE_BYTES {
                 self.end_page().map_err(io_error("writing", &self.path))?;
             }
-            let ((bytes, count, key), Place { height, index }) = (&mut self.page, entry.place());
+            let (bytes, count, key) = &mut self.page;
+            let Place { height, index } = entry.place();
             if *count == 0 {
                 section.fences.push((entry.key, entry.position));
             }
@@ -277,8 +287,8 @@ impl RunWriter {
             return Ok(());
         }
         let next = (Writer::with_capacity(PAGE_BYTES), 0, 0);
-        let ((entries, count, _), mut page) =
-            (std::mem::replace(&mut self.page, next), [0; PAGE_BYTES]);
+        let (entries, count, _) = std::mem::replace(&mut self.page, next);
+        let mut page = [0; PAGE_BYTES];
         page[4..PAGE_HEAD_BYTES].copy_from_slice(&count.to_be_bytes());
         page[PAGE_HEAD_BYTES..][..entries.len()].copy_from_slice(&entries.finish());
         let checksum = checksum((self.salt, self.number), self.pages, &page);
@@ -298,7 +308,8 @@ impl RunWriter {
 
     /// Ends and syncs the file.
     pub(super) fn finish(self) -> Result<Run, StoreError> {
-        let (at, front) = (self.written(), self.unwritten.len());
+        let at = self.written();
+        let front = self.unwritten.len();
         let Self { number, path, file, salt, sections, pages, unwritten, .. } = self;
         let mut rest = Writer::after(unwritten);
         for Section { entries, fences, filter, .. } in &sections {
@@ -309,7 +320,8 @@ impl RunWriter {
         }
         let rest = rest.finish();
         write_synced(&file, &rest, at).map_err(io_error("writing", &path))?;
-        let (bytes, checksum) = (at + rest.len() as u64, xxh3_64_with_seed(&rest[front..], salt));
+        let bytes = at + rest.len() as u64;
+        let checksum = xxh3_64_with_seed(&rest[front..], salt);
         Ok(Run { name: RunName { number, bytes, pages, checksum }, path, file, salt, sections })
     }
 }

@@ -53,7 +53,8 @@ impl Model {
             rows.committed.push(Committed { id, index: at, asset });
             for output in 0..outputs {
                 let owner = PublicKey([((number_of(&id) + output as usize) % 3) as u8; 32]);
-                let (condition, owners) = (Fingerprint::of_key(&owner), [owner].into());
+                let condition = Fingerprint::of_key(&owner);
+                let owners = [owner].into();
                 let row = OutputRow { asset, amount: 1, condition, owners };
                 let made = OutputReference { transaction: id, index: output };
                 self.unspent.push((made, row.clone()));
@@ -93,7 +94,8 @@ impl Model {
                 );
                 assets.entry(it.asset).or_default().push(rows.place(it.index));
             }
-            let ((refused, at), (_, unknown)) = (rows.refused[0], rows.entries[0]);
+            let (refused, at) = rows.refused[0];
+            let (_, unknown) = rows.entries[0];
             assert_eq!(index.locate(&refused).unwrap(), Some(Located::Refused(rows.place(at))));
             assert_eq!(index.locate(&unknown).unwrap(), None);
         }
@@ -133,7 +135,8 @@ fn reopen(home: &Home) -> Index {
 #[test]
 fn answers_are_exact_in_memtables_and_in_merged_runs_also_when_keys_collide() {
     for (beginnings, each) in [(0, 40), (3, 4)] {
-        let (scratch, mut model) = (Scratch::in_memory(), Model { beginnings, ..Model::default() });
+        let scratch = Scratch::in_memory();
+        let mut model = Model { beginnings, ..Model::default() };
         let mut index = Index::create(&home(&scratch)).unwrap();
         for round in 1..=14 {
             model.add(&index, (2, each), if round == 5 { 12 } else { 2 });
@@ -153,13 +156,15 @@ fn answers_are_exact_in_memtables_and_in_merged_runs_also_when_keys_collide() {
 /// A crash leaves any part of the new files beside the old manifest.
 #[test]
 fn a_flush_or_a_merge_counts_only_with_its_manifest() {
-    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let scratch = Scratch::in_memory();
+    let mut model = Model::default();
     let index = Index::create(&home(&scratch)).unwrap();
     for _ in 0..3 {
         model.add(&index, (5, 5), 2);
         index.flush().unwrap();
     }
-    let (crashed, unspent) = (Scratch::copy_of(&scratch.0), model.unspent.clone());
+    let crashed = Scratch::copy_of(&scratch.0);
+    let unspent = model.unspent.clone();
     model.add(&index, (5, 5), 2);
     index.flush_above(0).unwrap();
     for path in files_below(&index.home.path).iter().filter(|it| !it.ends_with(manifest::FILE)) {
@@ -177,7 +182,8 @@ fn a_flush_or_a_merge_counts_only_with_its_manifest() {
 
 #[test]
 fn an_index_is_built_without_merges_that_the_disk_has_no_room_for() {
-    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let scratch = Scratch::in_memory();
+    let mut model = Model::default();
     let index = Index::create(&home(&scratch)).unwrap();
     for _ in 0..4 {
         model.add(&index, (5, 5), 2);
@@ -193,7 +199,8 @@ fn an_index_is_built_without_merges_that_the_disk_has_no_room_for() {
 
 #[test]
 fn any_changed_byte_is_found_by_the_start_or_the_scrub() {
-    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let scratch = Scratch::in_memory();
+    let mut model = Model::default();
     let index = Index::create(&home(&scratch)).unwrap();
     model.add(&index, (2, 2), 2);
     index.flush().unwrap();
@@ -258,7 +265,8 @@ fn damage_that_two_threads_find_is_counted_before_either_returns() {
 
 #[test]
 fn a_transfer_takes_at_most_205_bytes_and_a_new_id_reads_almost_no_page() {
-    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let scratch = Scratch::in_memory();
+    let mut model = Model::default();
     let index = Index::create(&home(&scratch)).unwrap();
     model.add(&index, (100, 0), 1);
     index.flush().unwrap();

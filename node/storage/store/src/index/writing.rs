@@ -32,9 +32,11 @@ pub(super) fn replaced() -> StoreError {
 impl Index {
     /// Adds the next block. `state` is the hash of the state after it.
     pub(crate) fn push(&self, header: &Header, rows: Encoded, state: Option<&StateHash>) {
-        let (block, state) = (header.id(), state.cloned());
+        let block = header.id();
+        let state = state.cloned();
         let tables = &mut *self.tables.write();
-        let (offset, progress) = (tables.active.end(), &mut tables.progress);
+        let offset = tables.active.end();
+        let progress = &mut tables.progress;
         assert_eq!(header.height, progress.height.next(), "blocks are indexed in order");
         (progress.height, progress.block) = (header.height, block);
         (progress.header, progress.state) = (Some(header.clone()), state);
@@ -97,7 +99,8 @@ impl Index {
             let run = write_run(writer, |it| (memtable.count(it) as u64, entries(it)));
             runs.push(run.inspect_err(|_| remove(&path))?);
         }
-        let (row_bytes, progress) = (memtable.end(), progress.clone());
+        let row_bytes = memtable.end();
+        let progress = progress.clone();
         self.save(saved, Manifest { row_bytes, progress, ..saved.clone() }, &runs)?;
         let tables = &mut *self.tables.write();
         (tables.runs, tables.frozen) = (runs, None);
@@ -189,9 +192,12 @@ pub(super) fn entries_to_merge<'a>(
         run.within(family, (0, 0)..=(u64::MAX, u64::MAX), false)
     };
     let entries = merged(runs.iter().map(all).collect(), false).enumerate();
-    Box::new(entries.map(move |(at, entry)| match at % STEP_ENTRIES != 0 || goes_on() {
-        true => entry,
-        false => Err(StoreError::Unreachable("the process is about to end".to_owned())),
+    Box::new(entries.map(move |(at, entry)| {
+        if at % STEP_ENTRIES != 0 || goes_on() {
+            entry
+        } else {
+            Err(StoreError::Unreachable("the process is about to end".to_owned()))
+        }
     }))
 }
 

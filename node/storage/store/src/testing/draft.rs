@@ -91,8 +91,8 @@ impl Draft {
     }
 
     fn prepared(&self) -> Prepared {
-        let (metadata, owners) =
-            (self.terms.add_to(&self.metadata.to_string()).unwrap(), self.keys());
+        let metadata = self.terms.add_to(&self.metadata.to_string()).unwrap();
+        let owners = self.keys();
         let prepared = match self.spends {
             None => {
                 build::prepare_create(&self.data.to_string(), &metadata, &self.outputs, &owners)

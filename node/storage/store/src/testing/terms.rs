@@ -68,7 +68,8 @@ impl TermsScenario {
     pub fn refusals(&self) -> Vec<Step> {
         let Self { issuer, former_issuer, seller, buyer, .. } = self;
         let by = |key, draft| Draft { signers: vec![Arc::clone(key)], ..draft }.to(key, 1);
-        let (spare, new) = (self.stone(1, "spare").sign(), || self.stone(2, "new"));
+        let spare = self.stone(1, "spare").sign();
+        let new = || self.stone(2, "new");
         let more_stones = self.issue(1).with(|terms| {
             terms.class = Some(reference("stone", 2));
             terms.issue = Some(spare.id);

@@ -88,7 +88,9 @@ pub(crate) struct Scenario {
 
 impl Scenario {
     pub(crate) fn run(federation: Federation, store: &dyn Store) -> Self {
-        let (alice, bob, carol) = (key(1), key(2), key(3));
+        let alice = key(1);
+        let bob = key(2);
+        let carol = key(3);
         let [a, b, c] = [&alice, &bob, &carol].map(|key| key.public());
         let first = create(&alice, "first", &[(&[a], 10), (&[a, b], 5)]);
         let second = create(&bob, "second", &[(&[b], 1)]);
@@ -219,7 +221,9 @@ impl Scenario {
     }
 
     fn check_outputs(&self, store: &dyn Store) {
-        let (first, second, split) = (&self.first, &self.second, &self.split);
+        let first = &self.first;
+        let second = &self.second;
+        let split = &self.split;
         let alice = [first.output(0), first.output(1), split.output(1), self.moved_on.output(0)];
         let bob = [first.output(1), second.output(0), split.output(0)];
         let cases: [(u32, Spent, usize, &[OutputReference]); 9] = [
@@ -355,7 +359,8 @@ fn elections_are_stored_like_assets(make: Make<'_>) {
 }
 
 fn an_idempotency_key_stays_used(make: Make<'_>) {
-    let (federation, alice) = (Federation::newest(4), key(1));
+    let federation = Federation::newest(4);
+    let alice = key(1);
     let (store, reopen) = make(&federation.genesis);
     let first = create_once(&alice, "used", "first");
     federation.commit(&*store, &[Arc::clone(&first.bytes)]);

@@ -142,7 +142,8 @@ impl AuthenticatedKeys {
     ) -> Result<Vec<ScannedKey>, StoreError> {
         let found = self.remote.scan(range, most, false)?;
         let scanned = found.into_iter().map(|(key, mut value)| {
-            let (bytes, is_ours) = (value.len(), self.remove_mac(&key, &mut value));
+            let bytes = value.len();
+            let is_ours = self.remove_mac(&key, &mut value);
             ScannedKey { key, bytes, is_ours }
         });
         Ok(scanned.collect())

@@ -40,7 +40,8 @@ impl TikvStore {
         let mut parent = self.header(Height(absent.start.0 - 1)).ok().flatten().map(|it| it.id());
         for block in blocks {
             certified::check(block, self.blocks.genesis())?;
-            let (header, height) = (&block.header, block.header.height);
+            let header = &block.header;
+            let height = block.header.height;
             let child = if height.next() == absent.end { self.header(absent.end)? } else { None };
             if parent.is_some_and(|it| it != header.parent)
                 || child.is_some_and(|it| it.parent != header.id())
@@ -62,7 +63,8 @@ impl TikvStore {
 
     /// Gives the index the unread blocks that TiKV has: those from before the snapshot, a crash or a conversion.
     pub(super) fn index_stored_blocks(&self) -> Result<(), StoreError> {
-        let (index, mut last) = (self.index.index(), self.pruned_to());
+        let index = self.index.index();
+        let mut last = self.pruned_to();
         let snapshot = index.progress(|it| it.snapshot);
         let mut ahead = ReadAhead::default();
         while let Some(Range { start: height, end }) = index.progress(|it| it.unread_after(last)) {

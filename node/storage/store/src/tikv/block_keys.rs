@@ -241,7 +241,8 @@ impl BlockKeys {
         if let Some(block) = self.recent.lock().get(height) {
             return Ok(Some(block.header.clone()));
         }
-        let (_version, key) = (self.versions.read(), blocks::key(height, 0));
+        let _version = self.versions.read();
+        let key = blocks::key(height, 0);
         let Some(value) = self.get(self.tikv.keyring.version(height)?, [key.clone()])?.remove(&key)
         else {
             return Err(self.tikv.damaged(&key, "a block is not there"));
@@ -254,7 +255,8 @@ impl BlockKeys {
         if let Some(block) = self.recent.lock().get(place.height) {
             return Ok(block.body.get(place.index as usize).cloned());
         }
-        let (_version, key) = (self.versions.read(), ends::key(place.height));
+        let _version = self.versions.read();
+        let key = ends::key(place.height);
         let version = self.tikv.keyring.version(place.height)?;
         let Some(value) = self.get(version, [key.clone()])?.remove(&key) else {
             return Err(self.tikv.damaged(&key, "the ends of a block are not there"));

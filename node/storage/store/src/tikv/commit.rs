@@ -108,7 +108,8 @@ impl Committer {
         pieces: Vec<Pair>,
     ) -> Result<(), StoreError> {
         let expected = [&[before.reference()][..], unanswered].concat();
-        let (stored, tikv) = (stored.clone(), Arc::clone(&self.tikv));
+        let stored = stored.clone();
+        let tikv = Arc::clone(&self.tikv);
         let next = move |value: Option<&[u8]>| {
             let found = value.and_then(|value| StoredTip::decode(value).ok());
             match found {

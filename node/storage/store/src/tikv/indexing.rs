@@ -106,8 +106,10 @@ pub(super) fn open_index(
     limits: Limits,
     findings: &Findings,
 ) -> Result<Index, StoreError> {
-    let (binding, pruned_to) = (tikv.binding(), tikv.keyring.pruned_to());
-    let (path, earlier_key) = (directory.join(INDEX), Some(binding.key));
+    let binding = tikv.binding();
+    let pruned_to = tikv.keyring.pruned_to();
+    let path = directory.join(INDEX);
+    let earlier_key = Some(binding.key);
     let home = Home {
         path,
         label: binding.label,

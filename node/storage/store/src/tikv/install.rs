@@ -25,9 +25,11 @@ impl TikvStore {
     ) -> Result<(), StoreError> {
         let (draft, state) =
             self.index.draft((last, state_root, &self.directory.block_tree), parts)?;
-        let (tip, writer) = (Tip::after(&last.header, state_root), self.committer.me);
-        let (height, before, stored) =
-            (tip.height, self.index.height(), StoredTip { tip, state, writer });
+        let tip = Tip::after(&last.header, state_root);
+        let writer = self.committer.me;
+        let height = tip.height;
+        let before = self.index.height();
+        let stored = StoredTip { tip, state, writer };
         let (_fetching, mut commits) = (self.fetching.lock(), self.committer.commits.lock());
         let rewriting = self.blocks.rewriting.lock();
         self.signals.retry(|| {

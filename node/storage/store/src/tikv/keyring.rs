@@ -163,9 +163,10 @@ impl Keyring {
                 is_changed = true;
             }
         }
-        match is_changed {
-            true => self.save(tree)?,
-            false => *self.tree.write() = tree,
+        if is_changed {
+            self.save(tree)?
+        } else {
+            *self.tree.write() = tree;
         }
         self.parts.remove_below(parts, first)
     }

@@ -146,8 +146,8 @@ impl TikvStore {
         let index = open_index((&tikv, &genesis, &tip), &directory, options.index, findings)?;
         let first_tip = tip.height;
         let head = Head { tip, header: None, state, index: Arc::new(index) };
-        let (blocks, signals) =
-            (Arc::new(BlockKeys::new(genesis, Arc::clone(&tikv))), Arc::<Signals>::default());
+        let blocks = Arc::new(BlockKeys::new(genesis, Arc::clone(&tikv)));
+        let signals = Arc::<Signals>::default();
         let indexed = IndexedBlocks {
             tikv: Arc::clone(&tikv),
             blocks: Arc::clone(&blocks),
@@ -279,7 +279,8 @@ impl TipSelection<'_> {
         if let (true, Some(pinned)) = (behind, pinned) {
             // Other keys may have been rolled back as well, also those that a running scrub has passed.
             self.tikv.leave_note(self.tikv.note());
-            let (expected, found) = (pinned.tip.height, there.map(|there| there.tip.height));
+            let expected = pinned.tip.height;
+            let found = there.map(|there| there.tip.height);
             tracing::error!(
                 target: "cairn_node::store::tikv::opening", code = "STORE_ROLLED_BACK",
                 prefix,

@@ -59,10 +59,12 @@ impl Pinned {
     /// Pins a tip. It is durable when this returns.
     pub(super) fn pin(&mut self, stored: &StoredTip) -> Result<(), StoreError> {
         let writes = self.writes + 1;
-        let (slot, turn) = (encode(writes, stored), (writes % 2) as usize);
-        let at = match slot.len() <= SLOT_BYTES {
-            true => turn * SLOT_BYTES,
-            false => 2 * SLOT_BYTES + turn * LARGE_SLOT_BYTES,
+        let slot = encode(writes, stored);
+        let turn = (writes % 2) as usize;
+        let at = if slot.len() <= SLOT_BYTES {
+            turn * SLOT_BYTES
+        } else {
+            2 * SLOT_BYTES + turn * LARGE_SLOT_BYTES
         };
         self.file
             .write_all_at(&slot, at as u64)

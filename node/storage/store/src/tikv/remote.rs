@@ -223,7 +223,8 @@ impl RemoteKeys for TikvKeys {
         if rows.is_empty() {
             return Ok(());
         }
-        let (rows, name) = (self.full_rows(rows), self.name());
+        let rows = self.full_rows(rows);
+        let name = self.name();
         self.ask(WRITE_WITHIN, |client| put_each(client, rows, name))
     }
 
@@ -234,7 +235,8 @@ impl RemoteKeys for TikvKeys {
     }
 
     fn update(&self, key: &[u8], decide: Update) -> Result<(), StoreError> {
-        let (key, name) = (self.full_key(key), self.name());
+        let key = self.full_key(key);
+        let name = self.name();
         self.ask(WRITE_WITHIN, |client| update(client, key, decide, name))
     }
 
@@ -244,7 +246,9 @@ impl RemoteKeys for TikvKeys {
         decide: Update,
         rows: Vec<Pair>,
     ) -> Result<(), StoreError> {
-        let (key, rows, name) = (self.full_key(key), self.full_rows(rows), self.name());
+        let key = self.full_key(key);
+        let rows = self.full_rows(rows);
+        let name = self.name();
         self.ask(WRITE_WITHIN, |client| async move {
             let update = update(client.clone(), key, decide, name.clone());
             let (updated, put) = tokio::join!(update, put_each(client, rows, name));

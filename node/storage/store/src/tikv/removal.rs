@@ -23,7 +23,8 @@ impl TikvStore {
         for some in heights.chunks(BLOCKS_TOGETHER) {
             let _rewriting = self.blocks.rewriting.lock();
             self.blocks.settle_keys()?;
-            let (mut versions, mut headers) = (Vec::new(), Vec::new());
+            let mut versions = Vec::new();
+            let mut headers = Vec::new();
             for &height in some.iter().filter(|it| !self.absent().contains(it)) {
                 let stored =
                     match self.of_trusted_block(height, || self.blocks.read(height).map(Some)) {
@@ -55,9 +56,11 @@ impl TikvStore {
     }
 
     fn delete_other_versions(&self, height: Height) -> Result<(), StoreError> {
-        let (version, ends) = (self.tikv.keyring.version(height)?, ends::key(height));
+        let version = self.tikv.keyring.version(height)?;
+        let ends = ends::key(height);
         for own in [blocks::range(height), ends.clone()..[&ends[..], &[0]].concat()] {
-            let (all, own) = (keys_at(own.start[0], height..height.next()), version.range(&own));
+            let all = keys_at(own.start[0], height..height.next());
+            let own = version.range(&own);
             self.tikv.remove_range(all.start..own.start)?;
             self.tikv.remove_range(own.end..all.end)?;
         }

@@ -168,7 +168,8 @@ impl Scrub {
         // The next pass checks the keys of the blocks that were committed meanwhile.
         let kept = self.tikv.keyring.pruned_to().next()..self.index.height().next();
         for letter in LETTERS {
-            let (all, kept) = (families::all_of(letter), keys_at(letter, kept.clone()));
+            let all = families::all_of(letter);
+            let kept = keys_at(letter, kept.clone());
             for range in [all.start..kept.start, kept.end..all.end] {
                 let swept = self.sweep(range, PAGE_ROWS, &mut pass.report);
                 self.count(pass);
@@ -266,7 +267,8 @@ impl Scrub {
 
     /// Adds the new findings to the counters of the process.
     fn count(&self, pass: &mut Pass) {
-        let (before, now) = (pass.counted, pass.report.counts());
+        let before = pass.counted;
+        let now = pass.report.counts();
         let mut all = self.blocks.counts();
         all.blocks += now.blocks - before.blocks;
         all.damaged += now.damaged - before.damaged;

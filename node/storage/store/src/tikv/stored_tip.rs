@@ -45,8 +45,10 @@ impl StoredTip {
         if reader.u8()? != LAYOUT {
             return Err(malformed);
         }
-        let (chain, height) = (ChainId(reader.array()?), Height(reader.u64()?));
-        let (block, time_ms) = (BlockId(reader.array()?), reader.u64()?);
+        let chain = ChainId(reader.array()?);
+        let height = Height(reader.u64()?);
+        let block = BlockId(reader.array()?);
+        let time_ms = reader.u64()?;
         let order = Position(reader.u64()?);
         let state = StateHash::read(&mut reader)?;
         let writer = reader.array()?;

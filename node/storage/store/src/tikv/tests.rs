@@ -62,8 +62,9 @@ struct StoredLedger {
 
 impl StoredLedger {
     fn new() -> Self {
-        let (memory_keys, scratch, federation) =
-            (MemoryKeys::new(), Scratch::absent(), Federation::new(4));
+        let memory_keys = MemoryKeys::new();
+        let scratch = Scratch::absent();
+        let federation = Federation::new(4);
         let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
         let scenario = Scenario::run(federation, &store);
         store.stop();
@@ -108,7 +109,8 @@ fn the_tikv_store_fulfils_the_contract() {
     contract::suite(&|genesis| {
         number.set(number.get() + 1);
         let path = scratch.0.join(number.get().to_string());
-        let (genesis, memory_keys) = (Arc::clone(genesis), MemoryKeys::new());
+        let genesis = Arc::clone(genesis);
+        let memory_keys = MemoryKeys::new();
         let open =
             move || -> Arc<dyn Store> { Arc::new(open(&memory_keys, &path, &genesis).unwrap()) };
         (
@@ -123,8 +125,9 @@ fn the_tikv_store_fulfils_the_contract() {
 
 #[test]
 fn a_store_that_was_not_stopped_is_complete() {
-    let (memory_keys, scratch, federation) =
-        (MemoryKeys::new(), Scratch::absent(), Federation::new(4));
+    let memory_keys = MemoryKeys::new();
+    let scratch = Scratch::absent();
+    let federation = Federation::new(4);
     let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
     let scenario = Scenario::run(federation, &store);
     drop(store);
@@ -133,10 +136,14 @@ fn a_store_that_was_not_stopped_is_complete() {
 
 #[test]
 fn a_store_continues_after_a_crash_at_any_step() {
-    let (scenario, mut steps, mut crashes) = (StoredLedger::new().scenario, 0, 0);
-    let (plan, genesis) = (plan(&scenario), &scenario.federation.genesis);
+    let scenario = StoredLedger::new().scenario;
+    let mut steps = 0;
+    let mut crashes = 0;
+    let plan = plan(&scenario);
+    let genesis = &scenario.federation.genesis;
     loop {
-        let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::absent());
+        let memory_keys = MemoryKeys::new();
+        let scratch = Scratch::absent();
         memory_keys.fail_after(steps, false);
         let lived = open(&memory_keys, &scratch.0, genesis).and_then(|store| {
             commit_rest(&store, &plan)?;
@@ -167,10 +174,13 @@ fn a_store_continues_after_a_crash_at_any_step() {
 
 #[test]
 fn a_failed_call_at_any_step_is_retried() {
-    let (scenario, mut steps) = (StoredLedger::new().scenario, 0);
-    let (plan, genesis) = (plan(&scenario), &scenario.federation.genesis);
+    let scenario = StoredLedger::new().scenario;
+    let mut steps = 0;
+    let plan = plan(&scenario);
+    let genesis = &scenario.federation.genesis;
     loop {
-        let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::absent());
+        let memory_keys = MemoryKeys::new();
+        let scratch = Scratch::absent();
         let store = open(&memory_keys, &scratch.0, genesis).unwrap();
         memory_keys.fail_after(steps, true);
         for (block, changes) in &plan {
@@ -297,8 +307,9 @@ fn a_block_is_repaired_only_by_a_certified_one() {
 
 #[test]
 fn the_older_of_two_processes_with_the_same_keys_stops() {
-    let (memory_keys, scratch, federation) =
-        (MemoryKeys::new(), Scratch::absent(), Federation::new(4));
+    let memory_keys = MemoryKeys::new();
+    let scratch = Scratch::absent();
+    let federation = Federation::new(4);
     let older = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
     federation.commit(&older, &[]);
     // A copy of the same volume in another place.
@@ -346,7 +357,8 @@ fn history(
 #[test]
 fn a_rollback_of_tikv_is_detected() {
     let scenario = StoredLedger::new().scenario;
-    let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::absent());
+    let memory_keys = MemoryKeys::new();
+    let scratch = Scratch::absent();
     let past = history(&scenario, &scratch, &memory_keys);
     for (height, rows) in (0..).zip(&past) {
         let copy = Scratch::copy_of(&scratch.0);
@@ -394,8 +406,9 @@ fn a_rollback_of_the_tip_stops_a_running_process() {
 
 #[test]
 fn the_largest_block_is_stored_and_read() {
-    let (memory_keys, scratch, federation) =
-        (MemoryKeys::new(), Scratch::absent(), Federation::new(1));
+    let memory_keys = MemoryKeys::new();
+    let scratch = Scratch::absent();
+    let federation = Federation::new(1);
     let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
     let alice = key(1);
     let note = "x".repeat(318);

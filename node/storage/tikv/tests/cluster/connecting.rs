@@ -82,7 +82,8 @@ async fn keyspaces_share_no_keys_and_a_wrong_one_is_refused() {
     let scratch = Scratch::new("keyspaces");
     let servers = Servers::with_one_store(&scratch.0, &["--keyspaces"]);
     let open = |keyspace: Option<&str>| {
-        let (keyspace, within) = (keyspace.map(str::to_owned), Duration::from_secs(30));
+        let keyspace = keyspace.map(str::to_owned);
+        let within = Duration::from_secs(30);
         Client::open(Settings { keyspace, within, ..Settings::of(servers.endpoints()) }).unwrap()
     };
     for (number, name) in ["DEFAULT", "other"].into_iter().enumerate() {

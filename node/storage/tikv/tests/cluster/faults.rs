@@ -38,8 +38,9 @@ impl Load {
             writers: JoinSet::new(),
         };
         for writer in 0..writers {
-            let (client, stop, done) =
-                (client.clone(), Arc::clone(&load.stop), Arc::clone(&load.done));
+            let client = client.clone();
+            let stop = Arc::clone(&load.stop);
+            let done = Arc::clone(&load.done);
             load.writers.spawn(async move { write(client, writer, &stop, &done).await });
         }
         load

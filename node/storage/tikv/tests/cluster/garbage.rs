@@ -38,7 +38,8 @@ struct Registration {
 
 /// Registers a safe point as a backup or TiDB does. The lifetime 0 withdraws it.
 async fn register(servers: &Servers, service: &str, safe_point: u64, lifetime_s: i64) {
-    let (cluster, service) = (ask_pd(servers, "cluster", "id"), service.to_owned());
+    let cluster = ask_pd(servers, "cluster", "id");
+    let service = service.to_owned();
     let request = tonic::Request::new(Registration { cluster, service, lifetime_s, safe_point });
     let mut pd = SecurityManager::default().connect(&servers.pd, Grpc::new).await.unwrap();
     pd.ready().await.unwrap();
@@ -101,7 +102,8 @@ async fn a_running_transaction_survives_in_any_keyspace() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_of_several_clients_collects_garbage() {
-    let (one, other) = (client().await, client().await);
+    let one = client().await;
+    let other = client().await;
     let space = Space::claim(one.clone(), "garbage", [1; 32]).await.unwrap();
     let housekeep = async |client: &Client, every| {
         let collection = Collection { older_than: Duration::from_secs(60), ..POLITE };

@@ -17,7 +17,8 @@ const KEYS: usize = 300;
 /// `decides` is the primary key.
 async fn die_while_writing(locks: &Locks, test: &str, decides: usize) {
     let life = Builder::new_multi_thread().worker_threads(1).enable_all().build().unwrap();
-    let (pd, own) = (locks.pd.clone(), test.to_owned());
+    let pd = locks.pd.clone();
+    let own = test.to_owned();
     let writing = life.spawn(async move {
         let client = TransactionClient::new(vec![pd]).await.unwrap();
         let options = TransactionOptions::new_optimistic()
@@ -68,7 +69,8 @@ impl Locks {
 /// Kills writers until one leaves locks without having committed, either with or without a lock of
 /// the primary key. Returns the prefix of its keys.
 async fn leave_locks(test: &str, with_the_one_that_decides: bool) -> String {
-    let (client, locks) = (client().await, Locks::open().await);
+    let client = client().await;
+    let locks = Locks::open().await;
     let mut round = 0;
     until("a writer dies in its first phase", async || {
         round += 1;

@@ -88,10 +88,12 @@ fn append(values: &[Option<Vec<u8>>], number: u8) -> Result<(Vec<Write>, ()), ()
 /// succeed, although no key is written twice.
 #[tokio::test(flavor = "multi_thread")]
 async fn an_update_notices_changes_of_keys_that_it_only_reads() {
-    let (one, other) = (client().await, client().await);
+    let one = client().await;
+    let other = client().await;
     let both_have_read = Arc::new(Barrier::new(2));
     let update = |client: Client, own: usize| {
-        let (first, meet) = (AtomicUsize::new(0), Arc::clone(&both_have_read));
+        let first = AtomicUsize::new(0);
+        let meet = Arc::clone(&both_have_read);
         tokio::spawn(async move {
             let decide = move |values: &[Option<Vec<u8>>]| {
                 if first.fetch_add(1, Ordering::SeqCst) == 0 {
@@ -105,7 +107,8 @@ async fn an_update_notices_changes_of_keys_that_it_only_reads() {
             client.update(vec![key("skew", 0), key("skew", 1)], decide).await.unwrap()
         })
     };
-    let (one, other) = (update(one, 0), update(other, 1));
+    let one = update(one, 0);
+    let other = update(other, 1);
     let written = [one.await.unwrap(), other.await.unwrap()];
     assert_eq!(written.iter().filter(|outcome| outcome.is_ok()).count(), 1, "{written:?}");
 }

@@ -23,7 +23,8 @@ async fn a_page_is_read_only_from_its_own_regions() {
     {
         let scratch = Scratch::new("regions");
         let servers = Servers::with_one_store(&scratch.0, options);
-        let (keyspace, key) = (keyspace.map(str::to_owned), |number| key("gold", number));
+        let keyspace = keyspace.map(str::to_owned);
+        let key = |number| key("gold", number);
         let settings = Settings { keyspace, within: DEADLINE, ..Settings::of(servers.endpoints()) };
         let client = Client::open(settings).unwrap();
         servers.split((0..KEYS).step_by(KEYS / REGIONS).map(|it| [prefix, &key(it)].concat()));

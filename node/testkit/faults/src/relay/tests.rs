@@ -18,7 +18,8 @@ fn relay(delay_ms: u64, mbit: Option<f64>, cut: Option<Cut>) -> Relay {
 
 /// The sender's and the receiver's end of one direction, on Tokio's clock.
 fn ends(relay: &Relay, from: u16, to: u16) -> (DuplexStream, DuplexStream) {
-    let ((sender, input), (output, receiver)) = (duplex(CHUNK_BYTES_MAX), duplex(CHUNK_BYTES_MAX));
+    let (sender, input) = duplex(CHUNK_BYTES_MAX);
+    let (output, receiver) = duplex(CHUNK_BYTES_MAX);
     tokio::spawn(relay.direction(from, to).carry(input, output, |until| async move {
         sleep_until(until).await;
         Ok(())
@@ -29,7 +30,8 @@ fn ends(relay: &Relay, from: u16, to: u16) -> (DuplexStream, DuplexStream) {
 /// Sends bytes, checks that they arrive in order, and returns the milliseconds that it took.
 async fn transfer((mut sender, mut receiver): (DuplexStream, DuplexStream), bytes: usize) -> u128 {
     let sent: Vec<u8> = (0..bytes).map(|at| (at % 251) as u8).collect();
-    let (start, mut received) = (Instant::now(), Vec::new());
+    let start = Instant::now();
+    let mut received = Vec::new();
     let sending = async { sender.write_all(&sent).await.and(sender.shutdown().await) };
     tokio::try_join!(sending, receiver.read_to_end(&mut received)).unwrap();
     assert!(received == sent);

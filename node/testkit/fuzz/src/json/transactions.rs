@@ -87,7 +87,8 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
 /// Transactions that together have all terms of protocol 3.
 fn with_terms(asset: TransactionId) -> Vec<Vec<u8>> {
     let [alice, bob, ..] = &*KEYS;
-    let (chain, keys) = (GENESIS.chain(), [alice.public(), bob.public()]);
+    let chain = GENESIS.chain();
+    let keys = [alice.public(), bob.public()];
     let schema = json!({
         "type": ["object", "null"], "required": ["n"], "additionalProperties": false,
         "properties": {"n": {"minimum": 0.5}, "tags": {"maxItems": 2, "items": {"enum": ["a", 1]}}},
@@ -126,15 +127,16 @@ fn with_terms(asset: TransactionId) -> Vec<Vec<u8>> {
 /// Transactions that together have all terms and rules of registers.
 fn of_registers(asset: TransactionId) -> Vec<Vec<u8>> {
     let [alice, bob, ..] = &*KEYS;
-    let (own, other) = (alice.public(), bob.public());
+    let own = alice.public();
+    let other = bob.public();
     let declaration = json!({
         "name": "b", "version": 2, "administrators": [], "issuers": [own], "decimals": 3,
         "unique": ["a.b+n?"], "compare": "exact", "expires_field": "until", "data_schema": schemas::full(),
         "authority": {"keys": [own], "threshold": 1, "may": ["freeze"], "dropped": ["withdraw"]},
     });
     let class = json!({"name": "b", "version": 1, "unique": ["a.b+n?", "plate?"]});
-    let (records, data) =
-        (json!({"records": true, "compare": "looks"}), json!({"a": {"b": "Straße ①"}, "n": 7}));
+    let records = json!({"records": true, "compare": "looks"});
+    let data = json!({"a": {"b": "Straße ①"}, "n": 7});
     let figures = json!({"expires_field": "valid.until", "conserved_field": "kg"});
     let read = json!([{"record": asset, "revision": 3}]);
     let with_editors = json!({
@@ -180,8 +182,8 @@ fn of_registers(asset: TransactionId) -> Vec<Vec<u8>> {
         metadata["$cairn"]["salt"] = json!(asset);
         metadata.to_string()
     };
-    let (shares, spends) =
-        ([Share::to(own, 1)], [Spend::of(own, OutputReference { transaction: asset, index: 0 })]);
+    let shares = [Share::to(own, 1)];
+    let spends = [Spend::of(own, OutputReference { transaction: asset, index: 0 })];
     let creates = creates.map(|(data, terms)| {
         build::create(&data.to_string(), &text(json!({"$cairn": terms})), &shares, alice)
     });

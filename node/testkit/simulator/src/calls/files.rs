@@ -223,7 +223,8 @@ pub(super) fn epoll_wait(kernel: &mut Kernel, call: &mut Call) -> Result<Answer,
 }
 
 pub(super) fn poll(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error> {
-    let ([list, count, timeout, ..], access) = (call.arguments, kernel.access(call));
+    let [list, count, timeout, ..] = call.arguments;
+    let access = kernel.access(call);
     let timeout = if call.number == libc::SYS_poll {
         milliseconds(timeout)
     } else {
@@ -236,7 +237,8 @@ pub(super) fn poll(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error
     // A `pollfd` has a descriptor in four bytes, the wanted events in two, and the found events in two.
     for at in (0..count).map(|at| list + 8 * at) {
         let entry = access.word(at)?;
-        let (descriptor, events) = (entry as i32, (entry >> 32) as i16);
+        let descriptor = entry as i32;
+        let events = (entry >> 32) as i16;
         access.write(at + 6, &[0, 0])?;
         match access.file(descriptor as u64)? {
             _ if descriptor < 0 => {}

@@ -35,7 +35,8 @@ pub(super) fn exit(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error
 }
 
 pub(super) fn wait(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error> {
-    let (wanted, options) = (call.arguments[0] as i32, call.arguments[2] as i32);
+    let wanted = call.arguments[0] as i32;
+    let options = call.arguments[2] as i32;
     let is_wanted = |child: i32| wanted <= 0 || child == wanted;
     let mut children = kernel.processes.values().filter(|it| it.parent == Some(call.process));
     let one_runs = children.any(|child| is_wanted(child.tracee.id()));
@@ -50,7 +51,8 @@ pub(super) fn wait(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error
 
 /// `kill` reaches only processes of the simulation.
 pub(super) fn signal(kernel: &mut Kernel, call: &mut Call) -> Result<Answer, Error> {
-    let (target, signal) = (call.arguments[0] as i32, call.arguments[1] as i32);
+    let target = call.arguments[0] as i32;
+    let signal = call.arguments[1] as i32;
     if matches!(target, 0 | -1) {
         return unsupported(kernel, call);
     }

@@ -54,7 +54,9 @@ pub(super) fn read_clock(kernel: &mut Kernel, call: &mut Call) -> Result<Answer,
     let id =
         if call.number == libc::SYS_clock_gettime { first as i32 } else { libc::CLOCK_REALTIME };
     let time = clock(kernel, call.process, id);
-    let (seconds, nanoseconds, access) = (time / SECOND, time % SECOND, kernel.access(call));
+    let seconds = time / SECOND;
+    let nanoseconds = time % SECOND;
+    let access = kernel.access(call);
     match call.number {
         libc::SYS_clock_gettime => access.write_words(second, &[seconds, nanoseconds])?,
         _ if first == 0 => {}

@@ -45,7 +45,8 @@ impl Host {
         let maximum = getrlimit(Resource::Nofile).maximum;
         setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })?;
 
-        let (allowed, here) = (sched_getaffinity(None)?, sched_getcpu());
+        let allowed = sched_getaffinity(None)?;
+        let here = sched_getcpu();
         let mut busy = BUSY_CORES.lock().unwrap_or_else(PoisonError::into_inner);
         let cores = (0..CpuSet::MAX_CPU).filter(|core| allowed.is_set(*core));
         let runs_on = |core: usize| busy.iter().filter(|it| **it == core).count();

@@ -30,7 +30,8 @@ fn with_moved_asset(test: &str) -> (Ledgers, String) {
 fn an_erasure_of_an_asset_covers_all_shards_or_names_what_is_left() {
     run_in_simulator!();
     let (mut ledgers, asset) = with_moved_asset("erase-shards");
-    let (erase, market) = (format!("erase --asset {asset} --yes --wait"), &ledgers.market);
+    let erase = format!("erase --asset {asset} --yes --wait");
+    let market = &ledgers.market;
     let history = format!("--output json asset history {asset}");
     market.refuses(&format!("{erase} --key b"), "--shard s1 --vote");
     market.refuses(&format!("{erase} --shard s0"), "s1: it has 1 transaction with data");
@@ -121,7 +122,8 @@ fn the_status_of_an_erased_asset_names_the_shard_that_still_has_its_data() {
 #[test]
 fn the_status_of_an_erasure_shows_shards_observers_sinks_and_backups() {
     let (ledgers, asset) = with_moved_asset("erase-status");
-    let (market, second) = (&ledgers.market, ledgers.federation(1));
+    let market = &ledgers.market;
+    let second = ledgers.federation(1);
     let mut observer = observers::set_up(second, "auditor", 0);
     observers::admit(second, &observer);
     let backup = format!("backup create --to backup --admin 127.0.0.1:{}", second.nodes[0].admin);

@@ -6,7 +6,8 @@ use super::*;
 
 impl Trader<'_> {
     pub(super) fn erasure(&mut self) -> Option<Request> {
-        let (model, ground) = (self.model, self.random.pick(&Ground::ALL));
+        let model = self.model;
+        let ground = self.random.pick(&Ground::ALL);
         let is_any = ground == Ground::Election || self.errs();
         let (at, Holding { asset, .. }) = self.choose(
             model.outputs.iter().filter(|(_, it)| is_any || model.class_of(it.asset).is_some()),

@@ -100,7 +100,8 @@ impl Model {
 
     pub(super) fn judge_erasure(&self, draft: &Draft) -> Codes {
         let votes = self.votes.iter().filter(|(vote, _)| vote["parts"] == draft.data["parts"]);
-        let (voters, signer): (Vec<_>, _) = (votes.map(|it| it.1).collect(), draft.keys()[0]);
+        let voters: Vec<_> = votes.map(|it| it.1).collect();
+        let signer = draft.keys()[0];
         match draft.data["ground"].as_str() {
             None => those([(
                 !self.members.contains(&signer) || voters.contains(&signer),
@@ -124,7 +125,8 @@ impl Model {
             return vec!["ERASURE_TARGET"];
         }
         let Some(own) = self.class_of(asset) else { return vec!["ERASURE_GROUND"] };
-        let (rule, current) = (&own["erasure"], self.class(own["name"].as_str().unwrap()).unwrap());
+        let rule = &own["erasure"];
+        let current = self.class(own["name"].as_str().unwrap()).unwrap();
         if let Some(before_ms) = draft.data["before_ms"].as_u64() {
             let end_ms = before_ms + 1000 * u64::from(number(&rule["retention_seconds"]));
             return those([(self.time_ms < end_ms, "ERASURE_GROUND")]);

@@ -56,7 +56,8 @@ impl Organisation {
     }
 
     fn report(&self, chain: Option<&str>) {
-        let (name, live) = (self.ledger.name, self.live());
+        let name = self.ledger.name;
+        let live = self.live();
         let mut members = vec![json!({
             "name": name, "role": "Validator", "power": 1, "consensusKey": key(self.seed),
             "memberKey": cairn_keys::load(self.key_file()).unwrap().public(),
@@ -109,8 +110,8 @@ fn found_with_a_machine(founder: &Organisation) -> String {
 
 #[test]
 fn members_found_admit_and_remove_and_an_old_file_undoes_nothing() {
-    let (alice, erin) =
-        (Organisation::new("found", "alice", 1), Organisation::new("found", "erin", 5));
+    let alice = Organisation::new("found", "alice", 1);
+    let erin = Organisation::new("found", "erin", 5);
     let chain = found_with_a_machine(&alice);
     alice.refuses("join bikes.federation --fingerprint 00", "another fingerprint");
     let mut forged = alice.file("bikes.federation");
@@ -169,7 +170,8 @@ fn members_found_admit_and_remove_and_an_old_file_undoes_nothing() {
 fn a_member_returns_with_its_key_file_and_no_key_is_replaced() {
     let carol = Organisation::new("return", "carol", 3);
     let chain = found_with_a_machine(&carol);
-    let (saved, secret) = (fs::read(carol.key_file()).unwrap(), "carol-carol-member-key");
+    let saved = fs::read(carol.key_file()).unwrap();
+    let secret = "carol-carol-member-key";
     fs::remove_file(carol.key_file()).unwrap();
     // As after Helm: the Secret exists, the file lacks the validator, and --as is not needed.
     carol.ledger.plugin("federation init other --ledger carol", "").unwrap();

@@ -48,7 +48,8 @@ impl Ledger {
             "metadata": { "name": name }, "spec": { "shards": 2, "template": yaml(FOUR) },
         }));
         let shards = [0, 1].map(|number| {
-            let (shard, object) = (format!("shard-{number}"), format!("{name}-{number}"));
+            let shard = format!("shard-{number}");
+            let object = format!("{name}-{number}");
             create(&cluster(&object, FOUR));
             ledger.set_link(&shard, LinkState::Frozen, 0);
             ledger.write(

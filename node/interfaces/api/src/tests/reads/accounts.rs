@@ -87,7 +87,8 @@ async fn a_joint_output_counts_once_among_the_holders() {
 async fn neither_a_mistake_nor_an_index_that_is_behind_is_answered_with_zero() {
     let story = Story::tell().await;
     story.world.api.accounts.stop();
-    let (account, no_asset) = (format!("/accounts/{}", public(2)), story.split.id);
+    let account = format!("/accounts/{}", public(2));
+    let no_asset = story.split.id;
     let table = [
         (format!("{account}/balances?asset_id={no_asset}"), "NOT_FOUND"),
         (format!("/assets/{no_asset}/supply"), "NOT_FOUND"),

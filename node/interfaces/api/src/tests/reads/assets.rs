@@ -232,9 +232,15 @@ async fn outputs_are_found_by_owner_asset_and_whether_they_are_spent() {
         (row["transaction_id"].as_str().unwrap().to_owned(), index)
     };
     let is = |of: &Signed, index: u64| (of.id.to_string(), index);
-    let (one, two, nobody) = (public(1), public(2), public(9));
-    let (a, b, c) = (is(made, 0), is(split, 0), is(split, 1));
-    let (d, e, f) = (is(other, 0), is(moved, 0), is(moved, 1));
+    let one = public(1);
+    let two = public(2);
+    let nobody = public(9);
+    let a = is(made, 0);
+    let b = is(split, 0);
+    let c = is(split, 1);
+    let d = is(other, 0);
+    let e = is(moved, 0);
+    let f = is(moved, 1);
     let of = made.id;
     #[rustfmt::skip]
     let table = [

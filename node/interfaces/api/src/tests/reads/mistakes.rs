@@ -8,7 +8,8 @@ use super::*;
 async fn an_address_selects_what_its_key_selects_unless_it_is_mistyped() {
     let mut story = Story::tell().await;
     story.world.set_timeout(Duration::from_secs(60));
-    let (key, address) = (public(1).to_string(), address_of(&public(1)));
+    let key = public(1).to_string();
+    let address = address_of(&public(1));
     let hash = story.made.id;
     for path in [
         "v2/accounts/KEY/balances",
@@ -23,7 +24,8 @@ async fn an_address_selects_what_its_key_selects_unless_it_is_mistyped() {
         let get = async |text: &str| {
             story.world.get(&format!("/api/{}", path.replace("KEY", text))).await
         };
-        let (by_address, by_key) = (get(&address).await, get(&key).await);
+        let by_address = get(&address).await;
+        let by_key = get(&key).await;
         assert_eq!(by_address.status, by_key.status, "{path}");
         // Each error has a request id of its own.
         assert!(by_key.status == StatusCode::NOT_FOUND || by_address.text == by_key.text, "{path}");

@@ -91,7 +91,8 @@ async fn lists_and_filters_have_the_revision_of_their_height() {
         register.revise((&two, &two), (2, 2), Some(json!({"city": "Bonn", "plate": "bn-1"})));
     register.revise((&two, &taken), (3, 0), None);
     let [one, two] = [one.id, two.id];
-    let (bonn, ulm) = ("filter=asset.city=%22Bonn%22", "filter=asset.city=%22Ulm%22");
+    let bonn = "filter=asset.city=%22Bonn%22";
+    let ulm = "filter=asset.city=%22Ulm%22";
     let plate = "/v2/unique-values?class=car&field=plate&value=BN-1";
     #[rustfmt::skip]
     let table = [

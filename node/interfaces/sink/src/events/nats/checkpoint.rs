@@ -58,7 +58,8 @@ impl Checkpoints {
         filter: &EventFilter,
     ) -> Result<Self, SinkError> {
         let config = settings.position_stream();
-        let (stream, subject) = (config.name.clone(), config.subjects[0].clone());
+        let stream = config.name.clone();
+        let subject = config.subjects[0].clone();
         let opened = open_stream(jetstream, config).await?;
         let found = existing(opened.get_last_raw_message_by_subject(&subject).await, &stream)?;
         let revision =

@@ -70,19 +70,20 @@ impl DeadLetter {
         let mut event: Members<'_> = serde_json::from_str(self.event.get()).ok()?;
         let mut data: Members<'_> = serde_json::from_str(event.remove("data")?.get()).ok()?;
         data.remove("transaction");
-        let (mut event, mut data) =
-            (serde_json::to_value(event).ok()?, serde_json::to_value(data).ok()?);
+        let mut event = serde_json::to_value(event).ok()?;
+        let mut data = serde_json::to_value(data).ok()?;
         let id = |name: &str| TransactionId::deserialize(&data[name]).ok();
-        let erasable = match data["reason"].is_object() {
-            true => Erasable::Refused {
+        let erasable = if data["reason"].is_object() {
+            Erasable::Refused {
                 names: self.erasable_as.iter().copied().chain(id("id")).collect(),
                 asset: self.claimed_asset,
-            },
-            false => Erasable::Committed {
+            }
+        } else {
+            Erasable::Committed {
                 id: id("id")?,
                 asset: id("asset_id")?,
                 time_ms: self.position.time_ms,
-            },
+            }
         };
         erasures.iter().find(|it| it.erasure.covers(&erasable).is_ok())?;
         if let Some(Value::Object(reason)) = data.get_mut("reason") {

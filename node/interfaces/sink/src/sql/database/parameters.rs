@@ -110,7 +110,8 @@ impl Parameters {
     }
 
     pub(super) fn driver_config(&self) -> Result<Config, String> {
-        let (mut text, mut config) = (String::new(), Config::new());
+        let mut text = String::new();
+        let mut config = Config::new();
         for (key, ..) in OF_DRIVER {
             let (name, value) = match (key, self.get(key)) {
                 (_, None) => continue,
@@ -158,7 +159,8 @@ fn url(text: &str) -> Result<Pairs, String> {
     if database.contains('@') || !ports.concat().bytes().all(|it| it.is_ascii_digit()) {
         return Err(ENCODE.to_owned());
     }
-    let (hosts, ports) = (hosts.join(","), ports.join(","));
+    let hosts = hosts.join(",");
+    let ports = ports.join(",");
     let parts = [
         ("user", user),
         ("password", password),
@@ -185,7 +187,8 @@ fn pairs(mut text: &str) -> Option<Pairs> {
     while !text.trim().is_empty() {
         let (key, rest) = text.split_once('=').filter(|(key, _)| is_key(key.trim()))?;
         let quoted = rest.trim_start().strip_prefix('\'');
-        let (mut rest, mut value) = (quoted.unwrap_or(rest.trim_start()).chars(), String::new());
+        let mut rest = quoted.unwrap_or(rest.trim_start()).chars();
+        let mut value = String::new();
         loop {
             match (rest.next(), quoted) {
                 (Some('\\'), _) => value.push(rest.next()?),

@@ -8,7 +8,8 @@ pub(super) fn find(parameters: &Parameters, server: &Server) -> Result<Option<St
     let text = std::fs::read_to_string(&path).map_err(|error| {
         Error::File(format!("cannot read the password file {}: {error}", path.display()))
     })?;
-    let (port, user) = (server.port.to_string(), parameters.get("user").unwrap_or_default());
+    let port = server.port.to_string();
+    let user = parameters.get("user").unwrap_or_default();
     let of_host = |host| first_match(&text, [host, &port, parameters.database(), user]);
     let of_socket = || of_host("localhost").filter(|_| server.host.starts_with('/'));
     Ok(of_host(&server.host).or_else(of_socket))
@@ -22,7 +23,9 @@ pub(super) fn first_match(text: &str, wanted: [&str; 4]) -> Option<String> {
 }
 
 fn fields(line: &str) -> Vec<String> {
-    let (mut fields, mut field, mut rest) = (Vec::new(), String::new(), line.chars());
+    let mut fields = Vec::new();
+    let mut field = String::new();
+    let mut rest = line.chars();
     while let Some(character) = rest.next() {
         match character {
             ':' => fields.push(std::mem::take(&mut field)),

@@ -25,7 +25,8 @@ impl Builder {
             let Move { home, asset, class, .. } = &first.record;
             let class = class.as_ref().filter(|_| first.keeps_class);
             let (name, version) = class.map(|it| (&it.name, u64::from(it.version))).unzip();
-            let (id, issuers) = (parsed.asset(), Vec::<PublicKey>::new());
+            let id = parsed.asset();
+            let issuers = Vec::<PublicKey>::new();
             self.rows
                 .assets
                 .push(&[&id, height, time, &issuers, &name, &version, &NULL, home, asset]);
@@ -79,7 +80,8 @@ impl Builder {
         Source { parsed, height, time, .. }: &Source<'_>,
         delivery: &Delivery,
     ) {
-        let (id, from) = (parsed.id(), delivery.chain());
+        let id = parsed.id();
+        let from = delivery.chain();
         let from_time = Timestamp(delivery.evidence.block.header.time_ms);
         let locks = delivery.notices().filter(|it| matches!(it, Notice::Locked(_))).count() as u32;
         self.rows.deliveries.push(&[&id, height, time, &from, &from_time, &locks]);

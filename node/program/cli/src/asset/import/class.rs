@@ -100,7 +100,8 @@ impl TargetClass {
         if self.rules.issuers.contains(key) {
             return Ok(());
         }
-        let (key, name) = (names::shown(key), &self.rules.name);
+        let key = names::shown(key);
+        let name = &self.rules.name;
         if self.rules.is_closed() {
             return Err(Failure::general(format!(
                 "the class {name} is closed, and gets no further assets (CLASS_ISSUER); nothing was written"
@@ -152,7 +153,8 @@ impl TargetClass {
         };
         for column in columns.iter().filter(|it| it.path.first().is_some_and(is_forbidden)) {
             let name = harmless(&column.name);
-            let (rename, omit) = (quoted(&format!("{name}=FIELD")), quoted(&format!("{name}=")));
+            let rename = quoted(&format!("{name}=FIELD"));
+            let omit = quoted(&format!("{name}="));
             note!(
                 "the class has no field for column {name:?}: --field {rename} names one, --field {omit} leaves it out"
             );

@@ -81,8 +81,8 @@ impl<'a> Issuer<'a> {
         let metadata = json_text("--metadata", &arguments.metadata)?;
         let Arguments { to, amount, .. } = arguments;
         let outputs = to.iter().map(|to| to.share_or(amount, rules.decimals));
-        let (mut outputs, amount) =
-            (outputs.collect::<Result<Vec<_>, _>>()?, amount.shares(rules.decimals)?);
+        let mut outputs = outputs.collect::<Result<Vec<_>, _>>()?;
+        let amount = amount.shares(rules.decimals)?;
         outputs.extend(to.is_empty().then(|| Share::to(key.public(), amount)));
         Ok(Self {
             key,
@@ -125,8 +125,8 @@ impl<'a> Issuer<'a> {
         let clear = terms.add_to(&self.metadata).and_then(|metadata| {
             build::prepare_create(data, &metadata, shares, &[self.key.public()])
         });
-        let (clear, again) =
-            (clear.map_err(|why| failed(why.to_string()))?, self.key_of_copy(*copy));
+        let clear = clear.map_err(|why| failed(why.to_string()))?;
+        let again = self.key_of_copy(*copy);
         let made =
             self.protection.repeatable(&clear, &[again.as_ref().unwrap_or(&self.key)], *copy);
         let mut write = made.map_err(|error| failed(failure(error).message))?;

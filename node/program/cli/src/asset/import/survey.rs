@@ -55,8 +55,10 @@ impl Survey<'_> {
         rows: &mut [Surveyed<'_>],
         faults: &mut Faults,
     ) -> Result<(), Failure> {
-        let (progress, mut done) = (Progress::items("comparing", rows.len() as u64), 0);
-        let (now_ms, mut expired) = (clock::unix_ms(), Vec::new());
+        let progress = Progress::items("comparing", rows.len() as u64);
+        let mut done = 0;
+        let now_ms = clock::unix_ms();
+        let mut expired = Vec::new();
         for window in rows.chunks_mut(WINDOW) {
             let holders = self.holders(window)?;
             let writes =

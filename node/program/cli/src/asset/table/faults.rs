@@ -23,8 +23,8 @@ impl Faults {
         }
         let mut faults: Vec<_> = self.0.into_iter().map(|(why, rows)| (rows, why)).collect();
         faults.sort_unstable();
-        let (mut message, mut all) =
-            (format!("{}: nothing was written:\n", file.display()), Vec::new());
+        let mut message = format!("{}: nothing was written:\n", file.display());
+        let mut all = Vec::new();
         for (rows, why) in faults {
             message += &format!("  {}: {}\n", named_rows(&rows), harmless(&why));
             all.extend(rows);

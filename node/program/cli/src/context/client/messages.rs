@@ -264,13 +264,12 @@ fn sealing(error: &SealingError) -> String {
 fn spend_flags(outputs: &[Unspent]) -> String {
     let flags = outputs.iter().take(NAMED_MAX).map(|Unspent { amount, spend, .. }| {
         let owners: Vec<_> = spend.owners.iter().map(PublicKey::to_string).collect();
-        let (id, index) = (spend.output.transaction, spend.output.index);
+        let id = spend.output.transaction;
+        let index = spend.output.index;
         format!("--spend {id}:{index} ({amount} of {})", owners.join(", "))
     });
-    let more = match outputs.len() > NAMED_MAX {
-        true => "; cairn query outputs lists the others",
-        false => "",
-    };
+    let more =
+        if outputs.len() > NAMED_MAX { "; cairn query outputs lists the others" } else { "" };
     format!("{}{more}", flags.collect::<Vec<_>>().join(", "))
 }
 

@@ -85,12 +85,14 @@ impl<'a> Sources<'a> {
                 Some(chunk) => chunk,
                 None => self.chunk(range, range.partition().into()).await?,
             };
-            Ok::<_, ChunkError>(match chunk.is_empty() {
-                true => range.halves().ok_or(ChunkError::TooLarge)?.map(|it| (it, None)).into(),
-                false => vec![(range, Some(chunk))],
+            Ok::<_, ChunkError>(if chunk.is_empty() {
+                range.halves().ok_or(ChunkError::TooLarge)?.map(|it| (it, None)).into()
+            } else {
+                vec![(range, Some(chunk))]
             })
         });
-        let (front, mut parts) = (try_join_all(front).await?, Vec::new());
+        let front = try_join_all(front).await?;
+        let mut parts = Vec::new();
         front.into_iter().flatten().rev().for_each(|it| queue.push_front(it));
         while let Some((range, Some(chunk))) = queue.front().cloned() {
             parts.extend(range.parts(chunk));
@@ -101,7 +103,8 @@ impl<'a> Sources<'a> {
 
     /// Asks as few validators as suffice; after a failure, all. `turn` spreads the work.
     async fn chunk(&self, range: IdRange, turn: usize) -> Result<Bytes, ChunkError> {
-        let (begun, mut attempt) = (Instant::now(), 0);
+        let begun = Instant::now();
+        let mut attempt = 0;
         loop {
             let mut peers = self.ranked(turn);
             let suffice = |count: &usize| has_a_correct_one(self.set, peers[..*count].to_vec());
@@ -132,7 +135,8 @@ impl<'a> Sources<'a> {
 
     /// The connected validators, the most reliable first.
     fn ranked(&self, turn: usize) -> Vec<Peer> {
-        let (mut peers, count) = (self.peers.reachable(), self.set.validators().len());
+        let mut peers = self.peers.reachable();
+        let count = self.set.validators().len();
         let faults = self.faults.borrow();
         peers.retain(|peer| usize::from(*peer) < count);
         peers.sort_by_key(|peer| (faults.get(peer).copied(), (usize::from(*peer) + turn) % count));
@@ -141,13 +145,13 @@ impl<'a> Sources<'a> {
 
     /// The chunk of the first validator, if enough of the others confirm it.
     async fn confirmed(&self, range: IdRange, peers: &[Peer]) -> Result<Bytes, Unconfirmed> {
-        let ask = |peer: &Peer| match *peer == peers[0] {
-            true => {
+        let ask = |peer: &Peer| {
+            if *peer == peers[0] {
                 self.peers.fetch(*peer, Fetch::Snapshot(SnapshotRequest::Chunk(self.height, range)))
+            } else {
+                self.peers
+                    .fetch(*peer, Fetch::Snapshot(SnapshotRequest::ChunkHash(self.height, range)))
             }
-            false => self
-                .peers
-                .fetch(*peer, Fetch::Snapshot(SnapshotRequest::ChunkHash(self.height, range))),
         };
         let mut hashes = join_all(peers.iter().map(ask)).await;
         let chunk = hashes[0].clone();
@@ -208,8 +212,8 @@ mod tests {
 
     impl Sources<'_> {
         async fn partition(&self, partition: u8) -> Result<Vec<SnapshotPart>, ChunkError> {
-            let (mut queue, mut parts) =
-                (ChunkQueue::from([(IdRange::of_partition(partition), None)]), Vec::new());
+            let mut queue = ChunkQueue::from([(IdRange::of_partition(partition), None)]);
+            let mut parts = Vec::new();
             while !queue.is_empty() {
                 parts.extend(self.advance(&mut queue).await?);
             }

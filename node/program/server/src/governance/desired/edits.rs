@@ -291,7 +291,8 @@ mod tests {
     /// Returns the changes that the last version asks for, and the outdated parts.
     fn run(script: &[&str]) -> (String, String) {
         let mut timeline = Timeline(["a=1", "b=1", "c=1"].map(|it| (Height(0), member(it))).into());
-        let (mut edits, mut file) = (Edits::default(), String::new());
+        let mut edits = Edits::default();
+        let mut file = String::new();
         for (height, step) in (1..).zip(script) {
             if let Some(change) = step.strip_prefix("elect ") {
                 timeline.0.push((Height(height), member(change)));
@@ -317,7 +318,8 @@ mod tests {
 
     #[test]
     fn an_edit_counts_until_the_chain_has_agreed_with_it() {
-        let (all, two) = ("[a] [b] [c]", "[a] [b]");
+        let all = "[a] [b] [c]";
+        let two = "[a] [b]";
         #[rustfmt::skip]
         let table: [(&[&str], &str, &str); 14] = [
             (&[all, two],                                           "c=0", ""),

@@ -63,7 +63,9 @@ impl Waiting {
 
     /// The batches for one check, until they have the load `room`.
     fn take(&mut self, room: usize) -> Vec<Arc<SignedBatch>> {
-        let (mut taken, mut load, is_urgent) = (Vec::new(), 0, !self.first.is_empty());
+        let mut taken = Vec::new();
+        let mut load = 0;
+        let is_urgent = !self.first.is_empty();
         while load < room {
             let is_done = is_urgent && !taken.is_empty();
             let urgent = self.first.pop_front();
@@ -120,7 +122,8 @@ impl Checks {
 
     fn work_for(&self, batches: Vec<Arc<SignedBatch>>) -> Work {
         let texts = batches.iter().flat_map(|batch| batch.transactions()).cloned().collect();
-        let (inbox, metrics) = (self.inbox.clone(), Arc::clone(&self.metrics));
+        let inbox = self.inbox.clone();
+        let metrics = Arc::clone(&self.metrics);
         let finish: Finish = Box::new(move |verdicts, seconds| {
             metrics.checked("log", verdicts.len(), seconds);
             let mut checked = verdicts.into_iter().map(Candidate::from);

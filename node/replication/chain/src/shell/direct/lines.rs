@@ -62,9 +62,10 @@ impl Line {
         if self.sent.contains_key(&id) {
             return;
         }
-        match is_wanted {
-            true => self.waiting.push_front((id, Arc::downgrade(batch))),
-            false => self.waiting.push_back((id, Arc::downgrade(batch))),
+        if is_wanted {
+            self.waiting.push_front((id, Arc::downgrade(batch)))
+        } else {
+            self.waiting.push_back((id, Arc::downgrade(batch)))
         }
         self.waiting.truncate(WAITING_MAX);
     }
@@ -94,9 +95,10 @@ impl Line {
     fn answered(&mut self, id: &BatchId, is_acknowledged: bool, now: Duration) {
         let Some((bytes, left)) = self.sent.remove(id).filter(|_| is_acknowledged) else { return };
         let took = now.saturating_sub(left);
-        self.window = match self.is_late(took) {
-            true => self.window / 2,
-            false => (self.window + bytes).min(WINDOW_MAX),
+        self.window = if self.is_late(took) {
+            self.window / 2
+        } else {
+            (self.window + bytes).min(WINDOW_MAX)
         };
         let before = self.fastest.filter(|_| self.first != Some(*id));
         self.fastest = Some(before.map_or(took, |fastest| fastest.min(took)));
@@ -129,7 +131,8 @@ impl Lines {
         let line = lines.entry(to).or_default();
         change(line);
         while let Some(batch) = line.next(self.clock.elapsed()) {
-            let (lines, id) = (Arc::clone(self), batch.id());
+            let lines = Arc::clone(self);
+            let id = batch.id();
             let request = Payload { plain: batch.bytes().clone(), packed: batch.packed().cloned() };
             self.runtime.spawn(async move {
                 let answer = lines
@@ -185,7 +188,8 @@ mod tests {
             ([(1, 0),   (1, 900), (1, 900), (1, 900)], [4, 8, 1, 2],   "it has become thin"),
         ];
         for (times, expected, why) in table {
-            let (mut line, mut now) = (Line::default(), Duration::ZERO);
+            let mut line = Line::default();
+            let mut now = Duration::ZERO;
             batches.iter().for_each(|batch| line.push(batch, false));
             assert_eq!(times.map(|it| exchange(&mut line, &mut now, it)), expected, "{why}");
         }
@@ -193,7 +197,8 @@ mod tests {
 
     #[test]
     fn a_wanted_batch_comes_first_and_one_that_is_in_a_block_never() {
-        let (mut batches, mut line) = (batches(3), Line::default());
+        let mut batches = batches(3);
+        let mut line = Line::default();
         batches.iter().for_each(|batch| line.push(batch, false));
         line.push(&batches[2], true);
         batches.remove(0);

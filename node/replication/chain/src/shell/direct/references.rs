@@ -37,7 +37,8 @@ pub(super) async fn append(
 
 /// Passes the references of the log to the chain.
 pub(super) async fn read(order: Arc<dyn Order>, inbox: Inbox) {
-    let (mut ends, mut after) = (order.end(), Position(0));
+    let mut ends = order.end();
+    let mut after = Position(0);
     let room = Arc::new(Semaphore::new(READS_MAX));
     loop {
         // The end before the read, so that later entries cause another read.

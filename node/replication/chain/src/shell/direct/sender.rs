@@ -147,7 +147,8 @@ impl Sender {
             SignedBatch::sign_with(self.set.chain(), &self.credential.current(), origin, body);
         let packed = packing::pack(batch.bytes());
         let batch = Arc::new(batch.with_packed(packed));
-        let (id, load) = (batch.id(), batch.load());
+        let id = batch.id();
+        let load = batch.load();
         outgoing.iter().for_each(Outgoing::sent);
         let steps = outgoing.as_ref().map_or(0, Outgoing::steps);
         let sent = Sent { id, load, steps, since: Stopwatch::start(), transactions: outgoing };

@@ -53,7 +53,8 @@ pub(in crate::shell) fn start(
     runtime: &Handle,
 ) -> Vec<JoinHandle<()>> {
     let Parts { mesh, order, metrics, .. } = parts;
-    let (inbox, window) = (chain.host.inbox.clone(), Arc::<Window>::default());
+    let inbox = chain.host.inbox.clone();
+    let window = Arc::<Window>::default();
     mesh.serve(Channel::Batches, Arc::new(BatchReceiver::new(parts.set().clone(), inbox.clone())));
     let checks = Checks::new(Arc::clone(parts.mempool.checks()), inbox.clone(), metrics.clone());
     let mut tasks = Vec::new();

@@ -97,7 +97,8 @@ impl Run {
     }
 
     fn start(seed: u64, nodes: u16, voters: Vec<Vec<u16>>, late: u64) -> Self {
-        let (all, count) = (set(nodes), usize::from(nodes));
+        let all = set(nodes);
+        let count = usize::from(nodes);
         let mut run = Self {
             voters,
             late,
@@ -157,7 +158,8 @@ impl Run {
 
     /// Starts the machine of a node.
     fn begin(&mut self, node: u16) {
-        let (at, tip) = (usize::from(node), self.machines[usize::from(node)].tip().height);
+        let at = usize::from(node);
+        let tip = self.machines[usize::from(node)].tip().height;
         self.lives[at] += 1;
         self.timers[at].clear();
         for effect in self.machines[at].step(Input::Start { journal: Vec::new() }) {
@@ -183,8 +185,9 @@ impl Run {
 
     fn at(&mut self, after_ms: u64, node: u16, what: What) {
         self.order += 1;
-        let (at_ms, order, life) =
-            (self.now_ms + after_ms, self.order, self.lives[usize::from(node)]);
+        let at_ms = self.now_ms + after_ms;
+        let order = self.order;
+        let life = self.lives[usize::from(node)];
         self.events.push(Event { at_ms, order, node, life, what });
     }
 
@@ -338,7 +341,8 @@ fn a_validator_that_votes_one_height_too_long_is_noticed() {
 fn agrees(seed: u64, mut run: Run) {
     run.go();
     let heights: Vec<_> = run.machines.iter().map(|m| m.tip().height.0).collect();
-    let (loss, now) = (run.loss_percent, run.now_ms);
+    let loss = run.loss_percent;
+    let now = run.now_ms;
     assert!(run.is_done(), "seed {seed}: {loss} % lost, {heights:?} after {now} ms");
     for chain in &run.chains {
         for (block, first) in chain.iter().zip(&run.chains[0]) {

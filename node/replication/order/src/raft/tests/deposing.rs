@@ -89,7 +89,8 @@ async fn a_deposed_leader_leads_again_if_no_other_can() {
     cluster.kill(others[2]).await;
     // The leader gets an entry that the others lack, so it votes for none of them.
     cluster.router.cut.lock().insert(leader);
-    let (view, lone) = (cluster.view(leader), batch(2, 1, 1));
+    let view = cluster.view(leader);
+    let lone = batch(2, 1, 1);
     drop(tokio::time::timeout(PAUSE, view.append(&lone)).await);
     for member in &others[..2] {
         let service = cluster.router.services.lock()[member].clone();

@@ -66,7 +66,8 @@ async fn a_member_gets_back_what_its_log_lost_and_is_of_use_again() {
     let mut acknowledged = Vec::new();
     for (round, (what, lose)) in (0..).zip(LOSSES) {
         let leader = cluster.leader().await;
-        let (victim, other) = ((leader + 1) % 3, (leader + 2) % 3);
+        let victim = (leader + 1) % 3;
+        let other = (leader + 2) % 3;
         let now = cluster.directories[usize::from(victim)].0.clone();
         for batch in (0..5).map(|nth| batch(round * 100 + nth, 2, 500)) {
             let position = append_surely(&cluster.view(leader), &batch).await;
@@ -117,7 +118,8 @@ async fn a_member_gets_back_what_its_log_lost_and_is_of_use_again() {
 async fn nobody_leads_without_an_entry_that_a_voter_lost() {
     for has_record in [true, false] {
         let (mut cluster, leader) = Cluster::settled().await;
-        let (victim, third) = ((leader + 1) % 3, (leader + 2) % 3);
+        let victim = (leader + 1) % 3;
+        let third = (leader + 2) % 3;
         cluster.router.cut.lock().insert(third);
         let kept = batch(7, 1, 100);
         let position = append_surely(&cluster.view(leader), &kept).await;
@@ -148,7 +150,8 @@ async fn nobody_leads_without_an_entry_that_a_voter_lost() {
 #[tokio::test(start_paused = true)]
 async fn a_member_stops_waiting_for_an_entry_whose_last_copy_is_lost() {
     let (mut cluster, leader) = Cluster::settled().await;
-    let (victim, third) = ((leader + 1) % 3, (leader + 2) % 3);
+    let victim = (leader + 1) % 3;
+    let third = (leader + 2) % 3;
     cluster.kill(third).await;
     let position = append_surely(&cluster.view(leader), &batch(7, 1, 100)).await;
     reach(&cluster.view(victim), position).await;

@@ -49,7 +49,8 @@ async fn only_the_next_slot_of_the_writer_is_accepted() {
     let nodes = over(&fake_keys, 3);
     let last = append(&nodes.view(0), &batch(1, 1, 100)).await;
     let writer = nodes.writer().unwrap();
-    let (follower, third) = ((writer + 1) % 3, (writer + 2) % 3);
+    let follower = (writer + 1) % 3;
+    let third = (writer + 2) % 3;
     let view = nodes.view(follower);
     reach(&view, last).await;
     let term = nodes.nodes[&writer].inner.known.lock().term;

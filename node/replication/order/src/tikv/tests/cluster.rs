@@ -46,7 +46,8 @@ async fn a_killed_writer_loses_nothing(client: &Client) {
         let other = nodes.view((writer + 1) % 3);
         let appending: Vec<_> = (1..20)
             .map(|seed| {
-                let (view, batch) = (Arc::clone(&other), batch(round * 100 + seed, 1, 2_000));
+                let view = Arc::clone(&other);
+                let batch = batch(round * 100 + seed, 1, 2_000);
                 tokio::spawn(async move { (view.append(&batch).await, batch) })
             })
             .collect();
@@ -166,7 +167,8 @@ async fn appended(nodes: &Nodes, bytes: usize) -> String {
     for writer in 0..16_u64 {
         let view = nodes.view(Peer::try_from(writer % 4).unwrap());
         writers.spawn(async move {
-            let (mut times, mut seed) = (Vec::new(), writer * 1_000_000);
+            let mut times = Vec::new();
+            let mut seed = writer * 1_000_000;
             while begun.elapsed() < Duration::from_secs(3) {
                 seed += 1;
                 let one = batch(seed, 1, bytes - 8);
@@ -188,7 +190,8 @@ async fn appended(nodes: &Nodes, bytes: usize) -> String {
 /// The time from the acknowledgement until another validator has read the batch.
 async fn followed(nodes: &Nodes) -> (Duration, Duration) {
     let writer = nodes.writer().unwrap();
-    let (here, there) = (nodes.view(writer), nodes.view((writer + 1) % 4));
+    let here = nodes.view(writer);
+    let there = nodes.view((writer + 1) % 4);
     let mut times = Vec::new();
     for seed in 0..200 {
         let position = append(&here, &batch(90_000_000 + seed, 1, 4_000)).await;

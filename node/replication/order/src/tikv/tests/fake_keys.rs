@@ -177,7 +177,8 @@ impl Connection {
         tokio::time::sleep(Duration::from_millis(there)).await;
         let result = {
             let mut state = self.fake_keys.0.lock();
-            let (lost, unanswered) = (state.faults.lost, state.faults.unanswered);
+            let lost = state.faults.lost;
+            let unanswered = state.faults.unanswered;
             let cut = state.links.entry(self.me).or_default().cut;
             let lost = !cut && state.dice.permille(lost);
             state.note(self.me, what, key, !cut && !lost);
@@ -278,7 +279,9 @@ impl Keys for Connection {
             state.dice.permille(late).then(|| state.dice.below(most))
         };
         if let Some(late) = late {
-            let (fake_keys, key, value) = (Arc::clone(&self.fake_keys), key.clone(), value.clone());
+            let fake_keys = Arc::clone(&self.fake_keys);
+            let key = key.clone();
+            let value = value.clone();
             tokio::spawn(async move {
                 tokio::time::sleep(Duration::from_millis(late)).await;
                 fake_keys.0.lock().insert(&key, &value);

@@ -53,7 +53,8 @@ async fn a_damaged_slot_is_skipped() {
 #[tokio::test(start_paused = true)]
 async fn the_log_goes_on_after_the_transactions_of_an_earlier_protocol_are_deleted() {
     for references in [0, 2] {
-        let (fake_keys, mut nodes) = (FakeKeys::new(4), Nodes::new(4, FAST));
+        let fake_keys = FakeKeys::new(4);
+        let mut nodes = Nodes::new(4, FAST);
         let writer = nodes.open(0, fake_keys.line(0), None);
         let mut positions = Vec::new();
         for seed in 0..20 + references {

@@ -141,7 +141,8 @@ async fn a_rolled_back_log_is_read_again() {
         reach(&view, positions[5]).await;
     }
     let writer = nodes.writer().unwrap();
-    let (reader, next) = ((writer + 1) % 3, (writer + 2) % 3);
+    let reader = (writer + 1) % 3;
+    let next = (writer + 2) % 3;
     fake_keys.cut(reader, true);
     nodes.router.cut.lock().insert(reader);
     nodes.kill(writer);

@@ -134,10 +134,13 @@ async fn world(seed: u64) -> RunResult {
     let luck = seed % 4;
     // Alternately with short and with normal durations.
     let (tuning, slower) = if seed % 8 < 4 { (FAST, 1) } else { (TUNING, 7) };
-    let (rare, late_ms, slow_ms) = (luck * 15, 600 * slower, 4);
+    let rare = luck * 15;
+    let late_ms = 600 * slower;
+    let slow_ms = 4;
     fake_keys.faults(Faults { lost: rare, unanswered: rare, late: rare, late_ms, slow_ms });
     let nodes = Mutex::new(tuned(&fake_keys, VALIDATORS, tuning));
-    let (record_result, done) = (Mutex::default(), watch::Sender::new(false));
+    let record_result = Mutex::default();
+    let done = watch::Sender::new(false);
     let world = Arc::new(World { seed, slower, fake_keys, nodes, record_result, done });
     let mut appending = tokio::task::JoinSet::new();
     for me in 0..VALIDATORS {
@@ -175,7 +178,8 @@ async fn append_all(world: Arc<World>, me: Peer) {
 }
 
 async fn read_all(world: Arc<World>, me: Peer) {
-    let (mut after, mut turn) = (Position(0), 0);
+    let mut after = Position(0);
+    let mut turn = 0;
     while !*world.done.borrow() {
         turn += 1;
         let view = world.view(me);
@@ -250,7 +254,8 @@ async fn check(world: &World) -> RunResult {
     if world.fake_keys.overwritten() > 0 {
         world.fail("a key held two slots");
     }
-    let (mut next, mut log) = (1, BTreeMap::new());
+    let mut next = 1;
+    let mut log = BTreeMap::new();
     for (first, value) in world.fake_keys.history() {
         let slot = slot::Slot::decode(&CHAIN, first, value).unwrap();
         if first != next {
@@ -282,11 +287,13 @@ async fn check(world: &World) -> RunResult {
     if record_result.seen.iter().any(|(position, batch)| log.get(position) != Some(batch)) {
         world.fail("something was read that is not in the log");
     }
-    let (all, acknowledged) = (u64::from(VALIDATORS) * APPENDS, record_result.acknowledged.len());
+    let all = u64::from(VALIDATORS) * APPENDS;
+    let acknowledged = record_result.acknowledged.len();
     assert!(acknowledged as u64 * 2 > all, "seed {}: hardly anything came through", world.seed);
     let slots = world.fake_keys.history();
     let last = slots.last_key_value().expect("there is one");
     let terms = slot::Slot::decode(&CHAIN, *last.0, last.1.clone()).unwrap().term;
-    let (refused, unknown) = (record_result.refused.len(), record_result.unknown);
+    let refused = record_result.refused.len();
+    let unknown = record_result.unknown;
     RunResult { acknowledged, refused, unknown, terms, transcript: world.fake_keys.transcript() }
 }

@@ -318,7 +318,8 @@ impl Check<'_> {
         }
         for (name, member) in members {
             self.budget.take(steps::of_search(name, node.properties.len()))?;
-            let (path, listed) = (Path::Member(path, name), node.properties.get(name.as_ref()));
+            let path = Path::Member(path, name);
+            let listed = node.properties.get(name.as_ref());
             let mut is_additional = listed.is_none();
             listed.map_or(Ok(()), |id| self.node(*id, member, &path))?;
             for (pattern, id) in &node.pattern_properties {

@@ -112,7 +112,8 @@ impl PartialOrd for Number {
 /// Without an exponent.
 impl fmt::Display for Number {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (sign, digits) = (if self.is_negative { "-" } else { "" }, &self.digits);
+        let sign = if self.is_negative { "-" } else { "" };
+        let digits = &self.digits;
         let places = self.exponent.unsigned_abs() as usize;
         match digits.len().checked_sub(places) {
             _ if digits.is_empty() => f.write_str("0"),

@@ -72,7 +72,8 @@ fn states_max(expression: &Expression) -> usize {
         Expression::Sequence(parts) => sum(parts, 1),
         Expression::Alternatives(all) => sum(all, all.len()),
         Expression::Repeat { part, least, most } => {
-            let (each, optional) = (states_max(part), most.map_or(1, |most| most - least) as usize);
+            let each = states_max(part);
+            let optional = most.map_or(1, |most| most - least) as usize;
             let required = each.saturating_mul(*least as usize);
             required
                 .saturating_add(each.saturating_add(1).saturating_mul(optional))
@@ -124,7 +125,8 @@ impl Matcher {
     /// Whether any part of the text matches.
     pub(super) fn matches(&self, text: &str, budget: &mut Budget) -> Result<bool, Exhausted> {
         budget.take(3 * ALLOCATION + text.len() / 4)?;
-        let (text, mut tables) = (Vec::from_iter(text.chars()), Vec::new());
+        let text = Vec::from_iter(text.chars());
+        let mut tables = Vec::new();
         for automaton in &self.automata {
             tables.push(self.accepting(*automaton, &text, &tables, budget)?);
         }
@@ -143,7 +145,9 @@ impl Matcher {
         budget.take_former(self.states.len() / 64)?;
         budget.take(5 * ALLOCATION + self.states.len() / 16)?;
         let stops = budget.may_skip() && tables.len() + 1 == self.automata.len();
-        let (mut accepts, mut open, mut advanced) = (vec![false; text.len() + 1], vec![], vec![]);
+        let mut accepts = vec![false; text.len() + 1];
+        let mut open = vec![];
+        let mut advanced = vec![];
         let mut last_visit = vec![usize::MAX; self.states.len()];
         for done in 0..=text.len() {
             let at = if is_backward { text.len() - done } else { done };

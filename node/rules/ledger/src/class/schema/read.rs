@@ -210,9 +210,12 @@ impl Reader<'_> {
     fn first_keywords(&mut self, field: Field<'_>) -> Result<Node, Refusal> {
         let properties = self.named(field, "properties")?.into_iter().collect();
         let required = field.optional("required", |it| self.names(it))?.unwrap_or_default();
-        let listed = field.optional("enum", |it| match self.is_full {
-            true => it.elements(usize::MAX)?.map(|it| self.choice(it)).collect(),
-            false => it.list(LIST_MAX, |it| self.choice(it)),
+        let listed = field.optional("enum", |it| {
+            if self.is_full {
+                it.elements(usize::MAX)?.map(|it| self.choice(it)).collect()
+            } else {
+                it.list(LIST_MAX, |it| self.choice(it))
+            }
         })?;
         let constant = field.optional("const", |it| Ok(vec![self.choice(it)?]))?;
         let choices = [("enum", listed), ("const", constant)].into_iter();
@@ -240,9 +243,10 @@ impl Reader<'_> {
     }
 
     fn names(&self, list: Field<'_>) -> Result<Vec<String>, Refusal> {
-        match self.is_full {
-            true => list.elements(LIST_MAX)?.map(|it| it.text()).collect(),
-            false => list.list(LIST_MAX, |it| it.text()),
+        if self.is_full {
+            list.elements(LIST_MAX)?.map(|it| it.text()).collect()
+        } else {
+            list.list(LIST_MAX, |it| it.text())
         }
     }
 
@@ -304,9 +308,10 @@ impl Reader<'_> {
         for keyword in ["dependentRequired", "dependencies"] {
             let Some(all) = field.get(keyword) else { continue };
             for (name, it) in all.members()? {
-                match keyword == "dependencies" && it.value.as_array().is_none() {
-                    true => node.dependent_schemas.push((name.to_owned(), self.node(it)?)),
-                    false => node.dependent_required.push((name.to_owned(), self.names(it)?)),
+                if keyword == "dependencies" && it.value.as_array().is_none() {
+                    node.dependent_schemas.push((name.to_owned(), self.node(it)?))
+                } else {
+                    node.dependent_required.push((name.to_owned(), self.names(it)?))
                 }
             }
         }
@@ -343,7 +348,8 @@ impl Reader<'_> {
         }
         let missing =
             || field.must_be("a pointer to a part of this schema, such as `#/$defs/Address`");
-        let (pointer, mut value) = (percent_decoded(fragment).ok_or_else(missing)?, self.root);
+        let pointer = percent_decoded(fragment).ok_or_else(missing)?;
+        let mut value = self.root;
         for token in pointer.split('/').skip(1) {
             self.note_id(value, &field.path);
             let element = || value.as_array()?.get(token.parse::<usize>().ok()?);

@@ -59,7 +59,8 @@ fn headers_of_protocol_3_commit_to_all_recoveries_also_from_before_the_upgrade()
     assert_eq!(Header::decode(&second.encode()).as_ref(), Ok(&second));
     let link = tip.after(Height(4), []).1.unwrap();
     assert_eq!(link.changed, Height(3));
-    let (first, second) = (first.reference(), second.reference());
+    let first = first.reference();
+    let second = second.reference();
     for (recoveries, is_valid) in
         [(Some(&[first, second][..]), true), (Some(&[second]), false), (None, false)]
     {

@@ -53,7 +53,8 @@ fn a_counterfeit_is_refused() {
 fn administrators_change_who_issues_and_assets_keep_their_schema() {
     let board = json!({"administrators": [public(1), public(4), public(5)], "threshold": 2});
     let next = json!({"issuers": [public(3)], "metadata_schema": {"additionalProperties": false}});
-    let (old, new) = (stone(2, 1, json!({"serial": 1})), stone(3, 2, json!({"serial": 2})));
+    let old = stone(2, 1, json!({"serial": 1}));
+    let new = stone(3, 2, json!({"serial": 2}));
     expect_story(&[
         (&declare(&[1], stone_class(1, board)), "ok"),
         (&old, "ok"),
@@ -73,8 +74,10 @@ fn administrators_change_who_issues_and_assets_keep_their_schema() {
 
 #[test]
 fn more_is_issued_only_if_both_versions_allow_it_and_retired_shares_are_gone() {
-    let (fixed, open) = (stone(2, 1, json!({"serial": 1})), stone(2, 2, json!({"serial": 2})));
-    let (plain, more) = (create(&[2], json!(null), json!(null)), issue(2, 2, &open));
+    let fixed = stone(2, 1, json!({"serial": 1}));
+    let open = stone(2, 2, json!({"serial": 2}));
+    let plain = create(&[2], json!(null), json!(null));
+    let more = issue(2, 2, &open);
     let pay = |terms, spends: &[Spend], outputs: &[Share]| {
         build::transfer(id(&open), &metadata(terms), spends, outputs, &[&key(2)]).unwrap()
     };

@@ -45,9 +45,10 @@ impl<'a> At<'a> {
         let of_class = class.terms();
         let revision = json!({"number": self.next, "class": of_class["class"]});
         let own = json!({"revision": revision, "register": of_class["register"], "salt": chain()});
-        match document.is_null() {
-            true => terms(merged(merged(own, json!({"retire": 0})), more)),
-            false => merged(terms(merged(own, more)), json!({"document": document})),
+        if document.is_null() {
+            terms(merged(merged(own, json!({"retire": 0})), more))
+        } else {
+            merged(terms(merged(own, more)), json!({"document": document}))
         }
     }
 
@@ -117,8 +118,8 @@ fn a_revision_takes_the_current_schema_or_keeps_its_own_and_never_publishes_a_se
 
 #[test]
 fn a_revision_obeys_the_metadata_schema_of_the_version_that_it_names() {
-    let (first, second) =
-        (version(1, json!({})), version(2, json!({"metadata_schema": {"required": ["why"]}})));
+    let first = version(1, json!({}));
+    let second = version(2, json!({"metadata_schema": {"required": ["why"]}}));
     let record = first.asset(json!({}), &[to(OWNER, 1)]);
     let at = At::new(&record);
     expect_upgraded(&[
@@ -132,7 +133,8 @@ fn a_revision_obeys_the_metadata_schema_of_the_version_that_it_names() {
 
 #[test]
 fn editors_come_and_go_and_a_dismissed_clerk_keeps_no_power_over_its_records() {
-    let (first, second) = (with_editors(1, &[CLERK]), with_editors(2, &[COLLEAGUE]));
+    let first = with_editors(1, &[CLERK]);
+    let second = with_editors(2, &[COLLEAGUE]);
     let record = first.asset(json!({"n": 1}), &[to(CLERK, 1)]);
     let new = At::new(&record);
     let own = new.by_owner(CLERK, &first, json!({"n": 2}));
@@ -145,7 +147,8 @@ fn editors_come_and_go_and_a_dismissed_clerk_keeps_no_power_over_its_records() {
         at.draft_of_edit(COLLEAGUE, &second, json!({}), json!({"edit": {"from": [public(OWNER)]}}));
     let both = [Share { amount: 1, condition: Condition::all_of(&[public(OWNER), public(CLERK)]) }];
     let escrow = json!({"escrow": [{"output": 0, "receiver": public(OWNER), "until": 9}]});
-    let (colleague, asset) = (json!({"key": public(COLLEAGUE)}), json!({"asset": id(&record)}));
+    let colleague = json!({"key": public(COLLEAGUE)});
+    let asset = json!({"asset": id(&record)});
     expect_upgraded(&[
         (&first.declared(), "ok"),
         (&record, "ok"),
@@ -257,8 +260,8 @@ fn a_record_comes_under_new_powers_only_when_its_owner_accepts_them() {
 
 #[test]
 fn a_revision_that_names_the_first_version_obeys_the_accepted_one() {
-    let (first, second) =
-        (version(1, json!({})), version(2, json!({"data_schema": {"required": ["n"]}})));
+    let first = version(1, json!({}));
+    let second = version(2, json!({"data_schema": {"required": ["n"]}}));
     let record = first.asset(json!({}), &[to(OWNER, 1)]);
     let acceptance = At::new(&record).accept(OWNER, 2, 1);
     let at = At { last: &acceptance, ..At::new(&record) };
@@ -284,7 +287,8 @@ fn retention_spares_the_present_revision_and_only_a_validator_erases_a_replaced_
         state(signer, data, json!({"declares": "erasure"}))
     };
     let erasure = |target: &[u8]| erasure_by(9, target);
-    let (mut old, mut new) = (ledger(4), upgraded());
+    let mut old = ledger(4);
+    let mut new = upgraded();
     (old.time_ms, new.time_ms) = (2000, 2000);
     expect(&mut old, &[(&class.declared(), "ok"), (&record, "ok"), (&erasure(&record), "ok")]);
     expect(&mut old, &[(&second, "ok"), (&erasure_by(OWNER, &record), "ok")]);

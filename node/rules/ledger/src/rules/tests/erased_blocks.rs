@@ -18,8 +18,10 @@ const LONGEST: Mark =
     Mark { erasure: TransactionId([7; 32]), height: Height(u64::MAX), time_ms: u64::MAX };
 
 pub(super) fn blocks(protocol: u16, bodies: &[Vec<Vec<u8>>]) -> Vec<Block> {
-    let ((genesis, keys), mut ledger) = (founders_of(protocol, &[1; 4]), ledger(protocol));
-    let (mut tip, federation) = (Tip::genesis(genesis.chain()), FederationTip::founded(&genesis));
+    let (genesis, keys) = founders_of(protocol, &[1; 4]);
+    let mut ledger = ledger(protocol);
+    let mut tip = Tip::genesis(genesis.chain());
+    let federation = FederationTip::founded(&genesis);
     let decide = |body: &Vec<Vec<u8>>| {
         let body: Vec<Arc<[u8]>> = body.iter().map(|it| it.as_slice().into()).collect();
         let all = candidates(&body, |_| None);
@@ -63,7 +65,8 @@ fn story() -> Vec<Vec<Vec<u8>>> {
         };
         group::bind(&values.map(|it| member(it).unwrap())).into_iter().map(|it| signed(it, &[2]))
     };
-    let (plain, salted) = (named(json!(null)), named(json!({"salt": chain()})));
+    let plain = named(json!(null));
+    let salted = named(json!({"salt": chain()}));
     let key = json!({"idempotency": {"key": chain(), "payer": public(2), "request": chain()}});
     let mut unlisted = data("x");
     unlisted["Ada"] = 1.into();
@@ -115,7 +118,8 @@ fn an_erased_ledger_has_the_same_changes_and_no_word_of_the_data() {
     assert_eq!(targets.remove(3).transaction, id(&block.body[3]), "a retry goes with the original");
     story.push(election(targets));
     let whole = blocks(3, &story);
-    let (mark, changes) = (whole[2].erasures()[0].mark, audit(3, &whole).unwrap().1);
+    let mark = whole[2].erasures()[0].mark;
+    let changes = audit(3, &whole).unwrap().1;
     for index in 0..19 {
         let mut one = whole.clone();
         one[1].erase(index, mark).unwrap();
@@ -158,9 +162,11 @@ fn no_sender_can_make_a_mark() {
 fn the_leaf_proves_all_of_an_erased_form_but_its_mark() {
     let mut block = blocks(3, &story()).remove(1);
     erase_all(&mut block, LONGEST);
-    let (link, leaves) = (block.header.federation.as_ref(), block.leaves());
+    let link = block.header.federation.as_ref();
+    let leaves = block.leaves();
     for index in [0, 1, 5, 9, 11, 15] {
-        let (bytes, outcome) = (&block.body[index], &block.outcomes[index]);
+        let bytes = &block.body[index];
+        let outcome = &block.outcomes[index];
         let text = str::from_utf8(bytes).unwrap();
         let mark = text.find(r#""erasure""#).unwrap()..text.find(r#""data_hash""#).unwrap();
         let flipped = (0..bytes.len())
@@ -218,7 +224,8 @@ fn the_audit_finds_a_mark_that_no_erasure_covers() {
 #[test]
 fn the_right_to_erase_one_asset_covers_no_refused_copy_of_another() {
     let made = named(json!(null));
-    let (asset, other) = (id(&made), LONGEST.erasure);
+    let asset = id(&made);
+    let other = LONGEST.erasure;
     let issue = create(&[2], json!(null), json!({"issue": asset}));
     let body = vec![made.clone(), give(2, &made, r#"{"to":"Ada"}"#), issue];
     let whole = blocks(3, &[body.clone(), body.clone()]).remove(1);

@@ -32,7 +32,8 @@ fn salt_alone_changes_no_rule_and_a_class_can_demand_it() {
         terms["salt"] = json!(chain());
         create(&[2], json!({"a": 1}), terms)
     };
-    let (plain, deed) = (salted(json!({})), salted(terms()));
+    let plain = salted(json!({}));
+    let deed = salted(terms());
     let parsed = crate::transaction::parse_stored(plain.as_slice().into()).unwrap();
     assert!(parsed.is_salted() && parsed.terms().is_none() && parsed.entries().is_empty());
     expect(&mut ledger(2), &[(&plain, "KEY_NAME")]);
@@ -57,7 +58,8 @@ fn a_demanded_field_is_an_envelope_for_the_demanded_readers() {
         .map(|it| json!({"field": it, "readers": [public(7)]}));
     let schema = json!({"additionalProperties": {"type": "number"}});
     let of = |data| create(&[2], data, terms());
-    let (deed, mut leaking) = (of(json!({"price": envelope(7)})), envelope(7));
+    let deed = of(json!({"price": envelope(7)}));
+    let mut leaking = envelope(7);
     leaking["clear"] = 5.into();
     let sale = |sale: Value| give(2, &deed, &json!({"sale": sale}).to_string());
     expect_story(&[
@@ -79,8 +81,8 @@ fn a_demanded_field_is_an_envelope_for_the_demanded_readers() {
 
 #[test]
 fn the_assets_version_says_who_erases_and_the_current_one_has_the_keys() {
-    let (deed, plain) =
-        (create(&[2], json!({"a": 1}), terms()), create(&[2], json!({}), json!(null)));
+    let deed = create(&[2], json!({"a": 1}), terms());
+    let plain = create(&[2], json!({}), json!(null));
     let statement =
         create(&[2], json!({}), json!({"class": terms()["class"], "about": {"key": public(5)}}));
     expect_story(&[
@@ -104,7 +106,8 @@ fn the_assets_version_says_who_erases_and_the_current_one_has_the_keys() {
 fn only_the_owners_of_all_shares_erase() {
     let of =
         |data| build::create(data, &metadata(terms()), &[to(5, 1), to(6, 99)], &key(2)).unwrap();
-    let (deed, other) = (of("{}"), of("null"));
+    let deed = of("{}");
+    let other = of("null");
     let sale = give(5, &deed, "null");
     let by = |outputs: &[(&Vec<u8>, u32)], signers| {
         let outputs = outputs.iter().map(|(maker, index)| spend(0, maker, *index).output).collect();
@@ -127,7 +130,8 @@ fn only_the_owners_of_all_shares_erase() {
 
 #[test]
 fn anybody_erases_after_the_period_of_retention() {
-    let (mut ledger, deed) = (ledger(3), create(&[2], json!({"a": 1}), terms()));
+    let mut ledger = ledger(3);
+    let deed = create(&[2], json!({"a": 1}), terms());
     expect(
         &mut ledger,
         &[(&class(1, json!({"erasure": {"retention_seconds": 2}})), "ok"), (&deed, "ok")],

@@ -19,8 +19,8 @@ fn pair(members: [Prepared; 2]) -> [Vec<u8>; 2] {
 
 /// A chain on which the keys 1 and 2 own an asset each.
 fn market() -> (Ledger, [Vec<u8>; 2]) {
-    let (mut ledger, assets) =
-        (ledger(3), [1, 2].map(|it| create(&[it], json!(null), json!(null))));
+    let mut ledger = ledger(3);
+    let assets = [1, 2].map(|it| create(&[it], json!(null), json!(null)));
     expect(&mut ledger, &[(&assets[0], "ok"), (&assets[1], "ok")]);
     (ledger, assets)
 }
@@ -34,7 +34,8 @@ fn a_body_that_was_committed_never_expires() {
     let asset = build::create("null", "null", &joint, &key(1)).unwrap();
     let spends = [Spend { condition, owners, ..spend(1, &asset, 0) }];
     let body = build::prepare(id(&asset), &bound(json!({})), &spends, &[to(3, 1)]).unwrap();
-    let (first, second) = (signed(body.clone(), &[1]), signed(body, &[2]));
+    let first = signed(body.clone(), &[1]);
+    let second = signed(body, &[2]);
     let mut ledger = ledger(3);
     ledger.time_ms = 99;
     expect(&mut ledger, &[(&asset, "ok"), (&first, "ok"), (&second, "BODY_DUPLICATE")]);
@@ -75,7 +76,8 @@ fn a_swap_is_committed_whole_or_not_at_all() {
 fn the_hash_of_a_group_is_the_documented_one() {
     let (_, [stone, money]) = market();
     let members = pair([leg(1, &stone, 2, json!({})), leg(2, &money, 1, json!({}))]);
-    let (mut hashes, mut named) = (String::new(), Vec::new());
+    let mut hashes = String::new();
+    let mut named = Vec::new();
     for member in members {
         let mut member: Value = serde_json::from_slice(&member).unwrap();
         member["id"].take();

@@ -20,7 +20,8 @@ fn chain_of(protocol: u16) -> ChainId {
 }
 
 fn expiry(chain: ChainId) -> Value {
-    let (other, owner) = (ChainId([1; 32]), Condition::Ed25519(public(2)));
+    let other = ChainId([1; 32]);
+    let owner = Condition::Ed25519(public(2));
     let record = Move {
         from: other,
         to: chain,
@@ -98,11 +99,13 @@ fn build_form(
     (operation, data, metadata): &(Operation, Value, Value),
     signer: u8,
 ) -> Option<Vec<u8>> {
-    let shares = match *operation == Operation::Create {
-        true => vec![to(signer, 1)],
-        false => (0..4).map(|at| to(MEMBER + at, 1)).collect(),
+    let shares = if *operation == Operation::Create {
+        vec![to(signer, 1)]
+    } else {
+        (0..4).map(|at| to(MEMBER + at, 1)).collect()
     };
-    let (data, metadata) = (data.to_string(), metadata.to_string());
+    let data = data.to_string();
+    let metadata = metadata.to_string();
     build::create_asset(*operation, &data, &metadata, &shares, &[&key(signer)]).ok()
 }
 
@@ -143,7 +146,8 @@ fn a_vote_spends_ballots_and_a_revocation_meets_its_class() {
     for (protocol, vote_code, revocation_code) in
         [(3, "ok", "ok"), (4, "ELECTION_CHANGE", "CLASS_SALT")]
     {
-        let (chain, mut ledger) = (chain_of(protocol), ledger(protocol));
+        let chain = chain_of(protocol);
+        let mut ledger = ledger(protocol);
         let creates = |data: Value, terms: Value| {
             build::statement(&data.to_string(), &json!({"$cairn": terms}).to_string(), &key(2))
                 .unwrap()
@@ -152,7 +156,8 @@ fn a_vote_spends_ballots_and_a_revocation_meets_its_class() {
         let vote =
             build::vote(id(&asset), &[spend(2, &asset, 0)], &[to(3, 1)], &[&key(2)]).unwrap();
         let election = build_form(&forms(chain).pop().unwrap(), MEMBER).unwrap();
-        let (ballot, yes) = (spend(MEMBER, &election, 0), Share::vote_for(id(&election), 1));
+        let ballot = spend(MEMBER, &election, 0);
+        let yes = Share::vote_for(id(&election), 1);
         let true_vote = build::vote(id(&election), &[ballot], &[yes], &[&key(MEMBER)]).unwrap();
         let class = json!({"name": "a", "version": 1, "administrators": [], "issuers": [public(2)], "salted": true});
         let class = creates(class, json!({"chain": chain, "declares": "class"}));

@@ -16,9 +16,10 @@ fn draft(record: &[u8], (last, number): (&[u8], u32), document: Value, more: Val
     let of_class = vehicles().terms();
     let revision = json!({"number": number, "class": of_class["class"]});
     let own = json!({"revision": revision, "register": of_class["register"], "salt": chain()});
-    let metadata = match document.is_null() {
-        true => terms(merged(merged(own, json!({"retire": 0})), more)),
-        false => merged(terms(merged(own, more)), json!({"document": document})),
+    let metadata = if document.is_null() {
+        terms(merged(merged(own, json!({"retire": 0})), more))
+    } else {
+        merged(terms(merged(own, more)), json!({"document": document}))
     };
     pay(2, (record, last, 0), metadata, &[to(2, 1)])
 }
@@ -67,8 +68,8 @@ fn an_update_follows_the_last_revision_or_fails() {
 
 #[test]
 fn a_unique_value_is_free_again_when_its_record_changes_or_is_deleted() {
-    let (one, two) =
-        (register(car("V1", Some("B-1")), json!({})), register(car("V2", None), json!({})));
+    let one = register(car("V1", Some("B-1")), json!({}));
+    let two = register(car("V2", None), json!({}));
     let claims = |plate: u32, vin: u32| json!({"claims": [plate, vin]});
     let takes = |more| revise(&two, (&two, 2), car("V2", Some("b-1\u{a0}")), more);
     let releases = revise(&one, (&one, 2), car("V1", None), json!({}));
@@ -95,8 +96,8 @@ fn a_unique_value_is_free_again_when_its_record_changes_or_is_deleted() {
 
 #[test]
 fn two_records_exchange_their_values_in_a_group() {
-    let (one, two) =
-        (register(car("V1", Some("A")), json!({})), register(car("V2", Some("B")), json!({})));
+    let one = register(car("V1", Some("A")), json!({}));
+    let two = register(car("V2", Some("B")), json!({}));
     let change = |record: &[u8], vin, plate, claim: u32| {
         draft(record, (record, 2), car(vin, Some(plate)), json!({"until": 9, "claims": [claim, 0]}))
     };

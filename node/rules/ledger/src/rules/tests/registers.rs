@@ -161,9 +161,10 @@ pub(super) fn expect_each(story: &[(&Vec<u8>, &str)]) -> Ledger {
 #[test]
 fn a_freeze_stops_owners_and_issuers_until_the_authority_ends_it() {
     let class = Version::new(1, merged(authority(&["freeze"]), json!({"reissuable": true})));
-    let (stone, other) =
-        (class.asset(json!({"n": 1}), &[to(2, 1)]), class.asset(json!({"n": 2}), &[to(3, 1)]));
-    let (asset, key) = (json!({"asset": id(&stone)}), json!({"key": public(3)}));
+    let stone = class.asset(json!({"n": 1}), &[to(2, 1)]);
+    let other = class.asset(json!({"n": 2}), &[to(3, 1)]);
+    let asset = json!({"asset": id(&stone)});
+    let key = json!({"key": public(3)});
     let sale = send(2, (&stone, &stone, 0), json!({}), &[to(3, 1)]);
     let issue = |owner| {
         signed(class.draft(json!(null), json!({"issue": id(&other)}), &[to(owner, 5)]), &[ISSUER])
@@ -196,9 +197,10 @@ fn a_freeze_stops_owners_and_issuers_until_the_authority_ends_it() {
 #[test]
 fn powers_are_fixed_when_an_asset_is_created_and_a_dropped_one_never_returns() {
     let all = authority(&["freeze", "reassign", "withdraw"]);
-    let (first, second) = (Version::new(1, json!({})), Version::new(2, all.clone()));
-    let (old, new) =
-        (first.asset(json!(null), &[to(2, 9)]), second.asset(json!(null), &[to(2, 9)]));
+    let first = Version::new(1, json!({}));
+    let second = Version::new(2, all.clone());
+    let old = first.asset(json!(null), &[to(2, 9)]);
+    let new = second.asset(json!(null), &[to(2, 9)]);
     let reassigned = act(AUTHORITY, ("reassign", 2), (&new, &new, 0), &[to(3, 9)]);
     let withdraw =
         |rest| act(AUTHORITY, ("withdraw", 3), (&new, &reassigned, 0), &[to(3, 4), to(rest, 5)]);
@@ -307,10 +309,8 @@ fn the_authority_takes_all_of_an_escrow_and_a_frozen_owner_erases_nothing() {
 #[test]
 fn a_split_does_not_raise_a_conserved_field() {
     let class = Version::new(1, json!({"conserved_field": "carat"}));
-    let (small, large) = (
-        class.asset(json!({"carat": 0.3}), &[to(2, 1)]),
-        class.asset(json!({"carat": 9}), &[to(2, 1)]),
-    );
+    let small = class.asset(json!({"carat": 0.3}), &[to(2, 1)]);
+    let large = class.asset(json!({"carat": 9}), &[to(2, 1)]);
     let retire =
         |it: &[u8]| pay(2, (it, it, 0), terms(json!({"until": 9, "retire": 0})), &[to(2, 1)]);
     let part = |carat: Value, parents: &[&[u8]]| {
@@ -349,7 +349,8 @@ fn a_split_does_not_raise_a_conserved_field() {
         &[OTHER, GAIN],
         &["ok"; 3],
     ];
-    let (declared, two) = (class.declared(), class.asset(json!({"carat": 1}), &[to(2, 2)]));
+    let declared = class.declared();
+    let two = class.asset(json!({"carat": 1}), &[to(2, 2)]);
     let mut steps =
         vec![vec![(&declared, "ok"), (&two, "CLASS_SHARES"), (&small, "ok"), (&large, "ok")]];
     steps.extend(

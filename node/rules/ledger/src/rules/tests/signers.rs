@@ -245,7 +245,8 @@ fn the_receiver_and_the_authority_pay_a_payment_back_once_and_nobody_else_can_st
         (&back(3, 1, &[to(2, 1), to(3, 4)]), "ok"),
         (&back(3, 2, &[to(4, 5)]), "ok"),
     ];
-    let (own, again) = (back(3, 3, &[to(2, 5)]), back(3, 4, &[to(2, 5)]));
+    let own = back(3, 3, &[to(2, 5)]);
+    let again = back(3, 4, &[to(2, 5)]);
     for (first, second) in [(&own, &taken), (&taken, &own)] {
         let story = [(first, "ok"), (second, "REVERSAL_DONE"), (&again, "REVERSAL_DONE")];
         expect_upgraded(&[&before[..], &story].concat());

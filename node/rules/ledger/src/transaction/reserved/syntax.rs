@@ -84,7 +84,8 @@ pub(super) fn idempotency_key(
     transaction: &Parsed,
 ) -> Result<IdempotencyKey, Refusal> {
     field.only(&["key", "payer", "request"])?;
-    let (hash, named) = (field.required("key")?, field.required("payer")?);
+    let hash = field.required("key")?;
+    let named = field.required("payer")?;
     field.optional("request", |it| it.hash::<Hash>())?;
     let hash = hash.hash()?;
     let signs = |payer: &_| transaction.claims.iter().any(|claim| claim.key == *payer);

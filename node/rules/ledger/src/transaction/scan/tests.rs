@@ -77,7 +77,8 @@ fn the_scanner_reads_usual_transactions_up_to_each_limit() {
             &format!(r#"{{"fulfillment":"{proof}","fulfills":null,"owners_before":["{key}"]}}"#),
         )
     };
-    let (unsound, short) = (PublicKey([0xFF; 32]), PublicKey([0; 32]));
+    let unsound = PublicKey([0xFF; 32]);
+    let short = PublicKey([0; 32]);
     let group = format!(
         r#"{{"$cairn":{{"chain":"{ASSET}","group":{{"hash":"{ASSET}","index":0,"size":2}},"until":9}}}}"#
     );

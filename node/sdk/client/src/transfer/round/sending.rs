@@ -67,9 +67,10 @@ impl Round<'_> {
             self.deliver();
             self.settle_first(&mut chain);
         }
-        self.memory.links_max = match chain.again.is_empty() {
-            true => (self.memory.links_max * GROWTH * GROWTH).min(BATCH_MAX),
-            false => (chain.committed * GROWTH).clamp(1, BATCH_MAX),
+        self.memory.links_max = if chain.again.is_empty() {
+            (self.memory.links_max * GROWTH * GROWTH).min(BATCH_MAX)
+        } else {
+            (chain.committed * GROWTH).clamp(1, BATCH_MAX)
         };
         chain.again.into_iter().rev().for_each(|order| self.orders.push_front(order));
         self.fail(chain.failures);
@@ -167,9 +168,10 @@ impl Chain {
     /// Another transaction has an input or the idempotency key of the link that was first.
     fn lose(&mut self, Link { mut order, .. }: Link) {
         order.losses += 1;
-        match order.losses < CHOICES_MAX {
-            true => self.again.push(order),
-            false => self.failures.push((order, PaymentError::Contended(CHOICES_MAX).into())),
+        if order.losses < CHOICES_MAX {
+            self.again.push(order)
+        } else {
+            self.failures.push((order, PaymentError::Contended(CHOICES_MAX).into()))
         }
         self.drop_descendants();
     }

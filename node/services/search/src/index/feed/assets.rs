@@ -91,7 +91,8 @@ mod tests {
     #[test]
     fn the_cache_keeps_many_small_assets_and_few_large_ones() {
         let count = |bytes: usize| {
-            let (mut cache, data) = (KeptAssets::default(), Arc::<[u8]>::from(vec![0_u8; bytes]));
+            let mut cache = KeptAssets::default();
+            let data = Arc::<[u8]>::from(vec![0_u8; bytes]);
             for number in 0..10_000_u32 {
                 let mut id = TransactionId::default();
                 id.0[..4].copy_from_slice(&number.to_be_bytes());

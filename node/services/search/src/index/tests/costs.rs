@@ -10,7 +10,8 @@ fn create(data: String, metadata: &str) -> Step {
 
 #[test]
 fn blocks_that_the_index_lacks_are_read_directly_while_they_are_few() {
-    let (mut ledger, scratch) = (numbers(6), Scratch::absent());
+    let mut ledger = numbers(6);
+    let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     wait(&search, ledger.tip());
     search.stop();
@@ -52,7 +53,8 @@ fn a_range_of_decimals_reads_as_much_in_a_large_class_as_in_a_small_one() {
             prices.map(|it| create(format!(r#"{{"price":{it}}}"#), "null")),
         ));
         let scratch = Scratch::absent();
-        let (search, naive) = (ledger.search(&scratch), Search::over(ledger.store.clone()));
+        let search = ledger.search(&scratch);
+        let naive = Search::over(ledger.store.clone());
         wait(&search, ledger.tip());
         let by_price = SortBy::Field(Path::parse("asset.price").unwrap());
         let table = [
@@ -75,7 +77,8 @@ fn a_range_of_decimals_reads_as_much_in_a_large_class_as_in_a_small_one() {
 
 #[test]
 fn an_idempotency_key_has_no_words_and_no_column_and_is_found_by_a_filter() {
-    let (mut ledger, scratch) = (Ledger::new(), Scratch::absent());
+    let mut ledger = Ledger::new();
+    let scratch = Scratch::absent();
     ledger.federation = Federation::newest(1);
     ledger.store = Arc::new(MemoryStore::new(&ledger.federation.genesis));
     let keys: Vec<_> = (0..6).map(|it| format!("{it:a>64}")).collect();
@@ -103,12 +106,14 @@ fn an_idempotency_key_has_no_words_and_no_column_and_is_found_by_a_filter() {
 #[test]
 fn the_unspent_outputs_of_a_key_are_found_without_its_history() {
     let explained = |transfers: usize| {
-        let (mut ledger, scratch) = (numbers(0), Scratch::absent());
+        let mut ledger = numbers(0);
+        let scratch = Scratch::absent();
         ledger.commit(&[numbered(0)]);
         let transfer = Step::Transfer { which: 0, metadata: "null".to_owned(), to: 1 };
         ledger.commit(&vec![transfer; transfers]);
         let search = ledger.search(&scratch);
-        let (owner, asset) = (Some(key(1).public()), Some(ledger.assets[0]));
+        let owner = Some(key(1).public());
+        let asset = Some(ledger.assets[0]);
         [(owner, None), (None, asset), (owner, asset)].map(|(owner, asset)| {
             let all = Selection::all(Rows::Outputs, ledger.tip());
             let page = search.select(&Selection { owner, asset, spent: Some(false), ..all });

@@ -7,7 +7,8 @@ use crate::index::schema::{equals_text_term, path_name};
 
 /// All terms and all strings of columns, decoded, including those of deleted documents.
 fn contents(scratch: &Scratch) -> BTreeSet<Vec<u8>> {
-    let (index, fields) = (tantivy::Index::open_in_dir(&scratch.0).unwrap(), Fields::new());
+    let index = tantivy::Index::open_in_dir(&scratch.0).unwrap();
+    let fields = Fields::new();
     assert_eq!(watermark::unlisted_files(&scratch.0, &index).unwrap(), BTreeSet::new());
     let mut found = BTreeSet::new();
     for segment in index.searchable_segments().unwrap() {
@@ -39,7 +40,8 @@ fn customer(name: &str) -> Step {
 fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
     let federation = Federation::newest(1);
     let store = Arc::new(MemoryStore::new(&federation.genesis));
-    let (mut ledger, scratch) = (Ledger { federation, store, ..Ledger::new() }, Scratch::absent());
+    let mut ledger = Ledger { federation, store, ..Ledger::new() };
+    let scratch = Scratch::absent();
     let transfer = || Step::Transfer { which: 4, metadata: r#"{"a":"kept"}"#.to_owned(), to: 2 };
     ledger.commit(&["b", "c", "d", "e", "Zorblat Quux"].map(customer));
     ledger.commit(&[transfer()]);
@@ -69,7 +71,8 @@ fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
     drop(search);
     assert!(traces.iter().all(|it| !contents(&scratch).contains(*it)));
     let files = || fs::read_dir(&scratch.0).unwrap().map(|it| it.unwrap().file_name());
-    let (before, search) = (files().collect::<BTreeSet<_>>(), ledger.search(&scratch));
+    let before = files().collect::<BTreeSet<_>>();
+    let search = ledger.search(&scratch);
     assert!(search.purge([place], Duration::from_secs(60)));
     assert_eq!(files().collect::<BTreeSet<_>>(), before, "nothing is rebuilt or merged again");
     assert_eq!(search.effective_purges(), 0);
@@ -100,7 +103,8 @@ fn salt_envelopes_and_the_fields_of_moves_are_not_searched() {
     ];
     for (metadata, expected) in table {
         let text = format!(r#"{{"id":"{}","metadata":{metadata}}}"#, "0".repeat(64));
-        let (read, mut searched) = (Transaction::read(text.as_bytes()).unwrap(), Vec::new());
+        let read = Transaction::read(text.as_bytes()).unwrap();
+        let mut searched = Vec::new();
         cairn_ledger::json::write_canonical(read.metadata().unwrap(), &mut searched);
         assert_eq!(String::from_utf8(searched).unwrap(), expected);
     }

@@ -61,7 +61,8 @@ struct Times {
 
 impl Times {
     fn take<T>(&mut self, work: impl FnOnce() -> T) -> T {
-        let (clock, processor) = (Stopwatch::start(), on_processor());
+        let clock = Stopwatch::start();
+        let processor = on_processor();
         let done = work();
         self.clock.push(clock.elapsed());
         self.processor.push(on_processor() - processor);
@@ -69,7 +70,8 @@ impl Times {
     }
 
     fn print(&mut self, what: &str) {
-        let (clock, processor) = (percentiles(&mut self.clock), percentiles(&mut self.processor));
+        let clock = percentiles(&mut self.clock);
+        let processor = percentiles(&mut self.processor);
         println!("{what}: {clock}; on a processor: {processor}");
     }
 }
@@ -91,11 +93,13 @@ const QUESTIONS: [Question; 8] = [
     ("= in chain order", |dice| by(&format!("asset.kind = \"kind-{}\"", dice % 50), None, false)),
     ("= one row", |dice| by(&format!("asset.number = \"{:09}\"", dice % 10_000), None, false)),
     ("= and range, by the range", |dice| {
-        let (kind, km) = (dice % 50, dice % 900_000);
+        let kind = dice % 50;
+        let km = dice % 900_000;
         by(&format!("asset.kind = \"kind-{kind}\" and asset.km >= {km}"), Some("asset.km"), false)
     }),
     ("= and range, by another field, descending", |dice| {
-        let (model, year) = (dice % 2000, 1985 + dice % 40);
+        let model = dice % 2000;
+        let year = 1985 + dice % 40;
         by(
             &format!("asset.model = \"M{model:04}\" and asset.year < {year}"),
             Some("asset.km"),
@@ -119,7 +123,8 @@ const QUESTIONS: [Question; 8] = [
 #[ignore = "takes minutes, and is read rather than checked"]
 fn figures() {
     let assets = std::env::var("CAIRN_SEARCH_ASSETS").map_or(100_000, |text| text.parse().unwrap());
-    let (federation, scratch) = (Federation::newest(1), Scratch::absent());
+    let federation = Federation::newest(1);
+    let scratch = Scratch::absent();
     let store = Embedded::open(
         &scratch.0.join("data"),
         Arc::clone(&federation.genesis),
@@ -177,7 +182,8 @@ fn figures() {
 fn measure_erasure(store: &dyn Store, search: &Search) {
     let height = store.tip().0.height;
     let mark = cairn_ledger::erasure::Mark { erasure: TransactionId([1; 32]), height, time_ms: 1 };
-    let (heights, mut places): (Vec<_>, _) = ((1..=height.0).map(Height).collect(), Vec::new());
+    let heights: Vec<_> = (1..=height.0).map(Height).collect();
+    let mut places = Vec::new();
     let erased = store.erase(&heights, &mut |block| {
         for index in (0..block.header.transactions).step_by(100) {
             block.erase(index, mark).unwrap();

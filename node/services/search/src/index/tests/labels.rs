@@ -12,15 +12,18 @@ fn labels_and_heights_select_and_count_as_a_scan_does() {
     let federation = Federation::newest(1);
     let scenario = TermsScenario::new(federation.genesis.chain(), vec![federation.member(0)]);
     let store = Arc::new(MemoryStore::new(&federation.genesis));
-    let (ledger, scratch) = (Ledger { federation, store, ..Ledger::new() }, Scratch::absent());
+    let ledger = Ledger { federation, store, ..Ledger::new() };
+    let scratch = Scratch::absent();
     let steps: Vec<_> = scenario.setup().into_iter().chain(scenario.continuation()).collect();
     for step in &steps {
         let block: Vec<_> = step.iter().map(|(signed, _)| Arc::clone(&signed.bytes)).collect();
         ledger.federation.commit(&*ledger.store, &block);
     }
-    let (search, naive) = (ledger.search(&scratch), Search::over(ledger.store.clone()));
+    let search = ledger.search(&scratch);
+    let naive = Search::over(ledger.store.clone());
     wait(&search, ledger.tip());
-    let (rough, polished) = (steps[1][0].0.id, steps[8][1].0.id);
+    let rough = steps[1][0].0.id;
+    let polished = steps[8][1].0.id;
     let prefix =
         |rest| Label::Id(IdPrefix::parse(&format!("{:.8}{rest}", rough.to_string())).unwrap());
     // Each label with the number of its assets and of its transactions.

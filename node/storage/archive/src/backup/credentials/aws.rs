@@ -59,14 +59,16 @@ fn read(settings: &Variables, variable: &str, usual: &str) -> String {
 
 /// The settings of the sections with these names. A setting that is indented below `s3 =` is `s3.NAME`.
 fn section(text: &str, names: &[&str]) -> Variables {
-    let (mut inside, mut found) = (false, Variables::new());
+    let mut inside = false;
+    let mut found = Variables::new();
     let mut parent: Option<(String, usize)> = None;
     for line in text.lines().filter(|line| !line.trim_start().starts_with(['#', ';'])) {
         let indent = line.len() - line.trim_start().len();
         if let Some((title, _)) = line.trim().strip_prefix('[').and_then(|it| it.split_once(']')) {
             (inside, parent) = (names.contains(&title.replace('"', "").trim()), None);
         } else if let Some((name, value)) = line.split_once('=').filter(|_| inside) {
-            let (name, value) = (name.trim().to_ascii_lowercase(), value.trim().to_owned());
+            let name = name.trim().to_ascii_lowercase();
+            let value = value.trim().to_owned();
             parent = parent.filter(|(_, outer)| indent > *outer);
             match &parent {
                 Some((outer, _)) => _ = found.insert(format!("{outer}.{name}"), value),

@@ -70,7 +70,8 @@ impl Bucket {
     pub(super) fn get(&self, file: &str) -> StoreResult<Option<FileVersion>> {
         unless_missing(self.runtime.block_on(async {
             let found = self.store.get(&self.path(file)).await?;
-            let (e_tag, version) = (found.meta.e_tag.clone(), found.meta.version.clone());
+            let e_tag = found.meta.e_tag.clone();
+            let version = found.meta.version.clone();
             let content = found.bytes().await?.into();
             Ok(FileVersion::new(content, Some(UpdateVersion { e_tag, version })))
         }))

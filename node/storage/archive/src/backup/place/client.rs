@@ -40,7 +40,8 @@ pub(super) fn build(
     url: &str,
     settings: &Variables,
 ) -> StoreResult<Box<dyn ObjectStore>> {
-    let (options, connector) = (options(settings)?, Connector::new(settings));
+    let options = options(settings)?;
+    let connector = Connector::new(settings);
     // The builders have the same methods, and no common trait.
     macro_rules! built {
         ($builder:ty) => {{

@@ -116,7 +116,8 @@ impl WriteLock {
                 return Ok(None);
             }
             // The previous holder has removed the file that it locked.
-            let (locked, named) = (file.metadata(), fs::metadata(&path));
+            let locked = file.metadata();
+            let named = fs::metadata(&path);
             if matches!((locked, named), (Ok(locked), Ok(named)) if locked.ino() == named.ino()) {
                 return Ok(Some(Self { path, _file: file }));
             }

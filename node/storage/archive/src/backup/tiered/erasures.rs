@@ -230,7 +230,9 @@ impl List {
     /// Fills an empty table from the file of an earlier version.
     fn convert(path: &Path, table: &ErasureTable) -> Option<Self> {
         let mut file = File::open(path).ok()?;
-        let (mut hash, mut height, mut block) = ([0; 32], [0; 8], [0; 32]);
+        let mut hash = [0; 32];
+        let mut height = [0; 8];
+        let mut block = [0; 32];
         file.read_exact(&mut hash).ok()?;
         (hash_of_rest(&mut file).ok()? == hash).then_some(())?;
         file.seek(SeekFrom::Start(hash.len() as u64)).ok()?;
@@ -308,7 +310,8 @@ impl<'de> Visitor<'de> for EarlierErasures<'_> {
 
 /// The SHA-256 of the rest of a file.
 fn hash_of_rest(file: &mut File) -> io::Result<[u8; 32]> {
-    let (mut hash, mut piece) = (Sha256::new(), vec![0; 64 << 10]);
+    let mut hash = Sha256::new();
+    let mut piece = vec![0; 64 << 10];
     loop {
         match file.read(&mut piece)? {
             0 => return Ok(hash.finalize().into()),

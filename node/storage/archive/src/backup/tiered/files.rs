@@ -334,7 +334,8 @@ impl Files {
         if !state.has_room_for(&download) {
             return Ok(None);
         }
-        let (files, own) = (Arc::clone(self), Arc::clone(&download));
+        let files = Arc::clone(self);
+        let own = Arc::clone(&download);
         let thread = thread::Builder::new().name("backup-read".to_owned());
         if let Err(error) = thread.spawn(move || files.run(&own)) {
             self.report(BackupEvent::Failed(&format!("no thread for a download: {error}")));

@@ -169,7 +169,8 @@ fn dropped_blocks_come_back_and_a_file_is_downloaded_once_while_it_is_cached() {
         }
         world.back_up();
     }
-    let (large, small) = (world.filled(usize::MAX), world.filled(0));
+    let large = world.filled(usize::MAX);
+    let small = world.filled(0);
     world.prune();
     assert_eq!((large.pruned_to(), large.dropped_to()), (Height(0), Height(4)));
     let read_all = || {
@@ -305,7 +306,8 @@ fn a_backup_cannot_hide_an_erasure() {
     let ann = world.create("Ann Lee");
     world.erase(ann);
     let name = world.back_up().files[0].name.clone();
-    let (mut blocks, mark) = (world.blocks.clone(), world.blocks[2].erasures()[0].mark);
+    let mut blocks = world.blocks.clone();
+    let mark = world.blocks[2].erasures()[0].mark;
     // No function erases a declaration, so it gets the mark of another transaction.
     let erased = erased_form(&blocks[0].body[0], &Outcome::Committed, mark).unwrap();
     let (_, member) = str::from_utf8(&erased).unwrap().rsplit_once(r#","erased":"#).unwrap();
@@ -322,10 +324,12 @@ fn a_backup_cannot_hide_an_erasure() {
 
 #[test]
 fn a_changed_block_is_not_served_until_its_file_is_repaired() {
-    let (mut world, mut other) = (World::new(), World::new());
+    let mut world = World::new();
+    let mut other = World::new();
     let (ann, _) = (world.create("Ann Lee"), other.create("Bob"));
     let path = world.backup().join(&world.back_up().files[0].name);
-    let (store, whole) = (world.filled(usize::MAX), fs::read(&path).unwrap());
+    let store = world.filled(usize::MAX);
+    let whole = fs::read(&path).unwrap();
     world.prune();
     let changed = |change: &dyn Fn(&mut Block)| {
         let mut block = Block::clone(&world.blocks[0]);
@@ -352,7 +356,8 @@ fn the_next_backup_repairs_a_file_that_a_read_has_found_damaged() {
     let mut world = World::new();
     world.create("Ann Lee");
     let name = world.back_up().files[0].name.clone();
-    let (store, path) = (world.filled(0), world.backup().join(&name));
+    let store = world.filled(0);
+    let path = world.backup().join(&name);
     world.prune();
     // The size stays, so only a reader of the file notices the wrong checksum.
     let mut bytes = fs::read(&path).unwrap();
@@ -370,7 +375,8 @@ fn the_next_backup_repairs_a_file_that_a_read_has_found_damaged() {
 
 #[test]
 fn the_backup_of_another_chain_is_not_reported_as_damaged() {
-    let (mut world, mut other) = (World::new(), World::of(Federation::new(1)));
+    let mut world = World::new();
+    let mut other = World::of(Federation::new(1));
     world.create("Ann Lee");
     other.create("Bob");
     other.back_up();

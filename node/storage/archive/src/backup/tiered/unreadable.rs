@@ -123,7 +123,8 @@ impl Failures {
     pub(super) fn describe(&self, files: &Files, Height(dropped_to): Height) -> Option<String> {
         let all = self.0.lock();
         let first = all.iter().min_by_key(|it| (!it.is_damage(), it.height))?;
-        let (height, fault) = (first.height, first.fault.clone());
+        let height = first.height;
+        let fault = first.fault.clone();
         drop(all);
         let blocks = match fault {
             Fault::Damaged => files.blocks_beside(height).unwrap_or(height.0..=height.0),

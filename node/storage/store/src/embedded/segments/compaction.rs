@@ -63,7 +63,8 @@ impl Log {
             return false;
         }
         // A block that is appended meanwhile moves the beginning of the zeros.
-        let (path, zeros) = (segment_path(&self.directory, segment), vec![0; PIECE_BYTES]);
+        let path = segment_path(&self.directory, segment);
+        let zeros = vec![0; PIECE_BYTES];
         let mut at = usage.end;
         while at < usage.length {
             if read_back(&path, at, PIECE_BYTES).is_ok_and(|piece| piece == zeros) {
@@ -117,7 +118,8 @@ impl Log {
         self.close(segment)?;
         let mut records = self.records_in(segment)?;
         self.zeros_from.lock().remove(&segment);
-        let (path, draft) = (segment_path(&self.directory, segment), self.directory.join(DRAFT));
+        let path = segment_path(&self.directory, segment);
+        let draft = self.directory.join(DRAFT);
         if records.is_empty() {
             let _moving = self.moving.lock();
             remove_if_there(&path)?;
@@ -161,7 +163,9 @@ impl Log {
     ) -> io::Result<()> {
         let bytes: u64 = records.iter().map(|(_, span)| span.bytes()).sum();
         check_room(&self.directory, RESERVE_BYTES + bytes)?;
-        let (mut file, mut sector, mut unsynced) = (File::create(draft)?, 0, 0);
+        let mut file = File::create(draft)?;
+        let mut sector = 0;
+        let mut unsynced = 0;
         for (height, span) in &mut *records {
             let record = match payloads.get(height) {
                 Some(payload) => self.framed(*height, payload),

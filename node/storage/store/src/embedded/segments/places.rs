@@ -59,7 +59,8 @@ impl Span {
     fn decode(bytes: &[u8]) -> Option<(Height, Self)> {
         let mut reader = Reader::new("place of a block", bytes);
         let height = Height(reader.u64().ok()?);
-        let (segment, sector) = (reader.u32().ok()?, reader.u32().ok()?);
+        let segment = reader.u32().ok()?;
+        let sector = reader.u32().ok()?;
         let span = Self { segment, sector, sectors: reader.u32().ok()? };
         (height > Height(0) && span.encode(height) == bytes).then_some((height, span))
     }
@@ -191,7 +192,8 @@ impl Places {
         let length = self.file.iter().flat_map(File::metadata).map(|it| it.len()).sum::<u64>();
         let in_file = length.saturating_sub(CHECKPOINT_BYTES as u64) / ENTRY_BYTES as u64;
         self.height = saved.height.max(Height(in_file));
-        let (mut intact_to, mut committed) = (saved.height, saved.height);
+        let mut intact_to = saved.height;
+        let mut committed = saved.height;
         for (height, _) in self.iter(saved.height.next()).filter(|(_, span)| span.is_some()) {
             committed = height;
             if height == intact_to.next() {
@@ -206,8 +208,10 @@ impl Places {
 
     /// Takes the entries before the first damaged one from a file without a checkpoint. The last one of a height counts.
     fn import(&mut self, earlier: File) -> Height {
-        let (mut reader, mut bytes) = (BufReader::new(earlier), [0; ENTRY_BYTES]);
-        let (mut is_intact, mut committed) = (true, Height(0));
+        let mut reader = BufReader::new(earlier);
+        let mut bytes = [0; ENTRY_BYTES];
+        let mut is_intact = true;
+        let mut committed = Height(0);
         while reader.read_exact(&mut bytes).is_ok() {
             let entry = Span::decode(&bytes);
             is_intact &= entry.is_some();
@@ -270,9 +274,12 @@ impl Places {
 
     /// The places of at most a page of blocks, of which pruned ones have no sectors. `None` if an entry is damaged.
     pub(super) fn spans(&self, heights: RangeInclusive<Height>) -> Option<Vec<(Height, Span)>> {
-        let span = |(height, span): (Height, Option<Span>)| match height <= self.pruned_to {
-            true => Some((height, Span { sectors: 0, ..span.unwrap_or_default() })),
-            false => Some((height, span?)),
+        let span = |(height, span): (Height, Option<Span>)| {
+            if height <= self.pruned_to {
+                Some((height, Span { sectors: 0, ..span.unwrap_or_default() }))
+            } else {
+                Some((height, span?))
+            }
         };
         self.read(heights).into_iter().map(span).collect()
     }

@@ -176,7 +176,8 @@ impl Segments<'_> {
     fn walk(self, segment: u32, length: u64) -> Result<BTreeMap<Height, Span>, StoreError> {
         let path = segment_path(self.directory, segment);
         let walk = || -> io::Result<_> {
-            let (file, mut records) = (File::open(&path)?, BTreeMap::new());
+            let file = File::open(&path)?;
+            let mut records = BTreeMap::new();
             let mut span = Span { segment, ..Span::default() };
             while span.offset() + SECTOR as u64 <= length {
                 let head = self.framing.head(&read_padded(&file, span.offset(), SECTOR)?);

@@ -13,7 +13,8 @@ struct Released {
 impl Released {
     fn new() -> Self {
         let archive = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/released/89aec61a.tar.gz");
-        let (scratch, mut tar) = (Scratch::in_memory(), std::process::Command::new("tar"));
+        let scratch = Scratch::in_memory();
+        let mut tar = std::process::Command::new("tar");
         fs::create_dir_all(&scratch.0).unwrap();
         tar.args(["-xzf", archive, "genesis.json", "d/validator-0", "d/validator-3"]);
         assert!(tar.current_dir(&scratch.0).status().unwrap().success());
@@ -33,9 +34,9 @@ impl Released {
 
 /// Compares all that the rules read, and what a pruned store must still list.
 fn assert_same_state(store: &Embedded, whole: &Embedded) {
-    let (height, parts) = (whole.tip().0.height, |it: &Embedded| {
-        Vec::from_iter(snapshot_parts(it, it.tip().0.height).map(Result::unwrap))
-    });
+    let height = whole.tip().0.height;
+    let parts =
+        |it: &Embedded| Vec::from_iter(snapshot_parts(it, it.tip().0.height).map(Result::unwrap));
     assert_eq!(store.tip(), whole.tip());
     assert!(parts(store) == parts(whole));
     for rows in (1..=height.0).map(|it| whole.rows(Height(it)).unwrap()) {
@@ -53,8 +54,10 @@ fn assert_same_state(store: &Embedded, whole: &Embedded) {
 #[test]
 fn a_pruned_store_is_converted_whole_whenever_the_conversion_was_killed() {
     let released = Released::new();
-    let (all, converted) = (released.data(0), released.data(3));
-    let (whole, store) = (released.open(&all).unwrap(), released.open(&converted).unwrap());
+    let all = released.data(0);
+    let converted = released.data(3);
+    let whole = released.open(&all).unwrap();
+    let store = released.open(&converted).unwrap();
     assert!(store.pruned_to() >= Height(42) && store.unindexed() == Some(Height(1)));
     assert_same_state(&store, &whole);
     drop(store);
@@ -159,7 +162,8 @@ fn a_store_without_peers_that_has_lost_its_blocks_is_refused_and_keeps_its_files
 #[test]
 fn a_store_with_a_damaged_block_keeps_its_state() {
     let released = Released::new();
-    let (all, data) = (released.data(0), released.data(0));
+    let all = released.data(0);
+    let data = released.data(0);
     let whole = released.open(&all).unwrap();
     let span = whole.blocks.log().span(Height(2)).unwrap().unwrap();
     let path = segments::segment_path(&data.0.join("blocks"), span.segment);
@@ -174,8 +178,10 @@ fn a_store_with_a_damaged_block_keeps_its_state() {
 #[test]
 fn pruned_blocks_complete_the_lists_of_a_converted_store() {
     let released = Released::new();
-    let (all, data) = (released.data(0), released.data(3));
-    let (whole, store) = (released.open(&all).unwrap(), released.open(&data).unwrap());
+    let all = released.data(0);
+    let data = released.data(3);
+    let whole = released.open(&all).unwrap();
+    let store = released.open(&data).unwrap();
     let rows =
         (1..).map(|it| whole.rows(Height(it)).unwrap()).find(|it| !it.spent.is_empty()).unwrap();
     let (spent, spender) = rows.spent[0];
@@ -202,7 +208,8 @@ fn the_blocks_of_an_earlier_version_are_packed_behind_the_start() {
     let blocks = |it: &Embedded| {
         Vec::from_iter((1..=it.tip().0.height.0).map(|at| it.block_to_index(Height(at)).unwrap()))
     };
-    let (before, bytes) = (blocks(&store), store.block_bytes());
+    let before = blocks(&store);
+    let bytes = store.block_bytes();
     store.scrub.pack_plain_blocks();
     assert!(store.block_bytes() < bytes * 9 / 10, "{} of {bytes}", store.block_bytes());
     drop(store);

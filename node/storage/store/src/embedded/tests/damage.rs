@@ -75,7 +75,8 @@ fn survives(directory: &Path, scenario: &Scenario, what: &str, harm: impl FnOnce
 fn every_damaged_file_is_repaired() {
     let stopped = stored_scenario();
     let killed = {
-        let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
+        let scratch = Scratch::in_memory();
+        let federation = Federation::new(4);
         let store = open(&scratch.0, &federation).unwrap();
         let scenario = Scenario::run(federation, &store);
         (scratch, scenario)
@@ -114,7 +115,8 @@ fn every_damaged_file_is_repaired() {
 #[test]
 fn an_older_copy_of_any_file_or_directory_is_brought_up_to_date() {
     let (_, scenario) = stored_scenario();
-    let (memory, scratch) = (MemoryStore::new(&scenario.federation.genesis), Scratch::in_memory());
+    let memory = MemoryStore::new(&scenario.federation.genesis);
+    let scratch = Scratch::in_memory();
     let mut earlier = None;
     for blocks in scenario.blocks.chunks(2) {
         let store = open(&scratch.0, &scenario.federation).unwrap();
@@ -223,7 +225,8 @@ fn without_peers_the_error_lists_the_damage_and_files_stay() {
 
 #[test]
 fn the_error_of_a_single_validator_lists_intact_blocks() {
-    let (scratch, federation) = (Scratch::in_memory(), Federation::new(1));
+    let scratch = Scratch::in_memory();
+    let federation = Federation::new(1);
     let store = open(&scratch.0, &federation).unwrap();
     let scenario = Scenario::run(federation, &store);
     store.stop();
@@ -270,9 +273,12 @@ const OPEN_HARMS: [OpenHarm; 3] = [
     ("cut", |path, at| {
         fs::File::options().write(true).open(path).unwrap().set_len(at).unwrap();
     }),
-    ("removed", |path, _| match path.is_dir() {
-        true => fs::remove_dir_all(path).unwrap(),
-        false => fs::remove_file(path).unwrap(),
+    ("removed", |path, _| {
+        if path.is_dir() {
+            fs::remove_dir_all(path).unwrap()
+        } else {
+            fs::remove_file(path).unwrap()
+        }
     }),
 ];
 

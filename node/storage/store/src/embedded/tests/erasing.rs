@@ -9,7 +9,8 @@ const SECRET: &str = "confidential";
 
 /// Commits a block whose first transaction has the secret. Erasing makes it longer or shorter.
 fn commit_secret(federation: &Federation, store: &Embedded) -> Arc<Block> {
-    let (height, alice) = (store.tip().0.height.0, key(1));
+    let height = store.tip().0.height.0;
+    let alice = key(1);
     // The second one makes the blocks fill several segments.
     let notes = [SECRET.repeat(if height % 3 == 0 { 150 } else { 2 }), "public".repeat(170)];
     let sign = |note| create(&alice, &format!("{note}{height}"), &[(&[alice.public()], 1)]).bytes;
@@ -48,7 +49,8 @@ fn check_erased(store: &Embedded, blocks: &[Arc<Block>]) {
 }
 
 fn stored_secrets(validators: u8) -> (Scratch, Federation, Vec<Arc<Block>>) {
-    let (scratch, federation) = (Scratch::in_memory(), Federation::newest(validators));
+    let scratch = Scratch::in_memory();
+    let federation = Federation::newest(validators);
     let store = open(&scratch.0, &federation).unwrap();
     let blocks = (0..14).map(|_| commit_secret(&federation, &store)).collect();
     assert!(files_with_secret(&store).len() >= 3);
@@ -66,7 +68,8 @@ fn a_single_validator_goes_on_after_a_crash_at_any_segment() {
         let old = before.0.join("blocks").join(compacted.file_name().unwrap());
         fs::copy(&compacted, old).unwrap();
         for has_index in [true, false] {
-            let (crashed, mut blocks) = (Scratch::copy_of(&before.0), blocks.clone());
+            let crashed = Scratch::copy_of(&before.0);
+            let mut blocks = blocks.clone();
             fs::write(crashed.0.join("blocks/packing"), SECRET).unwrap();
             if !has_index {
                 keep_only_blocks(&crashed.0);
@@ -122,7 +125,8 @@ fn intact_blocks_after_a_damaged_one_stay_until_they_are_fetched_again() {
 #[test]
 fn commits_and_reads_go_on_during_erasures() {
     let (scratch, federation, mut blocks) = stored_secrets(1);
-    let (store, is_done) = (open(&scratch.0, &federation).unwrap(), AtomicBool::new(false));
+    let store = open(&scratch.0, &federation).unwrap();
+    let is_done = AtomicBool::new(false);
     let added: Vec<_> = thread::scope(|scope| {
         scope.spawn(|| {
             for block in blocks.iter().cycle().take_while(|_| !is_done.load(Relaxed)) {

@@ -9,7 +9,8 @@ fn examine(
     scenario: &Scenario,
     damaged: DamagedBlocks,
 ) -> Vec<(Problem, String, bool)> {
-    let (genesis, findings) = (Arc::clone(&scenario.federation.genesis), Findings::recorded());
+    let genesis = Arc::clone(&scenario.federation.genesis);
+    let findings = Findings::recorded();
     if let Ok(opened) = Opened::open(path, genesis, damaged, None, OPTIONS, &findings) {
         let store = Embedded::start(opened, OPTIONS, &findings).unwrap();
         store.scrub().unwrap();

@@ -25,7 +25,8 @@ pub(super) fn joined(
 ) -> (Scratch, Arc<Embedded>) {
     let scratch = Scratch::in_memory();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
-    let (last, root) = (&scenario.blocks[height - 1], scenario.blocks[height].header.state_root);
+    let last = &scenario.blocks[height - 1];
+    let root = scenario.blocks[height].header.state_root;
     store.install_all(last, root, snapshot_of(source, height as u64).into_iter()).unwrap();
     (scratch, store)
 }
@@ -45,9 +46,11 @@ pub(super) fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
 
 #[test]
 fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
-    let (scratch, federation) = (Scratch::in_memory(), Federation::new(4));
+    let scratch = Scratch::in_memory();
+    let federation = Federation::new(4);
     let store = open(&scratch.0, &federation).unwrap();
-    let (alice, owners) = (key(1), [key(1).public(), key(2).public()]);
+    let alice = key(1);
+    let owners = [key(1).public(), key(2).public()];
     // So many have the same first byte that chunks are divided.
     let assets = (0..).map(|n| create(&alice, &n.to_string(), &[(&owners[..1], 1), (&owners, 1)]));
     let assets: Vec<_> = assets.filter(|it| it.id.0[0] == b'm').take(6).collect();
@@ -82,7 +85,9 @@ fn a_snapshot_is_the_same_whatever_was_committed_after_it() {
 
 #[test]
 fn a_snapshot_has_the_idempotency_keys_of_its_height() {
-    let (scratch, federation, alice) = (Scratch::in_memory(), Federation::newest(4), key(1));
+    let scratch = Scratch::in_memory();
+    let federation = Federation::newest(4);
+    let alice = key(1);
     let source = open(&scratch.0, &federation).unwrap();
     let once = |key, note| crate::testing::create_once(&alice, key, note).bytes;
     federation.commit(&source, &[once("a", "first")]);
@@ -117,7 +122,8 @@ fn a_snapshot_has_the_idempotency_keys_of_its_height() {
 
 #[test]
 fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
-    let (scratch, chain) = (Scratch::in_memory(), contract::TermsChain::new());
+    let scratch = Scratch::in_memory();
+    let chain = contract::TermsChain::new();
     let contract::TermsChain { federation, scenario } = &chain;
     // The entries of a declaration have one id, so they are in one chunk.
     let options = Options { index: Limits { chunk_bytes: 2_000, ..OPTIONS.index }, ..OPTIONS };
@@ -149,7 +155,8 @@ fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
 #[test]
 fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
     let (source, scenario) = stored_scenario();
-    let (federation, blocks) = (&scenario.federation, &scenario.blocks);
+    let federation = &scenario.federation;
+    let blocks = &scenario.blocks;
     let source = open(&source.0, federation).unwrap();
     // Duplicates, and the double spend.
     let again = [blocks[0].body.clone(), blocks[2].body.clone()].concat();
@@ -190,7 +197,8 @@ fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
 fn a_wrong_snapshot_is_refused_and_changes_nothing() {
     let (source, scenario) = stored_scenario();
     let right = snapshot_of(&open(&source.0, &scenario.federation).unwrap(), 3);
-    let (last, root) = (&scenario.blocks[2], scenario.blocks[3].header.state_root);
+    let last = &scenario.blocks[2];
+    let root = scenario.blocks[3].header.state_root;
     let used = right.iter().position(|chunks| chunks[0].len() > 8).unwrap();
     type Change = fn(&mut Partitions, usize, &mut Hash);
     #[rustfmt::skip]
@@ -207,7 +215,8 @@ fn a_wrong_snapshot_is_refused_and_changes_nothing() {
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
     scenario.federation.commit(&*store, &scenario.blocks[0].body);
     for (why, change) in table {
-        let (mut partitions, mut root) = (right.clone(), root);
+        let mut partitions = right.clone();
+        let mut root = root;
         change(&mut partitions, used, &mut root);
         let refused = store.install_all(last, root, partitions.into_iter());
         assert!(matches!(refused, Err(StoreError::Foreign(_))), "{why}: {refused:?}");
@@ -247,7 +256,8 @@ fn an_earlier_block_must_follow_the_one_before_it() {
     let federation = &scenario.federation;
     let last = federation.commit(&open(&source.0, federation).unwrap(), &[]);
     let partitions = snapshot_of(&open(&source.0, federation).unwrap(), 4);
-    let (scratch, fork) = (Scratch::in_memory(), MemoryStore::new(&federation.genesis));
+    let scratch = Scratch::in_memory();
+    let fork = MemoryStore::new(&federation.genesis);
     let store = open_fetching(&scratch.0, federation).unwrap();
     store.install_all(&scenario.blocks[3], last.header.state_root, partitions.into_iter()).unwrap();
     store.repair(&scenario.blocks[0]).unwrap();

@@ -5,7 +5,8 @@ use crate::{embedded::segments::binary_form, packed_block};
 
 /// The record that earlier versions wrote for an erased or repaired block.
 fn with_ends(block: &Block) -> Vec<u8> {
-    let (mut payload, mut end) = (b"cairn/ends/1".to_vec(), 0);
+    let mut payload = b"cairn/ends/1".to_vec();
+    let mut end = 0;
     payload.extend(block.header.transactions.to_be_bytes());
     for text in &block.body {
         end += 4 + text.len() as u32;

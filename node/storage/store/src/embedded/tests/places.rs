@@ -13,7 +13,8 @@ fn payload(height: u64) -> Vec<u8> {
 fn open_wide(directory: &Path, pruned_to: u64) -> Log {
     let known =
         Known { absent_to: Height(pruned_to), pruned_to: Height(pruned_to), ..Known::default() };
-    let (damaged, findings) = (DamagedBlocks::Refuse, &Findings::ignored());
+    let damaged = DamagedBlocks::Refuse;
+    let findings = &Findings::ignored();
     let (log, _) =
         Log::open(directory, &CHAIN, 2000 * SECTOR as u64, known, damaged, findings).unwrap();
     log.set_pruned(Height(pruned_to));
@@ -115,7 +116,8 @@ fn a_lost_segment_is_noticed_without_a_read_of_its_blocks() {
     drop(log);
     fs::remove_file(scratch.0.join("00000000.seg")).unwrap();
     for _ in 0..2 {
-        let (bytes, findings) = (2000 * SECTOR as u64, &Findings::ignored());
+        let bytes = 2000 * SECTOR as u64;
+        let findings = &Findings::ignored();
         let opened =
             Log::open(&scratch.0, &CHAIN, bytes, Known::default(), DamagedBlocks::Fetch, findings);
         assert!(opened.unwrap().1.iter().eq((1..=2000).map(Height)));

@@ -8,10 +8,14 @@ use super::{
 
 #[test]
 fn segments_of_pruned_blocks_are_removed_and_their_rows_stay() {
-    let (scratch, federation, alice) = (Scratch::in_memory(), Federation::new(1), key(1));
-    let (store, owner) = (open(&scratch.0, &federation).unwrap(), [alice.public()]);
+    let scratch = Scratch::in_memory();
+    let federation = Federation::new(1);
+    let alice = key(1);
+    let store = open(&scratch.0, &federation).unwrap();
+    let owner = [alice.public()];
     let asset = create(&alice, "moving", &[(&owner, 1), (&owner, 1)]);
-    let (mut output, resting) = (asset.output(0), asset.output(1));
+    let mut output = asset.output(0);
+    let resting = asset.output(1);
     federation.commit(&store, &[asset.bytes]);
     for height in 2..=60 {
         let moved = transfer(asset.id, &[(&alice, output)], &[(&owner, 1)]);
@@ -58,7 +62,8 @@ fn a_store_that_joins_and_prunes_fetches_no_old_block() {
 #[test]
 fn a_pruned_store_without_its_state_refuses_to_open_or_joins_again() {
     let (whole, scenario) = stored_scenario();
-    let (pruned, federation) = (Scratch::copy_of(&whole.0), &scenario.federation);
+    let pruned = Scratch::copy_of(&whole.0);
+    let federation = &scenario.federation;
     let store = open(&pruned.0, federation).unwrap();
     store.prune(Height(2)).unwrap();
     store.erase(&[], &mut |_| ()).unwrap();
@@ -92,7 +97,8 @@ fn a_pruned_store_without_its_state_refuses_to_open_or_joins_again() {
 #[test]
 fn a_pruned_store_that_is_behind_takes_a_snapshot() {
     let (source, scenario) = stored_scenario();
-    let (scratch, federation) = (Scratch::in_memory(), &scenario.federation);
+    let scratch = Scratch::in_memory();
+    let federation = &scenario.federation;
     let store = open_fetching(&scratch.0, federation).unwrap();
     scenario.blocks[..2].iter().for_each(|block| drop(federation.commit(&*store, &block.body)));
     store.prune(Height(1)).unwrap();

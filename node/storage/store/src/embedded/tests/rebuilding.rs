@@ -26,7 +26,8 @@ fn open_backed_up(
     damaged: DamagedBlocks,
     backup: BackupBlocks,
 ) -> Result<Embedded, StoreError> {
-    let (genesis, findings) = (Arc::clone(&scenario.federation.genesis), &Findings::ignored());
+    let genesis = Arc::clone(&scenario.federation.genesis);
+    let findings = &Findings::ignored();
     let opened = Opened::open(path, genesis, damaged, Some(backup), OPTIONS, findings)?;
     Embedded::start(opened, OPTIONS, findings)
 }
@@ -137,7 +138,8 @@ fn an_index_stays_if_its_rebuild_meets_a_damaged_block() {
 fn a_rebuild_is_reported_as_a_repair() {
     let (scratch, scenario) = pruned(Federation::new(1));
     LOSSES[0](&scratch.0);
-    let (genesis, findings) = (Arc::clone(&scenario.federation.genesis), Findings::recorded());
+    let genesis = Arc::clone(&scenario.federation.genesis);
+    let findings = Findings::recorded();
     let backup = Some(backup_of(&scenario.federation, &scenario.blocks));
     Opened::open(&scratch.0, genesis, DamagedBlocks::Refuse, backup, OPTIONS, &findings).unwrap();
     let found = Vec::from_iter(findings.take().into_iter().map(|it| (it.problem, it.is_repaired)));
@@ -188,7 +190,8 @@ fn kept_segments(data: &Path) -> Vec<PathBuf> {
 /// A stopped store of one validator with several segments, and the blocks as a backup has them. The store has pruned
 /// the first block, and has erased the third since that backup.
 fn with_several_segments() -> (Scratch, Federation, Vec<Arc<Block>>) {
-    let (scratch, federation) = (Scratch::in_memory(), Federation::newest(1));
+    let scratch = Scratch::in_memory();
+    let federation = Federation::newest(1);
     let store = open(&scratch.0, &federation).unwrap();
     let asset = |number| create(&key(1), &format!("<{number}>"), &[(&[key(1).public()], 1)]);
     let assets = Vec::from_iter((1..=48).map(asset));
@@ -213,7 +216,8 @@ fn open_alone(
     federation: &Federation,
     backup: Option<BackupBlocks>,
 ) -> Result<Embedded, StoreError> {
-    let (genesis, findings) = (Arc::clone(&federation.genesis), &Findings::ignored());
+    let genesis = Arc::clone(&federation.genesis);
+    let findings = &Findings::ignored();
     let opened = Opened::open(path, genesis, DamagedBlocks::Refuse, backup, OPTIONS, findings)?;
     Embedded::start(opened, OPTIONS, findings)
 }

@@ -7,7 +7,8 @@ use super::*;
 #[test]
 fn a_scrub_that_is_stopped_after_each_step_still_reads_everything_once() {
     let (scratch, scenario) = stored_scenario();
-    let (mut blocks, mut starts) = (0, 0);
+    let mut blocks = 0;
+    let mut starts = 0;
     loop {
         let store = open(&scratch.0, &scenario.federation).unwrap();
         // Each read is followed by a pause, and the process stops at the second one.

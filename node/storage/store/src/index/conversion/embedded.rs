@@ -47,7 +47,8 @@ struct Partition {
 
 impl<'a> EmbeddedTree<'a> {
     pub(crate) fn open(home: &'a Home) -> Result<Self, StoreError> {
-        let (tree, (pruned_to, partial_to)) = (Tree::open(home)?, Default::default());
+        let tree = Tree::open(home)?;
+        let (pruned_to, partial_to) = Default::default();
         let mut this = Self { home, tree, height: Height(u64::MAX), pruned_to, partial_to };
         for name in ["bodies", "transactions", "assets", "owners", "spenders"] {
             match this.tree.get(&this.tree.family(name)?, MARK)? {
@@ -60,7 +61,9 @@ impl<'a> EmbeddedTree<'a> {
 
     fn add_mark(&mut self, mark: &[u8]) -> Result<(), DecodeError> {
         let mut reader = Reader::new("mark of the index", mark);
-        let (layout, chain, height) = (reader.u8()?, reader.array()?, Height(reader.u64()?));
+        let layout = reader.u8()?;
+        let chain = reader.array()?;
+        let height = Height(reader.u64()?);
         reader.raw(32)?;
         self.height = self.height.min(height);
         match layout {
@@ -81,7 +84,8 @@ impl<'a> EmbeddedTree<'a> {
         blocks: impl Iterator<Item = Result<Rows, StoreError>>,
         (limits, pruned_to): (Limits, Height),
     ) -> Result<(), StoreError> {
-        let (home, height) = (self.home, saved.height);
+        let home = self.home;
+        let height = saved.height;
         let mut partitions: Vec<_> = (0..=u8::MAX).map(|_| Partition::default()).collect();
         let mut draft = Draft::create(home, limits)?;
         for rows in blocks {
@@ -116,10 +120,12 @@ impl<'a> EmbeddedTree<'a> {
                 .tree
                 .malformed(&"its outputs do not have the hash that is saved with them"));
         }
-        let (block, state, unread) =
-            (saved.block, Some(saved.state.clone()), Height(1)..height.next());
-        let (header, snapshot, unread) =
-            (saved.header.clone(), height, Vec::from_iter(Some(unread)));
+        let block = saved.block;
+        let state = Some(saved.state.clone());
+        let unread = Height(1)..height.next();
+        let header = saved.header.clone();
+        let snapshot = height;
+        let unread = Vec::from_iter(Some(unread));
         draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
         drop(self);
         complete(draft, home)

@@ -99,10 +99,11 @@ impl SavedState {
 
     /// Returns the height of each partition.
     fn find_partitions(&mut self, mut sections: Sections) -> io::Result<Vec<Height>> {
-        let (mut heights, mut partitions) = (Vec::new(), Vec::new());
+        let mut heights = Vec::new();
+        let mut partitions = Vec::new();
         for _ in 0..PARTITIONS {
-            let (section, mut height) =
-                (sections.skip()?.ok_or(io::ErrorKind::UnexpectedEof)?, [0; 8]);
+            let section = sections.skip()?.ok_or(io::ErrorKind::UnexpectedEof)?;
+            let mut height = [0; 8];
             // Its checksum is verified together with the outputs.
             sections.file.read_exact_at(&mut height, section.at)?;
             heights.push(Height(u64::from_be_bytes(height)));
@@ -163,7 +164,8 @@ struct Delta<'a> {
 impl<'a> Delta<'a> {
     fn decode(bytes: &'a [u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("delta of the state", bytes);
-        let (height, block) = (Height(reader.u64()?), BlockId(reader.array()?));
+        let height = Height(reader.u64()?);
+        let block = BlockId(reader.array()?);
         let state = StateHash::read(&mut reader)?;
         let places = (0..reader.u32()?).map(|_| Ok([reader.u32()?, reader.u32()?, reader.u32()?]));
         let places = places.collect::<Result<_, DecodeError>>()?;
@@ -213,7 +215,8 @@ impl Sections {
 
     /// `None` if its checksum is wrong.
     fn read(&self, section: &Section) -> io::Result<Option<Vec<u8>>> {
-        let (mut bytes, mut hasher) = (vec![0; section.length as usize], crc32fast::Hasher::new());
+        let mut bytes = vec![0; section.length as usize];
+        let mut hasher = crc32fast::Hasher::new();
         self.file.read_exact_at(&mut bytes, section.at)?;
         [&self.chain.0[..], &section.number.to_be_bytes(), &bytes]
             .iter()

@@ -59,7 +59,9 @@ impl<'a> TikvTree<'a> {
         let [reach, base] = [reach?, base?].map(|it| it.unwrap_or_else(|| vec![0; 17]));
         let read = || {
             let mut base = Reader::new("snapshot of the index", &base);
-            let (snapshot, filled_to, has_skipped) = (base.u64()?, base.u64()?, base.flag()?);
+            let snapshot = base.u64()?;
+            let filled_to = base.u64()?;
+            let has_skipped = base.flag()?;
             let snapshot = if has_skipped || filled_to + 1 < snapshot { snapshot } else { 0 };
             Ok((Height(Reader::new("reach of the index", &reach).u64()?), Height(snapshot)))
         };
@@ -74,7 +76,9 @@ impl<'a> TikvTree<'a> {
         limits: Limits,
         pruned_to: Height,
     ) -> Result<(), StoreError> {
-        let (home, height, snapshot) = (self.home, self.height, self.snapshot);
+        let home = self.home;
+        let height = self.height;
+        let snapshot = self.snapshot;
         let draft = Draft::create(home, limits)?;
         let prefixes =
             [b't', b's', b'r'].into_iter().flat_map(|it| (0..=u8::MAX).map(move |byte| [it, byte]));
@@ -88,7 +92,9 @@ impl<'a> TikvTree<'a> {
             })?;
             draft.add(rows)?;
         }
-        let (header, state, unread) = (None, None, Vec::from_iter(Some(Height(1)..height.next())));
+        let header = None;
+        let state = None;
+        let unread = Vec::from_iter(Some(Height(1)..height.next()));
         draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
         drop(self);
         complete(draft, home)
@@ -114,7 +120,8 @@ impl<'a> TikvTree<'a> {
                 }
             }
             b's' => {
-                let (at, spender) = (take_reference(&mut key)?, TransactionId(value.array()?));
+                let at = take_reference(&mut key)?;
+                let spender = TransactionId(value.array()?);
                 let height = Height(take(&mut value)?);
                 if height <= self.height {
                     rows.add_spender(height, &at, &spender);

@@ -147,9 +147,10 @@ impl Indexer {
         let found = read(&index);
         let Err(error @ StoreError::Corrupt { .. }) = found else { return found };
         self.found_damaged(&index, &error);
-        Err(match self.is_irreplaceable() {
-            true => self.home.irreplaceable(&error),
-            false => StoreError::Unreachable("the query index is being rebuilt".to_owned()),
+        Err(if self.is_irreplaceable() {
+            self.home.irreplaceable(&error)
+        } else {
+            StoreError::Unreachable("the query index is being rebuilt".to_owned())
         })
     }
 

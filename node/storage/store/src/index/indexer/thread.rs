@@ -64,7 +64,8 @@ impl Indexer {
     /// The main function of the thread. It returns when the store stops, or when the index cannot be written.
     pub(crate) fn run(&self) {
         lower_priority();
-        let (mut renewal, mut failures) = (None, 0);
+        let mut renewal = None;
+        let mut failures = 0;
         while let Some(task) = self.next_task() {
             let index = self.index();
             let done = match task {
@@ -105,9 +106,10 @@ impl Indexer {
             if let Some(task) = Task::ALL.into_iter().find(|it| self.is_due(*it, &work)) {
                 return Some(task);
             }
-            match work.failed.iter().any(Option::is_some) {
-                true => _ = self.work.wait_for(&mut work, PAUSE),
-                false => self.work.wait(&mut work),
+            if work.failed.iter().any(Option::is_some) {
+                _ = self.work.wait_for(&mut work, PAUSE);
+            } else {
+                self.work.wait(&mut work)
             }
         }
     }
@@ -248,7 +250,8 @@ impl Indexer {
 
     /// Adds up to so many blocks to the index in use, if it is below the tip.
     pub(crate) fn catch_up(&self, blocks: u64) -> Result<(), StoreError> {
-        let (index, tip) = (self.index(), self.height());
+        let index = self.index();
+        let tip = self.height();
         let mut progress = ProgressLog::start("reading blocks", tip.0);
         for height in (index.height().0..tip.0).take(blocks as usize) {
             progress.reached(height);

@@ -20,7 +20,8 @@ impl Model {
                 unspent.push(UnspentOutput { place, at: it.at, row: it.row.clone() });
             }
         }
-        let (owner, asset) = (PublicKey([1; 32]), self.blocks[0].committed[0].asset);
+        let owner = PublicKey([1; 32]);
+        let asset = self.blocks[0].committed[0].asset;
         let lists = [
             UnspentList::Owner(owner),
             UnspentList::Asset(asset),
@@ -45,7 +46,8 @@ impl Model {
     fn pay(&mut self, index: &Index, payments: u32) {
         let mut rows = Rows { height: Height(self.blocks.len() as u64 + 1), ..Rows::default() };
         for at in 0..payments {
-            let (id, change) = (self.id(), self.unspent.pop());
+            let id = self.id();
+            let change = self.unspent.pop();
             let asset = change.as_ref().map_or(id, |it| it.1.asset);
             rows.spent.extend(change.map(|it| (it.0, id)));
             rows.committed.push(Committed { id, index: at, asset });
@@ -92,7 +94,8 @@ fn files_of_lists(index: &Index) -> Vec<PathBuf> {
 #[test]
 fn a_page_reads_the_same_rows_after_ten_times_the_payments_also_after_a_start() {
     for payments in [20, 200] {
-        let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+        let scratch = Scratch::in_memory();
+        let mut model = Model::default();
         let mut index = Index::create(&home(&scratch)).unwrap();
         for round in 0..6 {
             model.pay(&index, payments);
@@ -122,7 +125,8 @@ fn a_page_reads_the_same_rows_after_ten_times_the_payments_also_after_a_start() 
 #[test]
 fn lists_are_exact_at_every_height_across_saves_and_starts() {
     for beginnings in [0, 3] {
-        let (scratch, mut model) = (Scratch::in_memory(), Model { beginnings, ..Model::default() });
+        let scratch = Scratch::in_memory();
+        let mut model = Model { beginnings, ..Model::default() };
         let mut index = Index::create(&home(&scratch)).unwrap();
         for round in 1..=16 {
             model.add(&index, (1, if beginnings == 0 { 25 } else { 3 }), 2);
@@ -144,7 +148,8 @@ fn lists_are_exact_at_every_height_across_saves_and_starts() {
 
 #[test]
 fn lists_that_are_missing_or_damaged_are_built_again_and_answers_stay_exact() {
-    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let scratch = Scratch::in_memory();
+    let mut model = Model::default();
     let index = Index::create(&home(&scratch)).unwrap();
     model.pay(&index, 40);
     model.add(&index, (2, 9), 2);
@@ -168,7 +173,8 @@ fn lists_that_are_missing_or_damaged_are_built_again_and_answers_stay_exact() {
 
 #[test]
 fn lists_that_are_ahead_of_their_index_are_not_used() {
-    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let scratch = Scratch::in_memory();
+    let mut model = Model::default();
     let index = Index::create(&home(&scratch)).unwrap();
     model.add(&index, (2, 5), 2);
     index.flush().unwrap();
@@ -184,7 +190,8 @@ fn lists_that_are_ahead_of_their_index_are_not_used() {
 
 #[test]
 fn a_build_continues_after_a_start() {
-    let (scratch, mut model) = (Scratch::in_memory(), Model::default());
+    let scratch = Scratch::in_memory();
+    let mut model = Model::default();
     let mut index = Index::create(&home(&scratch)).unwrap();
     model.add(&index, (4, 60), 2);
     // Each step scans a quarter, and each start follows one step.

@@ -107,7 +107,8 @@ impl Index {
         let mut unscanned = (last < ID_KEY_MAX).then_some(last + 1);
         // A transaction that a snapshot had too has two rows.
         let mut found = BTreeSet::new();
-        let (mut scanned, mut previous_key) = (0, first);
+        let mut scanned = 0;
+        let mut previous_key = first;
         for entry in self.entries(Family::Transactions, (first, 0)..=(last, u64::MAX), false) {
             let entry = entry?;
             if found.len() + scanned >= STEP_CHANGES && entry.key != previous_key {

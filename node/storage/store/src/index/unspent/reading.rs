@@ -80,7 +80,8 @@ impl Index {
     }
 
     fn entries_in<'a>(&'a self, lists: &'a Lists, range: &'a UnspentRange) -> Entries<'a> {
-        let (key, backwards) = (list_key(&range.list), range.newest_first);
+        let key = list_key(&range.list);
+        let backwards = range.newest_first;
         let (first, last) = positions_of(range).into_inner();
         if first > last {
             return Box::new(std::iter::empty());
@@ -112,7 +113,8 @@ impl Index {
         let next = entries.last().filter(|_| entries.len() == range.most).map(place_of);
         let mut outputs = Vec::with_capacity(entries.len());
         for entries in entries.chunk_by(|a, b| a.position == b.position) {
-            let (key, place) = (entries[0].row >> 16, entries[0].place());
+            let key = entries[0].row >> 16;
+            let place = entries[0].place();
             let Some(row) = self.look(|it| it.transaction_at(key, place))? else {
                 return self.pass_history(range);
             };
@@ -122,7 +124,8 @@ impl Index {
     }
 
     fn pass_history(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
-        let (positions, backwards) = (positions_of(range), range.newest_first);
+        let positions = positions_of(range);
+        let backwards = range.newest_first;
         let (key, creation) = match &range.list {
             UnspentList::Owner(owner) | UnspentList::Holding(owner, _) => {
                 ((Family::Owners, owner_key(owner)), None)

@@ -57,7 +57,9 @@ pub(super) fn load(directory: &Path, index_salt: u64, index_height: Height) -> L
         let bytes = manifest::read_checked(&directory.join(FILE)).ok()?;
         let mut reader = Reader::new("manifest of the unspent outputs", bytes.strip_prefix(TAG)?);
         let mut number = || reader.u64().ok();
-        let (of_index, salt, height) = (number()?, number()?, Height(number()?));
+        let of_index = number()?;
+        let salt = number()?;
+        let height = Height(number()?);
         let last_run = number()?;
         let names = manifest::read_runs(&mut reader).ok()?;
         let unscanned = Some(reader.u64().ok()?).filter(|it| *it != BUILT);

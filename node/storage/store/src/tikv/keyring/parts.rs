@@ -53,9 +53,10 @@ impl Parts {
     pub(super) fn read(&self, part: u64) -> Result<KeyTree, StoreError> {
         let path = self.path(part);
         let tree = read_tree(&path)?;
-        match part_of(tree.first()) == part {
-            true => Ok(tree),
-            false => Err(unusable(&path, "has the keys of other blocks")),
+        if part_of(tree.first()) == part {
+            Ok(tree)
+        } else {
+            Err(unusable(&path, "has the keys of other blocks"))
         }
     }
 

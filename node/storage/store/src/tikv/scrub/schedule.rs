@@ -144,7 +144,8 @@ impl Scrub {
     /// The pass of a position. It is a new one if the store has other blocks than it had then.
     pub(in crate::tikv) fn resume(&self, position: &ScrubPosition) -> Resumed {
         let mut detail = Reader::new("position of the scrub", &position.detail);
-        let (height, new) = (position.height, self.begin());
+        let height = position.height;
+        let new = self.begin();
         let began_ms = detail.u64().unwrap_or(0);
         if height == ENDED {
             return Resumed::Ended { began_ms };

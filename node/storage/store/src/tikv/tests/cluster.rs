@@ -76,7 +76,9 @@ fn with_servers_forged_and_removed_rows_are_restored() {
     if cairn_testing::tikv::skipped() {
         return;
     }
-    let (cluster, scratch, federation) = (cluster(), Scratch::absent(), Federation::new(4));
+    let cluster = cluster();
+    let scratch = Scratch::absent();
+    let federation = Federation::new(4);
     let space = space(&cluster.servers, &federation.genesis);
     let genesis = Arc::clone(&federation.genesis);
     let open = || TikvStore::open(space.clone(), &scratch.0, Arc::clone(&genesis), "one").unwrap();
@@ -213,7 +215,8 @@ pub(super) fn print_times(what: &str, mut times: Vec<f64>) {
 #[test]
 #[ignore = "measures, asserts nothing"]
 fn figures() {
-    let (cluster, scratch) = (cluster(), Scratch::absent());
+    let cluster = cluster();
+    let scratch = Scratch::absent();
     let federation = Federation::new(4);
     let space = space(&cluster.servers, &federation.genesis);
     let genesis = || Arc::clone(&federation.genesis);
@@ -227,7 +230,8 @@ fn figures() {
             (0..1000).map(|at| create(&alice, &note(at), &[(&[alice.public()], 1)])).collect()
         })
         .collect();
-    let (mut views, mut commits) = (Vec::new(), Vec::new());
+    let mut views = Vec::new();
+    let mut commits = Vec::new();
     let all = Stopwatch::start();
     for made in &made {
         let transactions: Vec<_> = made.iter().map(|made| Arc::clone(&made.bytes)).collect();

@@ -27,7 +27,8 @@ fn earlier_rows(rows: &Rows, hash_key: &[u8; 32]) -> Vec<(Vec<u8>, Vec<u8>)> {
         pairs.push(([&b"t"[..], &it.id.0].concat(), row.finish()));
     }
     for (at, by) in rows.spenders() {
-        let (mut key, mut row) = (Writer::tagged(b"s"), Writer::tagged(&by.0));
+        let mut key = Writer::tagged(b"s");
+        let mut row = Writer::tagged(&by.0);
         put(key.raw(&at.transaction.0), at.index);
         put(&mut row, rows.height.0);
         pairs.push((key.finish(), row.finish()));
@@ -44,7 +45,8 @@ fn earlier_rows(rows: &Rows, hash_key: &[u8; 32]) -> Vec<(Vec<u8>, Vec<u8>)> {
 fn the_earlier_index_of_a_pruned_store_is_converted_with_its_lists_and_refusals() {
     for height in [3_u64, 4] {
         let ledger = StoredLedger::new();
-        let (store, path) = (ledger.open().unwrap(), ledger.scratch.0.join(INDEX));
+        let store = ledger.open().unwrap();
+        let path = ledger.scratch.0.join(INDEX);
         let binding = store.tikv.binding();
         let all = Vec::from_iter((1..=height).map(|it| store.rows(Height(it)).unwrap()));
         let refused = all.iter().flat_map(|rows| &rows.refused).map(|(id, _)| *id);

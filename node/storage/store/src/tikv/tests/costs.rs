@@ -72,7 +72,8 @@ fn wait_until(is_done: impl Fn() -> bool) {
 fn a_run_whose_answer_is_lost_may_be_repeated_with_other_blocks() {
     let chain = SmallBlocks::new(6);
     for (again, steps) in [2, 6].into_iter().flat_map(|it| (0..14).map(move |steps| (it, steps))) {
-        let (keys, scratch) = (MemoryKeys::new(), Scratch::absent());
+        let keys = MemoryKeys::new();
+        let scratch = Scratch::absent();
         let store = open(&keys, &scratch.0, &chain.federation.genesis).unwrap();
         let plan = with_changes(&store, chain.blocks.clone()).unwrap();
         keys.fail_after(steps, false);
@@ -87,8 +88,10 @@ fn a_run_whose_answer_is_lost_may_be_repeated_with_other_blocks() {
 
 #[test]
 fn the_blocks_before_a_snapshot_are_stored_in_one_write() {
-    let (source, chain) = (SmallBlocks::stored(100), SmallBlocks::new(0));
-    let (whole, joined) = (source.open(), chain.open());
+    let source = SmallBlocks::stored(100);
+    let chain = SmallBlocks::new(0);
+    let whole = source.open();
+    let joined = chain.open();
     let mut parts = snapshot_parts(&whole, Height(100)).map(Result::unwrap);
     joined.block_tree().copy_from(&whole).unwrap();
     joined.install(&source.blocks[99], whole.tip().0.state_root, &mut parts).unwrap();
@@ -126,7 +129,8 @@ fn small_blocks_are_read_in_batches_for_a_peer_a_scrub_and_a_new_index() {
 #[test]
 fn the_pauses_of_a_scrub_take_half_of_its_period_at_most() {
     let chain = SmallBlocks::stored(BLOCKS);
-    let (store, paused) = (chain.open(), Cell::new(Duration::ZERO));
+    let store = chain.open();
+    let paused = Cell::new(Duration::ZERO);
     let wait = |time| {
         paused.set(paused.get() + time);
         true
@@ -148,7 +152,8 @@ fn a_scrub_continues_after_each_restart_and_remembers_damaged_blocks() {
         let has_ended = store.scrub.run_paced(&mut pass, DAY, &mut chain.position(), &|_| false);
         (has_ended.unwrap(), pass.report)
     };
-    let (mut blocks, mut starts) = (0, 0);
+    let mut blocks = 0;
+    let mut starts = 0;
     loop {
         let (has_ended, report) = run_to_first_pause();
         assert!(report.is_clean(), "{report:?}");
@@ -177,7 +182,8 @@ fn after_a_damaged_row_the_scrub_follows_the_start_and_after_a_divergence_it_pre
     chain.keys.rows.lock().remove(&key);
     let place = Place { height: Height(500), index: 0 };
     assert!(matches!(chain.open().transaction(place), Err(StoreError::Damaged { .. })));
-    let (store, note) = (chain.open(), chain.scratch.0.join(NOTE));
+    let store = chain.open();
+    let note = chain.scratch.0.join(NOTE);
     assert!(store.damage_counts().blocks == 0 && note.exists());
     store.scrub_every(DAY).unwrap();
     wait_until(|| !note.exists());

@@ -16,7 +16,8 @@ fn check_with(ledger: &StoredLedger, index: impl Fn(&Path)) {
 
 #[test]
 fn a_lost_old_or_foreign_index_is_rebuilt() {
-    let (ledger, other) = (StoredLedger::new(), StoredLedger::new());
+    let ledger = StoredLedger::new();
+    let other = StoredLedger::new();
     check_with(&ledger, |_| ());
     check_with(&ledger, |index| fs::remove_dir_all(index).unwrap());
     let replace = |index: &Path, with: &Path| {
@@ -27,7 +28,8 @@ fn a_lost_old_or_foreign_index_is_rebuilt() {
     check_with(&ledger, |index| replace(index, &other.scratch.0.join(INDEX)));
     let older = Scratch::copy_of(&ledger.scratch.0);
     fs::remove_dir_all(older.0.join(INDEX)).unwrap();
-    let (genesis, memory_keys) = (&ledger.scenario.federation.genesis, MemoryKeys::new());
+    let genesis = &ledger.scenario.federation.genesis;
+    let memory_keys = MemoryKeys::new();
     drop(open(&memory_keys, &older.0, genesis).unwrap());
     check_with(&ledger, |index| replace(index, &older.0.join(INDEX)));
     // An index of a later block, after the tip was rolled back and advanced without it.
@@ -43,8 +45,9 @@ fn a_lost_old_or_foreign_index_is_rebuilt() {
 
 #[test]
 fn a_rebuilt_index_has_the_registry() {
-    let (memory_keys, scratch, chain) =
-        (MemoryKeys::new(), Scratch::absent(), contract::TermsChain::new());
+    let memory_keys = MemoryKeys::new();
+    let scratch = Scratch::absent();
+    let chain = contract::TermsChain::new();
     let start = || open(&memory_keys, &scratch.0, &chain.federation.genesis).unwrap();
     chain.set_up(&start());
     fs::remove_dir_all(scratch.0.join(INDEX)).unwrap();

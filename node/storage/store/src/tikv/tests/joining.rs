@@ -12,7 +12,8 @@ struct Source(Scenario, Vec<SnapshotPart>);
 
 impl Source {
     fn new() -> Self {
-        let (scratch, federation) = (Scratch::absent(), Federation::newest(4));
+        let scratch = Scratch::absent();
+        let federation = Federation::newest(4);
         let store = open(&MemoryKeys::new(), &scratch.0, &federation.genesis).unwrap();
         Self(Scenario::run(federation, &store), parts_of(&store, 3))
     }
@@ -41,7 +42,8 @@ impl Source {
 
 #[test]
 fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
-    let (scratches, chain) = ([(); 3].map(|()| Scratch::absent()), contract::TermsChain::new());
+    let scratches = [(); 3].map(|()| Scratch::absent());
+    let chain = contract::TermsChain::new();
     let genesis = &chain.federation.genesis;
     let embedded =
         Embedded::open(&scratches[0].0, Arc::clone(genesis), DamagedBlocks::Refuse).unwrap();
@@ -74,8 +76,9 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
 
 #[test]
 fn a_snapshot_that_takes_several_flushes_has_the_outputs_of_an_owner_in_order() {
-    let (scratches, federation, owner) =
-        ([Scratch::absent(), Scratch::absent()], Federation::newest(1), key(1));
+    let scratches = [Scratch::absent(), Scratch::absent()];
+    let federation = Federation::newest(1);
+    let owner = key(1);
     let [source, joined] =
         [0, 1].map(|at| open(&MemoryKeys::new(), &scratches[at].0, &federation.genesis).unwrap());
     let assets =
@@ -93,8 +96,10 @@ fn a_snapshot_that_takes_several_flushes_has_the_outputs_of_an_owner_in_order() 
 
 #[test]
 fn the_history_follows_a_snapshot_also_across_restarts() {
-    let (source, keys) = (Source::new(), MemoryKeys::new());
-    let (open, blocks) = (source.opener(&keys), &source.0.blocks);
+    let source = Source::new();
+    let keys = MemoryKeys::new();
+    let open = source.opener(&keys);
+    let blocks = &source.0.blocks;
     source.install(&open(), &source.1).unwrap();
     let store = open();
     for refused in [
@@ -109,7 +114,8 @@ fn the_history_follows_a_snapshot_also_across_restarts() {
     drop(store);
     let store = open();
     assert_eq!((store.first_absent(), store.snapshot_height()), (Some(Height(2)), Some(Height(3))));
-    let (federation, fork) = (&source.0.federation, MemoryStore::new(&source.0.federation.genesis));
+    let federation = &source.0.federation;
+    let fork = MemoryStore::new(&source.0.federation.genesis);
     federation.commit(&fork, &blocks[0].body);
     let other =
         federation.commit(&fork, &[create(&key(9), "fork", &[(&[key(9).public()], 1)]).bytes]);
@@ -120,9 +126,11 @@ fn the_history_follows_a_snapshot_also_across_restarts() {
 
 #[test]
 fn a_wrong_snapshot_changes_nothing_and_a_right_one_keeps_the_own_blocks() {
-    let (source, keys) = (Source::new(), MemoryKeys::new());
+    let source = Source::new();
+    let keys = MemoryKeys::new();
     let open = source.opener(&keys);
-    let (store, right) = (open(), &source.1);
+    let store = open();
+    let right = &source.1;
     commit_rest(&store, &plan(&source.0)[..1]).unwrap();
     let (at, chunk) = right
         .iter()
@@ -151,7 +159,8 @@ fn a_wrong_snapshot_changes_nothing_and_a_right_one_keeps_the_own_blocks() {
 
 #[test]
 fn a_snapshot_is_installed_or_not_after_a_crash_at_any_step() {
-    let (source, mut heights) = (Source::new(), Vec::new());
+    let source = Source::new();
+    let mut heights = Vec::new();
     for steps in 0.. {
         let keys = MemoryKeys::new();
         let open = source.opener(&keys);

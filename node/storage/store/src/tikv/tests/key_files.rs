@@ -11,7 +11,8 @@ const HEIGHTS: u64 = 200;
 
 /// A volume on which every third block has a new key, in the one file of format 1.
 fn released_volume() -> (Scratch, KeyTree) {
-    let (scratch, mut tree) = (Scratch::new("keys"), KeyTree::new([1; 32]));
+    let scratch = Scratch::new("keys");
+    let mut tree = KeyTree::new([1; 32]);
     (1..HEIGHTS).step_by(3).for_each(|height| tree.replace(height, new_key()));
     assert_eq!(tree.encode()[0], 1);
     fs::write(scratch.0.join(KEYS), tree.encode()).unwrap();
@@ -66,7 +67,9 @@ fn a_released_file_is_split_and_an_erasure_then_writes_one_part() {
     assert_same_keys(&keyring, &tree);
     let root = fs::read(scratch.0.join(KEYS)).unwrap();
     assert_eq!((root[0], root.len() < tree.encode().len() / 3), (2, true));
-    let (before, old, key) = (inodes(&scratch), tree.key(50).unwrap(), new_key());
+    let before = inodes(&scratch);
+    let old = tree.key(50).unwrap();
+    let key = new_key();
     assert!(is_on_volume(&scratch, 50, old));
     keyring.replace(&[(Height(50), key)]).unwrap();
     tree.replace(50, key);
@@ -80,7 +83,8 @@ fn a_released_file_is_split_and_an_erasure_then_writes_one_part() {
 
 #[test]
 fn erasures_and_pruning_leave_no_old_key_and_a_small_file() {
-    let (scratch, mut tree) = (Scratch::new("keys"), KeyTree::new([1; 32]));
+    let scratch = Scratch::new("keys");
+    let mut tree = KeyTree::new([1; 32]);
     fs::write(scratch.0.join(KEYS), tree.encode()).unwrap();
     let keyring = open_keyring(&scratch);
     let mut destroyed = Vec::new();
@@ -108,9 +112,11 @@ fn erasures_and_pruning_leave_no_old_key_and_a_small_file() {
 #[test]
 fn a_change_that_ends_between_two_files_is_completed() {
     let (scratch, mut tree) = released_volume();
-    let (path, parts) = (scratch.0.join(KEYS), scratch.0.join(KEY_PARTS));
+    let path = scratch.0.join(KEYS);
+    let parts = scratch.0.join(KEY_PARTS);
     let unsplit = tree.encode();
-    let (old, key) = (tree.key(50).unwrap(), new_key());
+    let old = tree.key(50).unwrap();
+    let key = new_key();
     split(&scratch).replace(&[(Height(50), key)]).unwrap();
     tree.replace(50, key);
     // The parts count before `tikv.keys` names them.

@@ -32,7 +32,9 @@ fn next(
     (tip, mut state): (Tip, StateHash),
     first: u64,
 ) -> (Arc<Block>, Changes) {
-    let (mut created, mut committed, root) = (Vec::new(), Vec::new(), state.root());
+    let mut created = Vec::new();
+    let mut committed = Vec::new();
+    let root = state.root();
     for index in 0..TRANSACTIONS as u32 {
         let transaction = id_of(first + u64::from(index));
         committed.push((transaction, index));
@@ -72,11 +74,15 @@ fn resident_mib() -> u64 {
 fn outputs_by_the_million() {
     let wanted = std::env::var("CAIRN_OUTPUTS").ok().and_then(|text| text.parse::<u64>().ok());
     let blocks = wanted.unwrap_or(10_000_000) / (TRANSACTIONS * OUTPUTS) as u64;
-    let (cluster, scratch, federation) = (cluster(), Scratch::absent(), Federation::new(1));
+    let cluster = cluster();
+    let scratch = Scratch::absent();
+    let federation = Federation::new(1);
     let space = space(&cluster.servers, &federation.genesis);
     let genesis = Arc::clone(&federation.genesis);
     let store = TikvStore::open(space, &scratch.0, genesis, "one").unwrap();
-    let (all, mut times, mut most) = (Stopwatch::start(), Vec::new(), 0);
+    let all = Stopwatch::start();
+    let mut times = Vec::new();
+    let mut most = 0;
     for at in 0..blocks {
         let (block, changes) = next(&federation, store.tip(), at * TRANSACTIONS as u64);
         let watch = Stopwatch::start();
@@ -100,7 +106,8 @@ fn outputs_by_the_million() {
     let tenth = times.len().div_ceil(10);
     cluster::print_times("commit, first tenth", times[..tenth].to_vec());
     cluster::print_times("commit, last tenth", times[times.len() - tenth..].to_vec());
-    let (mut known, mut unknown) = (Vec::new(), Vec::new());
+    let mut known = Vec::new();
+    let mut unknown = Vec::new();
     for at in 0..2000 {
         let there = id_of(at * 7919 % (blocks * TRANSACTIONS as u64));
         for (id, times) in [(there, &mut known), (id_of(u64::MAX - at), &mut unknown)] {

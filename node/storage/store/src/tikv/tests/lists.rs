@@ -4,7 +4,8 @@ use super::{memory_keys::MemoryKeys, *};
 
 /// An owner, an asset and a refused transaction that have a row in each of many blocks.
 fn long_lists(blocks: u32) -> (Federation, Vec<(Arc<Block>, Changes)>, TransactionId, Signed) {
-    let (federation, alice) = (Federation::new(1), key(1));
+    let federation = Federation::new(1);
+    let alice = key(1);
     let owner = alice.public();
     let memory = MemoryStore::new(&federation.genesis);
     let made = create(&alice, "moved often", &[(&[owner], 1)]);
@@ -32,7 +33,8 @@ fn long_lists_equal_those_in_memory() {
     let (federation, plan, asset, retry) = long_lists(BLOCKS);
     let memory = MemoryStore::new(&federation.genesis);
     commit_rest(&memory, &plan).unwrap();
-    let (memory_keys, scratch) = (MemoryKeys::new(), Scratch::absent());
+    let memory_keys = MemoryKeys::new();
+    let scratch = Scratch::absent();
     let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
     commit_rest(&store, &plan).unwrap();
     store.stop();

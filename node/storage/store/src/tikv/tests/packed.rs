@@ -5,7 +5,9 @@ use super::*;
 #[test]
 fn pieces_of_earlier_versions_are_read_beside_packed_ones_and_are_not_wrong() {
     for federation in [Federation::new(1), Federation::newest(1)] {
-        let (keys, scratch, alice) = (MemoryKeys::new(), Scratch::absent(), key(1));
+        let keys = MemoryKeys::new();
+        let scratch = Scratch::absent();
+        let alice = key(1);
         let store = open(&keys, &scratch.0, &federation.genesis).unwrap();
         let sign = |note: u32| create(&alice, &note.to_string(), &[(&[alice.public()], 1)]).bytes;
         let block = federation.commit(&store, &(0..300).map(sign).collect::<Vec<_>>());

@@ -23,7 +23,8 @@ pub(super) struct RandomChain {
 impl RandomChain {
     fn next(&mut self) -> Signed {
         let owners = [1, 2, 3].map(key);
-        let (to, count) = (self.random.below(3), 1 + self.random.below(3));
+        let to = self.random.below(3);
+        let count = 1 + self.random.below(3);
         let public = owners[to].public();
         let outputs: Vec<(&[PublicKey], u64)> = vec![(std::slice::from_ref(&public), 1); count];
         self.number += 1;
@@ -34,7 +35,8 @@ impl RandomChain {
         } else {
             let at = self.random.below(self.made.len());
             let (spent, asset, outputs_of_it, owner) = &self.made[at];
-            let (asset, owner) = (*asset, *owner);
+            let asset = *asset;
+            let owner = *owner;
             let output = spent.output(self.random.below(*outputs_of_it as usize) as u32);
             (transfer(asset, &[(&owners[owner], output)], &outputs[..1]), asset)
         };
@@ -84,8 +86,9 @@ impl RandomChain {
 #[test]
 fn random_chains_equal_those_in_memory() {
     for seed in 0..12 {
-        let (memory_keys, scratch, federation) =
-            (MemoryKeys::new(), Scratch::absent(), Federation::new(1));
+        let memory_keys = MemoryKeys::new();
+        let scratch = Scratch::absent();
+        let federation = Federation::new(1);
         let memory = MemoryStore::new(&federation.genesis);
         let mut chain = RandomChain { random: Random(seed), made: Vec::new(), number: 0 };
         let mut store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
@@ -124,10 +127,12 @@ fn random_chains_equal_those_in_memory() {
 /// An administrator rolled the tip back, and left the rows of later blocks.
 #[test]
 fn rows_above_the_tip_are_ignored() {
-    let (memory_keys, scratch, federation) =
-        (MemoryKeys::new(), Scratch::absent(), Federation::new(1));
+    let memory_keys = MemoryKeys::new();
+    let scratch = Scratch::absent();
+    let federation = Federation::new(1);
     let mut chain = RandomChain { random: Random(7), made: Vec::new(), number: 0 };
-    let (mut plan, mut tips) = (Vec::new(), Vec::new());
+    let mut plan = Vec::new();
+    let mut tips = Vec::new();
     for _ in 0..8 {
         let store = open(&memory_keys, &scratch.0, &federation.genesis).unwrap();
         tips.push(memory_keys.rows.lock()[families::TIP].clone());
@@ -175,8 +180,9 @@ pub(super) fn decided(
 #[test]
 fn random_crashes_and_tampering_are_repaired() {
     for seed in 0..20 {
-        let (memory_keys, scratch, federation) =
-            (MemoryKeys::new(), Scratch::absent(), Federation::new(1));
+        let memory_keys = MemoryKeys::new();
+        let scratch = Scratch::absent();
+        let federation = Federation::new(1);
         let (mut chain, plan) = decided(seed, &federation);
         for _ in 0..12 {
             memory_keys.fail_after(chain.random.below(60) as i64, chain.random.below(2) == 0);

@@ -25,9 +25,11 @@ pub(super) fn has_name(bytes: &[u8]) -> bool {
 
 #[test]
 fn an_erasure_that_fails_at_any_step_leaves_a_whole_block_and_ends_with_its_key_destroyed() {
-    let (federation, place) = (Federation::newest(1), Place { height: Height(1), index: 0 });
+    let federation = Federation::newest(1);
+    let place = Place { height: Height(1), index: 0 };
     for steps in 0.. {
-        let (keys, scratch) = (MemoryKeys::new(), Scratch::absent());
+        let keys = MemoryKeys::new();
+        let scratch = Scratch::absent();
         let store = open(&keys, &scratch.0, &federation.genesis).unwrap();
         commit_names(&federation, &store);
         store.stop();
@@ -57,7 +59,9 @@ fn an_erasure_that_fails_at_any_step_leaves_a_whole_block_and_ends_with_its_key_
 
 #[test]
 fn a_pruned_store_frees_tikv_and_does_not_open_without_its_keys_or_rows() {
-    let (federation, keys, scratch) = (Federation::newest(1), MemoryKeys::new(), Scratch::absent());
+    let federation = Federation::newest(1);
+    let keys = MemoryKeys::new();
+    let scratch = Scratch::absent();
     let open = || open(&keys, &scratch.0, &federation.genesis);
     let store = open().unwrap();
     commit_names(&federation, &store);
@@ -66,7 +70,8 @@ fn a_pruned_store_frees_tikv_and_does_not_open_without_its_keys_or_rows() {
     drop(store);
     keys.rows.lock().remove(families::WATERMARK);
     for name in ["tikv.keys", "rows"] {
-        let (path, aside) = (scratch.0.join(name), scratch.0.join("aside"));
+        let path = scratch.0.join(name);
+        let aside = scratch.0.join("aside");
         fs::rename(&path, &aside).unwrap();
         assert!(matches!(open(), Err(StoreError::Corrupt { .. })), "{name}");
         let _ = fs::remove_dir_all(&path);

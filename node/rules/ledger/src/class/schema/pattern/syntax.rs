@@ -41,7 +41,8 @@ impl Set {
 }
 
 fn complement(ranges: Ranges) -> Ranges {
-    let (mut others, mut next) = (Vec::new(), 0);
+    let mut others = Vec::new();
+    let mut next = 0;
     for (first, last) in Set::of(ranges).0 {
         others.extend((next < first).then(|| (next, first - 1)));
         next = last + 1;
@@ -182,7 +183,8 @@ impl Parser<'_> {
     }
 
     fn class(&mut self) -> Parsed<Ranges> {
-        let (is_negated, mut all) = (self.skip("^"), Vec::new());
+        let is_negated = self.skip("^");
+        let mut all = Vec::new();
         while !self.skip("]") {
             let mut ranges = self.class_atom()?;
             if !self.rest.starts_with("-]") && self.skip("-") {
@@ -241,7 +243,8 @@ impl Parser<'_> {
             self.skip("}");
             return Ok(code);
         }
-        let (high, before) = (self.hexadecimal(4)?, self.rest);
+        let high = self.hexadecimal(4)?;
+        let before = self.rest;
         if (0xD800..0xDC00).contains(&high)
             && self.skip("\\u")
             && let Ok(low @ 0xDC00..0xE000) = self.hexadecimal(4)

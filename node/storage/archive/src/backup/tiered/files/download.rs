@@ -115,7 +115,8 @@ impl Files {
     fn read_manifest(&self, place: &Place) -> Result<Manifest, FailedDownload> {
         let manifest = ManifestFile::read(place)?.existing()?;
         if manifest.chain_id != self.chain.to_string() {
-            let (found, own) = (&manifest.chain_id, self.chain);
+            let found = &manifest.chain_id;
+            let own = self.chain;
             let why = format!(
                 "the backup belongs to another chain, {found}, and this node to {own}: {OTHER_CHAIN_REMEDY}"
             );

@@ -85,7 +85,8 @@ fn a_page_downloads_each_file_of_an_earlier_release_once() {
 #[test]
 fn damage_fails_only_its_part_and_a_damaged_list_of_parts_no_read() {
     let (world, manifest) = pruned(1, 30);
-    let (name, path) = (&manifest.files[0].name, world.backup().join(&manifest.files[0].name));
+    let name = &manifest.files[0].name;
+    let path = world.backup().join(&manifest.files[0].name);
     let whole = fs::read(&path).unwrap();
     let flip = |at: usize| {
         let mut bytes = whole.clone();
@@ -123,7 +124,8 @@ fn damage_fails_only_its_part_and_a_damaged_list_of_parts_no_read() {
 #[test]
 fn the_times_of_dropped_blocks_need_no_backup_and_come_back_from_it() {
     let (world, _) = pruned(2, 3);
-    let (times, away) = (world.scratch.0.join("block-times"), world.scratch.0.join("away"));
+    let times = world.scratch.0.join("block-times");
+    let away = world.scratch.0.join("away");
     let check = |store: &TieredStore| {
         for Block { header, .. } in world.blocks.iter().map(|it| &**it) {
             assert_eq!(store.time_of(header.height).unwrap(), Some(header.time_ms));
@@ -172,7 +174,8 @@ fn a_lost_file_costs_only_the_times_of_its_own_blocks() {
 #[test]
 fn the_declaration_of_an_old_class_needs_no_backup() {
     let mut world = World::new();
-    let (owner, chain) = (Arc::new(key(1)), world.federation.genesis.chain());
+    let owner = Arc::new(key(1));
+    let chain = world.federation.genesis.chain();
     let keys = [owner.public()];
     let class =
         serde_json::json!({"name": "coin", "version": 1, "administrators": keys, "issuers": keys});

@@ -73,7 +73,8 @@ fn lost_ids_come_back_from_the_files_that_have_them() {
 
 #[test]
 fn no_id_of_another_branch_is_taken_and_a_repair_continues() {
-    let (mut world, mut other) = (World::embedded(), World::new());
+    let mut world = World::embedded();
+    let mut other = World::new();
     let manifest = (0..3).map(|_| world.add_file()).last().unwrap();
     (0..4).for_each(|it| _ = other.create(&format!("other {it}")));
     world.prune();
