@@ -53,7 +53,6 @@ fn answers_with_secret(node: &Node, asset: &str, transfer: &str) -> (usize, usiz
 }
 
 #[test]
-#[expect(clippy::too_many_lines, reason = "one federation serves all steps")]
 fn after_an_erasure_no_file_and_no_answer_has_the_text() {
     let mut federation = Federation::found_new("erasure", 4, 4);
     let config = federation.nodes[2].config();
