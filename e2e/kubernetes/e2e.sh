@@ -74,7 +74,7 @@ prepare_previous_release() {
   local commit=${PREVIOUS:-cb39863f} chart=$work/charts/cairn-operator/Chart.yaml tag name program
   git cat-file -e "$commit^{commit}" 2>/dev/null || return 75
   git archive "$commit" charts | tar -x -C "$work" || return
-  # This tree may still have that release's version, so the tag also names the commit.
+  # A version does not identify a release, because three are 0.1.0. So the tag also names the commit.
   tag=$(sed -n 's/^appVersion: //p' "$chart")-$commit
   sed -i "s/^appVersion: .*/appVersion: $tag/" "$chart"
   for name in cairn cairn-operator; do

@@ -11,8 +11,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 ---
 # Source: cairn-operator/templates/rbac.yaml
 # To check whether the installed CRD is older than the operator.
@@ -26,8 +26,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 rules:
   - apiGroups: [apiextensions.k8s.io]
     resources: [customresourcedefinitions]
@@ -47,8 +47,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [ledgerbackups]
@@ -70,8 +70,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
 rules:
@@ -93,8 +93,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
   - apiGroups: [cairndb.io]
@@ -115,8 +115,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-crd}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -133,8 +133,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 rules:
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -156,8 +156,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -244,8 +244,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 rules:
   - apiGroups: [cairndb.io]
     resources: [blockchainclusters]
@@ -332,8 +332,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator-lease}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -349,8 +349,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-finalizers}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -366,8 +366,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -383,8 +383,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: demo-cairn-operator-charts-finalizers}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -400,8 +400,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: demo-cairn-operator}
 subjects: [{kind: ServiceAccount, name: demo-cairn-operator, namespace: charts}]
 ---
@@ -418,8 +418,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   selector:
     app.kubernetes.io/name: cairn-operator
@@ -440,8 +440,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -463,8 +463,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   replicas: 1
   revisionHistoryLimit: 3
@@ -483,8 +483,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.2.0
-        helm.sh/chart: cairn-operator-0.2.0
+        app.kubernetes.io/version: 0.3.0
+        helm.sh/chart: cairn-operator-0.3.0
       annotations:
         kubectl.kubernetes.io/default-container: operator
     spec:
@@ -499,12 +499,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: ghcr.io/cairndb/cairn-operator:0.2.0
+          image: ghcr.io/cairndb/cairn-operator:0.3.0
           imagePullPolicy: IfNotPresent
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=ghcr.io/cairndb/cairn:0.2.0
+            - --default-image=ghcr.io/cairndb/cairn:0.3.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=demo-cairn-operator
@@ -564,8 +564,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   # Warnings are optional, so requests succeed if the policy cannot be evaluated.
   failurePolicy: Ignore
@@ -630,8 +630,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   # A rendered manifest of cairn-cluster, or a rollback, does not know what kubectl has changed since. The chart notes
   # its values in an annotation, as lines LIST[NAME].FIELD=JSON.
@@ -691,8 +691,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   failurePolicy: Fail
   matchConstraints:
@@ -737,8 +737,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   policyName: demo-cairn-operator-charts-advice
   validationActions: [Warn]
@@ -754,8 +754,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   policyName: demo-cairn-operator-charts-members
   validationActions: [Deny]
@@ -771,8 +771,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
 spec:
   policyName: demo-cairn-operator-charts-rules
   validationActions: [Deny]

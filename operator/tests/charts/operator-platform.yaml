@@ -13,8 +13,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 spec:
   maxUnavailable: 1
@@ -38,8 +38,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 rules:
   - apiGroups: [apiextensions.k8s.io]
@@ -60,8 +60,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 rules:
   - apiGroups: [cairndb.io]
@@ -151,8 +151,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
     rbac.authorization.k8s.io/aggregate-to-edit: "true"
@@ -177,8 +177,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
@@ -202,8 +202,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ledgers-charts-crd}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -221,8 +221,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: ClusterRole, name: ledgers-charts}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -242,8 +242,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 rules:
   - apiGroups: [coordination.k8s.io]
@@ -268,8 +268,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 roleRef: {apiGroup: rbac.authorization.k8s.io, kind: Role, name: ledgers-lease}
 subjects: [{kind: ServiceAccount, name: theirs, namespace: charts}]
@@ -289,8 +289,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 spec:
   ipFamilyPolicy: PreferDualStack
@@ -315,8 +315,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 spec:
   clusterIP: None
@@ -341,8 +341,8 @@ metadata:
     app.kubernetes.io/component: operator
     app.kubernetes.io/part-of: cairn
     app.kubernetes.io/managed-by: Helm
-    app.kubernetes.io/version: "0.2.0"
-    helm.sh/chart: cairn-operator-0.2.0
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
     team: ledger
 spec:
   replicas: 2
@@ -362,8 +362,8 @@ spec:
         app.kubernetes.io/managed-by: Helm
         app.kubernetes.io/name: cairn-operator
         app.kubernetes.io/part-of: cairn
-        app.kubernetes.io/version: 0.2.0
-        helm.sh/chart: cairn-operator-0.2.0
+        app.kubernetes.io/version: 0.3.0
+        helm.sh/chart: cairn-operator-0.3.0
         team: ledger
       annotations:
         kubectl.kubernetes.io/default-container: operator
@@ -378,12 +378,12 @@ spec:
           type: RuntimeDefault
       containers:
         - name: operator
-          image: mirror.example:5000/all/cairndb/cairn-operator:0.2.0
+          image: mirror.example:5000/all/cairndb/cairn-operator:0.3.0
           imagePullPolicy: IfNotPresent
           args:
             - run
             - --listen=[::]:8080
-            - --default-image=mirror.example:5000/all/cairndb/cairn:0.2.0
+            - --default-image=mirror.example:5000/all/cairndb/cairn:0.3.0
             - --own-namespace=$(POD_NAMESPACE)
             - --lease-namespace=$(POD_NAMESPACE)
             - --lease-name=ledgers

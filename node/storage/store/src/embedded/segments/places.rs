@@ -10,8 +10,8 @@
 //! An entry is written when its record is synced. The file is synced only before a [`Checkpoint`], so a start checks the
 //! entries after that. Any entry can be [found again](super::relocation) in the segments.
 //!
-//! Version 0.2 has no checkpoint, and appends the entries in the order of the log. It takes this file for a damaged one,
-//! and searches all segments.
+//! Version 0.2.0 has no checkpoint, and appends the entries in the order of the log. It takes this file for a damaged
+//! one, and searches all segments.
 
 use std::{
     collections::BTreeMap,
