@@ -8,6 +8,10 @@
 {{- if .Values.sharding }}
   {{- fail "a gateway serves one ledger, and cannot be used with sharding" }}
 {{- end }}
+{{- $tag := ($spec.image).tag | default "" | toString }}
+{{- if and (not $gateway.image) (regexMatch `^0\.[12]\.0(-|$)` $tag) }}
+  {{- fail (printf "spec.image has the tag %s, and that version has no gateway: set gateway.image to 0.3.0 or later" $tag) }}
+{{- end }}
 {{- range $spec.validators }}
   {{- if or (eq .name "gateway") (hasPrefix "gateway-" .name) }}
     {{- fail (printf "the objects of the validator %s would have the names of the gateway's: rename the validator" .name) }}

@@ -26,6 +26,7 @@ fn values_with_which_a_gateway_cannot_pay_are_rejected_with_the_remedy() {
         ("gateway.grants[0].action={read}",       "action is not allowed | 'action' not allowed"),
         ("gateway.ledger.caSecret.name=a",        "dependency on key | 'key' required"),
         ("sharding.shards=2",                     "cannot be used with sharding"),
+        ("spec.image.tag=0.2.0",                  "set gateway.image"),
         ("spec.validators[0].name=gateway",       "rename the validator"),
         ("spec.api.keysSecret.name=a",            "set gateway.ledger.apiKeySecret"),
         ("spec.api.tls.secretName=a",             "set spec.api.tls.caBundle"),
