@@ -259,11 +259,11 @@ impl World {
                 format!("fetch the body of {} from {from}", self.name(header.id()))
             }
             Effect::Commit { header, certificate } => {
-                certificate.verify(self.genesis()).expect("what is decided is proved");
+                certificate.verify_by(self.genesis().set()).expect("what is decided is proved");
                 format!("commit {}", self.certified(&header, &certificate))
             }
             Effect::CommitSynced { from, header, certificate } => {
-                certificate.verify(self.genesis()).expect("what is decided is proved");
+                certificate.verify_by(self.genesis().set()).expect("what is decided is proved");
                 format!("commit, from {from}, {}", self.certified(&header, &certificate))
             }
             Effect::FetchBlocks { from, height } => format!("fetch block {height} from {from}"),

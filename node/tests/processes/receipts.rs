@@ -4,16 +4,17 @@
 use std::{fs, sync::Arc};
 
 use cairn_ledger::{
-    block::{self, Block, Tip},
+    block::{self, Block, HeaderDraft, Tip},
+    cores::OneCore,
     election::Electorate,
-    execution::{candidates, committed, execute, reads_of},
+    execution::{candidates, committed, decide},
     federation::FederationTip,
     ids::{Height, TransactionId},
     receipt::Receipt,
     recovery::MARK,
-    rules::View,
-    state::StateHash,
+    rules::{Reads, View},
     vote::{Certificate, VoteKind, vote_sign_bytes},
+    work::Meter,
 };
 use cairn_node::keys;
 use cairn_simulator::run_in_simulator;
@@ -57,21 +58,31 @@ fn forged(federation: &Federation) -> String {
     let body: Vec<Arc<[u8]>> = vec![asset_and_transfer(0)[0].as_slice().into()];
     let candidates = candidates(&body, |_| None);
     let electorate = Electorate::of(genesis);
-    let unknown = reads_of(&candidates, &electorate).transactions.into_iter();
-    let view = View { transactions: unknown.map(|id| (id, false)).collect(), ..View::default() };
-    let execution = execute(view, &StateHash::default(), &electorate, &candidates);
+    let read = |reads: &Reads| {
+        let transactions = reads.transactions.iter().map(|id| (*id, false)).collect();
+        Ok::<_, ()>(View { transactions, ..View::default() })
+    };
+    let outcomes =
+        decide(read, &electorate, 0, &candidates, Meter::unlimited()).unwrap().unwrap().outcomes;
     let tip = Tip { height: Height(999_999), ..Tip::genesis(genesis.chain()) };
     let height = tip.height.next();
-    let committed = committed(&candidates, &execution.outcomes);
+    let committed = committed(&candidates, &outcomes);
     let mut link = FederationTip::founded(genesis).after(height, committed).1.unwrap();
     link.extension = MARK;
-    let header = block::build_with(Some(link), (&tip, tip.order), (&candidates, &execution), 0, 0);
+    let draft = HeaderDraft {
+        tip: &tip,
+        order_to: tip.order,
+        federation: Some(link),
+        proposer: 0,
+        now_ms: 0,
+    };
+    let header = block::build_header(&OneCore, draft, &candidates, &outcomes);
     let vote = vote_sign_bytes(&header.chain, VoteKind::Precommit, height, 0, Some(header.id()));
     let sign = |node: &Node| keys::read(&node.directory.join("member.key")).unwrap().sign(&vote);
     let signatures = (0..3).zip(federation.nodes.iter().map(sign)).collect();
     let certificate = Certificate { height, round: 0, block: header.id(), signatures };
-    let block = Block { header, body, outcomes: execution.outcomes, certificate };
-    Receipt::of(&block, 0, genesis).unwrap().to_json()
+    let block = Block { header, body, outcomes, certificate };
+    Receipt::new(&block, 0, genesis.set(), &[]).unwrap().to_json()
 }
 
 #[test]

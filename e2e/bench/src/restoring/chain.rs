@@ -1,12 +1,13 @@
 //! A certified chain that is made without validators, one block at a time: CREATEs, then TRANSFERs of those
 //! assets in turns.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::HashMap, convert::Infallible, sync::Arc};
 
 use cairn_ledger::{
-    block::{Block, Tip, seal_with},
+    block::{Block, HeaderDraft, Tip, build_header},
+    cores::OneCore,
     encoding::Writer,
-    execution::{candidates, execute, reads_of},
+    execution::{candidates, decide},
     federation::FederationTip,
     genesis::{Genesis, Validator},
     ids::{OutputReference, TransactionId},
@@ -15,6 +16,7 @@ use cairn_ledger::{
     signature::SigningKey,
     state::StateHash,
     vote::{Certificate, VoteKind, vote_sign_bytes},
+    work::Meter,
 };
 
 use crate::corpus::{self, Holding, Label, Signed};
@@ -118,34 +120,43 @@ impl GeneratedChain {
         let all = candidates(&body, |_| None);
         let electorate = federation.electorate();
         let height = self.tip.height.next();
-        let execution =
-            execute(self.view(reads_of(&all, &electorate)), &self.state, &electorate, &all);
+        let read = |reads: &Reads| Ok::<_, Infallible>(self.view(reads));
+        let Ok(decisions) = decide(read, &electorate, 0, &all, Meter::unlimited());
+        let decisions = decisions.expect("the meter has no limit");
+        let changes = decisions.changes(&OneCore, &all, self.state.clone());
         let (_, link) = federation.after(height, []);
-        let header = seal_with(link, (&self.tip, self.tip.order.next()), (&all, &execution), 0, 0);
-        self.unspent.extend(execution.changes.created);
-        for (at, _) in &execution.changes.spent {
+        let draft = HeaderDraft {
+            tip: &self.tip,
+            order_to: self.tip.order.next(),
+            federation: link,
+            proposer: 0,
+            now_ms: 0,
+        };
+        let header = build_header(&OneCore, draft, &all, &decisions.outcomes);
+        self.unspent.extend(changes.created);
+        for (at, _) in &changes.spent {
             self.unspent.remove(at);
         }
-        self.state = execution.changes.state;
+        self.state = changes.state;
         self.state.end_block(header.id());
         self.tip = Tip::after(&header, self.state.root());
         let vote =
             vote_sign_bytes(&header.chain, VoteKind::Precommit, height, 0, Some(header.id()));
         let signatures = (0..).zip(self.keys.iter().map(|key| key.sign(&vote))).collect();
         let certificate = Certificate { height, round: 0, block: header.id(), signatures };
-        Block { header, body, outcomes: execution.outcomes, certificate }
+        Block { header, body, outcomes: decisions.outcomes, certificate }
     }
 
     /// It needs no history, because no transaction of this chain repeats another or spends an output twice.
-    fn view(&self, reads: Reads) -> View {
+    fn view(&self, reads: &Reads) -> View {
         let is_known = |transaction: TransactionId| {
             self.unspent.contains_key(&OutputReference { transaction, index: 0 })
         };
         let state =
             |at| self.unspent.get(&at).cloned().map_or(OutputState::Unknown, OutputState::Unspent);
         View {
-            transactions: reads.transactions.into_iter().map(|id| (id, is_known(id))).collect(),
-            outputs: reads.outputs.into_iter().map(|at| (at, state(at))).collect(),
+            transactions: reads.transactions.iter().map(|&id| (id, is_known(id))).collect(),
+            outputs: reads.outputs.iter().map(|&at| (at, state(at))).collect(),
         }
     }
 }

@@ -16,7 +16,7 @@ use std::{
 };
 
 use cairn_ledger::{
-    block::{self, Block, Body, FederationLink, Header, HeaderFault, Tip},
+    block::{self, Block, Body, FederationLink, Header, HeaderDraft, HeaderFault, Tip},
     election::Electorate,
     execution::{self, Candidate, Decisions, Outcome, Overrun, candidates},
     federation::{FederationTip, is_named},
@@ -153,13 +153,9 @@ struct Executed {
 }
 
 impl Executed {
-    fn decided(&self) -> (&[Candidate], &[Outcome]) {
-        (&self.candidates, &self.decisions.outcomes)
-    }
-
     /// Whether the header says what executing the block gives.
     fn matches(&self, header: &Header) -> Result<(), HeaderFault> {
-        block::matches_on(&AllCores, header, self.decided())?;
+        block::check_outcomes(&AllCores, header, &self.candidates, &self.decisions.outcomes)?;
         if is_named(header, self.link.as_ref()) {
             Ok(())
         } else {
@@ -339,11 +335,18 @@ impl Executor {
         let tip = self.store.tip().0;
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone();
-        let header = block::build_on(
+        let draft = HeaderDraft {
+            tip: &tip,
+            order_to: to,
+            federation: link,
+            proposer: proposer.peer(),
+            now_ms,
+        };
+        let header = block::build_header(
             &AllCores,
-            (&tip, to, link),
-            executed.decided(),
-            (proposer.peer(), now_ms),
+            draft,
+            &executed.candidates,
+            &executed.decisions.outcomes,
         );
         self.keep(header.id(), executed);
         Ok(Some(header))
@@ -366,11 +369,18 @@ impl Executor {
             Err(overrun) => return Ok(Err(overrun)),
         };
         let link = executed.link.clone().map(|link| FederationLink { extension, ..link });
-        let header = block::build_on(
+        let draft = HeaderDraft {
+            tip: &tip,
+            order_to: to,
+            federation: link,
+            proposer: proposer.peer(),
+            now_ms,
+        };
+        let header = block::build_header(
             &AllCores,
-            (&tip, to, link),
-            executed.decided(),
-            (proposer.peer(), now_ms),
+            draft,
+            &executed.candidates,
+            &executed.decisions.outcomes,
         );
         self.of_batches.insert(header.id(), Arc::clone(&executed.candidates));
         self.keep(header.id(), executed);
@@ -532,7 +542,7 @@ impl Executor {
     ) -> Result<Result<Decisions, Overrun>, StoreError> {
         let tip = self.tip().0;
         let read = |reads: &_| self.store.view(reads).map(|view| self.unstored.apply(view));
-        execution::decide_within(read, &self.electorate, tip.next_time(now_ms), candidates, meter)
+        execution::decide(read, &self.electorate, tip.next_time(now_ms), candidates, meter)
     }
 
     /// The block on which the next one is executed, and the hash of the state after it.

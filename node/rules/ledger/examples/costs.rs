@@ -9,23 +9,25 @@ use std::{collections::BTreeMap, convert::Infallible, hint::black_box, sync::Arc
 
 use allocation_counter::measure;
 use cairn_ledger::{
-    block::{FederationLink, Tip, seal_with},
+    block::{FederationLink, HeaderDraft, Tip, build_header},
     class::Class,
+    cores::OneCore,
     election::Electorate,
-    execution::{Candidate, Execution, execute_at, reads_of},
+    execution::{Candidate, Outcome, decide, reads_of},
     genesis::{Genesis, Validator},
     ids::{Hash, Height, OutputReference, Position},
     json::Strictness,
     protocol::Protocol,
     rules::{OutputState, Reads, View},
     signature::SigningKey,
-    state::StateHash,
+    state::{Changes, StateHash},
     terms::{Declares, Terms},
     transaction::{
         Admitted, Parsed, admit,
         build::{self, BuildError, Share, Spend},
         parse_all,
     },
+    work::Meter,
 };
 
 /// Number of transactions of each kind.
@@ -46,6 +48,12 @@ fn step_verify(parsed: Vec<Parsed>) -> Vec<Admitted> {
     admit(parsed).into_iter().collect::<Result<_, _>>().expect("signed by the owner")
 }
 
+/// The result of executing a block.
+struct Execution {
+    outcomes: Vec<Outcome>,
+    changes: Changes,
+}
+
 #[inline(never)]
 fn step_execute(
     view: View,
@@ -57,8 +65,10 @@ fn step_execute(
     let mut first = Some(view);
     let read =
         |reads: &Reads| Ok::<_, Infallible>(first.take().unwrap_or_else(|| state.view(reads)));
-    let Ok(execution) = execute_at(read, &state.hash, electorate, 1, block);
-    execution
+    let Ok(decisions) = decide(read, electorate, 1, block, Meter::unlimited());
+    let decisions = decisions.expect("the meter has no limit");
+    let changes = decisions.changes(&OneCore, block, state.hash.clone());
+    Execution { outcomes: decisions.outcomes, changes }
 }
 
 #[inline(never)]
@@ -68,7 +78,9 @@ fn step_seal(tip: &Tip, block: &[Candidate], execution: &Execution) {
     let next = Hash([0; 32]);
     let changed = Height(0);
     let link = FederationLink { current, next, changed, extension: [0; 16], lineage: None };
-    black_box(seal_with(Some(link), (tip, Position(1)), (block, execution), 0, 1));
+    let draft =
+        HeaderDraft { tip, order_to: Position(1), federation: Some(link), proposer: 0, now_ms: 1 };
+    black_box(build_header(&OneCore, draft, block, &execution.outcomes));
 }
 
 /// The number of allocations of each step.

@@ -16,7 +16,7 @@ use crate::{
     election::Electorate,
     encoding::DecodeError,
     erasure::{Claims, Erasable, FalseMark, Mark},
-    execution::{Candidate, Decisions, committed, decide_at},
+    execution::{Candidate, Decisions, committed, decide},
     federation::FederationTip,
     genesis::Genesis,
     ids::{OutputReference, TransactionId},
@@ -27,6 +27,7 @@ use crate::{
     transaction::Parsed,
     validator_set::ValidatorSet,
     vote::CertificateError,
+    work::Meter,
 };
 
 /// Why a block is not the valid next block of this ledger.
@@ -215,7 +216,9 @@ impl Audit {
             Ok(view)
         };
         let time_ms = prepared.block.header.time_ms;
-        let decisions = decide_at(read, &self.electorate, time_ms, &prepared.candidates)?;
+        let decisions =
+            decide(read, &self.electorate, time_ms, &prepared.candidates, Meter::unlimited())?
+                .expect("the meter has no limit");
         Ok(self.check_executed(cores, prepared, &decisions, &unspent))
     }
 
@@ -243,7 +246,7 @@ impl Audit {
         let outcomes = &decisions.outcomes;
         let fault = |fault| AuditError::Fault { height: header.height.0, fault };
         // The header's root commits to the outcomes, so this compares the recorded outcomes too.
-        block::matches_on(cores, header, (&candidates, outcomes)).map_err(fault)?;
+        block::check_outcomes(cores, header, &candidates, outcomes).map_err(fault)?;
         let mut changes = decisions.changes(cores, &candidates, self.state.clone());
         if !Self::conserves(unspent, committed(&candidates, outcomes), &changes) {
             return Err(fault(HeaderFault::Outcome("supply")));
@@ -326,9 +329,9 @@ fn select(rows: &View, Reads { transactions, outputs }: &Reads) -> View {
 pub(crate) mod tests {
     use super::*;
     use crate::{
-        block::Body,
+        block::{Body, HeaderDraft},
         execution::{
-            candidates, execute, reads_of,
+            candidates,
             tests::{create, key, transfer},
         },
         genesis::tests::founders,
@@ -361,12 +364,19 @@ pub(crate) mod tests {
         let mut blocks = Vec::new();
         for (body, at) in bodies.into_iter().zip(1..) {
             let candidates = candidates(&body, |_| None);
-            let view = select(&audit.rows, &reads_of(&candidates, &audit.electorate));
-            let execution = execute(view, &audit.state, &audit.electorate, &candidates);
-            let header =
-                block::build(&audit.tip, Position(at), &candidates, &execution, 0, at * 1000);
+            let read = |reads: &Reads| Ok::<_, Infallible>(select(&audit.rows, reads));
+            let Ok(decisions) = decide(read, &audit.electorate, 0, &candidates, Meter::unlimited());
+            let outcomes = decisions.unwrap().outcomes;
+            let draft = HeaderDraft {
+                tip: &audit.tip,
+                order_to: Position(at),
+                federation: None,
+                proposer: 0,
+                now_ms: at * 1000,
+            };
+            let header = block::build_header(&OneCore, draft, &candidates, &outcomes);
             let certificate = certify(&genesis, &keys, &[0, 1, 2], header.height, header.id());
-            let block = Block { header, body, outcomes: execution.outcomes, certificate };
+            let block = Block { header, body, outcomes, certificate };
             let bytes = block.encode(4);
             audit.check(&bytes).unwrap();
             blocks.push(bytes);

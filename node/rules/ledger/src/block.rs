@@ -10,14 +10,18 @@ pub(crate) use leaf::{DataSpans, PartHashes, data_spans, with_metadata};
 pub use leaf::{Parts, leaf, leaf_in, leaf_of_parts};
 pub use lineage::{BlockReference, Lineage};
 use sha2::{Digest, Sha256};
-pub use summary::{build_on, matches_on};
+pub use summary::{HeaderDraft, build_header, check_outcomes};
 
+#[doc(hidden)]
+pub use crate::superseded::{
+    build, build as seal, build_on, build_on as seal_on, build_with, build_with as seal_with,
+    matches, matches_on,
+};
 use crate::{
     chain::{ChainFault, check_parent},
-    cores::OneCore,
     encoding::{DecodeError, Reader, Writer},
     erasure::mark_of,
-    execution::{Candidate, Execution, Outcome},
+    execution::Outcome,
     ids::{BlockId, ChainId, Hash, Height, Position, TransactionId},
     limits::{
         BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX, CLOCK_DRIFT_MS_MAX, REFUSAL_BYTES_MAX,
@@ -229,9 +233,6 @@ fn read_outcome(reader: &mut Reader<'_>) -> Result<Outcome, DecodeError> {
         _ => Err(malformed),
     }
 }
-
-// The released names of the functions that build a header.
-pub use self::{build as seal, build_on as seal_on, build_with as seal_with};
 
 /// The transactions of a block, in the order of the log.
 pub type Body = Vec<Arc<[u8]>>;
@@ -464,38 +465,6 @@ impl Tip {
     }
 }
 
-/// Makes the header over an executed slice of the log. `time_ms` is the time by the proposer's
-/// clock; the header's time is that or one more than the parent's, whichever is later.
-///
-/// # Panics
-/// When the slice ends before it begins, is larger than a block may be, or is not what was
-/// executed.
-pub fn build(
-    tip: &Tip,
-    order_to: Position,
-    candidates: &[Candidate],
-    execution: &Execution,
-    proposer: u16,
-    time_ms: u64,
-) -> Header {
-    build_with(None, (tip, order_to), (candidates, execution), proposer, time_ms)
-}
-
-/// The same for a chain of protocol 2, whose headers say who votes.
-///
-/// # Panics
-/// As [`build`].
-pub fn build_with(
-    federation: Option<FederationLink>,
-    (tip, order_to): (&Tip, Position),
-    (candidates, execution): (&[Candidate], &Execution),
-    proposer: u16,
-    time_ms: u64,
-) -> Header {
-    let decided = (candidates, execution.outcomes.as_slice());
-    build_on(&OneCore, (tip, order_to, federation), decided, (proposer, time_ms))
-}
-
 /// Why a header cannot be voted for.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HeaderFault {
@@ -554,15 +523,6 @@ pub fn follows(tip: &Tip, header: &Header, now_ms: u64) -> Result<(), HeaderFaul
         return Err(HeaderFault::Time { time_ms: header.time_ms, ahead_ms });
     }
     Ok(())
-}
-
-/// Checks that executing the candidates gives the result that the header commits to.
-pub fn matches(
-    header: &Header,
-    candidates: &[Candidate],
-    execution: &Execution,
-) -> Result<(), HeaderFault> {
-    matches_on(&OneCore, header, (candidates, &execution.outcomes))
 }
 
 /// The location of a transaction in the chain.

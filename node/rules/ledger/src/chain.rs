@@ -73,9 +73,10 @@ pub struct Ancestry<'a> {
 impl<'a> Ancestry<'a> {
     /// `voters` vote on the block, and have voted on each one after the height `since`. `recoveries` are those of
     /// the chain, oldest first. They may include later ones.
-    pub fn new(
+    pub fn with_voters(
         trust: &'a Trust,
-        (voters, since): (&'a ValidatorSet, Height),
+        voters: &'a ValidatorSet,
+        since: Height,
         recoveries: &'a [BlockReference],
     ) -> Self {
         Self { trust, voters, since, recoveries }
@@ -83,7 +84,7 @@ impl<'a> Ancestry<'a> {
 
     /// The ancestry of a block on which this federation votes.
     pub fn of(trust: &'a Trust, federation: &'a FederationTip) -> Self {
-        Self::new(trust, (&**federation.set(), federation.changed()), federation.recoveries())
+        Self::with_voters(trust, federation.set(), federation.changed(), federation.recoveries())
     }
 
     /// Checks that the voters have decided a header, that it names them and the recoveries, and that the trust

@@ -16,12 +16,14 @@ use crate::{
     refusal::{RecordedRefusal, Refusal},
     registry::Registry,
     rules::{self, Checker, OutputRow, OutputState, Reads, Time, View},
-    state::{Changes, StateHash},
     transaction::{Admitted, Declaration, Output, Parsed, admit, claimed_id, group, parse_all},
     work::Meter,
 };
 
 pub use changes::Decisions;
+
+#[doc(hidden)]
+pub use crate::superseded::{Execution, decide_at, execute, execute_at};
 
 /// The outcome of a transaction of a block.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,15 +32,6 @@ pub enum Outcome {
     Committed,
     /// The transaction changed nothing. Every validator records the same reason.
     Refused(RecordedRefusal),
-}
-
-/// The result of executing a block.
-#[derive(Clone, Debug)]
-pub struct Execution {
-    /// One outcome for each transaction, in block order.
-    pub outcomes: Vec<Outcome>,
-    /// The changes to the state.
-    pub changes: Changes,
 }
 
 /// Transactions have taken more steps than their limit.
@@ -151,40 +144,13 @@ fn check(new: &[Arc<[u8]>]) -> Vec<Candidate> {
     refused.into_iter().map(|refused| refused.unwrap_or_else(&mut next)).collect()
 }
 
-/// Executes the transactions of a block with the time `time_ms` in order; each one sees the changes of those
-/// before it. `read` returns rows of the state whose hash is `state`; `electorate` has the validators.
+/// Decides the outcomes of the transactions of a block with the time `time_ms`, in order: each one sees the changes
+/// of those before it. `read` returns rows of the state before the block. [`Decisions::changes`] then gives the
+/// changes to that state.
 ///
 /// # Errors
-/// The first error of `read`.
-pub fn execute_at<E>(
-    read: impl FnMut(&Reads) -> Result<View, E>,
-    state: &StateHash,
-    electorate: &Electorate,
-    time_ms: u64,
-    transactions: &[Candidate],
-) -> Result<Execution, E> {
-    Ok(decide_at(read, electorate, time_ms, transactions)?.into_execution(transactions, state))
-}
-
-/// The part of [`execute_at`] that must run in order. [`Decisions::changes`] is the rest.
-///
-/// # Errors
-/// The first error of `read`.
-pub fn decide_at<E>(
-    read: impl FnMut(&Reads) -> Result<View, E>,
-    electorate: &Electorate,
-    time_ms: u64,
-    transactions: &[Candidate],
-) -> Result<Decisions, E> {
-    let decided = decide_within(read, electorate, time_ms, transactions, Meter::unlimited())?;
-    Ok(decided.expect("the meter has no limit"))
-}
-
-/// Does [`decide_at`], unless that takes more steps than `meter` allows.
-///
-/// # Errors
-/// The first error of `read`.
-pub fn decide_within<E>(
+/// The outer error is the first one of `read`. The inner one says that the block takes more steps than `meter` allows.
+pub fn decide<E>(
     mut read: impl FnMut(&Reads) -> Result<View, E>,
     electorate: &Electorate,
     time_ms: u64,
@@ -197,23 +163,6 @@ pub fn decide_within<E>(
         registry.meter = meter;
         run(view, Checker { electorate, registry, time }, transactions)
     })
-}
-
-/// Does [`execute_at`] at the time 0, on a state without other entries of the registry than those of `view`.
-/// That is enough for protocols 1 and 2.
-///
-/// # Panics
-/// When `view` lacks a row of [`reads_of`].
-pub fn execute(
-    view: View,
-    state: &StateHash,
-    electorate: &Electorate,
-    transactions: &[Candidate],
-) -> Execution {
-    let time = Time::of_block(0);
-    Registry::empty(|registry| run(view, Checker { electorate, registry, time }, transactions))
-        .expect("the meter has no limit")
-        .into_execution(transactions, state)
 }
 
 fn run(

@@ -86,6 +86,7 @@ pub mod rules;
 pub mod signature;
 mod sponge;
 pub mod state;
+mod superseded;
 pub mod terms;
 pub mod transaction;
 pub mod trust;

@@ -35,14 +35,16 @@ use self::changes::{Signatures, Step};
 use crate::{
     block::{Block, Header},
     execution::Outcome,
-    genesis::Genesis,
     ids::{ChainId, Hash},
     validator_set::ValidatorSet,
 };
 
 pub use changes::SetChange;
-pub use digest::certified_digest;
+pub use digest::digest_file;
 pub use proof::BlockProof;
+
+#[doc(hidden)]
+pub use crate::superseded::certified_digest;
 
 /// A receipt for one transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -63,21 +65,18 @@ pub struct Receipt {
 }
 
 impl Receipt {
-    /// The receipt of the transaction at `index` of a decided block. `None` when the block has no
-    /// such transaction or belongs to another chain.
-    pub fn of(block: &Block, index: u32, genesis: &Genesis) -> Option<Self> {
-        Self::after(block, index, genesis.set(), &[])
-    }
-    /// The same for a block on which `voters` have voted. `changes` are all that lead to them from
-    /// the genesis, or from a checkpoint; the receipt has those that a verifier needs.
-    pub fn after(
+    /// The receipt of the transaction at `index` of a decided block, on which `voters` have voted. `changes` are all
+    /// that lead to the voters from the genesis, or from a checkpoint; the receipt has those that a verifier needs.
+    ///
+    /// `None` when the block has no such transaction or belongs to another chain.
+    pub fn new(
         block: &Block,
         index: u32,
         voters: &ValidatorSet,
         changes: &[SetChange],
     ) -> Option<Self> {
         let transaction = Arc::clone(block.body.get(index as usize)?);
-        BlockProof::of(block).receipt((index, transaction), voters, changes)
+        BlockProof::of(block).receipt_for(index, transaction, voters, changes)
     }
     /// The receipt file: indented JSON that ends in a newline.
     pub fn to_json(&self) -> String {

@@ -183,13 +183,6 @@ impl Registry<'_> {
         failure.map_or(Ok(result), Err)
     }
 
-    /// Calls `work` with a registry that has only the entries of the views that it is given.
-    pub(crate) fn empty<T>(work: impl FnOnce(&mut Registry<'_>) -> T) -> T {
-        let Ok(result) =
-            Registry::with(|_| Ok::<_, std::convert::Infallible>(View::default()), work);
-        result
-    }
-
     /// The value of an entry.
     pub fn get(&mut self, view: &View, key: OutputReference) -> Option<TransactionId> {
         match self.state(view, key)? {

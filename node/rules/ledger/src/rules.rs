@@ -18,6 +18,8 @@ mod versions;
 
 use std::collections::HashMap;
 
+#[doc(hidden)]
+pub use crate::superseded::check;
 use crate::{
     condition::Fingerprint,
     election::{self, Electorate},
@@ -148,17 +150,6 @@ fn refusal_in_earlier_protocol(bytes: &[u8], electorate: &Electorate) -> Option<
     }
     let in_protocol_1 = electorate.is_protocol_1().then(|| refusal_in_protocol_1(bytes)).flatten();
     in_protocol_1.or_else(|| refusal_without_reserved_name(bytes))
-}
-
-/// Does [`Checker::check`] at the time 0, on a state without other entries of the registry than those of
-/// `view`. That is enough for protocols 1 and 2.
-///
-/// # Panics
-/// When `view` lacks a row that [`reads`] adds.
-pub fn check(view: &View, transaction: &Parsed, electorate: &Electorate) -> Result<(), Refusal> {
-    Registry::empty(|registry| {
-        Checker { electorate, registry, time: Time::of_block(0) }.check(view, transaction)
-    })
 }
 
 /// The time of a check, in milliseconds since 1970.

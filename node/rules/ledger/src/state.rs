@@ -298,7 +298,7 @@ mod tests {
             state.add_past_rows(|height| {
                 let mut rows = RowSum::default();
                 rows.add_committed(&id, crate::block::Place { height, index }, is_asset);
-                rows.add_spender(&(at, spender));
+                rows.add_spent(&at, &spender);
                 rows
             });
             state.end_block(BlockId([block; 32]));

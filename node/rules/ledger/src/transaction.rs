@@ -297,7 +297,7 @@ impl Parsed {
     pub(crate) fn reserved(&self) -> Option<&Reserved> {
         self.reserved.as_deref()
     }
-    /// The rules by which it was parsed; [`crate::rules::check`] applies the same.
+    /// The rules by which it was parsed; [`crate::rules::Checker`] applies the same.
     pub fn strictness(&self) -> Strictness {
         self.strictness
     }

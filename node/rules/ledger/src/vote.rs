@@ -5,7 +5,7 @@ pub use crate::quorum::is_quorum;
 use crate::{
     block::Header,
     encoding::{DecodeError, Reader, Writer},
-    genesis::{Genesis, Validator},
+    genesis::Validator,
     ids::{BlockId, ChainId, Height, PublicKey},
     limits::VALIDATORS_MAX,
     recovery,
@@ -101,10 +101,6 @@ impl Certificate {
     /// Whether the certificate names the height and the id of this header.
     pub fn is_for(&self, header: &Header) -> bool {
         (self.height, self.block) == (header.height, header.id())
-    }
-    /// Verifies the certificate of a block on which the validators of the genesis vote.
-    pub fn verify(&self, genesis: &Genesis) -> Result<(), CertificateError> {
-        self.verify_by(genesis.set())
     }
     /// Verifies the certificate. `set` are the validators that vote at its height.
     pub fn verify_by(&self, set: &ValidatorSet) -> Result<(), CertificateError> {

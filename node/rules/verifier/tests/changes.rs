@@ -107,10 +107,10 @@ fn precommits_of_a_former_quorum_are_no_decision() {
     (2..6).for_each(|power| chain.set_power(3, power));
     let mut block = chain.decide();
     assert_eq!(block.certificate.signatures.pop().unwrap().0, 3);
-    let receipt = Receipt::after(&block, 0, &chain.set(), &[]).unwrap().to_json();
+    let receipt = Receipt::new(&block, 0, &chain.set(), &[]).unwrap().to_json();
     let error = verified(&receipt, &chain.trust()).unwrap_err().to_string();
     assert!(error.contains("signers hold 3 of 8"), "{error}");
-    let founders = Receipt::after(&block, 0, chain.genesis.set(), &[]).unwrap().to_json();
+    let founders = Receipt::new(&block, 0, chain.genesis.set(), &[]).unwrap().to_json();
     let error = verified(&founders, &chain.trust()).unwrap_err().to_string();
     assert!(error.starts_with("receipt.voters: "), "{error}");
 }
@@ -154,10 +154,10 @@ fn verdicts(chain: &Changing, trust: &Trust, lacks_a_signature: bool) -> [bool; 
         block.certificate.signatures.pop();
     }
     let since = chain.changes.last().map_or(Height(0), |it| it.height());
-    let ancestry = Ancestry::new(trust, (&set, since), &chain.recoveries);
+    let ancestry = Ancestry::with_voters(trust, &set, since, &chain.recoveries);
     let is_accepted = ancestry.check(&block.header, &block.certificate).is_ok()
         && ancestry.check_early_recoveries(&block.header).is_ok();
-    let receipt = Receipt::after(&block, 0, &set, &chain.changes).unwrap().to_json();
+    let receipt = Receipt::new(&block, 0, &set, &chain.changes).unwrap().to_json();
     [is_accepted, verified(&receipt, trust).is_ok()]
 }
 

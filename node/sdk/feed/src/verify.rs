@@ -80,7 +80,7 @@ impl Voters {
     ) -> Result<(), Fault> {
         let height = header.height;
         let Membership { changed, recoveries, .. } = &*self.membership;
-        let ancestry = Ancestry::new(trust, (&*self.set, *changed), recoveries);
+        let ancestry = Ancestry::with_voters(trust, &self.set, *changed, recoveries);
         ancestry.check(header, certificate).map_err(|why| Fault::in_block(height, why))?;
         if is_planted("sink-leaves-its-checkpoint") {
             return Ok(());

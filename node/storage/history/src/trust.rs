@@ -59,7 +59,7 @@ impl History {
         let Some(trust) = &self.trust else { return Ok(()) };
         let epoch = self.epoch_at(height);
         let tip = self.tip();
-        check(Ancestry::new(trust, (&*epoch.set, epoch.made), tip.recoveries()))
+        check(Ancestry::with_voters(trust, &epoch.set, epoch.made, tip.recoveries()))
     }
 
     /// Why a chain that ends at `tip` may still be a forgery.

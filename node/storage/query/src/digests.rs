@@ -5,7 +5,7 @@ use std::ops::Range;
 use cairn_ledger::{
     digest::inclusion,
     ids::{Hash, Height},
-    receipt::certified_digest,
+    receipt::digest_file,
 };
 
 use super::{At, Query, StoreError};
@@ -25,7 +25,7 @@ impl Query {
         }
         let path = self.tree_path(inclusion(height.0 - 1, height.0))?;
         let changes = history.changes_between(checkpoint, height);
-        let found = certified_digest(&block, (&state, &path), history.at(height), changes);
+        let found = digest_file(&block, &state, &path, history.at(height), changes);
         Ok(At { height, found: found.map(|it| format!("{it:#}\n")) })
     }
 

@@ -93,7 +93,8 @@ mod tests {
         let (query, _, block) = one_block();
         let mut block_reads = 0;
         for index in 0..4 {
-            let of_block = Receipt::of(&block, index, query.genesis()).map(|it| it.to_json());
+            let of_block =
+                Receipt::new(&block, index, query.genesis().set(), &[]).map(|it| it.to_json());
             assert_eq!(of_block.is_some(), index < 3);
             assert_eq!(receipt(&query, index), of_block);
             block_reads += std::mem::take(&mut *query.recent.lock()).len();

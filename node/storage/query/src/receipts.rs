@@ -40,7 +40,8 @@ impl Query {
         let Some(transaction) = self.store.transaction(place)? else { return Ok(None) };
         let history = self.history();
         let changes = history.changes_between(checkpoint, place.height);
-        let receipt = proof.receipt((place.index, transaction), history.at(place.height), changes);
+        let receipt =
+            proof.receipt_for(place.index, transaction, history.at(place.height), changes);
         Ok(receipt.map(|receipt| receipt.to_json()))
     }
 

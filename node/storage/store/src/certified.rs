@@ -20,7 +20,7 @@ pub(super) fn check(block: &Block, genesis: &Genesis) -> Result<(), StoreError> 
     }
     // The caller has verified the certificate of a block whose validators the genesis does not name.
     if header.federation.is_none() {
-        certificate.verify(genesis).map_err(|error| foreign(error.to_string()))?;
+        certificate.verify_by(genesis.set()).map_err(|error| foreign(error.to_string()))?;
     }
     let validators = genesis.validators().len();
     Block::decode(&block.encode(validators), validators)

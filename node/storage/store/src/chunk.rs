@@ -123,7 +123,7 @@ impl ChunkReader {
         }
         self.last = ids.max().or(self.last);
         committed.iter().for_each(|(id, it)| self.rows.add_committed(id, it.place, it.created));
-        spent.iter().for_each(|it| self.rows.add_spender(it));
+        spent.iter().for_each(|(output, spender)| self.rows.add_spent(output, spender));
         Ok(((committed, spent), reader.rest()))
     }
 

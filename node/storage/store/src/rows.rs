@@ -150,7 +150,7 @@ impl Rows {
         for Committed { id, index, asset } in &self.committed {
             sum.add_committed(id, self.place(*index), asset == id);
         }
-        self.spenders().for_each(|it| sum.add_spender(it));
+        self.spenders().for_each(|(output, spender)| sum.add_spent(output, spender));
         sum
     }
 

@@ -9,8 +9,9 @@ mod terms;
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{self, Block, Header},
+    block::{self, Block, Header, HeaderDraft},
     condition::{Condition, Fulfillment},
+    cores::OneCore,
     election::Electorate,
     execution::{self, Candidate},
     federation::FederationTip,
@@ -26,6 +27,7 @@ use cairn_ledger::{
         build::{self, Share, Spend},
     },
     vote::{Certificate, VoteKind, vote_sign_bytes},
+    work::Meter,
 };
 use sha3::{Digest, Sha3_256};
 
@@ -130,16 +132,20 @@ impl Federation {
         let order_to = Position(tip.order.0 + 3);
         let time_ms = tip.time_ms + 1000;
         let read = |reads: &_| store.view(reads);
-        let mut execution =
-            execution::execute_at(read, &state, &electorate, time_ms, &candidates).unwrap();
+        let decisions =
+            execution::decide(read, &electorate, time_ms, &candidates, Meter::unlimited())
+                .unwrap()
+                .unwrap();
+        let mut changes = decisions.changes(&OneCore, &candidates, state);
         let (_, link) = FederationTip::founded(&self.genesis).after(tip.height.next(), []);
-        let header =
-            block::build_with(link, (&tip, order_to), (&candidates, &execution), 0, time_ms);
-        execution.changes.state.end_block(header.id());
+        let draft =
+            HeaderDraft { tip: &tip, order_to, federation: link, proposer: 0, now_ms: time_ms };
+        let header = block::build_header(&OneCore, draft, &candidates, &decisions.outcomes);
+        changes.state.end_block(header.id());
         let certificate = self.certify(&header);
-        let outcomes = execution.outcomes;
+        let outcomes = decisions.outcomes;
         let block = Block { header, body: transactions.to_vec(), outcomes, certificate };
-        (Arc::new(block), execution.changes)
+        (Arc::new(block), changes)
     }
 
     /// Decides transactions and stores the block.

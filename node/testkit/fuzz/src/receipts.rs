@@ -117,7 +117,7 @@ fn check_transaction(input: &[u8]) {
     let outcome = if id.is_some() { Outcome::Committed } else { federation::refused() };
     let protocol = PROTOCOLS[input.len() % PROTOCOLS.len()];
     let block = federation::block(protocol, &[(b"other", federation::refused()), (input, outcome)]);
-    let receipt = Receipt::of(&block, 1, &GENESIS).expect("the block has it").to_json();
+    let receipt = Receipt::new(&block, 1, GENESIS.set(), &[]).expect("the block has it").to_json();
 
     let proven = OWN_TRUST.verify(receipt.as_bytes()).expect("the ledger's receipt verifies");
     assert_eq!((proven.height, proven.index, proven.block_id), (HEIGHT.0, 1, block.header.id().0));

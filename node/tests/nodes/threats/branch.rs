@@ -4,14 +4,16 @@ use std::{path::Path, sync::Arc};
 
 use cairn_keys as keys;
 use cairn_ledger::{
-    block::{self, Block},
+    block::{self, Block, HeaderDraft},
+    cores::OneCore,
     election::Electorate,
-    execution::{candidates, committed, execute_at},
+    execution::{candidates, committed, decide},
     federation::FederationTip,
     genesis::Genesis,
     ids::{Height, Position, TransactionId},
     signature::SigningKey,
     transaction::{build, claimed_id},
+    work::Meter,
 };
 use cairn_store::{
     DamagedBlocks, Store, StoreReader, StoreWriter, embedded::Embedded, testing::Federation,
@@ -69,8 +71,10 @@ impl Branch {
         let time_ms = tip.time_ms + 1;
         let read = |reads: &_| self.store.view(reads);
         let electorate = Electorate::of(&self.genesis);
-        let mut execution = execute_at(read, &state, &electorate, time_ms, &candidates).unwrap();
-        let committed = committed(&candidates, &execution.outcomes);
+        let decisions =
+            decide(read, &electorate, time_ms, &candidates, Meter::unlimited()).unwrap().unwrap();
+        let mut changes = decisions.changes(&OneCore, &candidates, state);
+        let committed = committed(&candidates, &decisions.outcomes);
         let ((federation, link), order) = match height {
             Height(1) => {
                 let (federation, link) = self.federation.recovered(height, committed).unwrap();
@@ -78,11 +82,18 @@ impl Branch {
             }
             _ => (self.federation.after(height, committed), Position(tip.order.0 + 1)),
         };
-        let header = block::build_with(link, (&tip, order), (&candidates, &execution), 0, time_ms);
+        let draft = HeaderDraft {
+            tip: &tip,
+            order_to: order,
+            federation: link,
+            proposer: 0,
+            now_ms: time_ms,
+        };
+        let header = block::build_header(&OneCore, draft, &candidates, &decisions.outcomes);
         self.federation = federation.decided(&header);
-        execution.changes.state.end_block(header.id());
+        changes.state.end_block(header.id());
         let certificate = signers.certify(&header);
-        let block = Block { header, body, outcomes: execution.outcomes, certificate };
-        self.store.commit(&Arc::new(block), &execution.changes).unwrap();
+        let block = Block { header, body, outcomes: decisions.outcomes, certificate };
+        self.store.commit(&Arc::new(block), &changes).unwrap();
     }
 }

@@ -177,7 +177,7 @@ fn a_receipt_pays_only_the_receiver_and_adds_no_data() {
     lock.outputs[0].condition = Condition::Threshold { threshold: 1, subconditions };
     a.make(lock.clone());
     let (block, voters) = a.blocks.last().unwrap();
-    let receipt = Receipt::after(block, 0, voters, &[]).unwrap().to_json();
+    let receipt = Receipt::new(block, 0, voters, &[]).unwrap().to_json();
     let batch = act_on(&mut b, evidence_of_receipt(receipt.as_bytes()).unwrap());
     b.commit(&batch[..1]);
     let terms = parsed(&batch[1]).terms().unwrap().clone();

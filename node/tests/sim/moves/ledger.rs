@@ -8,7 +8,8 @@ use std::{
 
 use cairn_ledger::{
     audit::Audit,
-    block::{Block, Header, Lineage, Place, Tip, seal_with},
+    block::{Block, Header, HeaderDraft, Lineage, Place, Tip, build_header},
+    cores::OneCore,
     execution::{self, Outcome},
     federation::FederationTip,
     genesis::{Genesis, Validator},
@@ -28,6 +29,7 @@ use cairn_ledger::{
     },
     validator_set::ValidatorSet,
     vote::{Certificate, VoteKind, vote_sign_bytes},
+    work::Meter,
 };
 use cairn_moves::{Attempt, Author, Plan, evidence_of_block, evidence_of_executed, proof_of_block};
 use cairn_store::testing::{Draft, key};
@@ -135,21 +137,29 @@ impl Ledger {
         let voters = Arc::clone(self.federation.set());
         let electorate = self.federation.electorate();
         let time_ms = if recovers { self.tip.time_ms + 1 } else { self.now_ms() };
-        let Ok(done) = execution::execute_at(
+        let Ok(done) = execution::decide(
             |it| self.view(it),
-            &self.state,
             &electorate,
             time_ms,
             &candidates,
+            Meter::unlimited(),
         );
+        let done = done.unwrap();
         let committed = execution::committed(&candidates, &done.outcomes);
         let (next, link) = if recovers {
             self.federation.recovered(height, committed).map(|it| (it.0, Some(it.1))).unwrap()
         } else {
             self.federation.after(height, committed)
         };
-        let header = seal_with(link, (&self.tip, self.tip.order), (&candidates, &done), 0, time_ms);
-        let mut changes = done.changes;
+        let draft = HeaderDraft {
+            tip: &self.tip,
+            order_to: self.tip.order,
+            federation: link,
+            proposer: 0,
+            now_ms: time_ms,
+        };
+        let header = build_header(&OneCore, draft, &candidates, &done.outcomes);
+        let mut changes = done.changes(&OneCore, &candidates, self.state.clone());
         changes.state.end_block(header.id());
         self.committed.extend(changes.committed.iter().map(|(id, _)| id));
         self.rows
@@ -366,7 +376,7 @@ impl Ledger {
         for (at, state) in &self.rows {
             match state {
                 OutputState::Unspent(row) => outputs.add(at, row),
-                OutputState::Spent(by) => past.add_spender(&(*at, *by)),
+                OutputState::Spent(by) => past.add_spent(at, by),
                 OutputState::Unknown => {}
             }
         }

@@ -8,11 +8,13 @@ use cairn_consensus::{
     turns::Turns,
 };
 use cairn_ledger::{
-    block::{self, Body, FederationLink},
-    execution::{candidates, execute_at},
+    block::{self, Body, FederationLink, HeaderDraft},
+    cores::OneCore,
+    execution::{self, candidates},
     federation::FederationTip,
     transaction::build::{self, Share},
     vote::proposal_sign_bytes,
+    work::Meter,
 };
 use cairn_store::{StoreReader, memory::MemoryStore};
 use serde_json::{Value, json};
@@ -88,13 +90,22 @@ impl World {
         let (tip, state) = store.tip();
         let time_ms = tip.next_time(self.network.unix_ms(liar));
         let read = |reads: &_| store.view(reads);
-        let executed =
-            execute_at(read, &state, &federation.electorate(), time_ms, &transactions).unwrap();
-        assert_eq!(executed.changes.committed.len(), body.len());
+        let electorate = federation.electorate();
+        let decisions =
+            execution::decide(read, &electorate, time_ms, &transactions, Meter::unlimited())
+                .unwrap()
+                .unwrap();
+        assert_eq!(decisions.changes(&OneCore, &transactions, state).committed.len(), body.len());
         let extension = turns.after(genesis.set(), height, liar).encode();
         let link = federation.after(height, []).1.map(|it| FederationLink { extension, ..it });
-        let header =
-            block::build_with(link, (&tip, tip.order), (&transactions, &executed), liar, time_ms);
+        let draft = HeaderDraft {
+            tip: &tip,
+            order_to: tip.order,
+            federation: link,
+            proposer: liar,
+            now_ms: time_ms,
+        };
+        let header = block::build_header(&OneCore, draft, &transactions, &decisions.outcomes);
         let block = header.id();
         let signature =
             first_key(liar).sign(&proposal_sign_bytes(&tip.chain, height, 0, None, block));

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{self, Block, BlockReference, Body, HeaderFault},
+    block::{self, Block, BlockReference, Body, HeaderDraft, HeaderFault},
     chain::{ChainFault, check_decided, check_parent},
     cores::OneCore,
     execution::{Outcome, candidates, committed},
@@ -64,8 +64,14 @@ impl Executor {
             }
         }
         let tip = self.store.tip().0;
-        let decided = (&*candidates, &*decisions.outcomes);
-        let header = block::build_on(&OneCore, (&tip, tip.order, link), decided, (0, 0));
+        let draft = HeaderDraft {
+            tip: &tip,
+            order_to: tip.order,
+            federation: link,
+            proposer: 0,
+            now_ms: 0,
+        };
+        let header = block::build_header(&OneCore, draft, &candidates, &decisions.outcomes);
         let certificate = Certificate {
             height: header.height,
             round: 0,

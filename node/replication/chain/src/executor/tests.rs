@@ -231,9 +231,15 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
         let tip = executor.store.tip().0;
         let candidates = candidates(&body, |_| None);
         let outcomes = executor.run(&candidates, 0, Meter::unlimited()).unwrap().unwrap().outcomes;
-        let decided = (&*candidates, &*outcomes);
+        let draft = HeaderDraft {
+            tip: &tip,
+            order_to: Position(1),
+            federation: None,
+            proposer: 0,
+            now_ms: 1000,
+        };
         let header = match protocol {
-            1 => block::build_on(&AllCores, (&tip, Position(1), None), decided, (0, 1000)),
+            1 => block::build_header(&AllCores, draft, &candidates, &outcomes),
             _ => executor.build_block(proposer(&federation), 1000).unwrap().unwrap(),
         };
         let stored = executor.commit(&header, federation.certify(&header)).unwrap();

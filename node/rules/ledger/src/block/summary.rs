@@ -1,4 +1,4 @@
-//! What a header says about its transactions.
+//! Builds a header over executed transactions, and checks that a header commits to their outcomes.
 
 use super::{FederationLink, Header, HeaderFault, Tip, count_committed, leaf_in, whole_sizes};
 use crate::{
@@ -9,28 +9,45 @@ use crate::{
     merkle,
 };
 
-// The root over the roots of the shares is the root over all leaves.
+// Only then is the root over the roots of the shares equal to the root over all leaves.
 const _: () = assert!(SHARE.is_power_of_two());
 
-/// [`build_with`](super::build_with) on several cores. It needs only the outcomes.
+/// The parts of the next header that do not follow from its transactions.
+#[derive(Clone, Debug)]
+pub struct HeaderDraft<'a> {
+    /// The chain that the block extends.
+    pub tip: &'a Tip,
+    /// The last position of the log that the block contains.
+    pub order_to: Position,
+    /// The federation before and after the block; `None` in protocol 1.
+    pub federation: Option<FederationLink>,
+    /// The index of the proposer among the validators.
+    pub proposer: u16,
+    /// The time by the proposer's clock. The header gets [`Tip::next_time`] of it.
+    pub now_ms: u64,
+}
+
+/// Builds the header of a block whose transactions are `candidates`, and were executed with these `outcomes`.
 ///
 /// # Panics
-/// As [`build`](super::build).
-pub fn build_on(
+/// When the block exceeds the limits, `order_to` is not allowed after the tip, or the outcomes are not one for each
+/// candidate.
+pub fn build_header(
     cores: &impl Cores,
-    (tip, order_to, federation): (&Tip, Position, Option<FederationLink>),
-    decided: (&[Candidate], &[Outcome]),
-    (proposer, time_ms): (u16, u64),
+    draft: HeaderDraft<'_>,
+    candidates: &[Candidate],
+    outcomes: &[Outcome],
 ) -> Header {
+    let HeaderDraft { tip, order_to, federation, proposer, now_ms } = draft;
     let Summary { transactions, committed, outcomes_root } =
-        Summary::of(cores, federation.as_ref(), decided);
+        summarize(cores, federation.as_ref(), candidates, outcomes);
     assert!(transactions as usize <= BLOCK_TRANSACTIONS_MAX, "a block is cut within the limits");
-    assert!(body_bytes(decided.0) <= BLOCK_BYTES_MAX, "a block is cut within the limits");
+    assert!(body_bytes(candidates) <= BLOCK_BYTES_MAX, "a block is cut within the limits");
     let header = Header {
         chain: tip.chain,
         height: tip.height.next(),
         parent: tip.block,
-        time_ms: tip.next_time(time_ms),
+        time_ms: tip.next_time(now_ms),
         proposer,
         order_from: tip.order,
         order_to,
@@ -44,61 +61,67 @@ pub fn build_on(
     header
 }
 
-/// [`matches`](super::matches()) on several cores. It needs only the outcomes.
-pub fn matches_on(
+/// Checks that the `candidates` fit in a block, and that the header commits to them and to their `outcomes`.
+///
+/// # Panics
+/// When the outcomes are not one for each candidate.
+pub fn check_outcomes(
     cores: &impl Cores,
     header: &Header,
-    decided: (&[Candidate], &[Outcome]),
+    candidates: &[Candidate],
+    outcomes: &[Outcome],
 ) -> Result<(), HeaderFault> {
-    let bytes = body_bytes(decided.0);
-    let whole = whole_sizes(decided.0.iter().map(Candidate::bytes), decided.1);
-    if bytes > BLOCK_BYTES_MAX && whole.sum::<usize>() > BLOCK_BYTES_MAX {
+    let bytes = body_bytes(candidates);
+    let sizes = whole_sizes(candidates.iter().map(Candidate::bytes), outcomes);
+    if bytes > BLOCK_BYTES_MAX && sizes.sum::<usize>() > BLOCK_BYTES_MAX {
         return Err(HeaderFault::TooLarge { bytes });
     }
-    let Summary { transactions, committed, outcomes_root } =
-        Summary::of(cores, header.federation.as_ref(), decided);
-    let conditions = [
-        ("transactions", header.transactions == transactions),
-        ("committed", header.committed == committed),
-        ("outcomes_root", header.outcomes_root == outcomes_root),
-    ];
-    let differs = conditions.iter().find(|(_, holds)| !holds);
-    differs.map_or(Ok(()), |(what, _)| Err(HeaderFault::Outcome(what)))
+    let summary = summarize(cores, header.federation.as_ref(), candidates, outcomes);
+    if header.transactions != summary.transactions {
+        return Err(HeaderFault::Outcome("transactions"));
+    }
+    if header.committed != summary.committed {
+        return Err(HeaderFault::Outcome("committed"));
+    }
+    if header.outcomes_root != summary.outcomes_root {
+        return Err(HeaderFault::Outcome("outcomes_root"));
+    }
+    Ok(())
 }
 
 fn body_bytes(candidates: &[Candidate]) -> usize {
     candidates.iter().map(|candidate| candidate.bytes().len()).sum()
 }
 
+/// The fields of a header that follow from its transactions.
 struct Summary {
     transactions: u32,
     committed: u32,
     outcomes_root: Hash,
 }
 
-impl Summary {
-    fn of(
-        cores: &impl Cores,
-        link: Option<&FederationLink>,
-        decided: (&[Candidate], &[Outcome]),
-    ) -> Self {
-        let (candidates, outcomes) = decided;
-        assert_eq!(candidates.len(), outcomes.len(), "these candidates are what was executed");
-        let number = |at: usize| u32::try_from(at).expect("limits keep blocks far below 2^32");
-        let leaf_at = |at: usize| match (&candidates[at], &outcomes[at]) {
-            (Candidate::Admitted(transaction), Outcome::Committed) if link.is_some() => {
-                transaction.leaf(number(at))
-            }
-            (candidate, outcome) => leaf_in(link, number(at), candidate.bytes(), outcome),
-        };
-        let subtrees = cores.map(candidates, |first, share| {
-            let leaves: Vec<_> = (first..first + share.len()).map(leaf_at).collect();
-            merkle::root(&leaves)
-        });
-        Self {
-            transactions: number(candidates.len()),
-            committed: count_committed(outcomes),
-            outcomes_root: merkle::root(&subtrees),
+fn summarize(
+    cores: &impl Cores,
+    link: Option<&FederationLink>,
+    candidates: &[Candidate],
+    outcomes: &[Outcome],
+) -> Summary {
+    assert_eq!(candidates.len(), outcomes.len(), "these candidates are what was executed");
+    let to_u32 = |number: usize| u32::try_from(number).expect("limits keep blocks far below 2^32");
+    let leaf_at = |index: usize| match (&candidates[index], &outcomes[index]) {
+        // Admission has already hashed the parts of the transaction.
+        (Candidate::Admitted(transaction), Outcome::Committed) if link.is_some() => {
+            transaction.leaf(to_u32(index))
         }
+        (candidate, outcome) => leaf_in(link, to_u32(index), candidate.bytes(), outcome),
+    };
+    let subtree_roots = cores.map(candidates, |first, share| {
+        let leaves: Vec<_> = (first..first + share.len()).map(leaf_at).collect();
+        merkle::root(&leaves)
+    });
+    Summary {
+        transactions: to_u32(candidates.len()),
+        committed: count_committed(outcomes),
+        outcomes_root: merkle::root(&subtree_roots),
     }
 }

@@ -2,6 +2,7 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::{
+    execution::{Candidate, Execution},
     genesis::{Genesis, tests::founders},
     refusal::Refusal,
     signature::SigningKey,
@@ -61,7 +62,7 @@ fn a_block_decodes_to_what_was_encoded() {
     assert_eq!(Block::decode(&bytes, validators), Ok(block.clone()));
     let (chain, certificate) = block.encode_apart(validators);
     assert_eq!(Block::join(&chain, &certificate), Ok(bytes.clone()));
-    assert_eq!(block.certificate.verify(&genesis), Ok(()));
+    assert_eq!(block.certificate.verify_by(genesis.set()), Ok(()));
 
     let (_, keys) = founders(4);
     let empty = decided(&genesis, &keys, vec![], vec![]);
@@ -75,7 +76,8 @@ fn every_flipped_bit_and_missing_byte_is_detected() {
     let validators = genesis.validators().len();
     let bytes = block.encode(validators);
     let is_the_block = |bytes: &[u8]| {
-        Block::decode(bytes, validators).is_ok_and(|b| b.certificate.verify(&genesis).is_ok())
+        Block::decode(bytes, validators)
+            .is_ok_and(|b| b.certificate.verify_by(genesis.set()).is_ok())
     };
     assert!(is_the_block(&bytes));
     for at in 0..bytes.len() {

@@ -3,10 +3,10 @@
 
 use std::collections::HashSet;
 
-use super::{Candidate, Execution, Outcome, row_of, withdrawn};
+use super::{Candidate, Outcome, row_of, withdrawn};
 use crate::{
     block::Place,
-    cores::{Cores, OneCore},
+    cores::Cores,
     ids::{Height, OutputReference},
     rules::OutputRow,
     state::{Changes, RowSum, StateHash},
@@ -63,11 +63,6 @@ impl Decisions {
         changes.state = state;
         changes
     }
-
-    pub(super) fn into_execution(self, transactions: &[Candidate], state: &StateHash) -> Execution {
-        let changes = self.changes(&OneCore, transactions, state.clone());
-        Execution { outcomes: self.outcomes, changes }
-    }
 }
 
 fn hash_rows<'a>(rows: impl Iterator<Item = &'a (OutputReference, OutputRow)>) -> StateHash {
@@ -94,7 +89,9 @@ fn past_rows(
     for spenders in [&changes.spent, &changes.entries] {
         shares.extend(cores.map(spenders, |_, spenders| {
             let mut rows = RowSum::default();
-            spenders.iter().for_each(|it| rows.add_spender(it));
+            for (output, spender) in spenders {
+                rows.add_spent(output, spender);
+            }
             rows
         }));
     }

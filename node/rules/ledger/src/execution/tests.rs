@@ -2,8 +2,13 @@ use sha3::{Digest, Sha3_256};
 
 use super::*;
 use crate::{
-    condition::Condition, genesis::tests::founders, ids::PublicKey, json::Strictness,
-    signature::SigningKey, transaction,
+    condition::Condition,
+    genesis::tests::founders,
+    ids::PublicKey,
+    json::Strictness,
+    signature::SigningKey,
+    state::{Changes, StateHash},
+    transaction,
 };
 
 /// The signing key with this seed.

@@ -10,12 +10,13 @@ use super::{
 use crate::{block::Block, ids::Hash, state::StateHash, validator_set::ValidatorSet};
 
 /// The file of `docs/reference/digests.md` for the last block of a chain. `state` is that after the block, and `path`
-/// proves the block's place in the tree. `voters` and `changes` are those of [`super::Receipt::after`].
+/// proves the block's place in the tree. `voters` and `changes` are those of [`super::Receipt::new`].
 ///
 /// `None` if the header commits to no such tree, or the state has not seen the block executed.
-pub fn certified_digest(
+pub fn digest_file(
     block: &Block,
-    (state, path): (&StateHash, &[Hash]),
+    state: &StateHash,
+    path: &[Hash],
     voters: &ValidatorSet,
     changes: &[SetChange],
 ) -> Option<serde_json::Value> {

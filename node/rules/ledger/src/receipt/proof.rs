@@ -55,10 +55,12 @@ impl BlockProof {
             + refusals.sum::<usize>()
     }
 
-    /// The same as [`Receipt::after`]. The caller passes the `transaction` that the block has at `index`, whole or erased.
-    pub fn receipt(
+    /// Does [`Receipt::new`] without hashing the block again.
+    /// The caller passes the `transaction` that the block has at `index`, whole or erased.
+    pub fn receipt_for(
         &self,
-        (index, transaction): (u32, Arc<[u8]>),
+        index: u32,
+        transaction: Arc<[u8]>,
         voters: &ValidatorSet,
         changes: &[SetChange],
     ) -> Option<Receipt> {

@@ -7,7 +7,7 @@ use super::*;
 use crate::{
     block::tests::decided,
     execution::tests::{create, key},
-    genesis::tests::founders,
+    genesis::{Genesis, tests::founders},
     merkle,
     refusal::RecordedRefusal,
 };
@@ -29,7 +29,7 @@ fn three() -> (Genesis, Block) {
 }
 
 fn file(genesis: &Genesis, block: &Block, index: u32) -> Value {
-    let text = Receipt::of(block, index, genesis).unwrap().to_json();
+    let text = Receipt::new(block, index, genesis.set(), &[]).unwrap().to_json();
     assert!(text.ends_with("}\n"));
     serde_json::from_str(&text).unwrap()
 }
@@ -76,8 +76,8 @@ fn a_receipt_file_has_the_fields_of_its_block() {
 #[test]
 fn there_is_no_receipt_for_a_missing_index_or_another_genesis() {
     let (genesis, block) = three();
-    assert_eq!(Receipt::of(&block, 3, &genesis), None);
-    assert_eq!(Receipt::of(&block, u32::MAX, &genesis), None);
+    assert_eq!(Receipt::new(&block, 3, genesis.set(), &[]), None);
+    assert_eq!(Receipt::new(&block, u32::MAX, genesis.set(), &[]), None);
     let other = founders(5).0;
-    assert_eq!(Receipt::of(&block, 0, &other), None);
+    assert_eq!(Receipt::new(&block, 0, other.set(), &[]), None);
 }

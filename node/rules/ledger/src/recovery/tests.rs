@@ -3,19 +3,20 @@ use std::sync::Arc;
 use super::*;
 use crate::{
     audit::Audit,
-    block::{Block, Body, Tip, follows, seal_with},
-    execution::{candidates, committed, execute, reads_of},
+    block::{Block, Body, HeaderDraft, Tip, build_header, follows},
+    cores::OneCore,
+    execution::{candidates, committed, decide},
     federation::FederationTip,
     genesis::{
         Genesis,
         tests::{founders_of, member},
     },
     ids::{BlockId, Height},
-    rules::View,
+    rules::{Reads, View},
     signature::SigningKey,
-    state::StateHash,
     transaction::build,
     vote::Certificate,
+    work::Meter,
 };
 
 /// The first block of a chain, in which these validators register new keys.
@@ -29,16 +30,26 @@ fn recovery(powers: &[u64], lost: &[u8]) -> Result<(Arc<Genesis>, Document), Rec
     let body: Body = lost.iter().map(register).collect();
     let candidates = candidates(&body, |_| None);
     let electorate = federation.electorate();
-    let reads = reads_of(&candidates, &electorate).transactions.into_iter();
-    let view = View { transactions: reads.map(|id| (id, false)).collect(), ..View::default() };
-    let execution = execute(view, &StateHash::default(), &electorate, &candidates);
-    let registered = committed(&candidates, &execution.outcomes);
+    let read = |reads: &Reads| {
+        let transactions = reads.transactions.iter().map(|id| (*id, false)).collect();
+        Ok::<_, ()>(View { transactions, ..View::default() })
+    };
+    let outcomes =
+        decide(read, &electorate, 0, &candidates, Meter::unlimited()).unwrap().unwrap().outcomes;
+    let registered = committed(&candidates, &outcomes);
     let (after, link) = federation.recovered(Height(1), registered)?;
     let tip = Tip::genesis(genesis.chain());
-    let header = seal_with(Some(link), (&tip, tip.order), (&candidates, &execution), 0, 0);
+    let draft = HeaderDraft {
+        tip: &tip,
+        order_to: tip.order,
+        federation: Some(link),
+        proposer: 0,
+        now_ms: 0,
+    };
+    let header = build_header(&OneCore, draft, &candidates, &outcomes);
     let certificate =
         Certificate { height: Height(1), round: 0, block: header.id(), signatures: Vec::new() };
-    let block = Block { header, body, outcomes: execution.outcomes, certificate };
+    let block = Block { header, body, outcomes, certificate };
     Ok((Arc::new(genesis), Document::new(&block, after.set())))
 }
 

@@ -43,9 +43,9 @@ impl RowSum {
     }
 
     /// Adds a spent output with its spender, or an entry of the [`crate::registry`].
-    pub fn add_spender(&mut self, (at, by): &(OutputReference, TransactionId)) {
+    pub fn add_spent(&mut self, output: &OutputReference, spender: &TransactionId) {
         let mut row = Writer::with_capacity(96);
-        row.raw(SPENDER_TAG).raw(&at.transaction.0).u32(at.index).raw(&by.0);
+        row.raw(SPENDER_TAG).raw(&output.transaction.0).u32(output.index).raw(&spender.0);
         self.add(&row.finish());
     }
 

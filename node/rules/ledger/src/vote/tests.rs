@@ -2,7 +2,10 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::{
-    genesis::tests::{founders, founders_with},
+    genesis::{
+        Genesis,
+        tests::{founders, founders_with},
+    },
     signature::SigningKey,
 };
 
@@ -48,7 +51,9 @@ fn a_quorum_is_more_than_two_thirds() {
 #[test]
 fn a_certificate_needs_a_quorum() {
     let (genesis, keys) = founders(7);
-    let of = |signers: &[u16]| certify(&genesis, &keys, signers, Height(9), BLOCK).verify(&genesis);
+    let of = |signers: &[u16]| {
+        certify(&genesis, &keys, signers, Height(9), BLOCK).verify_by(genesis.set())
+    };
     assert_eq!(of(&[0, 1, 2, 3, 4, 5, 6]), Ok(()));
     assert_eq!(of(&[0, 2, 3, 5, 6]), Ok(()));
     assert_eq!(of(&[0, 2, 3, 5]), Err(CertificateError::Quorum { have: 4, total: 7 }));
@@ -58,11 +63,13 @@ fn a_certificate_needs_a_quorum() {
 #[test]
 fn a_quorum_counts_power_not_validators() {
     let (genesis, keys) = founders_with(&[7, 1, 1, 1]);
-    let of = |signers: &[u16]| certify(&genesis, &keys, signers, Height(1), BLOCK).verify(&genesis);
+    let of = |signers: &[u16]| {
+        certify(&genesis, &keys, signers, Height(1), BLOCK).verify_by(genesis.set())
+    };
     assert_eq!(of(&[0]), Ok(()));
     assert_eq!(of(&[1, 2, 3]), Err(CertificateError::Quorum { have: 3, total: 10 }));
     let (genesis, keys) = founders_with(&[6, 1, 1, 1]);
-    let six = certify(&genesis, &keys, &[0], Height(1), BLOCK).verify(&genesis);
+    let six = certify(&genesis, &keys, &[0], Height(1), BLOCK).verify_by(genesis.set());
     assert_eq!(six, Err(CertificateError::Quorum { have: 6, total: 9 }));
 }
 
@@ -83,7 +90,11 @@ fn signers_are_distinct_validators_in_ascending_order() {
         let mut mutated = good.clone();
         let by = |i: u16| good.signatures[usize::from(i.min(3))].1;
         mutated.signatures = signers.iter().map(|i| (*i, by(*i))).collect();
-        assert_eq!(mutated.verify(&genesis), Err(CertificateError::Signer(culprit)), "{signers:?}");
+        assert_eq!(
+            mutated.verify_by(genesis.set()),
+            Err(CertificateError::Signer(culprit)),
+            "{signers:?}"
+        );
     }
 }
 
@@ -94,7 +105,7 @@ fn every_signature_must_be_valid() {
     for culprit in 0..4 {
         let mut mutated = certify(&genesis, &keys, &[0, 1, 2, 3], Height(1), BLOCK);
         mutated.signatures[usize::from(culprit)].1[3] ^= 1;
-        assert_eq!(mutated.verify(&genesis), Err(CertificateError::Signature(culprit)));
+        assert_eq!(mutated.verify_by(genesis.set()), Err(CertificateError::Signature(culprit)));
     }
 }
 
@@ -102,14 +113,18 @@ fn every_signature_must_be_valid() {
 fn a_signature_covers_block_round_height_kind_and_chain() {
     let (genesis, keys) = founders(4);
     let good = certify(&genesis, &keys, &[0, 1, 2], Height(8), BLOCK);
-    assert_eq!(good.verify(&genesis), Ok(()));
+    assert_eq!(good.verify_by(genesis.set()), Ok(()));
     let mutated = [
         Certificate { height: Height(9), ..good.clone() },
         Certificate { round: 0, ..good.clone() },
         Certificate { block: BlockId([6; 32]), ..good.clone() },
     ];
     for mutated in mutated {
-        assert_eq!(mutated.verify(&genesis), Err(CertificateError::Signature(0)), "{mutated:?}");
+        assert_eq!(
+            mutated.verify_by(genesis.set()),
+            Err(CertificateError::Signature(0)),
+            "{mutated:?}"
+        );
     }
 
     let validators = genesis.validators().to_vec();
@@ -120,7 +135,11 @@ fn a_signature_covers_block_round_height_kind_and_chain() {
         let message = vote_sign_bytes(&genesis.chain(), kind, Height(8), 1, block);
         let signatures = (0..).zip(&keys).map(|(i, key)| (i, key.sign(&message))).collect();
         let mutated = Certificate { signatures, ..good.clone() };
-        assert_eq!(mutated.verify(&genesis), Err(CertificateError::Signature(0)), "{kind:?}");
+        assert_eq!(
+            mutated.verify_by(genesis.set()),
+            Err(CertificateError::Signature(0)),
+            "{kind:?}"
+        );
     }
 }
 

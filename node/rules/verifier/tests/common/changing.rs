@@ -71,7 +71,7 @@ impl Changing {
         let changes = self.changes.clone();
         let block = self.replace(lost, true);
         self.recoveries.push(block.header.reference());
-        Receipt::after(&block, 0, &voters, &changes).unwrap().to_json()
+        Receipt::new(&block, 0, &voters, &changes).unwrap().to_json()
     }
 
     /// Decides an ordinary block.
@@ -88,7 +88,7 @@ impl Changing {
     pub(crate) fn receipt_from(&mut self, checkpoint: Height) -> String {
         let block = self.decide();
         let from = self.changes.partition_point(|change| change.height() <= checkpoint);
-        Receipt::after(&block, 0, &self.set(), &self.changes[from..]).unwrap().to_json()
+        Receipt::new(&block, 0, &self.set(), &self.changes[from..]).unwrap().to_json()
     }
 
     /// The proof of the validators after the last block, which is a new one unless it changed them.

@@ -110,7 +110,7 @@ impl Chain {
 
     /// The receipt file of one transaction.
     pub(crate) fn receipt(&self, block: &Block, index: u32) -> String {
-        Receipt::of(block, index, &self.genesis).unwrap().to_json()
+        Receipt::new(block, index, self.genesis.set(), &[]).unwrap().to_json()
     }
 }
 
@@ -193,6 +193,6 @@ pub(crate) fn changed() -> (Chain, Block, String) {
     block.header.federation = after.after(Height(13), []).1;
     block.certificate = chain.certify(&block.header, &[0, 1, 2]);
     let changes = [SetChange::of(&change, chain.genesis.set(), after.record())];
-    let receipt = Receipt::after(&block, 0, after.set(), &changes).unwrap().to_json();
+    let receipt = Receipt::new(&block, 0, after.set(), &changes).unwrap().to_json();
     (chain, block, receipt)
 }

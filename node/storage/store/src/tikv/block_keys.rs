@@ -347,7 +347,7 @@ pub(super) fn decode_block(
         return Err("it holds a block of another height or chain".to_owned());
     }
     if block.header.federation.is_none() {
-        let verified = block.certificate.verify(genesis);
+        let verified = block.certificate.verify_by(genesis.set());
         verified.map_err(|error| format!("its certificate proves nothing: {error}"))?;
     }
     Ok(block)

@@ -1,5 +1,11 @@
 use super::*;
-use crate::{execution::execute_at, ids::Height, policy::Policy, rules::Reads, state::StateHash};
+use crate::{
+    execution::{self, Outcome},
+    ids::Height,
+    policy::Policy,
+    rules::Reads,
+    work::Meter,
+};
 
 /// A version of the class `stone`, with the administrator 1 and the issuer 2.
 fn stone_class(version: u32, changes: Value) -> Value {
@@ -154,8 +160,9 @@ fn a_block_reads_a_class_once_and_a_failed_read_is_no_refusal() {
             left = left.checked_sub(1).ok_or("failed")?;
             Ok(ledger.view(reads))
         };
-        let execution = execute_at(read, &StateHash::default(), &ledger.electorate, 0, &block);
-        execution.map(|it| it.changes.committed.len())
+        let decisions = execution::decide(read, &ledger.electorate, 0, &block, Meter::unlimited());
+        decisions
+            .map(|it| it.unwrap().outcomes.iter().filter(|it| **it == Outcome::Committed).count())
     };
     (0..4).for_each(|reads| assert_eq!(committed(reads), Err("failed")));
     assert_eq!(committed(4), Ok(20));

@@ -3,7 +3,8 @@
 use super::{erasures::class, *};
 use crate::{
     audit::{Audit, AuditError, ErasedTotals},
-    block::{Block, Tip, seal_with},
+    block::{Block, HeaderDraft, Tip, build_header},
+    cores::OneCore,
     erasure::{Erasable, Erasure, Ground, Mark, Target, Uncovered, refused_names},
     execution::committed,
     federation::FederationTip,
@@ -27,7 +28,14 @@ pub(super) fn blocks(protocol: u16, bodies: &[Vec<Vec<u8>>]) -> Vec<Block> {
         let all = candidates(&body, |_| None);
         let execution = ledger.block(&all);
         let (_, link) = federation.after(tip.height.next(), committed(&all, &execution.outcomes));
-        let header = seal_with(link, (&tip, tip.order.next()), (&all, &execution), 0, 0);
+        let draft = HeaderDraft {
+            tip: &tip,
+            order_to: tip.order.next(),
+            federation: link,
+            proposer: 0,
+            now_ms: 0,
+        };
+        let header = build_header(&OneCore, draft, &all, &execution.outcomes);
         tip = Tip::after(&header, execution.changes.state.root());
         let certificate = certify(&genesis, &keys, &[0, 1, 2], header.height, header.id());
         Block { header, body, outcomes: execution.outcomes, certificate }

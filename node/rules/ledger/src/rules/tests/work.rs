@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use super::*;
 use crate::{
-    execution::{Candidate, Decisions, Overrun, decide_within},
+    execution::{self, Candidate, Decisions, Overrun},
     limits::{BLOCK_BYTES_MAX, BLOCK_STEPS_MAX, BLOCK_TRANSACTIONS_MAX},
     rules::Reads,
     work::Meter,
@@ -105,7 +105,7 @@ fn block_of(case: &Case, protocol: u16, classes: usize, assets: usize) -> (Ledge
 
 fn decide(ledger: &Ledger, block: &[Candidate], limit: usize) -> Result<Decisions, Overrun> {
     let read = |reads: &Reads| Ok::<_, ()>(ledger.view(reads));
-    decide_within(read, &ledger.electorate, 0, block, Meter::up_to(limit)).unwrap()
+    execution::decide(read, &ledger.electorate, 0, block, Meter::up_to(limit)).unwrap()
 }
 
 /// The steps of a block, which must be committed whole.
