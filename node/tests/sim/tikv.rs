@@ -61,7 +61,7 @@ impl Cluster {
         let scratch = Scratch::new("sim");
         let volumes = scratch.0.join("volumes");
         let servers = Servers::start(&scratch.0.join("servers"));
-        let client = Client::open(Settings::of(vec![servers.pd.clone()])).unwrap();
+        let client = Client::open(Settings::new(vec![servers.pd.clone()])).unwrap();
         let (failed, died) = Default::default();
         Self { client, volumes, failed, died, _servers: servers, _scratch: scratch }
     }
@@ -103,7 +103,7 @@ impl Cluster {
         let name = format!("log-{seed}-{run}");
         let claim = |client| async move { Space::claim(client, &name, chain.0).await };
         let space = self.client.wait(claim).expect("the prefix is free");
-        Slots::new(space.below("log"), chain, validators.into())
+        Slots::new(space.subspace("log"), chain, validators.into())
     }
 }
 
@@ -288,7 +288,7 @@ impl Volume for InTikv {
     }
 
     fn put_back(&mut self) {
-        let all = self.space.below(&format!("v-{}", self.name())).all();
+        let all = self.space.subspace(&format!("v-{}", self.name())).range();
         let emptied = self.space.client().wait(move |client| async move {
             loop {
                 let keys = client.scan_keys(all.clone(), 1000).await?;

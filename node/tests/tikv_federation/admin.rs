@@ -68,7 +68,7 @@ pub(crate) struct Slot {
 impl TikvAdmin {
     pub(crate) fn of(backend: &Backend) -> Self {
         let [pd, prefix] = [1, 3].map(|at| backend.section.split('"').nth(at).unwrap().to_owned());
-        Self { client: Client::open(Settings::of(vec![pd.clone()])).unwrap(), pd, prefix }
+        Self { client: Client::open(Settings::new(vec![pd.clone()])).unwrap(), pd, prefix }
     }
 
     /// A key of the log.

@@ -175,7 +175,7 @@ fn removed_blocks_are_fetched_from_peers() {
     // The validator is restarted, because it could serve the removed keys from memory.
     assert!(federation.nodes[victim].stop().success());
 
-    let client = Client::open(Settings::of(vec![servers.pd.clone()])).unwrap();
+    let client = Client::open(Settings::new(vec![servers.pd.clone()])).unwrap();
     let removed = client.wait(move |client| async move {
         let first = format!("{prefix}/v-validator-{victim}/").into_bytes();
         let mut end = first.clone();

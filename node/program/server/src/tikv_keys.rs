@@ -126,8 +126,8 @@ impl TikvKeys {
         let part = part.map(str::to_owned);
         self.wait(|space| async move {
             let Some(part) = part else { return space.delete_all().await };
-            let count = space.below(&part).delete_all().await?;
-            space.below(presence::RECORDS).below(&part).delete_all().await.map(|_| count)
+            let count = space.subspace(&part).delete_all().await?;
+            space.subspace(presence::RECORDS).subspace(&part).delete_all().await.map(|_| count)
         })
     }
 
@@ -136,12 +136,13 @@ impl TikvKeys {
     /// # Errors
     /// When TiKV does not answer, or has no damaged slot there.
     pub fn delete_slot(&self, position: u64) -> Result<(), Failure> {
-        let state =
-            match self.wait(|space| delete_damaged_slot(space.below(LOG), self.chain, position))? {
-                SlotState::Damaged => return Ok(()),
-                SlotState::Intact => "is not damaged",
-                SlotState::Missing => "does not exist",
-            };
+        let state = match self
+            .wait(|space| delete_damaged_slot(space.subspace(LOG), self.chain, position))?
+        {
+            SlotState::Damaged => return Ok(()),
+            SlotState::Intact => "is not damaged",
+            SlotState::Missing => "does not exist",
+        };
         Err(Failure::general(format!(
             "the slot {}/log/s {position} {state}, so nothing was deleted",
             self.prefix
@@ -151,9 +152,9 @@ impl TikvKeys {
 
 async fn ranges_of(space: Space) -> Result<Vec<KeyRange>, CallError> {
     let mut paths = vec![];
-    for part in space.parts().await? {
+    for part in space.subspace_names().await? {
         if part.starts_with("v-") {
-            let volumes = space.below(&part).parts().await?;
+            let volumes = space.subspace(&part).subspace_names().await?;
             paths.extend(volumes.iter().map(|volume| format!("{part}/{volume}")));
         } else if part != presence::RECORDS {
             paths.push(part);
@@ -163,7 +164,7 @@ async fn ranges_of(space: Space) -> Result<Vec<KeyRange>, CallError> {
     let now = space.client().now_ms().await?;
     let mut ranges = vec![];
     for path in paths {
-        let keys = space.below(&path);
+        let keys = space.subspace(&path);
         let tip = TikvStore::unverified_tip(&keys).await?;
         // Nodes of earlier versions record nothing. A block long after the record shows such a node,
         // and whether that still runs is known only while its blocks are new.

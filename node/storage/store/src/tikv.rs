@@ -209,7 +209,7 @@ impl TikvStore {
         let Some(path) = path.filter(|_| directory.join(INDEX).exists()) else {
             return Ok(());
         };
-        let keys = TikvKeys::new(space.below(&path));
+        let keys = TikvKeys::new(space.subspace(&path));
         if keys.scan_keys(vec![0]..vec![0xFF], 1)?.is_empty() {
             return Err(StoreError::Foreign(format!("TiKV has no keys below {}", keys.name())));
         }
@@ -242,7 +242,7 @@ impl TikvStore {
         if let Some(space) = space
             && let Some(path) = Self::path_in_tikv(directory.path(), validator)?
         {
-            remove_range(&TikvKeys::new(space.below(&path)), vec![0]..vec![0xFF])?;
+            remove_range(&TikvKeys::new(space.subspace(&path)), vec![0]..vec![0xFF])?;
         }
         // Last, because it names the keys.
         directory.remove(&[SECRET])
@@ -264,7 +264,7 @@ impl TikvStore {
     ) -> Result<Self, StoreError> {
         let secret = Secret::read_or_make(&held.join(SECRET))?;
         let all = space_of(validator, &space);
-        let remote = over(TikvKeys::new(all.below(&secret.volume())));
+        let remote = over(TikvKeys::new(all.subspace(&secret.volume())));
         let all = TikvKeys::new(all);
         opening::log_other_volumes(&all, &secret.volume(), findings)?;
         let mut store =
@@ -317,7 +317,7 @@ impl TikvStore {
 
 /// The keys of all volumes of a validator.
 fn space_of(validator: &str, chain: &Space) -> Space {
-    chain.below(&format!("v-{validator}"))
+    chain.subspace(&format!("v-{validator}"))
 }
 
 impl Drop for TikvStore {

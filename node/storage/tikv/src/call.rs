@@ -52,7 +52,7 @@ impl CallKind {
 
 /// A finished call.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Called {
+pub struct FinishedCall {
     /// get, get_many, scan, insert, put_each, write, update, now or collect_garbage.
     pub kind: &'static str,
     /// yes (it succeeded), refused, unreachable or bug.
@@ -62,7 +62,7 @@ pub struct Called {
 }
 
 /// A function that is called after every finished call, for metrics.
-pub type Observer = Arc<dyn Fn(&Called) + Send + Sync>;
+pub type CallObserver = Arc<dyn Fn(&FinishedCall) + Send + Sync>;
 
 /// The pauses between the attempts of a call, which grow exponentially, and the last error that was
 /// not a timeout.
@@ -101,7 +101,7 @@ pub(crate) struct Call {
     kind: CallKind,
     begun: Instant,
     deadline: Instant,
-    attempt_within: Duration,
+    attempt_timeout: Duration,
     /// A range that contains all keys of the call.
     key_range: Option<Range<Vec<u8>>>,
     _permits: Arc<Vec<OwnedSemaphorePermit>>,
@@ -154,8 +154,8 @@ impl Call {
             shared: Arc::clone(shared),
             kind,
             begun,
-            deadline: begun + shared.settings.within,
-            attempt_within: shared.settings.attempt_within.min(shared.settings.within),
+            deadline: begun + shared.settings.call_timeout,
+            attempt_timeout: shared.settings.attempt_timeout.min(shared.settings.call_timeout),
             key_range: None,
             _permits: Arc::default(),
         }
@@ -164,13 +164,13 @@ impl Call {
     /// Sets another time limit, for a single attempt.
     pub(crate) fn limit(&mut self, within: Duration) {
         self.deadline = self.begun + within;
-        self.attempt_within = within;
+        self.attempt_timeout = within;
     }
 
     /// Reports the result to the observer.
     pub(crate) fn report<T>(&self, outcome: Result<T, CallError>) -> Result<T, CallError> {
         if let Some(observer) = &self.shared.observer {
-            observer(&Called {
+            observer(&FinishedCall {
                 kind: self.kind.label(),
                 outcome: outcome.as_ref().err().map_or("yes", CallError::label),
                 seconds: self.begun.elapsed().as_secs_f64(),
@@ -251,7 +251,7 @@ impl Call {
         let begun = Instant::now();
         // The time limit of an attempt grows with the time that the call has taken. Otherwise a
         // slow cluster could never answer a large request.
-        let limit = self.attempt_within.max(begun.duration_since(self.begun));
+        let limit = self.attempt_timeout.max(begun.duration_since(self.begun));
         let within = limit.min(self.deadline.duration_since(begun));
         let mut used = None;
         let work = async {
@@ -267,7 +267,7 @@ impl Call {
         };
         let result = answer.unwrap_or_else(|| {
             // After a short time limit, a timeout does not show that the connection is stale.
-            let action = if within >= self.attempt_within {
+            let action = if within >= self.attempt_timeout {
                 RetryAction::Reconnect
             } else {
                 RetryAction::Later

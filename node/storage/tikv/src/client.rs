@@ -24,11 +24,11 @@ use tokio::{
 
 use crate::{
     CallError, Settings,
-    call::{Call, CallKind, Observer},
+    call::{Call, CallKind, CallObserver},
     connection::ConnectionManager,
     error::AttemptError,
     pd::Pd,
-    reachability::{ReachabilityTracker, Reachable},
+    reachability::{Reachability, ReachabilityTracker},
     regions::BoundaryCache,
     replace::Prepared,
     runtime::OwnedRuntime,
@@ -52,7 +52,7 @@ pub(crate) struct Shared {
     pub(crate) reachability: ReachabilityTracker,
     pub(crate) calls: Arc<Semaphore>,
     pub(crate) kib: Arc<Semaphore>,
-    pub(crate) observer: Option<Observer>,
+    pub(crate) observer: Option<CallObserver>,
     /// For the next [`Client::replace`].
     pub(crate) prepared: Mutex<Option<Prepared>>,
     closing: watch::Sender<bool>,
@@ -80,11 +80,11 @@ impl Client {
     ///
     /// # Errors
     /// [`CallError::Refused`] when the settings are invalid.
-    pub fn open_observed(settings: Settings, observer: Observer) -> Result<Self, CallError> {
+    pub fn open_observed(settings: Settings, observer: CallObserver) -> Result<Self, CallError> {
         Self::open_with(settings, Some(observer))
     }
 
-    fn open_with(settings: Settings, observer: Option<Observer>) -> Result<Self, CallError> {
+    fn open_with(settings: Settings, observer: Option<CallObserver>) -> Result<Self, CallError> {
         let settings = settings.checked()?;
         let runtime =
             OwnedRuntime::start("tikv").map_err(|error| CallError::Refused(error.to_string()))?;
@@ -129,7 +129,7 @@ impl Client {
 
     /// Whether TiKV is reachable, with every change. While there are no calls the client notices
     /// that TiKV is back, but not that it went away.
-    pub fn reachable(&self) -> watch::Receiver<Reachable> {
+    pub fn reachability(&self) -> watch::Receiver<Reachability> {
         self.shared.reachability.watch()
     }
 
@@ -179,11 +179,13 @@ impl Shared {
                 if shared.is_closed() {
                     return;
                 }
-                if shared.reachability.is_yes() {
+                if shared.reachability.is_reachable() {
                     shared.probing.store(false, Ordering::SeqCst);
                     // TiKV may have become unreachable again while this task was still marked as
                     // running.
-                    if shared.reachability.is_yes() || shared.probing.swap(true, Ordering::SeqCst) {
+                    if shared.reachability.is_reachable()
+                        || shared.probing.swap(true, Ordering::SeqCst)
+                    {
                         return;
                     }
                     continue;

@@ -24,7 +24,7 @@ const OWN_LOGICAL: i64 = 0x3_CA17;
 
 /// What a garbage collection may do.
 #[derive(Clone, Copy, Debug)]
-pub struct Collection {
+pub struct CollectionOptions {
     /// Values that were replaced or deleted longer ago are dropped. It must be longer than any call takes.
     pub older_than: Duration,
     /// Whether to collect although another program, such as TiDB, has registered as the collector.
@@ -33,7 +33,7 @@ pub struct Collection {
 
 /// How far a garbage collection has moved the safe point.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Collected {
+pub enum CollectionOutcome {
     /// As far as requested.
     All,
     /// To the safe point that this service has registered.
@@ -51,9 +51,12 @@ impl Client {
     /// # Errors
     /// [`CallError::Refused`] when running calls may still read that far back;
     /// [`CallError::Unreachable`].
-    pub async fn collect_garbage(&self, collection: Collection) -> Result<Collected, CallError> {
+    pub async fn collect_garbage(
+        &self,
+        collection: CollectionOptions,
+    ) -> Result<CollectionOutcome, CallError> {
         let call = self.begin(CallKind::CollectGarbage, 0, None).await?;
-        let within = self.shared.settings.within;
+        let within = self.shared.settings.call_timeout;
         if collection.older_than < within {
             let why = format!("older_than is less than the time limit of calls ({within:?})");
             return call.report(Err(CallError::Refused(why)));
@@ -80,12 +83,12 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::collect_garbage`].
-    pub async fn housekeep(
+    pub async fn collect_garbage_if_due(
         &self,
         space: &Space,
         every: Duration,
-        collection: Collection,
-    ) -> Result<Option<Collected>, CallError> {
+        collection: CollectionOptions,
+    ) -> Result<Option<CollectionOutcome>, CallError> {
         let key = space.key(b"gc");
         let claim = Claim::at(&self.now().await?);
         let claim_turn = {
@@ -108,26 +111,26 @@ impl Client {
 async fn collect(
     pd: &Pd,
     client: &TransactionClient,
-    collection: Collection,
-) -> Result<Collected, AttemptError> {
+    collection: CollectionOptions,
+) -> Result<CollectionOutcome, AttemptError> {
     let mut lowest = pd.lowest_safe_point().await?;
     let is_own =
         lowest.safe_point == 0 || Timestamp::from_version(lowest.safe_point).logical == OWN_LOGICAL;
     if lowest.service == COLLECTOR && !is_own && !collection.takes_over {
-        return Ok(Collected::LeftToOther);
+        return Ok(CollectionOutcome::LeftToOther);
     }
 
     let now = client.current_timestamp().await?;
     let age_ms = i64::try_from(collection.older_than.as_millis()).unwrap_or(i64::MAX);
     let mut safe_point = just_before(now.physical - age_ms);
-    let mut collected = Collected::All;
+    let mut collected = CollectionOutcome::All;
     // A running transaction extends the time to live of its primary lock. The limit 0 returns all locks.
     let locks = client.scan_locks(&safe_point, .., 0).await?;
     let running =
         locks.iter().filter(|lock| !has_expired(lock, &now)).map(|lock| lock.lock_version);
     if let Some(start) = running.min() {
         safe_point = just_before(Timestamp::from_version(start).physical);
-        collected = Collected::UpToTransaction;
+        collected = CollectionOutcome::UpToTransaction;
     }
 
     // PD refuses a new safe point below all registered ones, so no backup can begin below the result.
@@ -136,7 +139,8 @@ async fn collect(
     }
     if lowest.safe_point < safe_point.version() {
         safe_point = Timestamp::from_version(lowest.safe_point);
-        collected = Collected::UpToService(String::from_utf8_lossy(&lowest.service).into_owned());
+        collected =
+            CollectionOutcome::UpToService(String::from_utf8_lossy(&lowest.service).into_owned());
     }
     // The record that decides an old lock may be among the dropped versions.
     client.cleanup_locks(.., &safe_point, ResolveLocksOptions::default()).await?;

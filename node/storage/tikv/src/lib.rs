@@ -42,13 +42,13 @@ mod space;
 mod wording;
 mod writes;
 
-pub use call::{Called, Observer};
+pub use call::{CallObserver, FinishedCall};
 pub use client::Client;
 pub use compression::{pack, unpack};
 pub use error::CallError;
-pub use garbage::{Collected, Collection};
+pub use garbage::{CollectionOptions, CollectionOutcome};
 pub use key_tree::{KeyTree, TreeKey};
-pub use reachability::Reachable;
+pub use reachability::Reachability;
 pub use settings::{Settings, TlsFiles};
 pub use space::{ClaimError, Space};
 
@@ -68,7 +68,7 @@ pub enum Write {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Inserted {
     /// The key has the given value, from this call or an earlier one.
-    Yes,
+    Written,
     /// The key has another value, given here.
     Taken(Vec<u8>),
 }

@@ -11,22 +11,22 @@ const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
 
 /// Whether TiKV is reachable.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reachable {
+pub struct Reachability {
     /// Why TiKV is unreachable; `None` while it is reachable.
     pub why: Option<String>,
     /// The start of the current state.
     pub since: Instant,
 }
 
-impl Reachable {
+impl Reachability {
     /// Whether TiKV is reachable.
-    pub fn is_yes(&self) -> bool {
+    pub fn is_reachable(&self) -> bool {
         self.why.is_none()
     }
 }
 
 pub(crate) struct ReachabilityTracker {
-    state: watch::Sender<Reachable>,
+    state: watch::Sender<Reachability>,
     failing: Mutex<FailureRecord>,
 }
 
@@ -42,17 +42,17 @@ impl ReachabilityTracker {
     /// TiKV counts as reachable at first.
     pub(crate) fn new() -> Self {
         let now = Instant::now();
-        let state = watch::Sender::new(Reachable { why: None, since: now });
+        let state = watch::Sender::new(Reachability { why: None, since: now });
         let failing = FailureRecord { since: None, worked: now, key: vec![0] };
         Self { state, failing: Mutex::new(failing) }
     }
 
-    pub(crate) fn watch(&self) -> watch::Receiver<Reachable> {
+    pub(crate) fn watch(&self) -> watch::Receiver<Reachability> {
         self.state.subscribe()
     }
 
-    pub(crate) fn is_yes(&self) -> bool {
-        self.state.borrow().is_yes()
+    pub(crate) fn is_reachable(&self) -> bool {
+        self.state.borrow().is_reachable()
     }
 
     pub(crate) fn probe_key(&self) -> Vec<u8> {
@@ -66,9 +66,9 @@ impl ReachabilityTracker {
         failing.since = None;
         failing.worked = now;
         self.state.send_if_modified(|state| {
-            let changed = !state.is_yes();
+            let changed = !state.is_reachable();
             if changed {
-                *state = Reachable { why: None, since: now };
+                *state = Reachability { why: None, since: now };
             }
             changed
         });
@@ -87,9 +87,9 @@ impl ReachabilityTracker {
             return false;
         }
         self.state.send_if_modified(|state| {
-            let changed = state.is_yes();
+            let changed = state.is_reachable();
             if changed {
-                *state = Reachable { why: Some(why.to_owned()), since };
+                *state = Reachability { why: Some(why.to_owned()), since };
             }
             changed
         })
@@ -105,7 +105,7 @@ mod tests {
         let reachability = ReachabilityTracker::new();
         let now = Instant::now();
         assert!(!reachability.record_failure(now, None, "a moment"));
-        assert!(reachability.is_yes());
+        assert!(reachability.is_reachable());
         // An earlier success, and an attempt that has hung since then.
         reachability.failing.lock().since = None;
         reachability.failing.lock().worked = now - Duration::from_secs(60);
@@ -119,12 +119,12 @@ mod tests {
         );
         assert_eq!(reachability.probe_key(), b"k");
         reachability.record_success();
-        assert!(watch.borrow_and_update().is_yes());
+        assert!(watch.borrow_and_update().is_reachable());
         assert!(!reachability.record_failure(
             now - Duration::from_secs(60),
             None,
             "begun before the success"
         ));
-        assert!(reachability.is_yes());
+        assert!(reachability.is_reachable());
     }
 }

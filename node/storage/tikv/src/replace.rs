@@ -155,7 +155,9 @@ mod tests {
         let scratch = Scratch::new("replace");
         let servers = Servers::with_one_store(&scratch.0, &[]);
         let within = Duration::from_secs(60);
-        let open = || Client::open(Settings { within, ..Settings::of(servers.endpoints()) });
+        let open = || {
+            Client::open(Settings { call_timeout: within, ..Settings::new(servers.endpoints()) })
+        };
         let client = open().unwrap();
         let other = open().unwrap();
         let put = |value: u8| Write::Put(b"tip".to_vec(), vec![value]);

@@ -34,26 +34,26 @@ pub struct Settings {
     /// The keyspace, for a TiKV with API version 2.
     pub keyspace: Option<String>,
     /// Time limit of a call, including retries.
-    pub within: Duration,
+    pub call_timeout: Duration,
     /// Time limit of an attempt. Later attempts may take as long as the call has taken before.
-    pub attempt_within: Duration,
+    pub attempt_timeout: Duration,
 }
 
 impl Settings {
     /// The default settings for these endpoints.
-    pub fn of(pd: Vec<String>) -> Self {
+    pub fn new(pd: Vec<String>) -> Self {
         Self {
             pd,
             tls: None,
             keyspace: None,
-            within: Duration::from_secs(10),
-            attempt_within: Duration::from_secs(3),
+            call_timeout: Duration::from_secs(10),
+            attempt_timeout: Duration::from_secs(3),
         }
     }
 
     /// Validates the settings, and converts the endpoints to the form that `tikv-client` expects.
     pub(crate) fn checked(mut self) -> Result<Self, CallError> {
-        if self.within.is_zero() || self.attempt_within.is_zero() {
+        if self.call_timeout.is_zero() || self.attempt_timeout.is_zero() {
             return Err(refused(
                 "a time limit is 0: use, for example, 10 s for a call and 3 s for an attempt",
             ));
@@ -85,7 +85,7 @@ impl Settings {
     /// Time limit of a single request or connection. It is shorter than that of an attempt, so that
     /// `tikv-client` can ask the next leader within the same attempt.
     pub(crate) fn request_within(&self) -> Duration {
-        self.attempt_within * 2 / 3
+        self.attempt_timeout * 2 / 3
     }
 
     /// The configuration of `tikv-client`, without the keyspace.
@@ -148,7 +148,7 @@ mod tests {
             ("ftp://pd:2379",          None,                   "another protocol"),
         ];
         for (given, expected, why) in table {
-            let checked = Settings::of(vec![given.to_owned()]).checked();
+            let checked = Settings::new(vec![given.to_owned()]).checked();
             match expected {
                 Some(endpoint) => assert_eq!(checked.unwrap().pd, [endpoint], "{why}"),
                 None => assert!(matches!(checked, Err(CallError::Refused(_))), "{why}"),
@@ -158,16 +158,16 @@ mod tests {
 
     #[test]
     fn repeated_endpoints_count_once() {
-        let twice = Settings::of(vec!["pd:2379".to_owned(), "http://pd:2379".to_owned()]);
+        let twice = Settings::new(vec!["pd:2379".to_owned(), "http://pd:2379".to_owned()]);
         assert_eq!(twice.checked().unwrap().pd, ["pd:2379"]);
-        assert!(matches!(Settings::of(vec![]).checked(), Err(CallError::Refused(_))));
+        assert!(matches!(Settings::new(vec![]).checked(), Err(CallError::Refused(_))));
     }
 
     #[test]
     fn tls_files_are_validated_at_the_start() {
         let folder = cairn_testing::Scratch::new("tikv-tls");
         let path = |name: &str| folder.0.join(name);
-        let mut settings = Settings::of(vec!["pd:2379".to_owned()]);
+        let mut settings = Settings::new(vec!["pd:2379".to_owned()]);
         settings.tls = Some(TlsFiles {
             authority: path("ca"),
             certificate: path("certificate"),

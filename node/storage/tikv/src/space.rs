@@ -68,7 +68,7 @@ impl Space {
         let space = Self::named(client, name)?;
         let ours = [&[FORMAT], &chain[..]].concat();
         match space.client.insert(space.key(CLAIM), ours).await? {
-            Inserted::Yes => Ok(space),
+            Inserted::Written => Ok(space),
             Inserted::Taken(there) => {
                 check_format(name, &there)?;
                 Err(ClaimError::Foreign(name.to_owned()))
@@ -121,15 +121,15 @@ impl Space {
         Ok(Self { client, prefix: format!("{name}/").into_bytes() })
     }
 
-    /// The names of the longer prefixes that have keys, as [`Space::below`] takes them.
+    /// The names of the longer prefixes that have keys, as [`Space::subspace`] takes them.
     ///
     /// # Errors
     /// [`CallError::Unreachable`].
-    pub async fn parts(&self) -> Result<Vec<String>, CallError> {
+    pub async fn subspace_names(&self) -> Result<Vec<String>, CallError> {
         let mut parts = vec![];
-        let mut rest = self.all();
+        let mut rest = self.range();
         while let Some(key) = self.client.scan_keys(rest.clone(), 1).await?.pop() {
-            let name = self.rest(&key).unwrap_or_default();
+            let name = self.strip_prefix(&key).unwrap_or_default();
             rest.start = match name.iter().position(|byte| *byte == b'/') {
                 Some(slash) => {
                     parts.push(String::from_utf8_lossy(&name[..slash]).into_owned());
@@ -147,7 +147,7 @@ impl Space {
     /// # Errors
     /// [`CallError::Unreachable`]. A repeated call continues.
     pub async fn delete_all(&self) -> Result<usize, CallError> {
-        let all = self.all();
+        let all = self.range();
         let claim = self.key(CLAIM);
         let mut count = 0;
         for mut rest in [after(&claim)..all.end, all.start..after(&claim)] {
@@ -164,7 +164,7 @@ impl Space {
 
     /// The keys below a longer prefix: this one, `part` and a slash.
     #[must_use]
-    pub fn below(&self, part: &str) -> Self {
+    pub fn subspace(&self, part: &str) -> Self {
         let mut prefix = self.key(part.as_bytes());
         prefix.push(b'/');
         Self { client: self.client.clone(), prefix }
@@ -176,12 +176,12 @@ impl Space {
     }
 
     /// The part of a key after the prefix; `None` when it has another prefix.
-    pub fn rest<'k>(&self, key: &'k [u8]) -> Option<&'k [u8]> {
+    pub fn strip_prefix<'k>(&self, key: &'k [u8]) -> Option<&'k [u8]> {
         key.strip_prefix(&self.prefix[..])
     }
 
     /// The range of all keys with this prefix.
-    pub fn all(&self) -> Range<Vec<u8>> {
+    pub fn range(&self) -> Range<Vec<u8>> {
         let mut end = self.prefix.clone();
         // The prefix ends with a slash, so replacing it by the next byte gives the end of the
         // range.

@@ -137,7 +137,7 @@ async fn insert(call: &Call, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, C
     loop {
         let pair = (key.clone(), value.clone());
         let tried = call.attempt(|client| insert_once(client, pair, one_phase)).await;
-        let Err(failure) = tried else { return Ok(Inserted::Yes) };
+        let Err(failure) = tried else { return Ok(Inserted::Written) };
         if failure.is_final() {
             return Err(failure.into_call_error());
         }
@@ -145,7 +145,7 @@ async fn insert(call: &Call, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, C
         let asked = key.clone();
         let read = |client| async move { Ok(snapshot(&client).await?.get(asked).await?) };
         match call.attempt(read).await {
-            Ok(Some(there)) if there == value => return Ok(Inserted::Yes),
+            Ok(Some(there)) if there == value => return Ok(Inserted::Written),
             Ok(Some(there)) => return Ok(Inserted::Taken(there)),
             Ok(None) => call.pause(&mut retries, failure).await?,
             Err(unread) => call.pause(&mut retries, unread).await?,

@@ -18,9 +18,9 @@ const DEADLINE: Duration = Duration::from_secs(60);
 
 fn settings(pd: String) -> Settings {
     Settings {
-        within: Duration::from_millis(800),
-        attempt_within: Duration::from_millis(300),
-        ..Settings::of(vec![pd])
+        call_timeout: Duration::from_millis(800),
+        attempt_timeout: Duration::from_millis(300),
+        ..Settings::new(vec![pd])
     }
 }
 
@@ -34,7 +34,8 @@ fn hung() -> (TcpListener, Client) {
 /// A client with long time limits, for calls that must end for another reason.
 fn patient(pd: &TcpListener) -> Client {
     let settings = settings(pd.local_addr().unwrap().to_string());
-    Client::open(Settings { within: DEADLINE * 10, attempt_within: DEADLINE, ..settings }).unwrap()
+    Client::open(Settings { call_timeout: DEADLINE * 10, attempt_timeout: DEADLINE, ..settings })
+        .unwrap()
 }
 
 fn unreachable<T: std::fmt::Debug>(outcome: Result<T, CallError>) {
@@ -85,8 +86,8 @@ async fn an_unreachable_pd_is_reported() {
     reserved.bind(([127, 0, 0, 1], 0).into()).unwrap();
     let nobody = reserved.local_addr().unwrap();
     let client = Client::open(settings(nobody.to_string())).unwrap();
-    let mut watch = client.reachable();
-    assert!(watch.borrow().is_yes(), "reachable at first");
+    let mut watch = client.reachability();
+    assert!(watch.borrow().is_reachable(), "reachable at first");
     let why = timeout(DEADLINE, async {
         loop {
             unreachable(client.get(b"key".to_vec()).await);
@@ -163,9 +164,9 @@ fn the_observer_receives_the_result_of_each_call() {
     let reported = Arc::new(Mutex::new(vec![]));
     let observer = {
         let reported = Arc::clone(&reported);
-        Arc::new(move |called: &cairn_tikv::Called| {
-            reported.lock().unwrap().push((called.kind, called.outcome));
-            assert!((0.0..60.0).contains(&called.seconds));
+        Arc::new(move |call: &cairn_tikv::FinishedCall| {
+            reported.lock().unwrap().push((call.kind, call.outcome));
+            assert!((0.0..60.0).contains(&call.seconds));
         })
     };
     let settings = settings(pd.local_addr().unwrap().to_string());

@@ -43,7 +43,7 @@ impl TikvConfig {
             certificate: tls.certificate_file,
             key: tls.key_file,
         });
-        Settings { tls, keyspace: self.keyspace.clone(), ..Settings::of(self.pd.clone()) }
+        Settings { tls, keyspace: self.keyspace.clone(), ..Settings::new(self.pd.clone()) }
     }
 }
 

@@ -8,7 +8,9 @@ use cairn_ledger::{
     ids::{ChainId, Position},
     validator_set::ValidatorSet,
 };
-use cairn_tikv::{CallError, Called, ClaimError, Client, Collected, Collection, Space};
+use cairn_tikv::{
+    CallError, ClaimError, Client, CollectionOptions, CollectionOutcome, FinishedCall, Space,
+};
 
 use crate::{CannotStart, config::TikvConfig, store_failure, tikv_keys::Presence};
 use cairn_base::clock::Stopwatch;
@@ -58,8 +60,8 @@ impl Tikv {
         metrics: &Arc<Metrics>,
     ) -> Result<Self, Failure> {
         let calls = metrics.tikv_calls.clone();
-        let observer = move |called: &Called| {
-            calls.with_label_values(&[called.kind, called.outcome]).observe(called.seconds);
+        let observer = move |call: &FinishedCall| {
+            calls.with_label_values(&[call.kind, call.outcome]).observe(call.seconds);
         };
         let client = Client::open_observed(config.settings(), Arc::new(observer))
             .map_err(|error| Failure::new(ExitCode::Config, format!("[tikv]: {error}")))?;
@@ -192,21 +194,22 @@ impl Tikv {
 
     /// Collects old versions when it is this node's turn. Each obstacle is logged once.
     pub(crate) async fn collect_garbage(self, takes_over: bool) {
-        let collection = Collection { older_than: COLLECT_AFTER, takes_over };
-        let mut last = Some(Collected::All);
+        let collection = CollectionOptions { older_than: COLLECT_AFTER, takes_over };
+        let mut last = Some(CollectionOutcome::All);
         loop {
             tokio::time::sleep(COLLECT_EVERY / 10).await;
             let Some(space) = self.prefix.claimed() else { continue };
-            let outcome = self.client.housekeep(space, COLLECT_EVERY, collection).await;
+            let outcome =
+                self.client.collect_garbage_if_due(space, COLLECT_EVERY, collection).await;
             let Some(outcome) = outcome.transpose() else { continue };
             if std::mem::replace(&mut last, outcome.clone().ok()) == last {
                 continue;
             }
             let error = match outcome {
-                Ok(Collected::All) => continue,
-                Ok(Collected::UpToService(name)) => format!("the service {name:?} has registered an earlier safe point"),
-                Ok(Collected::UpToTransaction) => "a transaction of another program still runs".to_owned(),
-                Ok(Collected::LeftToOther) => "another program, such as TiDB, collects them: set tikv.collect_garbage = false, \
+                Ok(CollectionOutcome::All) => continue,
+                Ok(CollectionOutcome::UpToService(name)) => format!("the service {name:?} has registered an earlier safe point"),
+                Ok(CollectionOutcome::UpToTransaction) => "a transaction of another program still runs".to_owned(),
+                Ok(CollectionOutcome::LeftToOther) => "another program, such as TiDB, collects them: set tikv.collect_garbage = false, \
                     or tikv.replace_collector = true if that program is gone".to_owned(),
                 Err(error) => error.to_string(),
             };

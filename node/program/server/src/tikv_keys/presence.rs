@@ -59,16 +59,16 @@ async fn record(space: &Space, paths: &[String]) -> Result<(), CallError> {
 }
 
 fn key_of(space: &Space, path: &str) -> Vec<u8> {
-    space.below(RECORDS).below(path).key(b"")
+    space.subspace(RECORDS).subspace(path).key(b"")
 }
 
 /// The time since each path was last used.
 pub(super) async fn ages(space: &Space) -> Result<BTreeMap<String, Duration>, CallError> {
-    let records = space.below(RECORDS);
-    let pairs = space.client().scan(records.all(), u32::MAX, false).await?;
+    let records = space.subspace(RECORDS);
+    let pairs = space.client().scan(records.range(), u32::MAX, false).await?;
     let now = space.client().now_ms().await?;
     let age = |(key, value): (Vec<u8>, Vec<u8>)| {
-        let path = str::from_utf8(records.rest(&key)?).ok()?.strip_suffix('/')?.to_owned();
+        let path = str::from_utf8(records.strip_prefix(&key)?).ok()?.strip_suffix('/')?.to_owned();
         let used = u64::from_be_bytes(value.try_into().ok()?);
         Some((path, Duration::from_millis(now.saturating_sub(used))))
     };

@@ -53,7 +53,7 @@ impl ChainKeys {
                 refused => CallError::Refused(refused.to_string()),
             })?,
         };
-        Ok(chain.below("log"))
+        Ok(chain.subspace("log"))
     }
 }
 
@@ -86,7 +86,7 @@ impl Keys for ChainKeys {
     ) -> Result<Vec<Vec<u8>>, CallError> {
         let space = self.space().await?;
         let keys = space.client().scan_keys(space.key(&from)..space.key(&to), most).await?;
-        Ok(keys.iter().filter_map(|key| space.rest(key).map(<[u8]>::to_vec)).collect())
+        Ok(keys.iter().filter_map(|key| space.strip_prefix(key).map(<[u8]>::to_vec)).collect())
     }
 
     async fn insert(&self, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, CallError> {
@@ -129,5 +129,5 @@ impl Keys for ChainKeys {
 }
 
 fn below(space: &Space, (key, value): Pair) -> Option<Pair> {
-    space.rest(&key).map(|rest| (rest.to_vec(), value))
+    space.strip_prefix(&key).map(|rest| (rest.to_vec(), value))
 }

@@ -244,7 +244,7 @@ async fn insert_slot(term: &Term, slot: &Slot) -> InsertOutcome {
     let value = slot.encode(inner.chain());
     loop {
         match inner.record_result(inner.keys.insert(key.clone(), value.clone()).await) {
-            Ok(Inserted::Yes) => break,
+            Ok(Inserted::Written) => break,
             Ok(Inserted::Taken(there)) => return InsertOutcome::Taken(there),
             // No caller waits any more, and the next writer will find out.
             Err(_) if !term.holds() && begun.elapsed() >= APPEND_WITHIN => {

@@ -216,7 +216,7 @@ impl RemoteKeys for TikvKeys {
             client.scan_keys(range, most).await.map_err(failed)
         };
         let keys = self.ask(READ_WITHIN, scan)?;
-        Ok(keys.iter().filter_map(|key| Some(self.space.rest(key)?.to_vec())).collect())
+        Ok(keys.iter().filter_map(|key| Some(self.space.strip_prefix(key)?.to_vec())).collect())
     }
 
     fn put_each(&self, rows: Vec<Pair>) -> Result<(), StoreError> {
@@ -257,7 +257,7 @@ impl RemoteKeys for TikvKeys {
     }
 
     fn unavailable_because(&self) -> Option<String> {
-        self.space.client().reachable().borrow().why.clone()
+        self.space.client().reachability().borrow().why.clone()
     }
 
     fn close(&self) {
@@ -267,5 +267,5 @@ impl RemoteKeys for TikvKeys {
 
 /// Removes the prefix from a key.
 fn below(space: &Space, (key, value): Pair) -> Option<Pair> {
-    Some((space.rest(&key)?.to_vec(), value))
+    Some((space.strip_prefix(&key)?.to_vec(), value))
 }

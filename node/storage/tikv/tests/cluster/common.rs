@@ -26,7 +26,8 @@ pub(crate) fn shared_pd() -> String {
 
 /// A client with a long time limit, for busy machines.
 pub(crate) fn client_of(pd: String) -> Client {
-    Client::open(Settings { within: Duration::from_secs(30), ..Settings::of(vec![pd]) }).unwrap()
+    Client::open(Settings { call_timeout: Duration::from_secs(30), ..Settings::new(vec![pd]) })
+        .unwrap()
 }
 
 pub(crate) async fn client() -> Client {

@@ -15,14 +15,14 @@ async fn writes(client: &Client, key: Vec<u8>, when: &str) {
             .inspect_err(|error| println!("{when}: {error}"))
             .ok()
     };
-    assert_eq!(until(when, insert).await, Inserted::Yes);
+    assert_eq!(until(when, insert).await, Inserted::Written);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_of_three_pds_may_be_silent() {
     let scratch = Scratch::new("silent-pd");
     let servers = Servers::with_one_store(&scratch.0, &["--pds", "3"]);
-    let open = || Client::open(Settings::of(servers.endpoints())).unwrap();
+    let open = || Client::open(Settings::new(servers.endpoints())).unwrap();
     let running = open();
     let names = ["pd", "pd-2", "pd-3"];
     // Unistore keeps reporting to a silent PD, so the next leader knows only the regions that it has copied.
@@ -58,7 +58,8 @@ async fn a_mistake_with_tls_is_named() {
     };
     let open = |host: &str, tls| {
         let pd = vec![servers.pd.replace("127.0.0.1", host)];
-        Client::open(Settings { tls, within: Duration::from_secs(2), ..Settings::of(pd) }).unwrap()
+        Client::open(Settings { tls, call_timeout: Duration::from_secs(2), ..Settings::new(pd) })
+            .unwrap()
     };
     writes(&open("127.0.0.1", files("ca", "client")), key("tls", 0), "the right files work").await;
     for (host, tls, cause) in [
@@ -84,7 +85,12 @@ async fn keyspaces_share_no_keys_and_a_wrong_one_is_refused() {
     let open = |keyspace: Option<&str>| {
         let keyspace = keyspace.map(str::to_owned);
         let within = Duration::from_secs(30);
-        Client::open(Settings { keyspace, within, ..Settings::of(servers.endpoints()) }).unwrap()
+        Client::open(Settings {
+            keyspace,
+            call_timeout: within,
+            ..Settings::new(servers.endpoints())
+        })
+        .unwrap()
     };
     for (number, name) in ["DEFAULT", "other"].into_iter().enumerate() {
         let client = open(Some(name));

@@ -99,7 +99,7 @@ async fn write_one(client: &Client, key: &[u8], number: usize) -> Result<(), Cal
     let value = number.to_string().into_bytes();
     match number % 4 {
         0 => match client.insert(key.to_vec(), value).await? {
-            Inserted::Yes => {}
+            Inserted::Written => {}
             Inserted::Taken(there) => panic!("no other client writes {key:?}: {there:?}"),
         },
         1 => client.put_each(vec![(key.to_vec(), value)]).await?,
@@ -116,8 +116,8 @@ async fn write_one(client: &Client, key: &[u8], number: usize) -> Result<(), Cal
 }
 
 fn open(servers: &Servers) -> Client {
-    let settings = Settings::of(vec![servers.pd.clone()]);
-    Client::open(Settings { within: Duration::from_secs(5), ..settings }).unwrap()
+    let settings = Settings::new(vec![servers.pd.clone()]);
+    Client::open(Settings { call_timeout: Duration::from_secs(5), ..settings }).unwrap()
 }
 
 async fn few_tasks(client: &Client) {
@@ -195,8 +195,8 @@ async fn a_commit_is_not_acknowledged_wrongly_when_stores_and_pd_are_killed() {
 }
 
 async fn wait_for(client: &Client, reachable: bool) {
-    let mut watch = client.reachable();
-    let turned = watch.wait_for(|now| now.is_yes() == reachable);
+    let mut watch = client.reachability();
+    let turned = watch.wait_for(|now| now.is_reachable() == reachable);
     time::timeout(DEADLINE, turned).await.expect("reachability changes in time").unwrap();
 }
 

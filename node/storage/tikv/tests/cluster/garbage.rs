@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cairn_testing::{Scratch, tikv::Servers};
-use cairn_tikv::{CallError, Client, Collected, Collection, Settings, Space};
+use cairn_tikv::{CallError, Client, CollectionOptions, CollectionOutcome, Settings, Space};
 use serde_json::Value;
 use tikv_client::{Config, SecurityManager, TimestampExt, TransactionClient};
 use tonic::{client::Grpc, codec::ProstCodec};
@@ -11,7 +11,7 @@ use tonic::{client::Grpc, codec::ProstCodec};
 use super::common::{client, fetch, until};
 
 const AGE: Duration = Duration::from_millis(500);
-const POLITE: Collection = Collection { older_than: AGE, takes_over: false };
+const POLITE: CollectionOptions = CollectionOptions { older_than: AGE, takes_over: false };
 
 fn ask_pd(servers: &Servers, path: &str, field: &str) -> u64 {
     let answer: Value =
@@ -52,7 +52,7 @@ async fn the_safe_points_of_backups_and_of_tidb_are_kept() {
     let scratch = Scratch::new("safe-points");
     let servers = Servers::with_one_store(&scratch.0, &[]);
     let client =
-        Client::open(Settings { within: AGE, ..Settings::of(servers.endpoints()) }).unwrap();
+        Client::open(Settings { call_timeout: AGE, ..Settings::new(servers.endpoints()) }).unwrap();
     let now = until("PD answers", async || client.now_ms().await.ok()).await;
     let [hour_ago, minute_ago] = [3600, 60].map(|seconds| (now - 1000 * seconds) << 18);
 
@@ -61,17 +61,17 @@ async fn the_safe_points_of_backups_and_of_tidb_are_kept() {
         let collected = client.collect_garbage(POLITE).await.unwrap();
         assert_eq!(
             (collected, safe_point(&servers)),
-            (Collected::UpToService("backup".into()), hour_ago)
+            (CollectionOutcome::UpToService("backup".into()), hour_ago)
         );
     }
 
     register(&servers, "gc_worker", minute_ago, i64::MAX).await;
     register(&servers, "backup", 0, 0).await;
     let collected = client.collect_garbage(POLITE).await.unwrap();
-    assert_eq!((collected, safe_point(&servers)), (Collected::LeftToOther, hour_ago));
+    assert_eq!((collected, safe_point(&servers)), (CollectionOutcome::LeftToOther, hour_ago));
 
-    for collection in [Collection { takes_over: true, ..POLITE }, POLITE] {
-        assert_eq!(client.collect_garbage(collection).await.unwrap(), Collected::All);
+    for collection in [CollectionOptions { takes_over: true, ..POLITE }, POLITE] {
+        assert_eq!(client.collect_garbage(collection).await.unwrap(), CollectionOutcome::All);
         assert!(safe_point(&servers) > minute_ago);
     }
 }
@@ -81,9 +81,12 @@ async fn a_running_transaction_survives_in_any_keyspace() {
     let scratch = Scratch::new("running-transaction");
     let servers = Servers::with_one_store(&scratch.0, &["--keyspaces"]);
     let keyspace = Some("DEFAULT".to_owned());
-    let client =
-        Client::open(Settings { keyspace, within: AGE, ..Settings::of(servers.endpoints()) })
-            .unwrap();
+    let client = Client::open(Settings {
+        keyspace,
+        call_timeout: AGE,
+        ..Settings::new(servers.endpoints())
+    })
+    .unwrap();
     let config = Config::default().with_keyspace("other").with_timeout(Duration::from_secs(30));
     let other = TransactionClient::new_with_config(servers.endpoints(), config).await.unwrap();
     let mut transaction = other.begin_pessimistic().await.unwrap();
@@ -93,11 +96,11 @@ async fn a_running_transaction_survives_in_any_keyspace() {
     until("the collection reaches the transaction", async || {
         let collected = client.collect_garbage(POLITE).await.unwrap();
         assert!(safe_point(&servers) < start);
-        (collected == Collected::UpToTransaction).then_some(())
+        (collected == CollectionOutcome::UpToTransaction).then_some(())
     })
     .await;
     transaction.commit().await.unwrap();
-    assert_eq!(client.collect_garbage(POLITE).await.unwrap(), Collected::All);
+    assert_eq!(client.collect_garbage(POLITE).await.unwrap(), CollectionOutcome::All);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -106,8 +109,8 @@ async fn one_of_several_clients_collects_garbage() {
     let other = client().await;
     let space = Space::claim(one.clone(), "garbage", [1; 32]).await.unwrap();
     let housekeep = async |client: &Client, every| {
-        let collection = Collection { older_than: Duration::from_secs(60), ..POLITE };
-        client.housekeep(&space, every, collection).await.unwrap().is_some()
+        let collection = CollectionOptions { older_than: Duration::from_secs(60), ..POLITE };
+        client.collect_garbage_if_due(&space, every, collection).await.unwrap().is_some()
     };
     let hour = Duration::from_secs(3600);
     let (mine, yours) = tokio::join!(housekeep(&one, hour), housekeep(&other, hour));

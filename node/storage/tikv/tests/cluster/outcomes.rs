@@ -31,7 +31,7 @@ async fn of_fifty_concurrent_inserts_of_one_key_one_succeeds() {
     for task in inserting {
         let (number, inserted) = task.await.unwrap();
         match inserted.unwrap() {
-            Inserted::Yes => winners.push(vec![number + 1]),
+            Inserted::Written => winners.push(vec![number + 1]),
             Inserted::Taken(there) => others.push(there),
         }
     }
@@ -46,7 +46,7 @@ async fn an_insert_may_be_repeated() {
     for value in [vec![7; 10], vec![7; 100_000]] {
         let key = key("again", value.len());
         for _ in 0..3 {
-            assert_eq!(client.insert(key.clone(), value.clone()).await.unwrap(), Inserted::Yes);
+            assert_eq!(client.insert(key.clone(), value.clone()).await.unwrap(), Inserted::Written);
         }
         assert_eq!(client.insert(key, vec![8]).await.unwrap(), Inserted::Taken(value));
     }
@@ -175,7 +175,10 @@ async fn writes_beyond_the_size_limits_are_refused() {
     };
     refused(client.update(vec![key("refused", 1)], large).await.unwrap_err());
     // The maximum size of a value.
-    assert_eq!(client.insert(key("largest", 0), vec![1; 6 << 20]).await.unwrap(), Inserted::Yes);
+    assert_eq!(
+        client.insert(key("largest", 0), vec![1; 6 << 20]).await.unwrap(),
+        Inserted::Written
+    );
     assert_eq!(client.get(key("largest", 0)).await.unwrap().unwrap().len(), 6 << 20);
 }
 
@@ -209,7 +212,7 @@ const BRIEF: Duration = Duration::from_secs(5);
 async fn brief_client() -> Client {
     client().await;
     let client =
-        Client::open(Settings { within: BRIEF, ..Settings::of(vec![shared_pd()]) }).unwrap();
+        Client::open(Settings { call_timeout: BRIEF, ..Settings::new(vec![shared_pd()]) }).unwrap();
     until("it is connected", async || client.get(key("panic", 0)).await.ok()).await;
     client
 }
@@ -225,6 +228,6 @@ async fn an_endpoint_that_hangs_is_skipped() {
     client().await;
     let hung = TcpListener::bind("127.0.0.1:0").unwrap();
     let there = shared_pd().replace("127.0.0.1", "localhost");
-    let client = Client::open(Settings::of(vec![hung.local_addr().unwrap().to_string(), there]));
+    let client = Client::open(Settings::new(vec![hung.local_addr().unwrap().to_string(), there]));
     assert_eq!(client.unwrap().get(key("absent", 0)).await.unwrap(), None);
 }

@@ -25,7 +25,8 @@ async fn a_page_is_read_only_from_its_own_regions() {
         let servers = Servers::with_one_store(&scratch.0, options);
         let keyspace = keyspace.map(str::to_owned);
         let key = |number| key("gold", number);
-        let settings = Settings { keyspace, within: DEADLINE, ..Settings::of(servers.endpoints()) };
+        let settings =
+            Settings { keyspace, call_timeout: DEADLINE, ..Settings::new(servers.endpoints()) };
         let client = Client::open(settings).unwrap();
         servers.split((0..KEYS).step_by(KEYS / REGIONS).map(|it| [prefix, &key(it)].concat()));
         let mut rows: Vec<_> = (0..KEYS).map(|number| (key(number), vec![7])).collect();

@@ -33,18 +33,18 @@ async fn similar_prefixes_share_no_keys() {
     for name in ["a", "a-", "a0", "aa", "a-log"] {
         spaces.push(Space::claim(client.clone(), name, [1; 32]).await.unwrap());
     }
-    spaces.push(spaces[0].below("log"));
+    spaces.push(spaces[0].subspace("log"));
     for space in &spaces {
         for rest in [&b""[..], b"/", b"log", b"log/x", &[0], &[255; 4]] {
             client.insert(space.key(rest), vec![1]).await.unwrap();
         }
     }
     for (place, space) in spaces.iter().enumerate() {
-        let pairs = client.scan(space.all(), u32::MAX, false).await.unwrap();
-        assert!(pairs.iter().all(|(key, _)| space.rest(key).is_some()));
+        let pairs = client.scan(space.range(), u32::MAX, false).await.unwrap();
+        assert!(pairs.iter().all(|(key, _)| space.strip_prefix(key).is_some()));
         for (other_place, other) in spaces.iter().enumerate() {
             let nested = (place, other_place) == (0, 5) || (place, other_place) == (5, 0);
-            let shared = pairs.iter().filter(|(key, _)| other.rest(key).is_some()).count();
+            let shared = pairs.iter().filter(|(key, _)| other.strip_prefix(key).is_some()).count();
             assert!(place == other_place || nested || shared == 0, "{place} {other_place}");
         }
     }

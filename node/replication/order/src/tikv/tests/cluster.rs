@@ -22,7 +22,7 @@ async fn the_log_on_servers_fulfils_the_contract() {
     }
     let directory = Scratch::new("order");
     let servers = tokio::task::block_in_place(|| Servers::start(&directory.0));
-    let client = Client::open(Settings::of(vec![servers.pd.clone()])).unwrap();
+    let client = Client::open(Settings::new(vec![servers.pd.clone()])).unwrap();
     let made = std::sync::atomic::AtomicU32::new(0);
     contract::suite(async |count: usize| {
         let number = made.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
@@ -110,7 +110,7 @@ async fn deleted_slots_are_reported(client: &Client) {
     let mut nodes = nodes(client, "deleted", 2).await;
     let positions = nodes.append_batches(4).await;
     let space = Space::claim(client.clone(), "deleted", CHAIN.0).await.unwrap();
-    let key = space.below("log").key(&slot::key(positions[1].0));
+    let key = space.subspace("log").key(&slot::key(positions[1].0));
     client.write(vec![cairn_tikv::Write::Delete(key)]).await.unwrap();
     let other = (nodes.writer().unwrap() + 1) % 2;
     nodes.kill(other);
@@ -133,8 +133,8 @@ async fn figures_of_the_log() {
     let servers = tokio::task::block_in_place(|| Servers::start(&directory.0));
     let calls = Arc::new(std::sync::atomic::AtomicU64::new(0));
     let counted = Arc::clone(&calls);
-    let settings = Settings::of(vec![servers.pd.clone()]);
-    let count = move |_: &cairn_tikv::Called| {
+    let settings = Settings::new(vec![servers.pd.clone()]);
+    let count = move |_: &cairn_tikv::FinishedCall| {
         counted.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
     };
     let client = Client::open_observed(settings, Arc::new(count)).unwrap();

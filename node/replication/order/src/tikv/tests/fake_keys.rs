@@ -63,7 +63,7 @@ impl State {
 
     fn insert(&mut self, key: &[u8], value: &[u8]) -> Inserted {
         match self.rows.get(key) {
-            Some(there) if there == value => Inserted::Yes,
+            Some(there) if there == value => Inserted::Written,
             Some(there) => Inserted::Taken(there.clone()),
             None => {
                 self.rows.insert(key.to_vec(), value.to_vec());
@@ -71,7 +71,7 @@ impl State {
                     let before = self.history.entry(first).or_insert_with(|| value.to_vec());
                     self.overwritten += usize::from(before != value);
                 }
-                Inserted::Yes
+                Inserted::Written
             }
         }
     }

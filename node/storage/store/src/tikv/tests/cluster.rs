@@ -29,7 +29,7 @@ pub(super) fn cluster() -> Arc<Cluster> {
 }
 
 pub(super) fn space(servers: &Servers, genesis: &Genesis) -> Space {
-    let client = Client::open(Settings::of(vec![servers.pd.clone()])).unwrap();
+    let client = Client::open(Settings::new(vec![servers.pd.clone()])).unwrap();
     let name = format!("store-{}", hex::encode(cairn_base::clock::random::<6>()));
     let chain = genesis.chain().0;
     client.wait(move |client| async move { Space::claim(client, &name, chain).await }).unwrap()
@@ -63,7 +63,7 @@ fn with_servers_the_store_fulfils_the_contract() {
 
 /// All keys below a prefix, read with the rights of an administrator.
 fn keys_of(client: &Client, space: &Space) -> Vec<cairn_tikv::Pair> {
-    let all = space.all();
+    let all = space.range();
     client.wait(move |client| async move { client.scan(all, 10_000, false).await }).unwrap()
 }
 
@@ -89,7 +89,7 @@ fn with_servers_forged_and_removed_rows_are_restored() {
     let client = space.client();
     let mut families = BTreeMap::new();
     for (key, value) in keys_of(client, &space) {
-        let rest = space.rest(&key).unwrap();
+        let rest = space.strip_prefix(&key).unwrap();
         let letter = rest.splitn(3, |byte| *byte == b'/').nth(2).map(|rest| rest[0]);
         families.entry(letter).or_insert((key, value));
     }
