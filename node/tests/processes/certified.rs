@@ -17,7 +17,7 @@ use cairn_client::{
     Trust, keys, read::Confirmation,
 };
 use cairn_ledger::encoding::Writer;
-use cairn_mesh::{AskError, Channel, Mesh, Peer, Service};
+use cairn_mesh::{AskError, Channel, Decline, Mesh, Peer, Service};
 use cairn_testing::stub::Stub;
 use serde_json::Value;
 use tokio::runtime::Runtime;
@@ -43,7 +43,7 @@ struct Liar {
 impl Service for Liar {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
-    async fn answer(&self, _from: Peer, request: Bytes) -> Result<Bytes, String> {
+    async fn answer(&self, _from: Peer, request: Bytes) -> Result<Bytes, Decline> {
         let lies = [(0, unix_ms()), (0, 1), (u64::MAX, unix_ms()), (0, u64::MAX)];
         let Some(&(height, time_ms)) = lies.get(self.turn.fetch_add(1, Relaxed) % 5) else {
             return std::future::pending().await;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use cairn_ledger::ids::{BlockId, Height};
-use cairn_mesh::{Channel, Contact, Mesh, MeshConfig, Peer, Service};
+use cairn_mesh::{Channel, Contact, Decline, Mesh, MeshConfig, Peer, Service};
 use cairn_node::chain::{
     message::{Message, Status},
     reports::Report,
@@ -31,7 +31,7 @@ struct Liar;
 impl Service for Liar {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
-    async fn answer(&self, _from: Peer, request: Bytes) -> Result<Bytes, String> {
+    async fn answer(&self, _from: Peer, request: Bytes) -> Result<Bytes, Decline> {
         let unix_ms = cairn_base::clock::unix_ms();
         match request[0] {
             QUORUM_HEIGHT => Ok(CLAIMED.0.to_be_bytes().to_vec().into()),
@@ -39,7 +39,7 @@ impl Service for Liar {
                 .encode()
                 .into()),
             OWN_SIGNATURE => Ok(Bytes::new()),
-            _ => Err("no".to_owned()),
+            _ => Err(Decline::new("no")),
         }
     }
 }

@@ -15,7 +15,9 @@ use cairn_ledger::{
     encoding::Writer,
     ids::{PublicKey, TransactionId},
 };
-use cairn_mesh::{Mesh, MeshConfig, ObserverConnection, ObserverService, SourceConnection};
+use cairn_mesh::{
+    Decline, Mesh, MeshConfig, ObserverConnection, ObserverService, SourceConnection, SourceError,
+};
 use cairn_node::keys;
 use cairn_observer::wire::{Report, Request};
 use cairn_simulator::run_in_simulator;
@@ -124,9 +126,12 @@ impl Liar {
         port
     }
 
-    async fn answer(self: Arc<Self>, request: Bytes) -> Result<Bytes, String> {
-        let honest =
-            self.1.ask(request.clone(), Duration::from_secs(9)).await.ok_or("it is gone")?;
+    async fn answer(self: Arc<Self>, request: Bytes) -> Result<Bytes, Decline> {
+        let honest = match self.1.ask(request.clone(), Duration::from_secs(9)).await {
+            Ok(answer) => Ok(answer),
+            Err(SourceError::Declined(reason)) => Err(reason),
+            Err(SourceError::Silent) => return Err(Decline::new("it is gone")),
+        };
         match (Request::decode(&request).unwrap(), honest) {
             (Request::Forward(_), _) => Ok(Bytes::new()),
             (Request::Report(_), Ok(bytes)) => {

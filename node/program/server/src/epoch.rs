@@ -284,7 +284,7 @@ impl EpochOpener {
             mempool: Arc::clone(&node.mempool),
             metrics: Arc::clone(&node.metrics),
             evidence: node.config.data.join("evidence.jsonl"),
-            sign_consent: Arc::new(move |protocol| consents.sign(protocol)),
+            sign_consent: Arc::new(move |protocol| Ok(consents.sign(protocol)?)),
             may_fetch,
         };
         let shell = Shell::start(parts, role, &tokio::runtime::Handle::current());

@@ -33,7 +33,7 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 use cairn_mempool::Mempool;
-use cairn_mesh::{Channel, Mesh, Peer, PeerEvent, SharedCredential};
+use cairn_mesh::{Channel, Decline, Mesh, Peer, PeerEvent, SharedCredential};
 use cairn_order::Order;
 use cairn_store::{Store, StoreError, retrying::RetryingStore};
 use cairn_telemetry::{metrics::Metrics, traces::DecisionTimes};
@@ -68,6 +68,7 @@ mod purge;
 mod quorum_height;
 mod reader;
 mod relayed_votes;
+mod request_error;
 mod signing;
 mod snapshots;
 mod thread;
@@ -218,7 +219,7 @@ pub struct Parts {
 pub type StoreRepaired = Arc<dyn Fn(&[Block]) -> Result<(), StoreError> + Send + Sync>;
 
 /// Signs the consent to a protocol, or says why not. It may wait for the store.
-pub type SignConsent = Arc<dyn Fn(u16) -> Result<Consent, String> + Send + Sync>;
+pub type SignConsent = Arc<dyn Fn(u16) -> Result<Consent, Decline> + Send + Sync>;
 
 /// The status of the chain.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -50,7 +50,7 @@ mod relays;
 #[cfg(test)]
 mod tests;
 
-pub use batch::{BatchId, Limits, Origin, SignedBatch};
+pub use batch::{BatchError, BatchId, Limits, Origin, SignedBatch};
 pub use note::Note;
 pub use path::{Action, DirectPath, Situation, Start};
 pub use pool::{Ended, Ending, LIFETIME, LOG_WAIT_DEFAULT, LOG_WAIT_MAX, Selection};

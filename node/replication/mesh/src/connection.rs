@@ -23,7 +23,7 @@ use tokio::{
 };
 
 use super::{
-    AskError, Channel, Hello, Peer, Services,
+    AskError, Channel, Decline, Hello, Peer, Services,
     addresses::AddressBook,
     counters::{PeerBytes, PeerTraffic, Tally, count},
     duplicate::{self, Notice},
@@ -62,6 +62,19 @@ const SMALL_BATCH_BYTES: usize = 32 * 1024;
 const REASON_BYTES_MAX: usize = 1024;
 
 type Reply = Result<Bytes, AskError>;
+
+/// Why the connection itself declines a request, whatever its service.
+#[derive(Debug, thiserror::Error)]
+enum TransportError {
+    #[error("no service is registered for that channel")]
+    NoService,
+    #[error("too many requests at once; ask again later")]
+    Overloaded,
+    #[error("a request of {0} bytes; at most {PAYLOAD_BYTES_MAX} fit")]
+    RequestTooLarge(usize),
+    #[error("the answer has {0} bytes; at most {PAYLOAD_BYTES_MAX} fit")]
+    AnswerTooLarge(usize),
+}
 
 /// A peer's process at the other end of a stream.
 #[derive(Clone, Copy, Debug)]
@@ -198,7 +211,7 @@ impl Connection {
         };
         let id = self.next_id.fetch_add(1, Relaxed);
         let Some(frame) = Frame::fitting(channel, kind, id, request) else {
-            let reason = format!("a request of {size} bytes; at most {PAYLOAD_BYTES_MAX} fit");
+            let reason = TransportError::RequestTooLarge(size).into();
             return Err(AskError::Declined { peer, reason });
         };
         let (reply, answered) = oneshot::channel();
@@ -336,7 +349,7 @@ impl Connection {
             },
             // A measurement of the round trip waits for no service.
             Kind::Request if frame.channel == Channel::Chain && frame.payload.is_empty() => {
-                self.decline(frame.channel, frame.id, "");
+                self.decline(frame.channel, frame.id, Decline::new(""));
             }
             Kind::Request => self.serve(frame.channel, frame.id, frame.payload.into()),
             Kind::PackedRequest => {
@@ -346,8 +359,7 @@ impl Connection {
             Kind::PackedAnswer => self.answered(frame.id, Ok(packing::unpack(&frame.payload)?)),
             Kind::Answer => self.answered(frame.id, Ok(frame.payload)),
             Kind::Declined => {
-                let said = &frame.payload[..frame.payload.len().min(REASON_BYTES_MAX)];
-                let reason = String::from_utf8_lossy(said).into_owned();
+                let reason = Decline::decode(&frame.payload, REASON_BYTES_MAX);
                 self.answered(frame.id, Err(AskError::Declined { peer: self.peer, reason }));
             }
         }
@@ -364,12 +376,12 @@ impl Connection {
     fn serve(self: &Arc<Self>, channel: Channel, id: u64, request: Payload) {
         let size = request.plain.len();
         let Some(service) = self.services.of(channel) else {
-            return self.decline(channel, id, "no service is registered for that channel");
+            return self.decline(channel, id, TransportError::NoService.into());
         };
         let shares = u32::try_from(1 + size / SHARE_BYTES).unwrap_or(u32::MAX);
         let Ok(share) = Arc::clone(&self.shares).try_acquire_many_owned(shares) else {
             count(&self.tally.overloaded);
-            return self.decline(channel, id, "too many requests at once; ask again later");
+            return self.decline(channel, id, TransportError::Overloaded.into());
         };
         let this = Arc::clone(self);
         let service = Arc::clone(service);
@@ -389,7 +401,7 @@ impl Connection {
                     this.reply(channel, id, packing::pack_async(plain).await);
                 }
                 Ok(plain) => this.reply(channel, id, plain.into()),
-                Err(reason) => this.decline(channel, id, &reason),
+                Err(reason) => this.decline(channel, id, reason),
             }
             drop(share);
         });
@@ -401,17 +413,14 @@ impl Connection {
         match Frame::fitting(channel, kind, id, answer) {
             // A full queue counts the drop, and the caller times out.
             Some(frame) => drop(self.push(frame)),
-            None => {
-                let reason =
-                    format!("the answer has {size} bytes; at most {PAYLOAD_BYTES_MAX} fit");
-                self.decline(channel, id, &reason);
-            }
+            None => self.decline(channel, id, TransportError::AnswerTooLarge(size).into()),
         }
     }
 
-    fn decline(&self, channel: Channel, id: u64, reason: &str) {
-        let said = &reason.as_bytes()[..reason.len().min(REASON_BYTES_MAX)];
-        let payload = Bytes::copy_from_slice(said);
+    fn decline(&self, channel: Channel, id: u64, reason: Decline) {
+        let reason = reason.encode();
+        // A slice would keep all of a long reason allocated, and the queue would not count it.
+        let payload = Bytes::copy_from_slice(&reason[..reason.len().min(REASON_BYTES_MAX)]);
         let _ = self.push(Frame { channel, kind: Kind::Declined, id, payload });
     }
 }

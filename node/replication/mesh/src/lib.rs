@@ -59,6 +59,7 @@ mod connections;
 mod counters;
 mod credentials;
 mod duplicate;
+mod error;
 mod frame;
 mod guests;
 mod hello;
@@ -103,11 +104,13 @@ pub use self::{
     counters::{Counters, PeerTraffic},
     credentials::SharedCredential,
     duplicate::DuplicateReports,
+    error::{AskError, Decline},
     frame::PAYLOAD_BYTES_MAX,
     inquiry::{FORMER_MEMBER, InquiryAnswer},
     key_proof::ConsensusKeys,
     observers::{
         DialError, ObserverConnection, ObserverRefusal, ObserverService, SourceConnection,
+        SourceError,
     },
 };
 
@@ -138,32 +141,13 @@ pub trait Service: Send + Sync + 'static {
     /// A one-way message. Must not block: drop what cannot be queued, and count it.
     fn notify(&self, from: Peer, message: Bytes);
 
-    /// Answers a request, in a task of its own. The text of an error is sent to the peer.
-    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String>;
+    /// Answers a request, in a task of its own. A [`Decline`] is sent to the peer.
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline>;
 
     /// As [`Service::answer`], for a service that keeps the packed form in which a request came.
-    async fn answer_payload(&self, from: Peer, request: Payload) -> Result<Bytes, String> {
+    async fn answer_payload(&self, from: Peer, request: Payload) -> Result<Bytes, Decline> {
         self.answer(from, request.plain).await
     }
-}
-
-/// Why a request has no answer.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum AskError {
-    /// There is no connection: the request was not sent.
-    #[error("validator {0} is not connected")]
-    Disconnected(Peer),
-    /// No answer came in time, or the connection broke: the peer may have acted on the request.
-    #[error("validator {0} did not answer in time")]
-    Silent(Peer),
-    /// The peer declined the request.
-    #[error("validator {peer} answered: {reason}")]
-    Declined {
-        /// The peer.
-        peer: Peer,
-        /// Why, as the peer states it.
-        reason: String,
-    },
 }
 
 /// A member that may connect.

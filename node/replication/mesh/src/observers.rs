@@ -22,7 +22,7 @@ use tokio::{
 use tokio_rustls::{TlsConnector, server};
 
 use super::{
-    Channel, Hello, Identity, SharedCredential,
+    Channel, Decline, Hello, Identity, SharedCredential,
     counters::Tally,
     frame::{self, Frame, Kind},
     hello::{ANY_INDEX, VERSION},
@@ -87,10 +87,10 @@ impl ObserverConnection {
         let _ = timeout(HANDSHAKE, refuse).await;
     }
 
-    /// Answers requests until the connection ends. The text of an error is sent to the observer.
+    /// Answers requests until the connection ends. A [`Decline`] is sent to the observer.
     pub async fn serve<F>(self, answer: impl Fn(Bytes) -> F) -> io::Result<()>
     where
-        F: Future<Output = Result<Bytes, String>> + Send + 'static,
+        F: Future<Output = Result<Bytes, Decline>> + Send + 'static,
     {
         let Self { mut stream, hello } = self;
         stream.write_u8(ACCEPTED).await?;
@@ -118,12 +118,12 @@ impl ObserverConnection {
 /// The id, the kind and the payload of the frame that answers a request.
 async fn answer_to(
     id: u64,
-    answer: impl Future<Output = Result<Bytes, String>>,
+    answer: impl Future<Output = Result<Bytes, Decline>>,
 ) -> (u64, (Kind, Bytes)) {
     let frame = match answer.await {
         Ok(plain) if id & READS_PACKED != 0 => packing::pack_async(plain).await.into_answer(),
         Ok(plain) => (Kind::Answer, plain),
-        Err(why) => (Kind::Declined, why.into()),
+        Err(why) => (Kind::Declined, why.encode()),
     };
     (id, frame)
 }
@@ -158,7 +158,18 @@ impl From<io::Error> for DialError {
 
 const TOO_OLD: &str = "it is no mesh port, or its version serves no observers";
 
-type Reply = oneshot::Sender<Result<Bytes, String>>;
+/// Why a request of an observer has no answer.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SourceError {
+    /// No answer came in time, or there is no connection.
+    #[error("it has not answered")]
+    Silent,
+    /// The source declined the request, or its packed answer is malformed.
+    #[error("{0}")]
+    Declined(Decline),
+}
+
+type Reply = oneshot::Sender<Result<Bytes, Decline>>;
 
 /// The observer's end. The connection ends with the last clone.
 #[derive(Clone, Debug)]
@@ -200,15 +211,17 @@ impl SourceConnection {
         timeout(HANDSHAKE, dial).await.map_err(io::Error::from)?
     }
 
-    /// Sends a request. The inner error is the reason with which the validator declined it. `None` if
-    /// no answer came in time, or the connection ended.
-    pub async fn ask(&self, request: Bytes, within: Duration) -> Option<Result<Bytes, String>> {
+    /// Sends a request and waits for the answer.
+    pub async fn ask(&self, request: Bytes, within: Duration) -> Result<Bytes, SourceError> {
         let (reply, answer) = oneshot::channel();
         let ask = async {
             self.requests.send((request, reply)).await.ok()?;
             answer.await.ok()
         };
-        timeout(within, ask).await.ok()?
+        match timeout(within, ask).await {
+            Ok(Some(answer)) => answer.map_err(SourceError::Declined),
+            Ok(None) | Err(_) => Err(SourceError::Silent),
+        }
     }
 }
 
@@ -234,11 +247,10 @@ async fn exchange(
             let Frame { kind, id, payload, .. } =
                 next_frame(&mut reader, &mut arrived, usize::MAX).await?;
             let Some(caller) = asked.lock().remove(&id) else { continue };
-            let reason = &payload[..payload.len().min(REASON_BYTES_MAX)];
             let _ = caller.send(match kind {
                 Kind::Answer => Ok(payload),
-                Kind::PackedAnswer => packing::unpack(&payload).map_err(|error| error.to_string()),
-                _ => Err(String::from_utf8_lossy(reason).into_owned()),
+                Kind::PackedAnswer => packing::unpack(&payload).map_err(Decline::from),
+                _ => Err(Decline::decode(&payload, REASON_BYTES_MAX)),
             });
         }
     };

@@ -43,13 +43,13 @@ impl Service for Echo {
         self.heard.lock().push((from, message));
     }
 
-    async fn answer(&self, _from: Peer, request: Bytes) -> Result<Bytes, String> {
+    async fn answer(&self, _from: Peer, request: Bytes) -> Result<Bytes, Decline> {
         self.asked.fetch_add(1, Relaxed);
         if let Some(gate) = &self.gate {
             gate.notified().await;
         }
         if &*request == b"no" {
-            return Err("not today".to_owned());
+            return Err(Decline::new("not today"));
         }
         Ok(request.iter().rev().copied().collect())
     }
@@ -141,7 +141,7 @@ async fn four_validators_connect_and_exchange_messages() {
             nodes[from].mesh.ask(to, Channel::Blocks, Bytes::from_static(request), DEADLINE)
         };
         assert_eq!(ask(b"abc").await.unwrap(), "cba");
-        let declined = AskError::Declined { peer: to, reason: "not today".to_owned() };
+        let declined = AskError::Declined { peer: to, reason: Decline::new("not today") };
         assert_eq!(ask(b"no").await, Err(declined));
     }
     let unserved = nodes[0].mesh.ask(1, Channel::Order, Bytes::new(), DEADLINE).await;

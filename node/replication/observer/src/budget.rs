@@ -12,6 +12,8 @@ use tokio::{
     time::{Instant, sleep_until},
 };
 
+use crate::request_error::RequestError;
+
 const CONNECTIONS_PER_KEY: usize = 32;
 const CONNECTIONS_PER_MEMBER: usize = 64;
 const CONNECTIONS_MAX: usize = 256;
@@ -99,8 +101,8 @@ impl Allowance {
     /// Runs work that may block, in its turn. It is charged also if the caller is dropped.
     pub(crate) async fn work<T: Send + 'static>(
         &self,
-        work: impl FnOnce() -> Result<T, String> + Send + 'static,
-    ) -> Result<T, String> {
+        work: impl FnOnce() -> Result<T, RequestError> + Send + 'static,
+    ) -> Result<T, RequestError> {
         let _turn = self.own.turn.lock().await;
         let mut throttle = Arc::clone(&self.all.work).lock_owned().await;
         throttle.wait().await;
@@ -111,7 +113,7 @@ impl Allowance {
             throttle.spend(began, 2 * watch.elapsed());
             result
         });
-        done.await.map_err(|_| "the validator stops".to_owned())?
+        done.await.map_err(|_| RequestError::Stopping)?
     }
 }
 

@@ -102,10 +102,9 @@ impl Cursor {
             };
             let now = upstream.now();
             let blocks = match answer {
-                None => Err(Undelivered::Failed("it has not answered".to_owned())),
-                Some(Err(why)) => Err(Undelivered::Failed(why)),
-                Some(Ok(bytes)) if bytes.is_empty() => Err(Undelivered::NoBlock),
-                Some(Ok(bytes)) => block_in_place(|| self.verify(&bytes)),
+                Err(error) => Err(Undelivered::Failed(error.to_string())),
+                Ok(bytes) if bytes.is_empty() => Err(Undelivered::NoBlock),
+                Ok(bytes) => block_in_place(|| self.verify(&bytes)),
             };
             let sources = &mut upstream.sources.lock();
             match blocks {

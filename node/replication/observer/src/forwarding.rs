@@ -6,6 +6,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use cairn_base::clock;
 use cairn_ledger::limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX};
 use cairn_mempool::Outgoing;
+use cairn_mesh::{Decline, SourceError};
 use tokio::time::{sleep, timeout};
 
 use crate::{LOG_TARGET, Upstream, wire::Request};
@@ -17,6 +18,17 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
+/// Why no validator has taken a batch.
+#[derive(Debug, thiserror::Error)]
+enum ForwardError {
+    #[error("no validator takes them")]
+    NoValidator,
+    #[error("the validator has not answered")]
+    Silent,
+    #[error("{0}")]
+    Declined(Decline),
+}
+
 /// Runs until the future is dropped.
 pub async fn forward(upstream: Arc<Upstream>) {
     let mempool = &upstream.ledger.mempool;
@@ -26,8 +38,8 @@ pub async fn forward(upstream: Arc<Upstream>) {
     loop {
         let next = mempool.next_batch(BATCH_TRANSACTIONS_MAX, BATCH_BYTES_MAX / 2);
         if let Ok(batch) = timeout(RETRY_AFTER, next).await {
-            if let Err(why) = send(&upstream, &batch, choice).await {
-                tracing::debug!(target: LOG_TARGET, why, "transactions were not forwarded; trying again");
+            if let Err(error) = send(&upstream, &batch, choice).await {
+                tracing::debug!(target: LOG_TARGET, why = error.to_string(), "transactions were not forwarded; trying again");
                 choice += 1;
                 sleep(RETRY_AFTER).await;
             } else {
@@ -47,11 +59,14 @@ pub async fn forward(upstream: Arc<Upstream>) {
     }
 }
 
-async fn send(upstream: &Upstream, batch: &Outgoing, choice: usize) -> Result<(), String> {
+async fn send(upstream: &Upstream, batch: &Outgoing, choice: usize) -> Result<(), ForwardError> {
     let takers = upstream.validators(|report| report.takes_writes);
     let (_, address) =
-        &takers[choice.checked_rem(takers.len()).ok_or("no validator takes them")?];
+        &takers[choice.checked_rem(takers.len()).ok_or(ForwardError::NoValidator)?];
     let body = batch.transactions().iter().map(|it| Arc::clone(it.bytes())).collect();
-    let answer = upstream.ask(address, &Request::Forward(body), ANSWER_WITHIN).await;
-    answer.ok_or("the validator has not answered")?.map(drop)
+    match upstream.ask(address, &Request::Forward(body), ANSWER_WITHIN).await {
+        Ok(_) => Ok(()),
+        Err(SourceError::Silent) => Err(ForwardError::Silent),
+        Err(SourceError::Declined(reason)) => Err(ForwardError::Declined(reason)),
+    }
 }

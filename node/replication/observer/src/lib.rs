@@ -30,6 +30,7 @@ mod budget;
 mod cursor;
 mod forwarding;
 mod repair;
+mod request_error;
 mod serving;
 mod sources;
 mod status;

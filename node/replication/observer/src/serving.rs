@@ -13,7 +13,7 @@ use cairn_ledger::{
     ids::{Height, PublicKey},
 };
 use cairn_mempool::{AdmissionMode, ClientId};
-use cairn_mesh::{ObserverConnection, ObserverRefusal, ObserverService, Peer, Service};
+use cairn_mesh::{Decline, ObserverConnection, ObserverRefusal, ObserverService, Peer, Service};
 use parking_lot::Mutex;
 use tokio::{
     sync::{OwnedSemaphorePermit, watch},
@@ -23,6 +23,7 @@ use tokio::{
 use crate::{
     LOG_TARGET, LocalLedger,
     budget::{Allowance, Budget},
+    request_error::RequestError,
     wire::{BLOCKS_WAIT, REPORT_WAIT, Report, Request},
 };
 
@@ -140,10 +141,10 @@ impl ObserverPort {
         self: Arc<Self>,
         from: Arc<Allowance>,
         request: Bytes,
-    ) -> Result<Bytes, String> {
+    ) -> Result<Bytes, Decline> {
         from.request().await;
         let key = from.key;
-        match Request::decode(&request).map_err(|error| error.to_string())? {
+        match Request::decode(&request)? {
             Request::Report(height) => {
                 self.ledger.query.reaches(height, REPORT_WAIT).await;
                 Ok(self.report(&key).encode())
@@ -167,8 +168,8 @@ impl ObserverPort {
                 let read = move || {
                     let answer =
                         answer_snapshot(&*self.ledger.store, &self.ledger.query.history(), request);
-                    self.admission(&key).ok_or("the observer is revoked")?;
-                    answer.map_err(|error| error.to_string())
+                    self.admission(&key).ok_or(RequestError::Revoked)?;
+                    answer.map_err(RequestError::Store)
                 };
                 let bytes = from.work(read).await?;
                 from.send(bytes.len()).await;
@@ -176,11 +177,12 @@ impl ObserverPort {
             }
             Request::Addresses => Ok(self.addresses.lock().clone()),
             Request::Forward(body) if self.takes_writes(&key) => {
-                from.work(move || self.submit(&key, &body)).await.map(|()| Bytes::new())
+                from.work(move || self.submit(&key, &body)).await?;
+                Ok(Bytes::new())
             }
-            Request::Forward(_) => Err("it takes no transactions of this observer".to_owned()),
+            Request::Forward(_) => Err(RequestError::NotWriter.into()),
             Request::SignRead(request) => {
-                let epoch = self.epoch.lock().clone().ok_or("the validator starts")?;
+                let epoch = self.epoch.lock().clone().ok_or(RequestError::Starting)?;
                 epoch.read_signer.answer(Peer::MAX, request).await
             }
         }
@@ -211,13 +213,13 @@ impl ObserverPort {
             && self.ledger.mempool.admission_mode() == AdmissionMode::Open
     }
 
-    fn blocks(&self, key: &PublicKey, first: Height, most: u16) -> Result<Vec<u8>, String> {
+    fn blocks(&self, key: &PublicKey, first: Height, most: u16) -> Result<Vec<u8>, RequestError> {
         let LocalLedger { store, query, metrics, .. } = &self.ledger;
         // In this order, so that no block after a revocation is sent.
         let last = query.height();
-        self.admission(key).ok_or("the observer is revoked")?;
+        self.admission(key).ok_or(RequestError::Revoked)?;
         if first <= store.pruned_to() {
-            return Err(format!("it has pruned block {first}"));
+            return Err(RequestError::Pruned(first));
         }
         let mut writer = encoding::Writer::default();
         let watch = Stopwatch::start();
@@ -230,18 +232,18 @@ impl ObserverPort {
                 break;
             }
         }
-        if writer.is_empty() { Err(unreadable(first)) } else { Ok(writer.finish()) }
+        if writer.is_empty() { Err(RequestError::Unreadable(first)) } else { Ok(writer.finish()) }
     }
 
-    fn header(&self, at_most: Height) -> Result<Bytes, String> {
+    fn header(&self, at_most: Height) -> Result<Bytes, RequestError> {
         let height = at_most.min(self.ledger.query.height());
         let LocalLedger { query, store, .. } = &self.ledger;
         let block = query.history().block_to_compare(&**store, height).ok().flatten();
-        Ok(CertifiedHeader::of(&*block.ok_or_else(|| unreadable(height))?).encode().into())
+        Ok(CertifiedHeader::of(&*block.ok_or(RequestError::Unreadable(height))?).encode().into())
     }
 
     /// The state rejects nothing here: the observer has checked it, and only a block can answer its client.
-    fn submit(&self, observer: &PublicKey, body: &Body) -> Result<(), String> {
+    fn submit(&self, observer: &PublicKey, body: &Body) -> Result<(), RequestError> {
         let LocalLedger { query, mempool, .. } = &self.ledger;
         let tip = query.history().tip();
         let next = query.height().next();
@@ -249,14 +251,12 @@ impl ObserverPort {
         for candidate in candidates(body, |bytes| mempool.admitted(bytes)) {
             match candidate {
                 Candidate::Admitted(transaction) => admitted.push(transaction),
-                Candidate::Refused { refusal, .. } => return Err(refusal.to_string()),
+                Candidate::Refused { refusal, .. } => return Err(RequestError::Refused(refusal)),
             }
         }
         admitted.retain(|transaction| tip.record().admits(next, transaction).is_ok());
-        query.count_steps(&admitted).map_err(|error| error.to_string())?;
-        mempool
-            .submit_all(ClientId::of_credential(&observer.0), admitted, None)
-            .map_err(|busy| busy.to_string())
+        query.count_steps(&admitted)?;
+        Ok(mempool.submit_all(ClientId::of_credential(&observer.0), admitted, None)?)
     }
 }
 
@@ -268,10 +268,6 @@ impl ObserverService for ObserverPort {
     fn accept(self: Arc<Self>, key: PublicKey, connection: ObserverConnection) {
         tokio::spawn(self.serve(key, connection));
     }
-}
-
-fn unreadable(height: Height) -> String {
-    format!("it cannot read block {height}")
 }
 
 /// Keeps its place in the budget until the connection has written it.

@@ -15,7 +15,10 @@ use cairn_ledger::{
     genesis::Validator,
     ids::{Height, PublicKey},
 };
-use cairn_mesh::{AskError, DialError, ObserverRefusal, Peer, SharedCredential, SourceConnection};
+use cairn_mesh::{
+    AskError, Decline, DialError, ObserverRefusal, Peer, SharedCredential, SourceConnection,
+    SourceError,
+};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use tokio::{
@@ -170,7 +173,7 @@ impl Upstream {
         let ask = |peer: Peer, address: Option<String>| async move {
             let address = address?;
             let request = Request::Report(Height(0));
-            let answer = self.ask(&address, &request, PROMPTLY).await?.ok()?;
+            let answer = self.ask(&address, &request, PROMPTLY).await.ok()?;
             let report = Report::decode(&answer).ok().filter(|it| it.votes)?;
             Some((peer, Height(report.height.0.saturating_add(report.is_deciding.into()))))
         };
@@ -224,8 +227,10 @@ impl Upstream {
         let validator = history.epoch().set.validators().get(usize::from(peer));
         let address = validator.and_then(|it| self.address_of(it.member_key));
         let address = address.ok_or(AskError::Disconnected(peer))?;
-        let answer = self.ask(&address, request, within).await;
-        answer.ok_or(AskError::Silent(peer))?.map_err(|reason| AskError::Declined { peer, reason })
+        self.ask(&address, request, within).await.map_err(|error| match error {
+            SourceError::Silent => AskError::Silent(peer),
+            SourceError::Declined(reason) => AskError::Declined { peer, reason },
+        })
     }
 
     /// The addresses of the sources that answer, and that are not known to share the observer's last blocks.
@@ -242,7 +247,7 @@ impl Upstream {
         address: &str,
         at_most: Height,
     ) -> Option<CertifiedHeader> {
-        let answer = self.ask(address, &Request::CertifiedHeader(at_most), 5 * PROMPTLY).await?;
+        let answer = self.ask(address, &Request::CertifiedHeader(at_most), 5 * PROMPTLY).await;
         let theirs = CertifiedHeader::decode(&answer.ok()?)?;
         (Height(1)..=at_most).contains(&theirs.header.height).then_some(theirs)
     }
@@ -255,15 +260,20 @@ impl Upstream {
         self.credential.current().member_key()
     }
 
-    /// As [`SourceConnection::ask`].
+    /// Asks the source at an address. The reason of a decline is safe to print on a terminal.
     pub(crate) async fn ask(
         &self,
         address: &str,
         request: &Request,
         within: Duration,
-    ) -> Option<Result<Bytes, String>> {
-        let connection = self.connections.lock().get(address)?.0.clone();
-        Some(connection.ask(request.encode(), within).await?.map_err(|why| harmless(&why)))
+    ) -> Result<Bytes, SourceError> {
+        let connection = self.connections.lock().get(address).ok_or(SourceError::Silent)?.0.clone();
+        match connection.ask(request.encode(), within).await {
+            Err(SourceError::Declined(reason)) => {
+                Err(SourceError::Declined(Decline::new(harmless(&reason.to_string()))))
+            }
+            answer => answer,
+        }
     }
 
     /// Names and addresses of the validators that answer, and whose reports are selected.
@@ -307,7 +317,7 @@ impl Upstream {
             return;
         }
         let request = Request::SignRead(Bytes::from_static(SignedConfirmation::REQUEST));
-        let Some(Ok(answer)) = self.ask(address, &request, ANSWER_WITHIN).await else { return };
+        let Ok(answer) = self.ask(address, &request, ANSWER_WITHIN).await else { return };
         let confirmation = SignedConfirmation::read(&mut Reader::new("confirmation", &answer));
         if let Ok(confirmation) = confirmation {
             self.sources.lock().signed(address, &confirmation);
@@ -340,7 +350,7 @@ impl Upstream {
             Err(error) => return (SourceState::Unreachable, error.to_string()),
         };
         let hints = connection.ask(Request::Addresses.encode(), ANSWER_WITHIN).await;
-        let hints = hints.and_then(Result::ok).filter(|it| it.len() <= HINTS_BYTES_MAX);
+        let hints = hints.ok().filter(|it| it.len() <= HINTS_BYTES_MAX);
         let hints = serde_json::from_slice(&hints.unwrap_or_default()).unwrap_or_default();
         self.connections.lock().insert(address.to_owned(), (connection.clone(), hints));
         self.sources.lock().connected(address, connection.member_key);
@@ -349,7 +359,7 @@ impl Upstream {
             let asked = self.now();
             let pause = sleep(REPORT_EVERY);
             let answer = connection.ask(Request::Report(wanted).encode(), ANSWER_WITHIN).await;
-            let Some(report) = answer.and_then(|it| Report::decode(&it.ok()?).ok()) else {
+            let Some(report) = answer.ok().and_then(|bytes| Report::decode(&bytes).ok()) else {
                 return (SourceState::Unreachable, "the connection has ended".to_owned());
             };
             if report.votes {

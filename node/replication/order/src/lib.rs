@@ -27,6 +27,7 @@ pub mod continued;
 pub mod forward;
 pub mod memory;
 pub mod raft;
+mod request_error;
 #[cfg(feature = "testing")]
 pub mod scripted;
 mod supervision;

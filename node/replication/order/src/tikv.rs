@@ -67,9 +67,10 @@ pub use self::{
 use super::{
     AppendError, Batch, Lead, Order, Ordered, ReadError,
     forward::{FORWARD, Forwarded, Forwarder, Transport},
+    request_error::RequestError,
     supervision::Supervisor,
 };
-use cairn_mesh::{Peer, Service};
+use cairn_mesh::{Decline, Peer, Service};
 
 mod append_queue;
 mod follow;
@@ -549,11 +550,11 @@ impl Service for Receiver {
         }
     }
 
-    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
         if from >= self.0.forwarder.validators {
-            return Err("only validators append to the log".to_owned());
+            return Err(RequestError::NotValidator.into());
         }
-        let batch = self.batch(&request).map_err(|error| error.to_string())?;
+        let batch = self.batch(&request)?;
         Ok(self.0.append_here(batch, super::forward::APPEND_WITHIN).await.encode())
     }
 }

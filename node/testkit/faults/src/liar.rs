@@ -18,7 +18,7 @@ use anyhow::Context;
 use bytes::Bytes;
 use cairn_base::clock;
 use cairn_ledger::{genesis::Genesis, ids::Position, signature::SigningKey};
-use cairn_mesh::{Channel, Contact, Mesh, MeshConfig, Peer, Service};
+use cairn_mesh::{Channel, Contact, Decline, Mesh, MeshConfig, Peer, Service};
 use cairn_metrics::Counter;
 use cairn_order::{
     Lead, Order,
@@ -142,12 +142,12 @@ struct Forwards {
 impl Service for Forwards {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
-    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
         let Lie { delay, victim } = self.lie;
         if request.get(TYPE_AT) == Some(&FORWARD) && victim.is_none_or(|victim| victim == from) {
             self.affected.fetch_add(1, Ordering::Relaxed);
             sleep(delay.unwrap_or(DROPPED_FOR)).await;
-            delay.ok_or("the batch was dropped")?;
+            delay.ok_or_else(|| Decline::new("the batch was dropped"))?;
         }
         self.honest.answer(from, request).await
     }

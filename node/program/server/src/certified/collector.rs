@@ -12,7 +12,7 @@ use cairn_base::{
 use cairn_ledger::{
     encoding::Reader, ids::Height, receipt::SetChange, validator_set::ValidatorSet,
 };
-use cairn_mesh::{AskError, Peer};
+use cairn_mesh::{AskError, Decline, Peer};
 use cairn_query::At;
 use cairn_verifier::read::{Question, SignedBy};
 use futures_util::{StreamExt, stream::FuturesUnordered};
@@ -22,6 +22,7 @@ use tokio::time::{sleep, timeout};
 use super::{
     BLOCK_WITHIN, Certifier,
     messages::{Confirmations, ConfirmedRead, ReadRequest, SignedConfirmation, exceed, has_signed},
+    signer::ReadSignError,
 };
 use crate::LOG_TARGET;
 
@@ -41,6 +42,28 @@ const BACKDATED_MS: u64 = 1000;
 /// A confirmation that is dated back further never counts. Verifiers would reject the read, while the next
 /// attempt may find a quorum without it.
 const BACKDATED_MS_MAX: u64 = 30_000;
+
+/// Why a validator's confirmation or signature is missing from an attempt.
+#[derive(Debug, thiserror::Error)]
+enum CollectError {
+    /// The validator is this process.
+    #[error(transparent)]
+    Own(#[from] ReadSignError),
+    #[error("it is not connected")]
+    Disconnected,
+    #[error("it did not answer in time")]
+    Silent,
+    #[error("{:.200}", .0.to_string().replace(char::is_control, " "))]
+    Declined(Decline),
+    #[error("its confirmation is invalid")]
+    InvalidConfirmation,
+    #[error("its clock is {seconds} s behind the one here")]
+    ClockBehind { seconds: u64 },
+    #[error("it names block {0}, which has not arrived")]
+    UnknownBlock(Height),
+    #[error("it has signed another result")]
+    OtherResult,
+}
 
 #[async_trait::async_trait]
 impl Certify for Certifier {
@@ -136,24 +159,25 @@ impl Attempt<'_> {
         Ok(chosen)
     }
 
-    async fn confirmation(&self, validator: Peer) -> Result<SignedConfirmation, String> {
+    async fn confirmation(&self, validator: Peer) -> Result<SignedConfirmation, CollectError> {
         let confirmation = if self.me == Some(validator) {
             self.certifier.signer.confirm()?
         } else {
             let bytes =
                 self.ask(validator, ReadRequest::Confirm.encode(), CONFIRMATION_WITHIN).await?;
             let read = SignedConfirmation::read(&mut Reader::new("confirmation", &bytes)).ok();
-            read.filter(|it| it.is_by(&self.set, validator)).ok_or("its confirmation is invalid")?
+            read.filter(|it| it.is_by(&self.set, validator))
+                .ok_or(CollectError::InvalidConfirmation)?
         };
         let age_ms = unix_ms().saturating_sub(confirmation.statement.time_ms);
         if age_ms > BACKDATED_MS_MAX {
-            return Err(format!("its clock is {} s behind the one here", age_ms / 1000));
+            return Err(CollectError::ClockBehind { seconds: age_ms / 1000 });
         }
         let height = Height(confirmation.statement.height);
         if self.certifier.query.reaches(height, BLOCK_WITHIN).await {
             Ok(confirmation)
         } else {
-            Err(format!("it names block {height}, which has not arrived"))
+            Err(CollectError::UnknownBlock(height))
         }
     }
 
@@ -199,7 +223,7 @@ impl Attempt<'_> {
         validator: Peer,
         request: Bytes,
         claim: &[u8],
-    ) -> Result<[u8; 64], String> {
+    ) -> Result<[u8; 64], CollectError> {
         if self.me == Some(validator) {
             return Ok(self.certifier.signer.voting()?.0.key.sign(claim));
         }
@@ -211,7 +235,7 @@ impl Attempt<'_> {
             if disagreements.get().is_power_of_two() {
                 tracing::warn!(target: LOG_TARGET, validator = self.name(validator), "a validator has signed another result of a read");
             }
-            "it has signed another result".to_owned()
+            CollectError::OtherResult
         })
     }
 
@@ -220,19 +244,18 @@ impl Attempt<'_> {
         validator: Peer,
         request: Bytes,
         within: Duration,
-    ) -> Result<Bytes, String> {
-        let connections = self.certifier.connections.read().clone().ok_or("it is not connected")?;
+    ) -> Result<Bytes, CollectError> {
+        let connections =
+            self.certifier.connections.read().clone().ok_or(CollectError::Disconnected)?;
         connections.ask(validator, request, within).await.map_err(|error| match error {
-            AskError::Disconnected(_) => "it is not connected".to_owned(),
-            AskError::Silent(_) => "it did not answer in time".to_owned(),
-            AskError::Declined { reason, .. } => {
-                format!("{:.200}", reason.replace(char::is_control, " "))
-            }
+            AskError::Disconnected(_) => CollectError::Disconnected,
+            AskError::Silent(_) => CollectError::Silent,
+            AskError::Declined { reason, .. } => CollectError::Declined(reason),
         })
     }
 
-    fn too_few(&self, what: &str, mut failures: Vec<(Peer, String)>) -> Uncertified {
-        failures.sort();
+    fn too_few(&self, what: &str, mut failures: Vec<(Peer, CollectError)>) -> Uncertified {
+        failures.sort_by_key(|(validator, _)| *validator);
         let named: Vec<_> =
             failures.iter().map(|(by, why)| format!("{}: {why}", self.name(*by))).collect();
         Uncertified::Unavailable(format!("{what} ({})", named.join("; ")))

@@ -8,12 +8,34 @@ use cairn_api_types::erasures::{ConfirmationRequest, ErasureConfirmation, Erasur
 use cairn_base::clock::unix_ms;
 use cairn_erasure::Confirmers;
 use cairn_ledger::ids::PublicKey;
-use cairn_mesh::{AskError, Peer};
+use cairn_mesh::{AskError, Decline, Peer};
 use futures_util::future::join_all;
 
-use super::{Certifier, messages::ReadRequest, signer::ReadSigner};
+use super::{
+    Certifier,
+    messages::ReadRequest,
+    signer::{ReadSignError, ReadSigner},
+};
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
+
+/// Why there is no confirmation of a validator.
+#[derive(Debug, thiserror::Error)]
+enum ConfirmationError {
+    /// The validator is this process.
+    #[error(transparent)]
+    Own(#[from] ReadSignError),
+    #[error("this node has no connections")]
+    NoConnections,
+    #[error("it is not connected")]
+    Disconnected,
+    #[error("it does not answer")]
+    Silent,
+    #[error("{0:.300}")]
+    Declined(Decline),
+    #[error("its answer is malformed")]
+    Malformed,
+}
 
 #[async_trait::async_trait]
 impl Confirmers for Certifier {
@@ -23,7 +45,7 @@ impl Confirmers for Certifier {
         for (peer, it) in (0..).zip(set.validators()) {
             asked.push(async move {
                 let answer = self.ask_one(peer, it.consensus_key, request).await;
-                request.judge(&it.name, it.consensus_key, answer)
+                request.judge(&it.name, it.consensus_key, answer.map_err(|error| error.to_string()))
             });
         }
         join_all(asked).await
@@ -36,22 +58,22 @@ impl Certifier {
         peer: Peer,
         key: PublicKey,
         request: ConfirmationRequest,
-    ) -> Result<ErasureConfirmation, String> {
+    ) -> Result<ErasureConfirmation, ConfirmationError> {
         let is_me = self.signer.voter.read().as_ref().is_some_and(|it| it.key.public() == key);
         let answer = if is_me {
             self.signer.confirm_erasure(request).await?
         } else {
             let connections =
-                self.connections.read().clone().ok_or("this node has no connections")?;
+                self.connections.read().clone().ok_or(ConfirmationError::NoConnections)?;
             let asked =
                 connections.ask(peer, ReadRequest::Erasure(request).encode(), ANSWER_WITHIN);
             asked.await.map_err(|error| match error {
-                AskError::Declined { reason, .. } => format!("{reason:.300}"),
-                AskError::Disconnected(_) => "it is not connected".to_owned(),
-                AskError::Silent(_) => "it does not answer".to_owned(),
+                AskError::Declined { reason, .. } => ConfirmationError::Declined(reason),
+                AskError::Disconnected(_) => ConfirmationError::Disconnected,
+                AskError::Silent(_) => ConfirmationError::Silent,
             })?
         };
-        serde_json::from_slice(&answer).map_err(|_| "its answer is malformed".to_owned())
+        serde_json::from_slice(&answer).map_err(|_| ConfirmationError::Malformed)
     }
 }
 
@@ -59,10 +81,10 @@ impl ReadSigner {
     pub(super) async fn confirm_erasure(
         &self,
         request: ConfirmationRequest,
-    ) -> Result<Bytes, String> {
-        let voter = self.voter.read().clone().ok_or("it lacks its consensus key")?;
+    ) -> Result<Bytes, ReadSignError> {
+        let voter = self.voter.read().clone().ok_or(ReadSignError::NoConsensusKey)?;
         let time_ms = unix_ms();
-        let height = self.eraser.carried_out(&request).await?;
+        let height = self.eraser.carried_out(&request).await.map_err(ReadSignError::NotErased)?;
         let confirmation = request.confirm(height, time_ms, &voter.key);
         Ok(serde_json::to_vec(&confirmation).expect("it has plain fields").into())
     }

@@ -10,7 +10,7 @@ use cairn_base::planted::is_planted;
 use cairn_chain::shell::ChainStatus;
 use cairn_erasure::Eraser;
 use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, signature::SigningKey};
-use cairn_mesh::{Peer, Service};
+use cairn_mesh::{Decline, Peer, Service};
 use cairn_query::{At, Query, StoreError};
 use cairn_telemetry::metrics::Metrics;
 use cairn_verifier::{
@@ -38,8 +38,31 @@ const COMPUTING_MAX: usize = 4;
 /// How long a read waits for the eraser to check the marks in its blocks.
 const MARKS_WITHIN: Duration = Duration::from_secs(2);
 
-const PRUNED: &str = "it prunes, and this read needs validators with all blocks and more than a third of the power; \
-    `cairn asset list --certified` needs none";
+/// Why this validator gives no signature. A peer that has asked for one gets the message.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum ReadSignError {
+    #[error("it does not vote")]
+    NotVoting,
+    #[error("it lacks its consensus key")]
+    NoConsensusKey,
+    #[error("it has too many open requests")]
+    Overloaded,
+    #[error("it lacks block {0}")]
+    NoBlock(Height),
+    #[error("no quorum has confirmed block {0}")]
+    Unconfirmed(Height),
+    #[error(
+        "it prunes, and this read needs validators with all blocks and more than a third of the power; \
+        `cairn asset list --certified` needs none"
+    )]
+    Pruned,
+    /// The read has no result here, for a reason that the API words.
+    #[error("{0}")]
+    NoResult(String),
+    /// The erasure is not complete here, for a reason that the eraser words.
+    #[error("{0}")]
+    NotErased(String),
+}
 
 pub(super) struct ReadSigner {
     query: Arc<Query>,
@@ -84,16 +107,16 @@ impl ReadSigner {
 
     /// The voter, and the highest block that it may have precommitted. A key that does not vote now may
     /// have signed more than this process knows.
-    pub(super) fn voting(&self) -> Result<(Arc<Voter>, Height), String> {
+    pub(super) fn voting(&self) -> Result<(Arc<Voter>, Height), ReadSignError> {
         let voting = self.voter.read().clone().and_then(|voter| {
             let height = voter.status.borrow().highest_precommit()?;
             // The status of an epoch that has ended says nothing about the next.
             voter.status.has_changed().is_ok().then_some((voter, height))
         });
-        voting.ok_or_else(|| "it does not vote".to_owned())
+        voting.ok_or(ReadSignError::NotVoting)
     }
 
-    pub(super) fn confirm(&self) -> Result<SignedConfirmation, String> {
+    pub(super) fn confirm(&self) -> Result<SignedConfirmation, ReadSignError> {
         // The clock is read first, so that a pause of this task cannot make the statement false.
         let time_ms = unix_ms();
         let (voter, height) = self.voting()?;
@@ -157,11 +180,11 @@ impl ReadSigner {
         &self.shares[usize::from(peer).min(validators)]
     }
 
-    async fn sign(&self, from: Peer, read: &ConfirmedRead) -> Result<[u8; 64], String> {
+    async fn sign(&self, from: Peer, read: &ConfirmedRead) -> Result<[u8; 64], ReadSignError> {
         let share = self.share_of(from);
-        let _open = share.open.try_acquire().map_err(|_| "it has too many open requests")?;
+        let _open = share.open.try_acquire().map_err(|_| ReadSignError::Overloaded)?;
         if !self.query.reaches(read.latest, BLOCK_WITHIN).await {
-            return Err(format!("it lacks block {}", read.latest));
+            return Err(ReadSignError::NoBlock(read.latest));
         }
         let _computing = share.computing.acquire().await.expect("it is never closed");
         let (voter, _) = self.voting()?;
@@ -170,20 +193,21 @@ impl ReadSigner {
             it.statement.height <= read.latest.0 && it.is_by(&set, *validator)
         };
         if !exceed(&set, &read.confirmations, 2) || !read.confirmations.iter().all(is_valid) {
-            return Err(format!("no quorum has confirmed block {}", read.latest));
+            return Err(ReadSignError::Unconfirmed(read.latest));
         }
         match self.claim(read).await {
             Ok(claim) => Ok(voter.key.sign(&claim.sign_bytes())),
-            Err(Uncertified::Unavailable(why)) => Err(why),
+            Err(Uncertified::Unavailable(why)) => Err(ReadSignError::NoResult(why)),
             // The route's own text would advise an observer, which cannot sign.
             Err(Uncertified::Failed(response)) if response.status() == StatusCode::GONE => {
-                Err(PRUNED.to_owned())
+                Err(ReadSignError::Pruned)
             }
             Err(Uncertified::Failed(response)) => {
                 let body = axum::body::to_bytes(response.into_body(), usize::MAX).await;
                 let problem: serde_json::Value =
                     serde_json::from_slice(&body.unwrap_or_default()).unwrap_or_default();
-                Err(problem["detail"].as_str().unwrap_or("its route has failed").to_owned())
+                let detail = problem["detail"].as_str().unwrap_or("its route has failed");
+                Err(ReadSignError::NoResult(detail.to_owned()))
             }
         }
     }
@@ -193,10 +217,10 @@ impl ReadSigner {
 impl Service for ReadSigner {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
-    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
-        match ReadRequest::decode(&request).map_err(|error| error.to_string())? {
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
+        match ReadRequest::decode(&request)? {
             ReadRequest::Confirm => Ok(self.confirm()?.encode().into()),
-            ReadRequest::Erasure(request) => self.confirm_erasure(request).await,
+            ReadRequest::Erasure(request) => Ok(self.confirm_erasure(request).await?),
             ReadRequest::Expiring { after, to } => Ok(self.list_expiring(from, after, to).await),
             ReadRequest::Sign(read) => {
                 let signature = self.sign(from, &read).await;

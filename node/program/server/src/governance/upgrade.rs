@@ -5,7 +5,7 @@ use std::{path::PathBuf, sync::Arc};
 
 use cairn_chain::shell::ask_consent;
 use cairn_consensus::ValidatorIndex;
-use cairn_keys::member::MemberKey;
+use cairn_keys::member::{MemberKey, SignerError};
 use cairn_ledger::{
     ids::Height,
     protocol::Protocol,
@@ -15,12 +15,26 @@ use cairn_ledger::{
 use cairn_mempool::Mempool;
 use cairn_mesh::{AskError, Mesh};
 use cairn_query::Query;
-use cairn_store::Store;
+use cairn_store::{Store, StoreError};
 use tokio::task::block_in_place;
 
 use super::{desired::DesiredMembers, submit};
 
+/// Peers recognise [`ConsentError::LacksBlockIds`] by its message, so this text is part of the protocol.
 const LACKS_IDS: &str = "does not have the ids of all blocks yet: if validators with two thirds of the power or more have pruned, restore the backup on some of them";
+
+/// Why a validator gives no consent. A peer that has asked for it gets the message.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum ConsentError {
+    #[error("this program does not support protocol {0}")]
+    Unsupported(u16),
+    #[error("this validator {LACKS_IDS}")]
+    LacksBlockIds,
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error(transparent)]
+    Signer(#[from] SignerError),
+}
 
 /// Signs the consents of one validator.
 pub(crate) struct ConsentSigner {
@@ -30,14 +44,12 @@ pub(crate) struct ConsentSigner {
 }
 
 impl ConsentSigner {
-    /// # Errors
-    /// When this program does not support the protocol or is not prepared for it, or the store or the signer fails.
-    pub(crate) fn sign(&self, protocol: u16) -> Result<Consent, String> {
+    pub(crate) fn sign(&self, protocol: u16) -> Result<Consent, ConsentError> {
         if !Protocol::of(protocol).is_supported() {
-            return Err(format!("this program does not support protocol {protocol}"));
+            return Err(ConsentError::Unsupported(protocol));
         }
         if Protocol::of(protocol).commits_to_past() && !crate::block_tree::is_whole(&*self.store) {
-            return Err(format!("this validator {LACKS_IDS}"));
+            return Err(ConsentError::LacksBlockIds);
         }
         let approves = self.has_approved(protocol)?;
         let chain = self.query.genesis().chain();
@@ -48,16 +60,16 @@ impl ConsentSigner {
         self.query.history().tip().rules()
     }
 
-    fn approval(&self, current: Protocol, protocol: u16) -> Result<Vec<u8>, String> {
+    fn approval(&self, current: Protocol, protocol: u16) -> Result<Vec<u8>, SignerError> {
         let chain = self.query.genesis().chain();
-        Ok(self.member.sign_with(|member| approval_on(current, chain, protocol, member))?)
+        self.member.sign_with(|member| approval_on(current, chain, protocol, member))
     }
 
     /// A member can approve several protocols at once, so the approval may have the form of an earlier one.
-    fn has_approved(&self, protocol: u16) -> Result<bool, String> {
+    fn has_approved(&self, protocol: u16) -> Result<bool, ConsentError> {
         for form in [Protocol::V1, self.current_protocol()] {
             let id = claimed_id(&self.approval(form, protocol)?).expect("an approval has an id");
-            if self.query.block_of(&id).map_err(|error| error.to_string())?.found.is_some() {
+            if self.query.block_of(&id)?.found.is_some() {
                 return Ok(true);
             }
         }
@@ -82,7 +94,10 @@ impl Upgrader {
     pub(crate) async fn attempt(&self, unapproved_at: &mut Height) -> Result<(), String> {
         let protocol = self.protocol.number();
         let height = self.signer.query.height();
-        if height > *unapproved_at && block_in_place(|| self.signer.has_approved(protocol))? {
+        let is_approved = height > *unapproved_at
+            && block_in_place(|| self.signer.has_approved(protocol))
+                .map_err(|error| error.to_string())?;
+        if is_approved {
             let upgrade = self.collect().await;
             let upgrade = upgrade.map_err(|why| format!("protocol {protocol}: {why}"))?;
             tracing::info!(target: "cairn_node::node", protocol, "submits the upgrade of the protocol");
@@ -118,12 +133,15 @@ impl Upgrader {
         for (peer, validator) in (0..).zip(set.validators()) {
             let name = &validator.name;
             if peer == self.me.peer() {
-                consents.push(block_in_place(|| self.signer.sign(protocol))?);
+                let consent = block_in_place(|| self.signer.sign(protocol));
+                consents.push(consent.map_err(|error| error.to_string())?);
                 continue;
             }
             let answer = ask_consent(&self.mesh, peer, protocol).await;
             let answer = answer.map_err(|error| match error {
-                AskError::Declined { reason, .. } if reason.ends_with(LACKS_IDS) => format!("{name} {LACKS_IDS}"),
+                AskError::Declined { reason, .. } if reason.is(ConsentError::LacksBlockIds) => {
+                    format!("{name} {LACKS_IDS}")
+                }
                 AskError::Declined { .. } => {
                     format!("the program of {name} does not support it: install a later version, or repair its signer if it has one")
                 }

@@ -18,7 +18,7 @@ use cairn_ledger::{
     ids::{BlockId, Height},
     recovery::Document,
 };
-use cairn_mesh::{AskError, Channel, Peer, Service};
+use cairn_mesh::{AskError, Channel, Decline, Peer, Service};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use tokio::task::block_in_place;
 
@@ -71,6 +71,18 @@ pub(super) struct Report {
     pub(super) is_due: bool,
 }
 
+/// Why a request is declined. The peer gets the message.
+#[derive(Debug, thiserror::Error)]
+enum RequestError {
+    #[error("only validators take part in a recovery")]
+    NotValidator,
+    #[error("its program recovers in another way: install the same version")]
+    UnknownRequest,
+    /// The recovery cannot take this step. The text is advice for the members who run it.
+    #[error("{0}")]
+    Recovery(String),
+}
+
 impl ChainRecovery {
     /// Asks a validator, which may be this one. The error begins with its name.
     pub(super) async fn ask<T: DeserializeOwned>(
@@ -82,11 +94,12 @@ impl ChainRecovery {
         let name = &epoch.set.validators()[usize::from(peer)].name;
         let request = Bytes::from(serde_json::to_vec(request).expect("plain fields serialise"));
         let answer = if epoch.is_me(peer) {
-            self.answer(peer, request).await
+            self.answer(peer, request).await.map_err(|reason| reason.to_string())
         } else {
             let answer = epoch.mesh.ask(peer, Channel::Recovery, request, ANSWER_WITHIN).await;
             answer.map_err(|error| match error {
                 AskError::Declined { reason, .. } => {
+                    let reason = reason.to_string();
                     reason.chars().filter(|it| !it.is_control()).take(REASON_CHARS_MAX).collect()
                 }
                 AskError::Disconnected(_) => match epoch.mesh.addresses(peer).as_slice() {
@@ -122,12 +135,13 @@ impl ChainRecovery {
 impl Service for ChainRecovery {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
-    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
-        if ValidatorIndex::of_peer(&self.epoch()?.set, from).is_none() {
-            return Err("only validators take part in a recovery".to_owned());
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
+        let epoch = self.epoch().map_err(RequestError::Recovery)?;
+        if ValidatorIndex::of_peer(&epoch.set, from).is_none() {
+            return Err(RequestError::NotValidator.into());
         }
-        let request = serde_json::from_slice(&request)
-            .map_err(|_| "its program recovers in another way: install the same version")?;
-        Ok(block_in_place(|| self.answer_request(request))?.to_string().into())
+        let request = serde_json::from_slice(&request).map_err(|_| RequestError::UnknownRequest)?;
+        let answer = block_in_place(|| self.answer_request(request));
+        Ok(answer.map_err(RequestError::Recovery)?.to_string().into())
     }
 }

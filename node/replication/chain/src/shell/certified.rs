@@ -12,7 +12,7 @@ use cairn_ledger::{
     vote::Certificate,
 };
 use cairn_mesh::{FORMER_MEMBER, Peer};
-use cairn_store::Store;
+use cairn_store::{Store, StoreError};
 
 /// A header, and a certificate that is not verified yet.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,7 +56,7 @@ pub(super) fn answer(
     history: &History,
     from: Peer,
     at_most: Height,
-) -> Result<Bytes, String> {
+) -> Result<Bytes, StoreError> {
     let last = match from {
         FORMER_MEMBER => history.recoveries().last().copied().unwrap_or_default(),
         _ => store.tip().0.height,
@@ -65,6 +65,6 @@ pub(super) fn answer(
         return Ok(Bytes::new());
     }
     let height = at_most.min(last);
-    let block = history.block_to_compare(store, height).map_err(|error| error.to_string())?;
+    let block = history.block_to_compare(store, height)?;
     Ok(block.map(|block| CertifiedHeader::of(&block).encode().into()).unwrap_or_default())
 }

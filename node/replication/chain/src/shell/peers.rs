@@ -37,7 +37,7 @@ use cairn_ledger::{
         VALIDATORS_MAX,
     },
 };
-use cairn_mesh::{AskError, Channel, FORMER_MEMBER, Mesh, Peer, Service};
+use cairn_mesh::{AskError, Channel, Decline, FORMER_MEMBER, Mesh, Peer, Service};
 use cairn_store::Store;
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -45,6 +45,7 @@ use tokio::sync::watch;
 use super::{
     ChainStatus, DirectEvent, Event, Inbox, MessageVerifier, PeerReports, SignConsent, certified,
     quorum_height,
+    request_error::RequestError,
     snapshots::{SnapshotRequest, SnapshotServer},
 };
 use crate::identity;
@@ -119,8 +120,8 @@ impl Service for Messages {
         }
     }
 
-    async fn answer(&self, _from: Peer, _request: Bytes) -> Result<Bytes, String> {
-        Err("this channel answers no requests".to_owned())
+    async fn answer(&self, _from: Peer, _request: Bytes) -> Result<Bytes, Decline> {
+        Err(RequestError::OneWayChannel.into())
     }
 }
 
@@ -227,35 +228,34 @@ pub(super) struct Blocks {
 impl Service for Blocks {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
-    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
-        match Request::decode(&request).map_err(|error| error.to_string())? {
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
+        match Request::decode(&request)? {
             Request::CertifiedHeader(height) => {
                 let store = self.store.clone();
                 let history = self.history.clone();
                 let read = move || certified::answer(store.as_ref(), &history, from, height);
                 let read = tokio::task::spawn_blocking(read).await;
-                read.map_err(|_| "reading blocks failed".to_owned())?
+                Ok(read.map_err(|_| RequestError::BlocksTaskFailed)??)
             }
-            _ if from == FORMER_MEMBER => Err("a former member gets only headers".to_owned()),
+            _ if from == FORMER_MEMBER => Err(RequestError::FormerMember.into()),
             Request::BlocksFrom(height) => {
                 let store = self.store.clone();
                 let founders = self.history.epoch().set.founders();
                 let read = move || blocks_from(store.as_ref(), height, founders, READ_WITHIN);
-                tokio::task::spawn_blocking(read)
-                    .await
-                    .map_err(|_| "reading blocks failed".to_owned())?
+                let read = tokio::task::spawn_blocking(read).await;
+                Ok(read.map_err(|_| RequestError::BlocksTaskFailed)??)
             }
             Request::Body(block) => {
-                let body = self.bodies.get(&block).ok_or("that body is not here")?;
+                let body = self.bodies.get(&block).ok_or(RequestError::NoBody)?;
                 Ok(encode_body(&body))
             }
-            Request::QuorumHeight => quorum_height::answer(&self.status.borrow()),
+            Request::QuorumHeight => Ok(quorum_height::answer(&self.status.borrow())?),
             Request::Report => Ok(self.reports.own(&self.status.borrow()).encode().into()),
             Request::Consent(protocol) => {
                 let sign = Arc::clone(&self.sign_consent);
                 let consent = tokio::task::spawn_blocking(move || sign(protocol)).await;
-                let consent = consent.map_err(|_| "signing failed".to_owned())??;
-                serde_json::to_vec(&consent).map(Bytes::from).map_err(|error| error.to_string())
+                let consent = consent.map_err(|_| RequestError::ConsentTaskFailed)??;
+                Ok(serde_json::to_vec(&consent)?.into())
             }
             Request::OwnSignature => {
                 let verifier = self.verifier.clone();
@@ -265,9 +265,9 @@ impl Service for Blocks {
                     identity::answer(verifier.newest_signatures(), from, store.as_ref(), &history)
                 })
                 .await
-                .map_err(|_| "reading blocks failed".to_owned())
+                .map_err(|_| RequestError::BlocksTaskFailed.into())
             }
-            Request::Snapshot(request) => self.snapshots.answer(request).await,
+            Request::Snapshot(request) => Ok(self.snapshots.answer(request).await?),
         }
     }
 }
@@ -277,7 +277,7 @@ fn blocks_from(
     from: Height,
     founders: usize,
     within: Duration,
-) -> Result<Bytes, String> {
+) -> Result<Bytes, RequestError> {
     let mut writer = Writer::default();
     let watch = Stopwatch::start();
     let mut height = from;
@@ -287,7 +287,7 @@ fn blocks_from(
             Ok(None) => break,
             // The blocks before a damaged one are a valid response.
             Err(_) if !writer.is_empty() => break,
-            Err(error) => return Err(error.to_string()),
+            Err(error) => return Err(error.into()),
         };
         let bytes = block.encode(founders);
         if !writer.is_empty() && writer.len() + bytes.len() > ANSWER_BYTES {
@@ -296,11 +296,7 @@ fn blocks_from(
         writer.bytes(&bytes);
         height = height.next();
     }
-    if writer.is_empty() {
-        Err(format!("there is no block {from} here"))
-    } else {
-        Ok(writer.finish().into())
-    }
+    if writer.is_empty() { Err(RequestError::NoBlock(from)) } else { Ok(writer.finish().into()) }
 }
 
 /// The blocks in the response to [`Request::BlocksFrom`].

@@ -23,7 +23,7 @@ use cairn_ledger::{
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::sync::{Mutex, watch};
 
-use super::{ChainStatus, peers::Request};
+use super::{ChainStatus, peers::Request, request_error::RequestError};
 use cairn_base::clock::Stopwatch;
 use cairn_mesh::{Channel, Mesh, Peer};
 
@@ -136,8 +136,8 @@ impl ChainStatus {
 }
 
 /// The response of a validator.
-pub(super) fn answer(status: &ChainStatus) -> Result<Bytes, String> {
-    let height = status.highest_vote().ok_or("this validator does not vote")?;
+pub(super) fn answer(status: &ChainStatus) -> Result<Bytes, RequestError> {
+    let height = status.highest_vote().ok_or(RequestError::NotVoting)?;
     let mut writer = Writer::default();
     writer.u64(height.0);
     Ok(writer.finish().into())

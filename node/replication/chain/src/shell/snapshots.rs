@@ -13,6 +13,8 @@ use tokio::sync::Semaphore;
 
 use cairn_history::History;
 
+use super::request_error::RequestError;
+
 /// The number of answers that are computed at the same time, so that votes get a core, too.
 const ANSWERS_AT_ONCE: usize = 2;
 
@@ -151,7 +153,7 @@ impl SnapshotServer {
         Self { store, history, permits: Arc::new(Semaphore::new(ANSWERS_AT_ONCE)) }
     }
 
-    pub(super) async fn answer(&self, request: SnapshotRequest) -> Result<Bytes, String> {
+    pub(super) async fn answer(&self, request: SnapshotRequest) -> Result<Bytes, RequestError> {
         // The catch-up of a peer waits for an offer, which takes no time.
         let permit = match request {
             SnapshotRequest::Offer | SnapshotRequest::Stored(_) => None,
@@ -163,8 +165,8 @@ impl SnapshotServer {
             let _permit = permit;
             answer(&*store, &history, request)
         });
-        let answer = answer.await.map_err(|_| "reading the store failed".to_owned())?;
-        answer.map(Bytes::from).map_err(|error| error.to_string())
+        let answer = answer.await.map_err(|_| RequestError::SnapshotTaskFailed)?;
+        Ok(answer?.into())
     }
 }
 

@@ -102,6 +102,26 @@ pub struct Origin {
     pub previous: Option<BatchId>,
 }
 
+/// Why a validator declines a batch.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum BatchError {
+    /// The bytes do not decode.
+    #[error("malformed")]
+    Malformed,
+    /// No validator has the index of its origin.
+    #[error("the signer is not a validator")]
+    UnknownSigner,
+    /// The origin's member key has not signed the delegation for this chain.
+    #[error("the batch's delegation does not hold")]
+    Delegation,
+    /// The signature is not that of the origin's member key, or of its delegate.
+    #[error("the batch's signature does not hold")]
+    Signature,
+    /// Its load exceeds [`Limits::batch`].
+    #[error("the batch is too large")]
+    TooLarge,
+}
+
 /// A batch with a valid signature of its origin's member key, or of a delegate of it. Its transactions may
 /// be anything.
 pub struct SignedBatch {
@@ -164,25 +184,23 @@ impl SignedBatch {
     }
 
     /// Reads a batch of one of these validators, and verifies its signature.
-    ///
-    /// # Errors
-    /// With the reason, for the log.
-    pub fn verify(bytes: Bytes, set: &ValidatorSet) -> Result<Self, &'static str> {
-        let (content, signature) = bytes.split_last_chunk::<64>().ok_or("malformed")?;
-        let (origin, transactions, delegation) = read(content).map_err(|_| "malformed")?;
+    pub fn verify(bytes: Bytes, set: &ValidatorSet) -> Result<Self, BatchError> {
+        let (content, signature) = bytes.split_last_chunk::<64>().ok_or(BatchError::Malformed)?;
+        let (origin, transactions, delegation) =
+            read(content).map_err(|_| BatchError::Malformed)?;
         let signer = set.validators().get(usize::from(origin.validator));
-        let member_key = signer.ok_or("the signer is not a validator")?.member_key;
+        let member_key = signer.ok_or(BatchError::UnknownSigner)?.member_key;
         // The expiry is for connections: all validators must judge a batch alike, whatever their clocks say.
         if delegation.is_some_and(|it| it.member_key != member_key || !it.holds(set.chain())) {
-            return Err("the batch's delegation does not hold");
+            return Err(BatchError::Delegation);
         }
         let key = delegation.map_or(member_key, |it| it.delegate);
         let id = id_of(set.chain(), content);
         if !signature::holds(&Claim { key, message: &id.reference(), signature: *signature }) {
-            return Err("the batch's signature does not hold");
+            return Err(BatchError::Signature);
         }
         let batch = Self::new(id, origin, transactions, bytes);
-        if batch.load > Limits::of(set).batch { Err("the batch is too large") } else { Ok(batch) }
+        if batch.load > Limits::of(set).batch { Err(BatchError::TooLarge) } else { Ok(batch) }
     }
 
     /// Its hash.

@@ -92,7 +92,7 @@ fn a_batch_counts_only_as_its_origin_has_signed_it() {
     assert!(SignedBatch::verify(batch.bytes().clone(), other.genesis.set()).is_err());
     let large = validator.sign(*batch.origin(), vec![[0; 65_000].into(); 17]);
     let refusal = SignedBatch::verify(large.bytes().clone(), set).err();
-    assert_eq!(refusal, Some("the batch is too large"));
+    assert_eq!(refusal, Some(BatchError::TooLarge));
 }
 
 #[test]

@@ -11,7 +11,10 @@
 //! committed position than its leader. Raft excludes this, and openraft stops when it happens. All
 //! entries up to there are in blocks, so [`follow`] and [`install`] treat them as equal.
 
-use openraft::raft::{AppendEntriesRequest, AppendEntriesResponse};
+use openraft::{
+    error::RaftError,
+    raft::{AppendEntriesRequest, AppendEntriesResponse},
+};
 
 use super::{
     Member,
@@ -21,11 +24,8 @@ use super::{
 /// An id that no member has. A member uses it as the sender of the pointer to itself.
 const NO_MEMBER: u64 = 0;
 
-/// The error of a request that was not handled because openraft has stopped.
-type Ended = String;
-
 /// Lets the leader of `term` start its log again after the last block. It does not lead after that.
-pub(super) async fn begin(member: &Member, term: u64) -> Result<(), Ended> {
+pub(super) async fn begin(member: &Member, term: u64) -> Result<(), RaftError<u64>> {
     let last = log_id(term + 1, NO_MEMBER, member.machine.in_blocks());
     tracing::warn!(
         target: "cairn_node::order::raft", entry = last.index,
@@ -39,16 +39,12 @@ pub(super) async fn begin(member: &Member, term: u64) -> Result<(), Ended> {
     let pointer = Snapshot { meta, snapshot: Box::new(Pointer) };
     let vote = Vote::new_committed(term + 1, NO_MEMBER);
     member.machine.begins_after(Some(last));
-    let answer = member.raft.install_full_snapshot(vote, pointer).await.map_err(ended)?;
+    let answer = member.raft.install_full_snapshot(vote, pointer).await?;
     if answer.vote != vote {
         // Another member was elected in the meantime.
         member.machine.begins_after(None);
     }
     Ok(())
-}
-
-fn ended(error: impl std::fmt::Display) -> Ended {
-    error.to_string()
 }
 
 /// The member's last applied entry, if the leader has a different entry at its position, or a newer
@@ -63,14 +59,14 @@ fn replaced(member: &Member, ids: impl Iterator<Item = LogId>) -> Option<LogId> 
 pub(super) async fn follow(
     member: &Member,
     mut request: AppendEntriesRequest<Types>,
-) -> Result<AppendEntriesResponse<u64>, Ended> {
+) -> Result<AppendEntriesResponse<u64>, RaftError<u64>> {
     let ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
     if let Some(applied) = replaced(member, ids) {
         request.entries.retain(|entry| entry.log_id.index > applied.index);
         request.prev_log_id = Some(applied);
         request.leader_commit = request.leader_commit.filter(|id| id.index > applied.index);
     }
-    member.raft.append_entries(request).await.map_err(ended)
+    member.raft.append_entries(request).await
 }
 
 /// Handles a leader's pointer. Returns the member's vote.
@@ -78,7 +74,7 @@ pub(super) async fn install(
     member: &Member,
     vote: Vote,
     mut snapshot: Snapshot,
-) -> Result<Vote, Ended> {
+) -> Result<Vote, RaftError<u64>> {
     if let (Some(last), Some(applied)) =
         (&mut snapshot.meta.last_log_id, member.machine.applied_id())
         && last.index > applied.index
@@ -91,7 +87,7 @@ pub(super) async fn install(
     let last = snapshot.meta.last_log_id;
     if replaced(member, last.into_iter()).is_none() {
         member.machine.begins_after(last);
-        let answer = member.raft.install_full_snapshot(vote, snapshot).await.map_err(ended)?;
+        let answer = member.raft.install_full_snapshot(vote, snapshot).await?;
         if answer.vote != vote {
             member.machine.begins_after(None);
         }
@@ -99,7 +95,7 @@ pub(super) async fn install(
     }
     let request =
         AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
-    match member.raft.append_entries(request).await.map_err(ended)? {
+    match member.raft.append_entries(request).await? {
         AppendEntriesResponse::HigherVote(newer) => Ok(newer),
         _ => Ok(vote),
     }

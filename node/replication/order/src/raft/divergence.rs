@@ -13,6 +13,7 @@ use super::{
     Member,
     types::{LogId, Vote},
 };
+use crate::request_error::RequestError;
 
 /// A log that began empty is kept at least this long, so that a liar rarely has it opened again.
 const KEPT_AT_LEAST: Duration = Duration::from_secs(600);
@@ -50,7 +51,7 @@ pub(super) fn check(
     member: &Member,
     leader: &Vote,
     mut ids: impl Iterator<Item = LogId>,
-) -> Result<(), String> {
+) -> Result<(), RequestError> {
     let (Some(divergence), Some(applied)) = (&member.divergence, member.machine.applied_id())
     else {
         return Ok(());
@@ -59,7 +60,7 @@ pub(super) fn check(
     let is_current = leader.leader_id >= member.raft.server_metrics().borrow().vote.leader_id;
     if is_current && ids.any(|id| contradicts(id, applied, member.log.id_at(id.index))) {
         divergence.set_found();
-        return Err("this member has another log".to_owned());
+        return Err(RequestError::Diverged);
     }
     Ok(())
 }

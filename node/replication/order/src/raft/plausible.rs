@@ -9,6 +9,7 @@ use super::{
     node_of,
     types::{NUMBER_MAX, SnapshotMeta, Types, Vote},
 };
+use crate::request_error::RequestError;
 
 /// A snapshot may end so many entries after a member's log and blocks. No log could continue one that ends near
 /// the greatest index.
@@ -18,7 +19,7 @@ const INDEX_JUMP_MAX: u64 = 1 << 36;
 pub(super) fn append(
     request: &mut AppendEntriesRequest<Types>,
     validators: u16,
-) -> Result<(), String> {
+) -> Result<(), RequestError> {
     for entry in &request.entries {
         if let EntryPayload::Membership(membership) = &entry.payload {
             members(membership, validators)?;
@@ -29,7 +30,7 @@ pub(super) fn append(
     let last = ids.next_back();
     let commit = request.leader_commit.min(last);
     if !is_sorted || commit.map(|id| id.index) > last.map(|id| id.index) {
-        return Err("a later entry has an earlier term".to_owned());
+        return Err(RequestError::UnsortedEntries);
     }
     request.leader_commit = commit;
     Ok(())
@@ -42,24 +43,24 @@ pub(super) fn snapshot(
     leader: &Vote,
     known: u64,
     validators: u16,
-) -> Result<(), String> {
+) -> Result<(), RequestError> {
     let is_impossible = meta.last_log_id.is_some_and(|id| {
         id.leader_id > leader.leader_id
             || id.leader_id.node_id > NUMBER_MAX
             || id.index > known.saturating_add(INDEX_JUMP_MAX).min(NUMBER_MAX)
     });
     if is_impossible {
-        return Err("the snapshot ends at an impossible entry".to_owned());
+        return Err(RequestError::ImpossibleSnapshot);
     }
     members(meta.last_membership.membership(), validators)
 }
 
 /// Other validators get another log, so the members of one never change.
-fn members(membership: &Membership<u64, EmptyNode>, validators: u16) -> Result<(), String> {
+fn members(membership: &Membership<u64, EmptyNode>, validators: u16) -> Result<(), RequestError> {
     let all: BTreeSet<u64> = (0..validators).map(node_of).collect();
     if membership.nodes().map(|(id, _)| id).eq(&all) && *membership.get_joint_config() == [all] {
         Ok(())
     } else {
-        Err("the members of the log are not the validators".to_owned())
+        Err(RequestError::OtherMembers)
     }
 }

@@ -25,8 +25,11 @@ use std::{
 
 use bytes::Bytes;
 use cairn_ledger::{encoding::Writer, ids::ChainId};
-use cairn_mesh::{Peer, Service};
-use openraft::raft::{VoteRequest, VoteResponse};
+use cairn_mesh::{Decline, Peer, Service};
+use openraft::{
+    error::RaftError,
+    raft::{VoteRequest, VoteResponse},
+};
 
 use super::{
     Member, after_blocks, divergence,
@@ -37,7 +40,7 @@ use super::{
     succession::{self, LeaderContact},
     types::{LogId, Vote, write_vote},
 };
-use crate::forward::Forwarded;
+use crate::{forward::Forwarded, request_error::RequestError};
 
 /// Elections cannot increase the term by this much.
 pub(super) const TERM_JUMP_MAX: u64 = 1 << 32;
@@ -56,9 +59,9 @@ pub(crate) struct Receiver {
 
 /// Rejects requests in the name of another member, and those with a term that is too high. After
 /// accepting such a term, no further election would be possible.
-fn vouch(from: Peer, vote: &Vote, current: u64) -> Result<(), String> {
+fn vouch(from: Peer, vote: &Vote, current: u64) -> Result<(), RequestError> {
     if vote.leader_id.node_id != node_of(from) {
-        return Err(format!("validator {from} sent a request in the name of another one"));
+        return Err(RequestError::Impersonation(from));
     }
     if vote.leader_id.term > current.saturating_add(TERM_JUMP_MAX) {
         tracing::error!(
@@ -67,29 +70,25 @@ fn vouch(from: Peer, vote: &Vote, current: u64) -> Result<(), String> {
             current,
             "a term that is too high was rejected"
         );
-        return Err("the term is too high".to_owned());
+        return Err(RequestError::TermTooHigh);
     }
     Ok(())
 }
 
-fn may_follow(member: &Member, leader: Peer) -> Result<(), String> {
-    if member.participation.may_follow(leader) {
-        Ok(())
-    } else {
-        Err("this member has started, and first asks what others know of its log".to_owned())
-    }
+fn may_follow(member: &Member, leader: Peer) -> Result<(), RequestError> {
+    if member.participation.may_follow(leader) { Ok(()) } else { Err(RequestError::Recovering) }
 }
 
 async fn vote(
     member: &Member,
     from: Peer,
     request: VoteRequest<u64>,
-) -> Result<VoteResponse<u64>, String> {
+) -> Result<VoteResponse<u64>, RaftError<u64>> {
     if !member.participation.permits(request.last_log_id) {
         let vote = member.raft.server_metrics().borrow().vote;
         return Ok(VoteResponse::new(vote, member.log.last(), false));
     }
-    let answer = member.raft.vote(request).await.map_err(|error| error.to_string())?;
+    let answer = member.raft.vote(request).await?;
     if answer.vote_granted {
         member.leader_contact.record(from);
     }
@@ -117,12 +116,11 @@ impl Service for Receiver {
         }
     }
 
-    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
-        let text = |error: &dyn std::fmt::Display| error.to_string();
-        let request = Request::decode(&self.chain, &request).map_err(|error| text(&error))?;
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
+        let request = Request::decode(&self.chain, &request)?;
         // Guests of the mesh have greater indexes than the members of the log.
         if from >= self.validators {
-            return Err("not a raft member".to_owned());
+            return Err(RequestError::NotMember.into());
         }
         let Some(member) = self.member.get() else {
             return match request {
@@ -131,9 +129,9 @@ impl Service for Receiver {
                 Request::Recover => Ok(restart::encode(&Answer::default()).into()),
                 Request::Append(request) if request.vote.leader_id.node_id == node_of(from) => {
                     self.leader_contact.record(from);
-                    Err("not a raft member".to_owned())
+                    Err(RequestError::NotMember.into())
                 }
-                _ => Err("not a raft member".to_owned()),
+                _ => Err(RequestError::NotMember.into()),
             };
         };
         let raft = &member.raft;
@@ -145,7 +143,7 @@ impl Service for Receiver {
             | Request::WouldVote(_)
                 if member.supervisor.is_deposed(from) =>
             {
-                Err("a deposed validator may not lead".to_owned())
+                Err(RequestError::Deposed.into())
             }
             Request::Append(mut request) => {
                 vouch(from, &request.vote, current)?;

@@ -20,7 +20,7 @@ use super::{
     *,
 };
 use crate::{contract::TIMEOUT, faults::Fault, forward::PAUSE};
-use cairn_mesh::AskError;
+use cairn_mesh::{AskError, Decline};
 
 mod deposing;
 mod independent;
@@ -79,7 +79,7 @@ impl Transport for Line {
             return Err(AskError::Silent(to));
         }
         if self.router.declining.lock().contains(&to) {
-            return Err(AskError::Declined { peer: to, reason: "no service".to_owned() });
+            return Err(AskError::Declined { peer: to, reason: Decline::new("no service") });
         }
         let cut = |router: &Router| {
             let cut = router.cut.lock();

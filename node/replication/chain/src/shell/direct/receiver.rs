@@ -6,13 +6,13 @@ use bytes::Bytes;
 use cairn_consensus::direct::SignedBatch;
 use cairn_ledger::validator_set::ValidatorSet;
 use cairn_mesh::{
-    Peer, Service,
+    Decline, Peer, Service,
     packing::{self, Payload},
 };
 use tokio::sync::Semaphore;
 
 use super::DirectEvent;
-use crate::shell::Inbox;
+use crate::shell::{Inbox, request_error::RequestError};
 
 /// The load of one peer's batches that may wait for the chain's thread. Further ones are acknowledged
 /// later, which slows their sender.
@@ -36,12 +36,12 @@ impl BatchReceiver {
 impl Service for BatchReceiver {
     fn notify(&self, _from: Peer, _message: Bytes) {}
 
-    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, String> {
+    async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
         self.answer_payload(from, request.into()).await
     }
 
-    async fn answer_payload(&self, from: Peer, request: Payload) -> Result<Bytes, String> {
-        let room = self.room.get(usize::from(from)).ok_or("only validators send batches")?;
+    async fn answer_payload(&self, from: Peer, request: Payload) -> Result<Bytes, Decline> {
+        let room = self.room.get(usize::from(from)).ok_or(RequestError::BatchOfGuest)?;
         let batch = SignedBatch::verify(request.plain, &self.set)?;
         let packed = request.packed.or_else(|| packing::pack(batch.bytes()));
         let batch = batch.with_packed(packed);

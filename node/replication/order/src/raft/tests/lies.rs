@@ -49,7 +49,7 @@ async fn impossible_requests_are_declined() {
         (Request::Snapshot(sound.vote, snapshot), "the members of the log are not the validators"),
         (Request::Snapshot(sound.vote, last), "the snapshot ends at an impossible entry"),
     ] {
-        assert_eq!(service.answer(LIAR, request.encode(&CHAIN)).await, Err(why.to_owned()));
+        assert_eq!(service.answer(LIAR, request.encode(&CHAIN)).await, Err(Decline::new(why)));
     }
     cluster.works(&[0, 1, 2], 2).await;
     cluster.stop().await;
