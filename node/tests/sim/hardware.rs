@@ -3,7 +3,6 @@
 
 use std::{
     io,
-    ops::RangeInclusive,
     sync::{
         Arc,
         atomic::{AtomicU64, Ordering::Relaxed},
@@ -22,7 +21,8 @@ use cairn_ledger::{
     state::{Changes, StateHash},
 };
 use cairn_store::{
-    Located, Maintenance, Spent, Store, StoreError, StoreReader, StoreWriter, Stretch,
+    AssetRange, Located, Maintenance, OwnedOutput, OwnerRange, Spent, Store, StoreError,
+    StoreReader, StoreWriter, TipAndState, forward,
 };
 use cairn_testing::Random;
 use parking_lot::Mutex;
@@ -128,31 +128,22 @@ pub(crate) struct PoweredStore {
 }
 
 impl StoreReader for PoweredStore {
-    fn tip(&self) -> (Tip, StateHash) {
-        self.store.tip()
+    forward! {
+        self => self.store;
+        fn tip() -> Tip;
+        fn tip_and_state() -> TipAndState;
+        fn tips() -> watch::Receiver<Height>;
+        fn block_tree() -> Arc<cairn_store::BlockTree>;
+        fn view(reads: &Reads) -> Result<View, StoreError>;
+        fn block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
+        fn locate(id: &TransactionId) -> Result<Option<Located>, StoreError>;
     }
 
-    fn block_tree(&self) -> Arc<cairn_store::BlockTree> {
-        self.store.block_tree()
-    }
-
-    fn tips(&self) -> watch::Receiver<Height> {
-        self.store.tips()
-    }
-
-    fn view(&self, reads: &Reads) -> Result<View, StoreError> {
-        self.store.view(reads)
-    }
-
-    fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.store.block(height)
-    }
-
-    fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
-        self.store.locate(id)
-    }
-
-    fn transactions_along(&self, _: &TransactionId, _: &Stretch) -> Result<Vec<Place>, StoreError> {
+    fn transactions_along(
+        &self,
+        _: &TransactionId,
+        _: &AssetRange,
+    ) -> Result<Vec<Place>, StoreError> {
         unreachable!("the executor reads no index of assets")
     }
 
@@ -179,10 +170,8 @@ impl StoreReader for PoweredStore {
     fn outputs_between(
         &self,
         _: &PublicKey,
-        _: RangeInclusive<Height>,
-        _: bool,
-        _: usize,
-    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
+        _: &OwnerRange,
+    ) -> Result<Vec<OwnedOutput>, StoreError> {
         unreachable!("the executor reads no index of owners")
     }
 }

@@ -338,7 +338,7 @@ impl Node {
         if history.rules().commits_to_past() {
             cairn_store::add_past(&**store).unwrap();
         }
-        let tip = store.tip().0;
+        let tip = store.tip();
         let me = self.index();
         let power = Arc::new(Mutex::new(Power::new(scene.network.random.number(), tip.height)));
         let disk = Box::new(PoweredDisk { disk: self.disk.clone(), power: Arc::clone(&power) });
@@ -533,7 +533,7 @@ impl Node {
 
     /// Checks that a new process finds exactly the committed blocks.
     fn found(&mut self, store: &dyn Store, scene: &mut Scene<'_>) -> Tip {
-        let tip = store.tip().0;
+        let tip = store.tip();
         assert_eq!(tip.height, self.stored, "validator {} finds another tip", self.me);
         if self.seen < tip.height {
             let block = store.block(tip.height).unwrap().expect("the tip's block is there");

@@ -526,7 +526,7 @@ async fn recorded_refusals_are_returned_with_their_reason() {
     assert_eq!(proven.transaction_id, Some(second.id.0));
     let reply = world.get(&format!("/api/v1/transactions/{}", second.id)).await;
     assert_eq!(reply.text, NO_SUCH, "v1 knows committed ones only");
-    assert_eq!(world.store.tip().0.height, Height(2));
+    assert_eq!(world.store.tip().height, Height(2));
 }
 
 #[tokio::test]

@@ -17,7 +17,7 @@ use cairn_ledger::{
     register::Series,
     terms::Subject,
 };
-use cairn_query::Stretch;
+use cairn_query::AssetRange;
 use cairn_search::{Label, Rows, Selection};
 use maud::{Markup, html};
 
@@ -248,9 +248,9 @@ fn history(
     after: Option<Place>,
     total: u128,
 ) -> Result<Markup, ApiError> {
-    let stretch = Stretch { to: reader.height, newest_first: true, after, most: ROWS + 1 };
+    let range = AssetRange { to: reader.height, newest_first: true, after, most: ROWS + 1 };
     let (steps, next) =
-        assets::transactions_along(reader.query(), id, &stretch)?.ok_or(ApiError::NotFound)?;
+        assets::transactions_along(reader.query(), id, &range)?.ok_or(ApiError::NotFound)?;
     Ok(html! {
         h2 { "Provenance" }
         p.muted { "The newest event is first. A line follows shares to the event that spent them, in the colour of their "

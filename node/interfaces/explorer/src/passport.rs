@@ -19,7 +19,7 @@ use cairn_ledger::{
     register::Series,
     terms::Subject,
 };
-use cairn_query::Stretch;
+use cairn_query::AssetRange;
 use maud::{Markup, html};
 
 use crate::{acts, classes, effect::Effect, layout, reader::Reader, register};
@@ -213,7 +213,7 @@ fn end_of_validity(expires_ms: u64) -> Markup {
 }
 
 fn last_place(reader: &Reader, id: &TransactionId) -> Result<Option<Place>, ApiError> {
-    let last = Stretch { to: reader.height, newest_first: true, after: None, most: 1 };
+    let last = AssetRange { to: reader.height, newest_first: true, after: None, most: 1 };
     Ok(reader.query().transactions_along(id, &last)?.pop())
 }
 

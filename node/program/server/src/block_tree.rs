@@ -134,7 +134,7 @@ async fn repair_from_backup(node: &Node) {
 /// Whether the tree has all stored blocks. It blocks.
 pub(crate) fn is_whole(store: &dyn Store) -> bool {
     let tree = store.block_tree();
-    let height = store.tip().0.height;
+    let height = store.tip().height;
     tree.follow(store).is_ok() && tree.frontier(height).is_ok()
 }
 
@@ -152,7 +152,7 @@ pub(crate) async fn complete(
     if tree.size()? >= height.0 {
         return Ok(());
     }
-    let own = store.tip().1.blocks().map(|it| (it.size(), it.root()));
+    let own = store.tip_and_state().state.blocks().map(|it| (it.size(), it.root()));
     let (size, root) = match own.filter(|(size, _)| *size >= height.0) {
         Some(own) => own,
         None => (height.0, agreed_root(source, set, height).await?),

@@ -197,7 +197,7 @@ impl EpochOpener {
         self.joiner().add_past(&history).await?;
         let peers = Peers::of(config, &node.genesis, &history, &node.member_key)?;
         let me = peers.me;
-        let tip = store.tip().0;
+        let tip = store.tip();
         node.metrics.height.set(value_of(tip.height.0));
         let signing = match signing {
             Some(signing) => signing,
@@ -345,7 +345,7 @@ impl EpochOpener {
         let history = Arc::new(history.map_err(store_failure)?);
         let names: Vec<_> =
             history.epoch().set.validators().iter().map(|it| it.name.as_str()).collect();
-        let Height(from) = self.node.store.tip().0.height.next();
+        let Height(from) = self.node.store.tip().height.next();
         tracing::info!(target: LOG_TARGET, from, protocol = history.protocol(), validators = names.join(", "), "the federation has changed");
         self.begin(history, None).await
     }

@@ -137,7 +137,7 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     }
     let store = &opened.store;
     let irreparable = scrub_store(config, &opened, &found.store)?;
-    let height = store.tip().0.height;
+    let height = store.tip().height;
     let damaged = store.damaged();
     if config.search_off.is_none() && store.pruned_to().0 == 0 {
         let directory = config.data.join("search");

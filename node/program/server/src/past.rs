@@ -9,7 +9,7 @@ use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::{fetch::BlockSource, repair::Repair};
 use cairn_history::History;
 use cairn_pruning::Pruner;
-use cairn_store::{Store, StoreError};
+use cairn_store::{Store, StoreError, TipAndState};
 use tokio::{task::block_in_place, time::sleep};
 
 use crate::{LOG_TARGET, block_tree, epoch::Node, store_failure};
@@ -40,7 +40,7 @@ impl<'a> Past<'a> {
     /// Adds the past if the next block needs it. Returns what the node has to wait for, if anything.
     pub(crate) fn try_add(&self) -> Result<Option<String>, Failure> {
         let store = self.store;
-        let (tip, state) = self.store.tip();
+        let TipAndState { tip, state } = self.store.tip_and_state();
         if !self.history.rules().commits_to_past() || state.blocks().is_some() {
             return Ok(None);
         }
@@ -86,7 +86,7 @@ impl<'a> Past<'a> {
             report(why);
             sleep(RETRY_AFTER).await;
             let set = &self.history.epoch().set;
-            let height = self.store.tip().0.height;
+            let height = self.store.tip().height;
             // The next attempt finds out whether ids are still missing.
             let _ = block_tree::complete(self.store, source, set, height).await;
         }

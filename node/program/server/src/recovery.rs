@@ -183,7 +183,7 @@ impl ChainRecovery {
     /// What a document has to take into account of this validator.
     fn report(&self, without: &[String]) -> Result<Report, String> {
         let epoch = self.epoch()?;
-        let (tip, _) = self.store.tip();
+        let tip = self.store.tip();
         let promised = self.promise.read(tip.height.next())?;
         let mut precommitted = epoch.chain.precommitted().map_err(|error| error.to_string())?;
         precommitted.extend(&promised.precommitted);

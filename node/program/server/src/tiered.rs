@@ -109,7 +109,7 @@ pub(crate) fn open_for_command(
 /// Which of its dropped blocks a node that does not run could not read, and why.
 pub(crate) fn unreadable_because(config: &Config, store: &dyn Store) -> Option<String> {
     let dropped_to = Some(store.pruned_to()).filter(|it| *it > Height(0))?;
-    unreadable_in(config.history_backup()?, store.tip().0.chain, dropped_to)
+    unreadable_in(config.history_backup()?, store.tip().chain, dropped_to)
 }
 
 /// The repair of a running node's tree of blocks, if the node may read a backup.

@@ -23,7 +23,7 @@ use cairn_ledger::{
     ids::{BlockId, Height, Position, TransactionId},
     limits::{BLOCK_BYTES_MAX, BLOCK_STEPS_MAX, BLOCK_TRANSACTIONS_MAX},
     recovery::is_recovery,
-    state::{Changes, StateHash},
+    state::Changes,
     transaction::Admitted,
     vote::Certificate,
     work::Meter,
@@ -38,7 +38,7 @@ mod synced;
 use cairn_consensus::{ValidatorIndex, machine::Verdict};
 use cairn_order::Ordered;
 use cairn_store::{
-    Store, StoreError,
+    BlockWithChanges, Store, StoreError, TipAndState,
     pool::{self, AllCores, Job},
 };
 
@@ -281,7 +281,7 @@ impl Executor {
 
     /// Adds the next entries of the log. Entries that are already here or in a block are ignored.
     pub fn take(&mut self, entries: impl IntoIterator<Item = Prepared>) {
-        let tip = self.store.tip().0.order;
+        let tip = self.store.tip().order;
         for entry in entries {
             if entry.position > self.end().max(tip) {
                 self.log.push_back(entry);
@@ -291,7 +291,7 @@ impl Executor {
 
     /// The position up to which the log was taken.
     pub fn end(&self) -> Position {
-        self.log.back().map_or_else(|| self.store.tip().0.order, Prepared::position)
+        self.log.back().map_or_else(|| self.store.tip().order, Prepared::position)
     }
 
     /// The size of the transactions that are not in a block yet.
@@ -332,7 +332,7 @@ impl Executor {
             to = Some(entry.position);
         }
         let to = to.expect("limits let at least one entry fit in a block");
-        let tip = self.store.tip().0;
+        let tip = self.store.tip();
         let executed = self.execute(candidates, Subject::Own { now_ms })?;
         let link = executed.link.clone();
         let draft = HeaderDraft {
@@ -361,7 +361,7 @@ impl Executor {
         now_ms: u64,
         extension: [u8; 16],
     ) -> Result<Result<Header, Overrun>, StoreError> {
-        let tip = self.store.tip().0;
+        let tip = self.store.tip();
         let to = Position(tip.order.0.saturating_add(ordered));
         let meter = Meter::up_to(BLOCK_STEPS_MAX);
         let executed = match self.execute_within(candidates, Subject::Own { now_ms }, meter)? {
@@ -400,7 +400,7 @@ impl Executor {
 
     /// The header of the last block.
     pub fn last_header(&self) -> Result<Option<Header>, StoreError> {
-        self.store.header(self.store.tip().0.height)
+        self.store.header(self.store.tip().height)
     }
 
     /// Checks a proposed header, first with the transactions of the log, then with a body from a
@@ -410,7 +410,7 @@ impl Executor {
     /// the verdict is [`Verdict::Missing`], so that the body is requested from the proposer.
     pub fn examine(&mut self, header: &Header, now_ms: u64) -> Result<Verdict, StoreError> {
         let id = header.id();
-        let tip = self.store.tip().0;
+        let tip = self.store.tip();
         #[cfg(feature = "planted-bugs")]
         let tip = match self.plant {
             Some(ExecutorPlant::StateRootAfterVote) => Tip { state_root: header.state_root, ..tip },
@@ -522,7 +522,7 @@ impl Executor {
             Ok(decisions) => decisions,
             Err(overrun) => return Ok(Err(overrun)),
         };
-        let height = self.tip().0.height.next();
+        let height = self.tip().height.next();
         let (federation, link) = match subject {
             Subject::Given(header) if self.federation.is_kept_by(header) => {
                 (self.federation.clone(), None)
@@ -540,21 +540,29 @@ impl Executor {
         now_ms: u64,
         meter: Meter,
     ) -> Result<Result<Decisions, Overrun>, StoreError> {
-        let tip = self.tip().0;
+        let tip = self.tip();
         let read = |reads: &_| self.store.view(reads).map(|view| self.unstored.apply(view));
         execution::decide(read, &self.electorate, tip.next_time(now_ms), candidates, meter)
     }
 
-    /// The block on which the next one is executed, and the hash of the state after it.
-    fn tip(&self) -> (Tip, StateHash) {
-        self.unstored.tip.clone().unwrap_or_else(|| self.store.tip())
+    /// The block on which the next one is executed.
+    fn tip(&self) -> Tip {
+        match &self.unstored.last {
+            Some(last) => last.tip.clone(),
+            None => self.store.tip(),
+        }
+    }
+
+    /// That block, and the hash of the state after it.
+    fn tip_and_state(&self) -> TipAndState {
+        self.unstored.last.clone().unwrap_or_else(|| self.store.tip_and_state())
     }
 
     /// Starts the rest of the work on a valid block. It reads nothing more from the store, and changes nothing.
     fn accept(&self, executed: Executed) -> ValidBlock {
         let Executed { candidates, decisions, federation, link: _ } = executed;
         let transactions = Arc::clone(&candidates);
-        let (_, state) = self.tip();
+        let state = self.tip_and_state().state;
         let storable = Job::start(candidates.len(), move || Storable {
             body: transactions.iter().map(|one| Arc::clone(one.bytes())).collect(),
             ids: transactions.iter().map(id_of).collect(),
@@ -590,7 +598,7 @@ impl Executor {
         if let Some(ValidBlock { candidates, .. }) = self.executed(id) {
             return Ok(Some(candidates.iter().map(|one| Arc::clone(one.bytes())).collect()));
         }
-        let (tip, _) = self.store.tip();
+        let tip = self.store.tip();
         if tip.block != *id {
             return Ok(None);
         }
@@ -640,7 +648,7 @@ impl Executor {
         let mut all = Vec::with_capacity(run.len());
         self.stored.clear();
         for Decided { stored, changes, candidates } in run {
-            blocks.push((Arc::clone(&stored.block), changes));
+            blocks.push(BlockWithChanges { block: Arc::clone(&stored.block), changes });
             all.push(stored);
             self.stored.push_back(candidates);
         }
@@ -653,7 +661,7 @@ impl Executor {
         while self.log.front().is_some_and(|entry| entry.position <= tip.order) {
             self.log.pop_front();
         }
-        pool::free(blocks.iter().map(|(_, changes)| changes.created.len()).sum(), blocks);
+        pool::free(blocks.iter().map(|stored| stored.changes.created.len()).sum(), blocks);
         if self.is_changed(federation) {
             self.electorate = federation.electorate();
             self.federation = federation.clone();

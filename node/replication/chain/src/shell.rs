@@ -273,7 +273,7 @@ impl Parts {
         inbox: &Inbox,
         runtime: &Handle,
     ) -> Chain<ProcessHost> {
-        let tip = self.store.tip().0;
+        let tip = self.store.tip();
         let host = ProcessHost {
             set: self.set().clone(),
             mesh: self.mesh.clone(),

@@ -143,7 +143,7 @@ impl Cursor {
                 if self.goes_on() && !self.is_in_use() {
                     thread::park();
                 }
-            } else if height >= self.store.tip().0.height {
+            } else if height >= self.store.tip().height {
                 thread::park_timeout(POLL);
             } else if let Some(obstacle) = self.add(&table, height.next())? {
                 self.back_off(&obstacle);

@@ -60,7 +60,7 @@ impl Chain {
     }
 
     async fn now(&self, accounts: &Accounts) -> AccountsAt {
-        accounts.at(self.store.tip().0.height, TIMEOUT).await.unwrap()
+        accounts.at(self.store.tip().height, TIMEOUT).await.unwrap()
     }
 
     /// Commits a new asset for key 1.
@@ -168,7 +168,7 @@ fn only_transfers_of_simple_outputs_without_terms_are_not_parsed() {
     let owner = Arc::new(key(1));
     let commit = |draft: Draft| {
         let signed = chain.commit(draft.sign());
-        let block = chain.store.block_to_follow(chain.store.tip().0.height).unwrap();
+        let block = chain.store.block_to_follow(chain.store.tip().height).unwrap();
         (signed, source::outlines(&*chain.store, &block).unwrap()[0].is_plain)
     };
     let (made, create) = commit(Draft::create(&owner, Value::Null).to(&owner, 3));

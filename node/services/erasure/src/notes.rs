@@ -220,7 +220,7 @@ impl Files {
         // A node that has begun to read from its backup must know what the dropped blocks have.
         let reads_backup = store.dropped_to() > store.pruned_to();
         let fits = |it: &Notes| {
-            it.scanned <= store.tip().0.height
+            it.scanned <= store.tip().height
                 && it.last.is_some_and(is_stored)
                 && (it.is_whole || !reads_backup)
         };

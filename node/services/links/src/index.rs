@@ -100,7 +100,7 @@ impl Index {
         let is_of_store = height <= store.dropped_to() || store.header(height).ok()??.id() == id;
         // A node that has begun to read from its backup has the lost blocks again.
         let is_best = index.lost_to <= store.pruned_to();
-        (is_of_store && is_best && index.scanned <= store.tip().0.height).then_some(index)
+        (is_of_store && is_best && index.scanned <= store.tip().height).then_some(index)
     }
 
     pub(crate) fn write(data: &Path, text: &[u8]) -> Result<(), StoreError> {

@@ -178,7 +178,7 @@ impl Pruner {
             }
         };
         let pruned_to = self.store.pruned_to();
-        let next = self.store.tip().0.height.next();
+        let next = self.store.tip().height.next();
         let lacking = self.first_absent().unwrap_or(next);
         let is_cut_off = copies.dropped_by_all(lacking).is_some();
         let will_drop = self.retention.is_some() && lacking <= progress.droppable(&copies);
@@ -344,7 +344,7 @@ impl Pruner {
 
     /// The last block that is beyond a limit.
     fn wanted(&self, retention: &Retention) -> Result<Height, StoreError> {
-        let most = self.store.tip().0.height.0.saturating_sub(KEPT_BLOCKS);
+        let most = self.store.tip().height.0.saturating_sub(KEPT_BLOCKS);
         let by_size = retention.bytes.map_or(0, |bytes| self.store.prunable_for(bytes).0);
         let mut low = by_size.min(most).max(self.store.pruned_to().0);
         let mut high = most;

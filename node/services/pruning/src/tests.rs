@@ -78,7 +78,7 @@ fn a_backup_counts_only_with_verified_blocks_of_this_branch() {
         verified: 2,
         checked: 0,
         certified: 3,
-        block: store.tip().0.block,
+        block: store.tip().block,
     };
     assert_eq!(good.covers(&store, chain), Ok(Height(2)));
     for claim in [
@@ -243,7 +243,7 @@ fn a_node_without_the_ids_of_pruned_blocks_prunes_nothing_in_protocol_3() {
             store.block_tree().catch_up(&*store).unwrap();
         }
         store.prune(Height(2)).unwrap();
-        let (tip, _) = store.tip();
+        let tip = store.tip();
         let range =
             StoredRange { prunes: false, after: Height(0), last: tip.height, block: tip.block };
         let retention = Retention { age: Some(Duration::ZERO), ..Retention::default() };

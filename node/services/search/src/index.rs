@@ -257,7 +257,7 @@ impl Index {
             StoreError::Unreachable(match self.has_read() {
                 None => "its search index is being checked".to_owned(),
                 Some(height) => {
-                    let tip = self.store.tip().0.height;
+                    let tip = self.store.tip().height;
                     format!("its search index is being built, and has {height} of {tip} blocks")
                 }
             })

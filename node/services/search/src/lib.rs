@@ -328,7 +328,7 @@ impl Search {
     pub fn height(&self) -> Result<Height, StoreError> {
         match self.index()? {
             Some(index) => Ok(index.snapshot()?.height),
-            None => Ok(self.store.tip().0.height),
+            None => Ok(self.store.tip().height),
         }
     }
 
@@ -395,7 +395,7 @@ impl Search {
         if let Some(index) = self.index()? {
             return index.text(collection, words, most);
         }
-        let height = self.store.tip().0.height;
+        let height = self.store.tip().height;
         let found = naive::text(&*self.store, height, collection, words, most.saturating_add(1))?;
         Ok(At { height, found: Matches::first(most, found, true) })
     }
@@ -407,7 +407,7 @@ impl Search {
             let index = if selection.needs_index() { self.index()? } else { None };
             return select::page(&*self.store, index, selection);
         }
-        let height = self.store.tip().0.height;
+        let height = self.store.tip().height;
         let found = naive::select(&*self.store, height, selection)?;
         Ok(At { height, found })
     }

@@ -23,7 +23,7 @@ impl NewestBlocks {
         indexed: Height,
         to: Height,
     ) -> Result<Option<Self>, StoreError> {
-        if to.0.saturating_sub(indexed.0) > BLOCKS_MAX || to > store.tip().0.height {
+        if to.0.saturating_sub(indexed.0) > BLOCKS_MAX || to > store.tip().height {
             return Ok(None);
         }
         let mut blocks = Vec::new();

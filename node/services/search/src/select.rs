@@ -46,7 +46,7 @@ pub(super) fn page(
         .map(|page_token| Position::read(page_token, &order))
         .transpose()?;
     let snapshot = index.map(Index::snapshot).transpose()?;
-    let mut height = snapshot.as_ref().map_or_else(|| store.tip().0.height, |read| read.height);
+    let mut height = snapshot.as_ref().map_or_else(|| store.tip().height, |read| read.height);
     let mut unindexed = Vec::new();
     if let Some(index) = index
         && let Some(newest) = NewestBlocks::read(store, height, selection.as_of)?
@@ -416,7 +416,7 @@ impl<'s> Reading<'s> {
         state: Option<&OutputState>,
     ) -> Result<Option<TransactionId>, StoreError> {
         let Some(OutputState::Spent(spender)) = state else { return Ok(None) };
-        if self.store.tip().0.height <= self.as_of {
+        if self.store.tip().height <= self.as_of {
             return Ok(Some(*spender));
         }
         let located = self.store.locate(spender)?;

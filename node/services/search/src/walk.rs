@@ -9,7 +9,7 @@ use cairn_ledger::{
     rules::{OutputState, Reads},
 };
 use cairn_store::{
-    AssetRange, Located, Spent, StoreError, UnspentList, UnspentOutput, UnspentRange,
+    AssetRange, Located, OwnerRange, Spent, StoreError, UnspentList, UnspentOutput, UnspentRange,
 };
 
 use super::{
@@ -104,10 +104,11 @@ impl Reading<'_> {
         let mut rows = Vec::new();
         let mut seen = 0;
         loop {
-            let found = self.store.outputs_between(&owner, first..=last, descending, PART)?;
+            let range = OwnerRange { heights: first..=last, newest_first: descending, least: PART };
+            let found = self.store.outputs_between(&owner, &range)?;
             seen += found.len();
-            let end = found.last().filter(|_| found.len() >= PART).map(|(height, _)| *height);
-            let part = self.candidates(found.into_iter().map(|(_, output)| output).collect())?;
+            let end = found.last().filter(|_| found.len() >= PART).map(|output| output.height);
+            let part = self.candidates(found.into_iter().map(|output| output.at).collect())?;
             self.take(part, &mut rows)?;
             let Some(end) = end.filter(|_| rows.len() <= self.selection.most) else { break };
             if self

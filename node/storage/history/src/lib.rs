@@ -158,7 +158,7 @@ impl History {
     pub fn read(store: &dyn Store, genesis: &Genesis, data: &Path) -> Result<Self, StoreError> {
         let copies = Copies::of(data, genesis.validators().len());
         let founded = Self { copies: Some(copies.clone()), ..Self::founded(genesis) };
-        let last = store.tip().0.height;
+        let last = store.tip().height;
         if last == Height(0) {
             return Ok(founded);
         }
@@ -270,7 +270,7 @@ impl History {
     /// As [`History::read`].
     pub fn followed(&self, store: &dyn Store) -> Result<Self, StoreError> {
         let mut next = self.fork();
-        next.take(store, store.tip().0.height)?;
+        next.take(store, store.tip().height)?;
         Ok(next)
     }
 

@@ -97,7 +97,7 @@ impl History {
         let mut history = Self::founded(genesis);
         let mut parent = BlockId(genesis.chain().0);
         let mut lost = Vec::new();
-        for height in (1..=store.tip().0.height.0).map(Height) {
+        for height in (1..=store.tip().height.0).map(Height) {
             let is_pruned = height <= store.pruned_to();
             let block = if is_pruned {
                 Arc::new(cursor.block(height)?)

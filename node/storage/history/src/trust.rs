@@ -22,7 +22,7 @@ impl History {
     pub fn trusting(self, trust: Trust, store: &dyn Store) -> Result<Self, TrustFault> {
         let history = Self { trust: Some(Arc::new(trust)), ..self };
         let named = history.trust.iter().flat_map(|trust| trust.blocks());
-        for height in named.map(|block| block.height).chain([store.tip().0.height]) {
+        for height in named.map(|block| block.height).chain([store.tip().height]) {
             let copy =
                 |error| history.or_copy(height, Err(error)).map(|it| Some(it?.header.clone()));
             if let Ok(Some(header)) = store.header(height).or_else(copy) {
@@ -31,7 +31,7 @@ impl History {
         }
         let checkpoint = history.trust.as_ref().and_then(|trust| trust.checkpoint());
         let after = checkpoint.map(|it| it.block.height.next());
-        if let Some(height) = after.filter(|it| *it <= store.tip().0.height) {
+        if let Some(height) = after.filter(|it| *it <= store.tip().height) {
             history.with_ancestry(height, |it| it.check_before(height))?;
         }
         Ok(history)

@@ -11,7 +11,7 @@ use cairn_ledger::{
 };
 
 use super::{Query, missing_at};
-use cairn_store::{Located, StoreError, Stretch, UnspentList, UnspentPart, UnspentRange};
+use cairn_store::{AssetRange, Located, StoreError, UnspentList, UnspentPart, UnspentRange};
 
 impl Query {
     /// The header of a block.
@@ -79,9 +79,9 @@ impl Query {
     pub fn transactions_along(
         &self,
         asset: &TransactionId,
-        stretch: &Stretch,
+        range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
-        self.store.transactions_along(asset, stretch)
+        self.store.transactions_along(asset, range)
     }
 
     /// A part of a list of unspent outputs. It needs no block.

@@ -7,6 +7,7 @@ use cairn_ledger::{
     ids::{Hash, Height},
     receipt::digest_file,
 };
+use cairn_store::TipAndState;
 
 use super::{At, Query, StoreError};
 
@@ -14,7 +15,7 @@ impl Query {
     /// The certified digest of all blocks, for a trust file with a checkpoint at this height. `None` until a block of
     /// protocol 4 was executed here.
     pub fn digest(&self, checkpoint: Height) -> Result<At<Option<String>>, StoreError> {
-        let (tip, state) = self.store.tip();
+        let TipAndState { tip, state } = self.store.tip_and_state();
         let height = tip.height;
         let history = self.history();
         let Some(block) = self.whole_block(height)?.filter(|_| state.blocks().is_some()) else {

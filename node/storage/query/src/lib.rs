@@ -49,7 +49,8 @@ use cairn_history::History;
 use cairn_store::{Located, StoreReader};
 // Types of the store that callers of this module need.
 pub use cairn_store::{
-    OutputPlace, Spent, StoreError, Stretch, UnspentList, UnspentOutput, UnspentPart, UnspentRange,
+    AssetRange, OutputPlace, Spent, StoreError, UnspentList, UnspentOutput, UnspentPart,
+    UnspentRange,
 };
 
 /// Maximum number of results of a search. API v2 returns longer lists in pages.
@@ -167,7 +168,7 @@ impl Query {
 
     /// Height of the last stored block.
     pub fn height(&self) -> Height {
-        self.store.tip().0.height
+        self.store.tip().height
     }
 
     /// Height of the last stored block, and of the last block that changed the federation; 0 if that is not
@@ -298,8 +299,12 @@ impl Query {
         is_wanted: impl Fn(&Arc<[u8]>) -> bool,
         last: bool,
     ) -> Result<Transactions, StoreError> {
-        let all =
-            Stretch { to: self.height(), newest_first: last, after: None, most: self.list_max + 1 };
+        let all = AssetRange {
+            to: self.height(),
+            newest_first: last,
+            after: None,
+            most: self.list_max + 1,
+        };
         let places = self.store.transactions_along(asset, &all)?;
         let bodies = places.iter().map(|place| self.body_of(*place));
         let mut wanted = bodies.filter(|body| body.as_ref().map_or(true, &is_wanted));
@@ -459,7 +464,7 @@ impl Query {
 
     /// Height, id and time of the last stored block.
     pub fn tip(&self) -> Tip {
-        self.store.tip().0
+        self.store.tip()
     }
 
     /// The block at a height that an index returned.

@@ -2,10 +2,7 @@
 //!
 //! The files lose that data only some time after the commit, and someone may put an older file back.
 
-use std::{
-    ops::RangeInclusive,
-    sync::{Arc, OnceLock, Weak},
-};
+use std::sync::{Arc, OnceLock, Weak};
 
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
@@ -13,11 +10,10 @@ use cairn_ledger::{
     execution::Outcome,
     ids::{Height, OutputReference, PublicKey, TransactionId},
     rules::{OutputRow, Reads, View},
-    state::StateHash,
 };
 use cairn_store::{
-    AssetRange, BlockTree, Located, Rows, Spent, StoreError, StoreReader, UnspentList, UnspentPart,
-    UnspentRange,
+    AssetRange, BlockTree, Located, OwnedOutput, OwnerRange, Rows, Spent, StoreError, StoreReader,
+    TipAndState, UnspentList, UnspentPart, UnspentRange, forward,
 };
 use tokio::sync::watch;
 
@@ -46,15 +42,6 @@ impl VisibleStore {
             None => Ok(block),
         }
     }
-}
-
-/// Methods that return no free-form data.
-macro_rules! forward {
-    ($(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
-        $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
-            self.store.$name($($argument),*)
-        })*
-    };
 }
 
 // A default would replace the store's own method.
@@ -88,8 +75,11 @@ impl StoreReader for VisibleStore {
         Ok(block.and_then(|it| it.body.get(place.index as usize).cloned()))
     }
 
+    // These methods return no free-form data.
     forward! {
-        fn tip() -> (Tip, StateHash);
+        self => self.store;
+        fn tip() -> Tip;
+        fn tip_and_state() -> TipAndState;
         fn tips() -> watch::Receiver<Height>;
         fn block_tree() -> Arc<BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
@@ -103,8 +93,7 @@ impl StoreReader for VisibleStore {
         fn transactions_along(asset: &TransactionId, range: &AssetRange) -> Result<Vec<Place>, StoreError>;
         fn last_transaction_of(asset: &TransactionId) -> Result<Option<Place>, StoreError>;
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Result<Vec<OutputReference>, StoreError>;
-        fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
-            -> Result<Vec<(Height, OutputReference)>, StoreError>;
+        fn outputs_between(owner: &PublicKey, range: &OwnerRange) -> Result<Vec<OwnedOutput>, StoreError>;
         fn unspent_outputs(range: &UnspentRange) -> Result<UnspentPart, StoreError>;
         fn unspent_count(list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError>;
         fn pruned_to() -> Height;

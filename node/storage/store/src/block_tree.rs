@@ -327,7 +327,7 @@ impl BlockTree {
         findings.add(Problem::DamagedBlockTree, &self.path, "a checksum is wrong");
         self.catch_up(store)?;
         self.sync()?;
-        if self.size()? >= store.tip().0.height.0 {
+        if self.size()? >= store.tip().height.0 {
             findings.mark_repaired(Problem::DamagedBlockTree);
         }
         Ok(())
@@ -378,7 +378,7 @@ impl BlockTree {
         store: &(impl StoreReader + ?Sized),
         frontier: Frontier,
     ) -> Result<bool, StoreError> {
-        let (tip, _) = store.tip();
+        let tip = store.tip();
         let shared = frontier.size().min(tip.height.0);
         let header = |height| match store.header(Height(height)) {
             Err(StoreError::Pruned { .. } | StoreError::Damaged { .. }) => Ok(None),

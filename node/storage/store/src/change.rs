@@ -141,7 +141,7 @@ impl ChangingStore {
             is_copy_checked: AtomicBool::default(),
             writes: RwLock::default(),
             record: Mutex::new(record),
-            tips: watch::Sender::new(active.tip().0.height),
+            tips: watch::Sender::new(active.tip().height),
             active: RwLock::new(active),
             earlier_damage: Mutex::default(),
             scrub_period: OnceLock::new(),
@@ -195,7 +195,7 @@ impl ChangingStore {
             None => Arc::clone(slot.insert(self.plan.backends.open(self.plan.wanted)?)),
         };
         // The source may need pruning to become complete, and pruning would wait for this copy.
-        if source.snapshot_height().is_some() && copy.tip().0.height > Height(0) {
+        if source.snapshot_height().is_some() && copy.tip().height > Height(0) {
             return Err(Setback::Restart("the node has joined from a snapshot".to_owned()));
         }
         self.check_can_copy(&*source).map_err(Setback::Wait)?;
@@ -220,7 +220,7 @@ impl ChangingStore {
     }
 
     fn check_can_copy(&self, source: &dyn Store) -> Result<(), String> {
-        let height = source.tip().0.height;
+        let height = source.tip().height;
         let highest = self.plan.highest_stored_height;
         if height < highest {
             return Err(format!("its store ends at block {height}, and has had block {highest}"));
@@ -257,7 +257,7 @@ impl ChangingStore {
         *record = switched;
         let earlier = std::mem::replace(&mut *self.active.write(), Arc::clone(copy));
         *self.earlier_damage.lock() = earlier.damage_counts();
-        tracing::info!(target: LOG_TARGET, store = %switched.active, height = copy.tip().0.height.0, "uses the new store");
+        tracing::info!(target: LOG_TARGET, store = %switched.active, height = copy.tip().height.0, "uses the new store");
         Ok(true)
     }
 

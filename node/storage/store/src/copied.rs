@@ -8,18 +8,18 @@ use cairn_ledger::{
     state::Changes,
 };
 
-use crate::{Store, StoreError, rows::Rows};
+use crate::{BlockWithChanges, Store, StoreError, TipAndState, rows::Rows};
 
 /// Computes what the next blocks of a store change, by their stored outcomes. It checks no signature and no rule.
 /// Before protocol 4 it ends with a block that may be an upgrade.
 ///
 /// # Errors
 /// [`StoreError::Foreign`] when a block names another parent or state than the store leads to.
-pub fn with_changes(
+pub fn derive_changes(
     store: &dyn Store,
     mut blocks: Vec<Arc<Block>>,
-) -> Result<Vec<(Arc<Block>, Changes)>, StoreError> {
-    let (tip, state) = store.tip();
+) -> Result<Vec<BlockWithChanges>, StoreError> {
+    let TipAndState { tip, state } = store.tip_and_state();
     let lacks_past = state.blocks().is_none();
     if let Some(first) =
         blocks.first().filter(|it| lacks_past && it.header.state_root != tip.state_root)
@@ -32,7 +32,7 @@ pub fn with_changes(
     // An upgrade changes the federation.
     let upgrade = blocks.iter().position(|it| lacks_past && it.header.changes_federation());
     blocks.truncate(upgrade.map_or(usize::MAX, |at| at + 1));
-    let (mut tip, mut state) = store.tip();
+    let TipAndState { mut tip, mut state } = store.tip_and_state();
     let mut unspent = HashMap::new();
     let next = |block: Arc<Block>| {
         let header = &block.header;
@@ -59,7 +59,8 @@ pub fn with_changes(
         state.end_block(header.id());
         tip = Tip::after(header, state.root());
         let committed = committed.iter().map(|it| (it.id, it.index)).collect();
-        Ok((block, Changes { committed, spent, created, entries, state: state.clone() }))
+        let changes = Changes { committed, spent, created, entries, state: state.clone() };
+        Ok(BlockWithChanges { block, changes })
     };
     blocks.into_iter().map(next).collect()
 }

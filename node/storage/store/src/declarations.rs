@@ -26,7 +26,7 @@ pub fn blocks_with_declarations(
 ) -> Result<BTreeSet<Height>, StoreError> {
     let snapshots = store.snapshots().ok_or_else(|| refused("this store has no snapshots"))?;
     let mut found = BTreeSet::new();
-    for part in parts_of(snapshots, store.tip().0.height, vec![IdRange::of_partition(first_byte)]) {
+    for part in parts_of(snapshots, store.tip().height, vec![IdRange::of_partition(first_byte)]) {
         let SnapshotPart::Chunk(chunk) = part? else { continue };
         let mut assets = read_committed(&mut reader_of(&chunk)).map_err(refused)?;
         assets.retain(|(_, it)| it.created && heights.contains(&it.place.height));

@@ -279,7 +279,7 @@ impl Maintenance for Embedded {
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
         self.index.make_room()?;
-        let is_stored = self.blocks.repair(block, || self.index.tip().0)?;
+        let is_stored = self.blocks.repair(block, || self.index.tip())?;
         if is_stored { self.index.add_earlier(block) } else { Ok(()) }
     }
 

@@ -11,7 +11,7 @@ use std::sync::Arc;
 use cairn_ledger::{
     block::{Block, Tip},
     genesis::Genesis,
-    ids::{Height, OutputReference, PublicKey},
+    ids::PublicKey,
     rules::OutputRow,
 };
 
@@ -28,6 +28,7 @@ pub mod erasure_table;
 mod error;
 mod files;
 mod findings;
+mod forwarding;
 mod index;
 mod lookup;
 pub mod memory;
@@ -55,20 +56,23 @@ mod tests;
 
 pub use backup_blocks::{BackupBlocks, BackupCursor, EncodedBlocks};
 pub use block_tree::BlockTree;
-pub use copied::with_changes;
+pub use copied::derive_changes;
 pub use declarations::blocks_with_declarations;
 pub use error::StoreError;
 pub use files::{Directory, replace};
 pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
 pub use index::SMALL_INDEX;
 pub use lookup::{
-    AssetRange, Located, OutputPlace, Spent, Stretch, UnspentList, UnspentOutput, UnspentPart,
-    UnspentRange,
+    AssetRange, Located, OutputPlace, OwnedOutput, OwnerRange, Spent, UnspentList, UnspentOutput,
+    UnspentPart, UnspentRange,
 };
 pub use past::add_past;
-pub use rows::{Committed, Created, Rows};
+pub use rows::{Committed, Created, Refused, Rows};
 pub use snapshot::{IdRange, SnapshotPart, snapshot_parts};
-pub use traits::{Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter};
+pub use traits::{
+    BlockWithChanges, Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter,
+    TipAndState,
+};
 
 /// The genesis, which is needed to verify blocks.
 pub type Chain = Arc<Genesis>;
@@ -84,22 +88,6 @@ fn lacks_history(blocks: u64) -> String {
     format!(
         "it joined from a snapshot, and fetches the {blocks} earlier blocks that it still lacks"
     )
-}
-
-/// Takes outputs up to the end of the block that makes them `least` or more.
-fn whole_blocks(
-    outputs: impl Iterator<Item = Result<(Height, OutputReference), StoreError>>,
-    least: usize,
-) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-    let mut found: Vec<(Height, OutputReference)> = Vec::new();
-    for output in outputs {
-        let output = output?;
-        if found.len() >= least && found.last().is_none_or(|(height, _)| *height != output.0) {
-            break;
-        }
-        found.push(output);
-    }
-    Ok(found)
 }
 
 /// Panics unless the block follows the last one, and can be decoded again. Callers verify a block from outside first.

@@ -1,5 +1,7 @@
 //! The arguments and results of look-ups in a store's index.
 
+use std::ops::RangeInclusive;
+
 use cairn_ledger::{
     block::Place,
     ids::{Height, OutputReference, PublicKey, TransactionId},
@@ -41,9 +43,6 @@ pub struct AssetRange {
     pub most: usize,
 }
 
-/// Another name of [`AssetRange`].
-pub type Stretch = AssetRange;
-
 impl AssetRange {
     /// Whether a transaction at this place is selected.
     pub fn holds(&self, place: Place) -> bool {
@@ -71,6 +70,45 @@ impl AssetRange {
             held.take(self.most).collect()
         }
     }
+}
+
+/// Selects a part of an owner's outputs, spent or not.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OwnerRange {
+    /// The blocks that have created the outputs.
+    pub heights: RangeInclusive<Height>,
+    /// Reverses the order of the chain.
+    pub newest_first: bool,
+    /// The part ends with the block in which it reaches this number of outputs.
+    pub least: usize,
+}
+
+impl OwnerRange {
+    /// Takes the outputs of whole blocks, until it has [`Self::least`] or more.
+    pub(crate) fn take_whole_blocks(
+        &self,
+        outputs: impl Iterator<Item = Result<OwnedOutput, StoreError>>,
+    ) -> Result<Vec<OwnedOutput>, StoreError> {
+        let mut taken: Vec<OwnedOutput> = Vec::new();
+        for output in outputs {
+            let output = output?;
+            let begins_block = taken.last().is_none_or(|last| last.height != output.height);
+            if begins_block && taken.len() >= self.least {
+                break;
+            }
+            taken.push(output);
+        }
+        Ok(taken)
+    }
+}
+
+/// An output of an owner, spent or not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct OwnedOutput {
+    /// The block that has created it.
+    pub height: Height,
+    /// Its transaction and index.
+    pub at: OutputReference,
 }
 
 /// A list of unspent outputs.

@@ -5,7 +5,6 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    ops::RangeInclusive,
     sync::Arc,
 };
 
@@ -20,9 +19,9 @@ use parking_lot::RwLock;
 use tokio::sync::watch;
 
 use super::{
-    AssetRange, Located, Maintenance, OutputPlace, Spent, Store, StoreError, StoreReader,
-    StoreWriter, UnspentOutput, UnspentPart, UnspentRange, erased::edited, owners, pruned::Horizon,
-    recent::size, rows::Rows, whole_blocks,
+    AssetRange, Located, Maintenance, OutputPlace, OwnedOutput, OwnerRange, Refused, Spent, Store,
+    StoreError, StoreReader, StoreWriter, TipAndState, UnspentOutput, UnspentPart, UnspentRange,
+    erased::edited, owners, pruned::Horizon, recent::size, rows::Rows,
 };
 
 /// Blocks and state in maps.
@@ -94,7 +93,7 @@ impl Tables {
             self.committed.insert(transaction.id, place);
             self.assets.entry(transaction.asset).or_default().push(place);
         }
-        for (id, index) in &rows.refused {
+        for Refused { id, index } in &rows.refused {
             self.refused.insert(*id, rows.place(*index));
         }
         for created in rows.created {
@@ -123,9 +122,13 @@ impl Tables {
 }
 
 impl StoreReader for MemoryStore {
-    fn tip(&self) -> (Tip, StateHash) {
+    fn tip(&self) -> Tip {
+        self.tables.read().tip.clone()
+    }
+
+    fn tip_and_state(&self) -> TipAndState {
         let tables = self.tables.read();
-        (tables.tip.clone(), tables.state.clone())
+        TipAndState { tip: tables.tip.clone(), state: tables.state.clone() }
     }
 
     fn block_tree(&self) -> Arc<crate::BlockTree> {
@@ -221,20 +224,19 @@ impl StoreReader for MemoryStore {
     fn outputs_between(
         &self,
         owner: &PublicKey,
-        heights: RangeInclusive<Height>,
-        newest_first: bool,
-        least: usize,
-    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
+        range: &OwnerRange,
+    ) -> Result<Vec<OwnedOutput>, StoreError> {
         let tables = self.tables.read();
-        let outputs = tables.owners.get(owner).into_iter().flatten();
-        let outputs = outputs.map(|at| (tables.committed[&at.transaction].height, *at));
-        let within = outputs.filter(|(height, _)| heights.contains(height)).map(Ok);
-        let found = if newest_first {
-            whole_blocks(within.rev(), least)
+        let references = tables.owners.get(owner).into_iter().flatten();
+        let outputs = references
+            .map(|&at| OwnedOutput { height: tables.committed[&at.transaction].height, at });
+        let within = outputs.filter(|output| range.heights.contains(&output.height)).map(Ok);
+        let outputs = if range.newest_first {
+            range.take_whole_blocks(within.rev())?
         } else {
-            whole_blocks(within, least)
+            range.take_whole_blocks(within)?
         };
-        tables.horizon.between(&heights, newest_first, least, found?)
+        tables.horizon.between(range, outputs)
     }
 }
 

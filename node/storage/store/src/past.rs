@@ -9,7 +9,7 @@ use cairn_ledger::{
 };
 
 use crate::{
-    SnapshotPart, Store, StoreError,
+    SnapshotPart, Store, StoreError, TipAndState,
     chunk::{ChunkReader, refused},
     rows::Rows,
     snapshot_parts,
@@ -21,12 +21,16 @@ use crate::{
 /// # Errors
 /// [`StoreError::Unreachable`] while the [`crate::BlockTree`] lacks blocks that the store has pruned.
 pub fn add_past(store: &dyn Store) -> Result<(), StoreError> {
-    if store.tip().1.blocks().is_some() { Ok(()) } else { store.set_past(store.state_with_past()?) }
+    if store.tip_and_state().state.blocks().is_some() {
+        Ok(())
+    } else {
+        store.set_past(store.state_with_past()?)
+    }
 }
 
 /// The hash that [`add_past`] gives the store.
 pub(crate) fn with_past(store: &(impl Store + ?Sized)) -> Result<StateHash, StoreError> {
-    let (tip, state) = store.tip();
+    let TipAndState { tip, state } = store.tip_and_state();
     let tree = store.block_tree();
     let Some(snapshots) = store.snapshots().filter(|_| tip.height > Height(0)) else {
         let read = |height| {

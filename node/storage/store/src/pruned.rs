@@ -1,14 +1,9 @@
 //! Decides whether the answer of a pruned store is whole. If that is not certain, the answer is
 //! [`StoreError::Pruned`].
 
-use std::ops::RangeInclusive;
+use cairn_ledger::{block::Place, ids::Height};
 
-use cairn_ledger::{
-    block::Place,
-    ids::{Height, OutputReference},
-};
-
-use crate::{AssetRange, Spent, StoreError};
+use crate::{AssetRange, OwnedOutput, OwnerRange, Spent, StoreError};
 
 /// The last pruned block; 0 if there is none.
 #[derive(Clone, Copy, Debug)]
@@ -59,13 +54,13 @@ impl Horizon {
     /// Checks the outputs of an owner in a range of heights.
     pub(super) fn between(
         self,
-        heights: &RangeInclusive<Height>,
-        newest_first: bool,
-        least: usize,
-        found: Vec<(Height, OutputReference)>,
-    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-        let ends_above =
-            newest_first && found.len() >= least && found.iter().all(|(at, _)| *at > self.0);
+        range: &OwnerRange,
+        found: Vec<OwnedOutput>,
+    ) -> Result<Vec<OwnedOutput>, StoreError> {
+        let OwnerRange { heights, newest_first, least } = range;
+        let ends_above = *newest_first
+            && found.len() >= *least
+            && found.iter().all(|output| output.height > self.0);
         self.require(ends_above || heights.is_empty() || *heights.start() > self.0).map(|()| found)
     }
 }

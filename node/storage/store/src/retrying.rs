@@ -2,7 +2,7 @@
 //! uses it. Reads and commits that fail because of that are repeated until they succeed or the
 //! validator stops. To the chain, an outage is a call that takes long.
 
-use std::{ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
@@ -14,9 +14,11 @@ use parking_lot::{Condvar, Mutex};
 use tokio::sync::watch;
 
 use super::{
-    AssetRange, DamageCounts, Located, Maintenance, Rows, Spent, Store, StoreError, StoreReader,
-    StoreWriter, UnspentList, UnspentPart, UnspentRange,
+    AssetRange, BlockTree, BlockWithChanges, DamageCounts, Located, Maintenance, OwnedOutput,
+    OwnerRange, Rows, Spent, Store, StoreError, StoreReader, StoreWriter, TipAndState, UnspentList,
+    UnspentPart, UnspentRange,
 };
+use crate::forward;
 
 /// The interval between attempts.
 const PAUSE: Duration = Duration::from_millis(100);
@@ -74,16 +76,14 @@ impl RetryingStore {
 }
 
 impl StoreReader for RetryingStore {
-    fn tip(&self) -> (Tip, StateHash) {
-        self.store.tip()
-    }
-
-    fn block_tree(&self) -> Arc<crate::BlockTree> {
-        self.store.block_tree()
-    }
-
-    fn tips(&self) -> watch::Receiver<Height> {
-        self.store.tips()
+    forward! {
+        self => self.store;
+        fn tip() -> Tip;
+        fn tip_and_state() -> TipAndState;
+        fn tips() -> watch::Receiver<Height>;
+        fn block_tree() -> Arc<BlockTree>;
+        fn pruned_to() -> Height;
+        fn unavailable_because() -> Option<String>;
     }
 
     fn view(&self, reads: &Reads) -> Result<View, StoreError> {
@@ -145,13 +145,9 @@ impl StoreReader for RetryingStore {
     fn outputs_between(
         &self,
         owner: &PublicKey,
-        heights: RangeInclusive<Height>,
-        newest_first: bool,
-        least: usize,
-    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-        self.wait("reading an index", || {
-            self.store.outputs_between(owner, heights.clone(), newest_first, least)
-        })
+        range: &OwnerRange,
+    ) -> Result<Vec<OwnedOutput>, StoreError> {
+        self.wait("reading an index", || self.store.outputs_between(owner, range))
     }
 
     fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
@@ -160,14 +156,6 @@ impl StoreReader for RetryingStore {
 
     fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError> {
         self.wait("reading an index", || self.store.unspent_count(list, as_of))
-    }
-
-    fn pruned_to(&self) -> Height {
-        self.store.pruned_to()
-    }
-
-    fn unavailable_because(&self) -> Option<String> {
-        self.store.unavailable_because()
     }
 }
 
@@ -180,61 +168,31 @@ impl StoreWriter for RetryingStore {
         self.wait("storing a block", || self.store.commit(block, changes))
     }
 
-    fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
+    fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
         let mut rest = blocks;
         self.wait("storing a block", || {
             self.store.commit_all(rest).inspect_err(|_| {
-                let tip = self.store.tip().0.height;
-                rest = &rest[rest.partition_point(|(block, _)| block.header.height <= tip)..];
+                let tip = self.store.tip().height;
+                rest = &rest[rest.partition_point(|next| next.block.header.height <= tip)..];
             })
         })
     }
 }
 
+/// None of these calls is retried: their callers repeat them.
 impl Maintenance for RetryingStore {
-    fn damage_counts(&self) -> DamageCounts {
-        self.store.damage_counts()
-    }
-
-    fn suspect(&self) {
-        self.store.suspect();
-    }
-
-    fn damaged(&self) -> Vec<Height> {
-        self.store.damaged()
-    }
-
-    fn repair(&self, block: &Block) -> Result<(), StoreError> {
-        // The caller retries repairs itself.
-        self.store.repair(block)
-    }
-
-    fn repair_all(&self, blocks: &[Block]) -> Result<(), StoreError> {
-        self.store.repair_all(blocks)
-    }
-
-    fn distrust(&self, height: Height) {
-        self.store.distrust(height);
-    }
-
-    fn erase(
-        &self,
-        heights: &[Height],
-        edit: &mut dyn FnMut(&mut Block),
-    ) -> Result<(), StoreError> {
-        self.store.erase(heights, edit)
-    }
-
-    fn prune(&self, to: Height) -> Result<Height, StoreError> {
-        self.store.prune(to)
-    }
-
-    fn prunable_for(&self, bytes: u64) -> Height {
-        self.store.prunable_for(bytes)
-    }
-
-    fn block_bytes(&self) -> u64 {
-        self.store.block_bytes()
+    forward! {
+        self => self.store;
+        fn damage_counts() -> DamageCounts;
+        fn suspect();
+        fn damaged() -> Vec<Height>;
+        fn repair(block: &Block) -> Result<(), StoreError>;
+        fn repair_all(blocks: &[Block]) -> Result<(), StoreError>;
+        fn distrust(height: Height);
+        fn erase(heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError>;
+        fn prune(to: Height) -> Result<Height, StoreError>;
+        fn prunable_for(bytes: u64) -> Height;
+        fn block_bytes() -> u64;
     }
 }
 

@@ -29,6 +29,15 @@ pub struct Committed {
     pub asset: TransactionId,
 }
 
+/// A refused transaction whose id is readable.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Refused {
+    /// The id that its JSON claims.
+    pub id: TransactionId,
+    /// Its index in the block.
+    pub index: u32,
+}
+
 /// An output that the block created.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Created {
@@ -47,8 +56,8 @@ pub struct Rows {
     pub height: Height,
     /// In the order of the block.
     pub committed: Vec<Committed>,
-    /// Refused transactions with a readable id, and their index.
-    pub refused: Vec<(TransactionId, u32)>,
+    /// In the order of the block.
+    pub refused: Vec<Refused>,
     /// In the order of the block, including outputs that the same block spends.
     pub created: Vec<Created>,
     /// All spent outputs with the spending transaction, including outputs of the same block.
@@ -161,12 +170,16 @@ impl Rows {
 }
 
 /// The refused transactions of a block that have a readable id.
-pub(super) fn refused(block: &Block) -> Vec<(TransactionId, u32)> {
-    (0..)
-        .zip(block.body.iter().zip(&block.outcomes))
-        .filter(|(_, (_, outcome))| matches!(outcome, Outcome::Refused(_)))
-        .filter_map(|(index, (bytes, outcome))| Some((refused_id(bytes, outcome)?, index)))
-        .collect()
+fn refused(block: &Block) -> Vec<Refused> {
+    let mut refused = Vec::new();
+    for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
+        if matches!(outcome, Outcome::Refused(_))
+            && let Some(id) = refused_id(bytes, outcome)
+        {
+            refused.push(Refused { id, index });
+        }
+    }
+    refused
 }
 
 fn refused_id(bytes: &[u8], outcome: &Outcome) -> Option<TransactionId> {

@@ -35,7 +35,7 @@ pub use self::{
     draft::Draft,
     terms::{Step, TermsScenario},
 };
-use crate::Store;
+use crate::{Store, TipAndState};
 
 /// A client's key. The same seed gives the same key.
 pub fn key(seed: u32) -> SigningKey {
@@ -126,7 +126,7 @@ impl Federation {
         if self.genesis.rules().commits_to_past() {
             crate::add_past(store).unwrap();
         }
-        let (tip, state) = store.tip();
+        let TipAndState { tip, state } = store.tip_and_state();
         let candidates: Vec<_> = transactions.iter().map(candidate).collect();
         let electorate = self.electorate();
         let order_to = Position(tip.order.0 + 3);

@@ -61,8 +61,8 @@ use self::{
     signals::Signals,
 };
 use super::{
-    DamageCounts, Findings, IdRange, Maintenance, SnapshotPart, Snapshots, Store, StoreError,
-    StoreReader, StoreStatus, StoreWriter,
+    BlockWithChanges, DamageCounts, Findings, IdRange, Maintenance, SnapshotPart, Snapshots, Store,
+    StoreError, StoreReader, StoreStatus, StoreWriter,
     files::Directory,
     index::{Indexer, Limits, read_from_index},
     threads::Workers,
@@ -371,8 +371,8 @@ impl StoreWriter for TikvStore {
         self.committer.commit(&[(block, changes)])
     }
 
-    fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
-        let blocks: Vec<_> = blocks.iter().map(|(block, changes)| (block, changes)).collect();
+    fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
+        let blocks: Vec<_> = blocks.iter().map(|next| (&next.block, &next.changes)).collect();
         self.committer.commit(&blocks)
     }
 }

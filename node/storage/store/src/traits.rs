@@ -2,7 +2,7 @@
 //! [`Maintenance`] for scrub, repair, erasing and pruning, [`Snapshots`] for validators that join.
 //! [`Store`] is the whole.
 
-use std::{ops::RangeInclusive, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
@@ -15,8 +15,8 @@ use cairn_ledger::{
 use tokio::sync::watch;
 
 use crate::{
-    AssetRange, BlockTree, DamageCounts, IdRange, Located, Rows, SnapshotPart, Spent, StoreError,
-    UnspentList, UnspentPart, UnspentRange,
+    AssetRange, BlockTree, DamageCounts, IdRange, Located, OwnedOutput, OwnerRange, Rows,
+    SnapshotPart, Spent, StoreError, UnspentList, UnspentPart, UnspentRange,
 };
 
 /// A store for blocks and state. All calls may block for disk I/O. The contract tests of `cairn_store` check
@@ -54,10 +54,31 @@ pub struct StoreStatus {
     pub change: Option<String>,
 }
 
+/// The last block and the state after it, read in one step so that no commit comes between them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TipAndState {
+    /// The last block.
+    pub tip: Tip,
+    /// The hash of the state after that block. Its root is [`Tip::state_root`].
+    pub state: StateHash,
+}
+
+/// The input of one commit.
+#[derive(Clone, Debug)]
+pub struct BlockWithChanges {
+    /// A decided block, with its certificate.
+    pub block: Arc<Block>,
+    /// The result of executing the block on the state after its parent.
+    pub changes: Changes,
+}
+
 /// Reads blocks and state. Any thread may read at any time, and sees only complete blocks.
 pub trait StoreReader: Send + Sync + 'static {
+    /// The last block; at height 0, the genesis.
+    fn tip(&self) -> Tip;
+
     /// The last block, and the hash of the state after it.
-    fn tip(&self) -> (Tip, StateHash);
+    fn tip_and_state(&self) -> TipAndState;
 
     /// The height of the last block. Receivers are notified after each commit, when reads return
     /// the block.
@@ -160,15 +181,12 @@ pub trait StoreReader: Send + Sync + 'static {
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError>;
 
-    /// The outputs that have `owner` among their public keys in a range of heights. It ends with the
-    /// block that makes them `least` or more, and has that block's outputs in any order.
+    /// The selected outputs that have `owner` among their public keys. Those of one block are in any order.
     fn outputs_between(
         &self,
         owner: &PublicKey,
-        heights: RangeInclusive<Height>,
-        newest_first: bool,
-        least: usize,
-    ) -> Result<Vec<(Height, OutputReference)>, StoreError>;
+        range: &OwnerRange,
+    ) -> Result<Vec<OwnedOutput>, StoreError>;
 
     /// A part of the unspent outputs of an owner, an asset or both, also of pruned blocks. At the last heights it costs
     /// what it returns. At an old height it passes spent outputs, up to a limit for each part.
@@ -227,8 +245,11 @@ pub trait StoreWriter {
     /// Stores the next blocks, of a few MiB together. In TiKV that takes about as long as one commit. After an
     /// error, the store may have the first ones. The errors that allow to repeat a commit allow to repeat this call
     /// for the blocks above the tip.
-    fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
-        blocks.iter().try_for_each(|(block, changes)| self.commit(block, changes))
+    fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
+        for BlockWithChanges { block, changes } in blocks {
+            self.commit(block, changes)?;
+        }
+        Ok(())
     }
 
     /// Replaces the hash of the state by one with the same outputs and the past, unless it has a past already:

@@ -16,7 +16,8 @@ use cairn_ledger::{
     work::Meter,
 };
 use cairn_store::{
-    DamagedBlocks, Store, StoreReader, StoreWriter, embedded::Embedded, testing::Federation,
+    DamagedBlocks, Store, StoreReader, StoreWriter, TipAndState, embedded::Embedded,
+    testing::Federation,
 };
 
 use crate::{clients::key, ledger::Ledger};
@@ -65,7 +66,7 @@ impl Branch {
         if self.genesis.rules().commits_to_past() {
             cairn_store::add_past(&self.store).unwrap();
         }
-        let (tip, state) = self.store.tip();
+        let TipAndState { tip, state } = self.store.tip_and_state();
         let candidates = candidates(&body, |_| None);
         let height = tip.height.next();
         let time_ms = tip.time_ms + 1;

@@ -70,7 +70,7 @@ pub(super) fn generate(
         let step = number % BLOCKS_PER_ERASURE;
         if step == 0 {
             let id = chain.create_in_class("note", json!({"text": format!("note {number}")}));
-            note = Some(Note { id, time_ms: chain.store.tip().0.time_ms });
+            note = Some(Note { id, time_ms: chain.store.tip().time_ms });
         } else if step == BLOCKS_PER_ERASURE - 1 {
             chain.expire(&note.take().unwrap());
         } else if (2 * bicycles + 1) * age.blocks < 2 * number * age.bicycles {

@@ -16,7 +16,7 @@ use cairn_ledger::{
     vote::proposal_sign_bytes,
     work::Meter,
 };
-use cairn_store::{StoreReader, memory::MemoryStore};
+use cairn_store::{StoreReader, TipAndState, memory::MemoryStore};
 use serde_json::{Value, json};
 
 use super::*;
@@ -87,7 +87,7 @@ impl World {
 
         let body = self.expensive(0..FITTING + 1);
         let transactions = candidates(&body, |bytes| self.invariants.known(bytes));
-        let (tip, state) = store.tip();
+        let TipAndState { tip, state } = store.tip_and_state();
         let time_ms = tip.next_time(self.network.unix_ms(liar));
         let read = |reads: &_| store.view(reads);
         let electorate = federation.electorate();

@@ -14,7 +14,7 @@ use cairn_ledger::{
     terms::Terms,
     transaction::Operation,
 };
-use cairn_query::{Query, StoreError, Stretch};
+use cairn_query::{AssetRange, Query, StoreError};
 
 use super::{
     PAGE_BYTES_MAX,
@@ -99,7 +99,7 @@ pub async fn as_of(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, Api
 /// Where the asset was created or first arrived, if that was at or before `as_of`.
 pub fn made(query: &Query, id: &TransactionId, as_of: Height) -> Result<Option<Place>, StoreError> {
     // An id that is not an asset's has no transactions here, even if it is the id of a transaction.
-    let first = Stretch { to: as_of, newest_first: false, after: None, most: 1 };
+    let first = AssetRange { to: as_of, newest_first: false, after: None, most: 1 };
     Ok(query.transactions_along(id, &first)?.first().copied())
 }
 
@@ -153,7 +153,7 @@ pub fn is_circulating(
     let mut after = None;
     let mut bytes = 0;
     while bytes < PAGE_BYTES_MAX / 16 {
-        let previous = Stretch { to: as_of, newest_first: true, after, most: 1 };
+        let previous = AssetRange { to: as_of, newest_first: true, after, most: 1 };
         let Some(place) = query.transactions_along(id, &previous)?.pop() else {
             return Ok(Some(false));
         };
@@ -171,21 +171,21 @@ pub fn is_circulating(
 /// Transactions of an asset, and the place of the last one if there are more.
 type SomeTransactions = (Vec<AssetTransaction>, Option<Place>);
 
-/// The transactions of an asset, fewer than `stretch.most`. `None` if there is no such asset.
+/// The transactions of an asset, fewer than `range.most`. `None` if there is no such asset.
 pub fn transactions_along(
     query: &Query,
     id: &TransactionId,
-    stretch: &Stretch,
+    range: &AssetRange,
 ) -> Result<Option<SomeTransactions>, StoreError> {
-    let as_of = stretch.to;
+    let as_of = range.to;
     if made(query, id, as_of)?.is_none() {
         return Ok(None);
     }
-    let places = query.transactions_along(id, stretch)?;
+    let places = query.transactions_along(id, range)?;
     let mut reading = PageReader { query, as_of, amounts: HashMap::new(), bytes: 0 };
     let mut items = Vec::new();
     for (row, place) in places.iter().enumerate() {
-        if row + 1 == stretch.most || reading.bytes > PAGE_BYTES_MAX {
+        if row + 1 == range.most || reading.bytes > PAGE_BYTES_MAX {
             return Ok(Some((items, Some(places[row - 1]))));
         }
         items.push(reading.step(*place)?);

@@ -15,7 +15,7 @@ use cairn_ledger::{
     register::Series,
     terms::Subject,
 };
-use cairn_query::{Query, StoreError, Stretch};
+use cairn_query::{AssetRange, Query, StoreError};
 
 use super::{
     assets::{is_circulating, made},
@@ -181,7 +181,7 @@ fn last_withdrawal(
     asset: TransactionId,
     as_of: Height,
 ) -> Result<Option<TransactionId>, StoreError> {
-    let newest = Stretch { to: as_of, newest_first: true, after: None, most: 1 };
+    let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
     let Some(place) = query.transactions_along(&asset, &newest)?.pop() else { return Ok(None) };
     let (last, _) = StoredTransaction::at(query, place, None)?;
     let is_withdrawal = last.register.authority.is_some_and(|it| it.act == Power::Withdraw);

@@ -264,7 +264,7 @@ async fn the_federation_and_this_validator_are_described() {
         (status.quorum_margin, status.clock_offset_ms) = (-1, Some(-7));
         (status.voting_validators, status.lag_known) = (vec!["alice".to_owned()], true);
     });
-    let tip = story.world.store.tip().0;
+    let tip = story.world.store.tip();
     let wanted = json!({
         "chain_id": genesis.chain(), "chain": "testing", "validator": "", "height": 3,
         "block_id": tip.block, "time_ms": 3000, "peers": ["bob"], "lag": 7, "lag_known": true,

@@ -15,7 +15,7 @@ use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
 };
-use cairn_query::{At, Query, StoreError, Stretch};
+use cairn_query::{AssetRange, At, Query, StoreError};
 use serde::Serialize;
 
 use super::{
@@ -96,7 +96,7 @@ fn now(
 ) -> Result<Option<AssetAnswer>, StoreError> {
     let Some(create) = made(query, id, as_of)? else { return Ok(None) };
     let (asset, _) = present_asset(query, create, None, as_of)?;
-    let newest = Stretch { to: as_of, newest_first: true, after: None, most: 1 };
+    let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
     let place = query.transactions_along(id, &newest)?.first().copied().unwrap_or(create);
     let (last, _) = StoredTransaction::at(query, place, None)?;
     let last_transaction = LastTransaction {
@@ -158,10 +158,10 @@ async fn steps(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError
     let to = as_of(api, cursor.as_ref().map(|cursor| cursor.as_of).or(wanted)).await?;
     let after = cursor.map(|cursor| place_of(&cursor.mark)).transpose()?;
     // One row more than requested shows whether there is another page.
-    let stretch = Stretch { to, newest_first, after, most: most + 1 };
+    let range = AssetRange { to, newest_first, after, most: most + 1 };
     let answer = api.read(move |query| {
         let found =
-            page_of_steps(query, &id, &stretch, &scope)?.ok_or_else(|| missing(query, id, to));
+            page_of_steps(query, &id, &range, &scope)?.ok_or_else(|| missing(query, id, to));
         Ok(At { height: to, found })
     });
     let text = answer.await?.found?;
@@ -171,11 +171,11 @@ async fn steps(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError
 fn page_of_steps(
     query: &Query,
     id: &TransactionId,
-    stretch: &Stretch,
+    range: &AssetRange,
     scope: &CursorScope,
 ) -> Result<Option<String>, StoreError> {
-    let as_of = stretch.to;
-    let Some((items, next)) = transactions_along(query, id, stretch)? else { return Ok(None) };
+    let as_of = range.to;
+    let Some((items, next)) = transactions_along(query, id, range)? else { return Ok(None) };
     let next_cursor = next.map(|last| Cursor { as_of, mark: mark_of(last) }.text(scope));
     let items =
         in_units(query, items.into_iter().map(Step::from).collect(), |it: &Step| it.asset_id)?;

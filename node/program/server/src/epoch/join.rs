@@ -144,7 +144,7 @@ impl Joiner<'_> {
         let store = Arc::clone(&self.node.store);
         let is_worthwhile = move |offer: &Offer| {
             let own = store.snapshots().map_or(u64::MAX, Snapshots::output_count);
-            let is_ahead = offer.height > store.tip().0.height.next();
+            let is_ahead = offer.height > store.tip().height.next();
             is_ahead && offer.outputs >= least && offer.outputs / LARGER_BY > own
         };
         let mesh = Arc::clone(&epoch.mesh);
@@ -314,7 +314,7 @@ impl SnapshotFetch<'_> {
             heights.filter(|it| has_a_correct_one(&history.epoch().set, having(*it))).max();
         let too_few = || NotJoined::Yet(TOO_FEW.to_owned());
         let height = height.filter(|it| *it >= history.tip().changed()).ok_or_else(too_few)?;
-        if height <= self.node.store.tip().0.height.next() {
+        if height <= self.node.store.tip().height.next() {
             return Err(NotJoined::Because("the other validators are not ahead".to_owned()));
         }
         if let Some(why) = history.unconfirmed_because(height) {
@@ -348,7 +348,7 @@ impl SnapshotFetch<'_> {
         let is_stored =
             |it: &Header| matches!(store.header(it.height), Ok(Some(own)) if own == *it);
         let recovery = heights
-            .filter(|it| **it <= store.tip().0.height)
+            .filter(|it| **it <= store.tip().height)
             .filter_map(|it| history.copy(*it))
             .find(|it| !is_stored(&it.header))?;
         let recovery = CertifiedHeader::of(&recovery);

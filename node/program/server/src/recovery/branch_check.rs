@@ -67,7 +67,7 @@ impl BranchCheck {
             }
             let is_change = |event| matches!(event, Ok(PeerEvent::Connected(it) | PeerEvent::Disconnected(it)) if it == peer);
             let _ = timeout(pause, async { while !is_change(events.recv().await) {} }).await;
-            let tip = self.store.tip().0.height;
+            let tip = self.store.tip().height;
             pause = RETRY_AFTER;
             let Some(last) = self.certified(peer, tip).await else { continue };
             pause = COMPARE_EVERY;

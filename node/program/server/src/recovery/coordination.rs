@@ -91,7 +91,7 @@ impl ChainRecovery {
             self.check_no_quorum(without).map_err(|why| format!("{own}: {why}"))?;
             let answers =
                 join_all(asked.iter().map(|peer| self.ask(&epoch, *peer, &request))).await;
-            let (tip, _) = self.store.tip();
+            let tip = self.store.tip();
             let mut reports = Reports::new();
             let mut missing = Vec::new();
             let mut stored = Vec::new();

@@ -106,7 +106,7 @@ impl OpenedNode {
         config: &Config,
         findings: &Findings<Problem>,
     ) -> Result<Option<Signing>, Failure> {
-        let tip = self.store.tip().0.height;
+        let tip = self.store.tip().height;
         let record_if_empty = || match tip {
             Height(0) => CatchingUp::record(&config.data).map_err(store_failure),
             _ => Ok(()),

@@ -211,7 +211,7 @@ impl Running {
             target: LOG_TARGET,
             validator = config.name,
             chain = %genesis.chain(),
-            height = store.tip().0.height.0,
+            height = store.tip().height.0,
             api = %config.listen.api,
             "serving"
         );

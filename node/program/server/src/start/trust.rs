@@ -28,7 +28,7 @@ pub(super) fn apply(
     let text = text::read(path).map_err(|error| invalid(advise(error).to_string()))?;
     let trust = Trust::from_json(&text).map_err(|error| invalid(error.to_string()))?;
     let theirs = trust.genesis().chain();
-    let ours = store.tip().0.chain;
+    let ours = store.tip().chain;
     if theirs != ours {
         return Err(invalid(format!("it is of chain {theirs}, and the genesis of chain {ours}")));
     }

@@ -63,7 +63,7 @@ impl Executor {
                 return Err(RecoveryFault::Refused(why.text.to_string()));
             }
         }
-        let tip = self.store.tip().0;
+        let tip = self.store.tip();
         let draft = HeaderDraft {
             tip: &tip,
             order_to: tip.order,
@@ -95,7 +95,7 @@ impl Executor {
         if !is_recovery(header) {
             return Err(RecoveryFault::NoRecovery);
         }
-        let tip = self.store.tip().0;
+        let tip = self.store.tip();
         if tip.block == header.id() {
             return Err(RecoveryFault::Applied(tip.height));
         }
@@ -116,7 +116,7 @@ impl Executor {
         let candidates: Arc<[_]> = candidates(body, |_| None).into();
         let decisions =
             self.run(&candidates, 0, super::Meter::unlimited())?.expect(super::UNLIMITED);
-        let height = self.store.tip().0.height.next();
+        let height = self.store.tip().height.next();
         let committed = committed(&candidates, &decisions.outcomes);
         #[cfg(feature = "planted-bugs")]
         if self.plant == Some(super::ExecutorPlant::RecoveryWithQuorum) {

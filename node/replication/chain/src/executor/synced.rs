@@ -9,15 +9,15 @@ use std::{
 };
 
 use cairn_ledger::{
-    block::{self, Block, Tip},
+    block::{self, Block},
     execution::replayed,
     ids::{OutputReference, TransactionId},
     limits::{BLOCK_BYTES_MAX, BLOCK_TRANSACTIONS_MAX},
     recovery::is_recovery,
     rules::{OutputState, View},
-    state::StateHash,
     transaction::Admitted,
 };
+use cairn_store::TipAndState;
 
 use super::{CommitError, Decided, Executor, RecoveryFault, Stored, Subject};
 
@@ -28,7 +28,7 @@ const RUN_BLOCKS_MAX: usize = 256;
 #[derive(Default)]
 pub(super) struct Unstored {
     /// The last of them, and the hash of the state after it.
-    pub(super) tip: Option<(Tip, StateHash)>,
+    pub(super) last: Option<TipAndState>,
     committed: HashSet<TransactionId>,
     outputs: HashMap<OutputReference, OutputState>,
 }
@@ -36,7 +36,7 @@ pub(super) struct Unstored {
 impl Unstored {
     /// Applies the changes to rows that the store has returned.
     pub(super) fn apply(&self, mut view: View) -> View {
-        if self.tip.is_none() {
+        if self.last.is_none() {
             return view;
         }
         for (id, is_committed) in &mut view.transactions {
@@ -59,7 +59,8 @@ impl Unstored {
         for (at, by) in changes.spent.iter().chain(&changes.entries) {
             self.outputs.insert(*at, OutputState::Spent(*by));
         }
-        self.tip = Some((decided.stored.tip.clone(), changes.state.clone()));
+        self.last =
+            Some(TipAndState { tip: decided.stored.tip.clone(), state: changes.state.clone() });
     }
 }
 
@@ -116,7 +117,7 @@ impl Executor {
         let header = &synced.header;
         let diverged = |what: String| CommitError::Diverged { height: header.height, what };
         // The voters have accepted its time.
-        block::follows(&self.tip().0, header, header.time_ms)
+        block::follows(&self.tip(), header, header.time_ms)
             .map_err(|fault| diverged(fault.to_string()))?;
         // The certificate proves no mark, so with one a difference may be the sender's doing.
         let differs = |what: String| match synced.marks().next() {

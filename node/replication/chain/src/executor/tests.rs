@@ -181,7 +181,7 @@ fn a_run_is_executed_on_its_own_changes_and_ends_before_a_fault() {
     let mut wrong = blocks.clone();
     wrong[5].body.clone_from(&blocks[4].body);
     assert_eq!(executor.commit_run(&wrong[0], &wrong[1..], |_| None).unwrap().len(), 5);
-    assert_eq!(executor.store.tip().0.height, Height(5));
+    assert_eq!(executor.store.tip().height, Height(5));
     let refused = executor.commit_run(&wrong[5], &wrong[6..], |_| None);
     assert!(matches!(refused, Err(CommitError::Diverged { .. })));
     let rest = executor.commit_run(&blocks[5], &blocks[6..], |_| None).unwrap();
@@ -228,7 +228,7 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
     for protocol in [1, 2] {
         let mut executor = executor(&federation);
         executor.take(prepare(&entries, |_| None));
-        let tip = executor.store.tip().0;
+        let tip = executor.store.tip();
         let candidates = candidates(&body, |_| None);
         let outcomes = executor.run(&candidates, 0, Meter::unlimited()).unwrap().unwrap().outcomes;
         let draft = HeaderDraft {
@@ -290,14 +290,14 @@ fn blocks_of_many_shares_give_the_results_of_one_core() {
     for (signed, parsed) in transfers.iter().zip(last.iter().filter_map(Candidate::admitted)) {
         unspent.add(&signed.output(0), &execution::row_of(parsed.asset(), &parsed.outputs()[0]));
     }
-    assert_eq!(executor.store.tip().1.without_past(), unspent);
+    assert_eq!(executor.store.tip_and_state().state.without_past(), unspent);
     executor.store.stop();
     drop(executor);
 
     let store = open();
     let mut reads = execution::reads_of(&last, &federation.electorate());
     reads.outputs.extend(transfers.iter().map(|one| one.output(0)));
-    assert_eq!(store.tip(), plain.tip());
+    assert_eq!(store.tip_and_state(), plain.tip_and_state());
     assert!(store.view(&reads).unwrap().outputs == plain.view(&reads).unwrap().outputs);
     for block in blocks {
         // Reading computes the Merkle tree in one piece.

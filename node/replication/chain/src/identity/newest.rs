@@ -73,7 +73,7 @@ fn in_last_blocks(
     above: Height,
     store: &dyn Store,
 ) -> Option<SignedVote> {
-    let tip = store.tip().0.height.0;
+    let tip = store.tip().height.0;
     let first = above.0.max(tip.saturating_sub(BLOCKS_SEARCHED));
     for height in (first + 1..=tip).rev() {
         let Some(block) = store.block(Height(height)).ok()? else { continue };

@@ -59,7 +59,7 @@ pub(super) fn answer(
 ) -> Result<Bytes, StoreError> {
     let last = match from {
         FORMER_MEMBER => history.recoveries().last().copied().unwrap_or_default(),
-        _ => store.tip().0.height,
+        _ => store.tip().height,
     };
     if at_most.min(last) == Height(0) {
         return Ok(Bytes::new());

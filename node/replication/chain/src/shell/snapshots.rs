@@ -116,7 +116,7 @@ impl StoredRange {
         let before = |height: Height| Height(height.0.saturating_sub(1));
         let after = store.snapshot_height().map_or_else(|| store.pruned_to(), before);
         let ends = store.damaged().into_iter().map(before);
-        let last = ends.fold(at_most.min(store.tip().0.height), Height::min);
+        let last = ends.fold(at_most.min(store.tip().height), Height::min);
         let header = if last > after { store.header(last)? } else { None };
         Ok(Self {
             prunes: history.prunes(),
@@ -193,7 +193,7 @@ pub fn answer(
     };
     match request {
         SnapshotRequest::Offer => {
-            let height = store.tip().0.height;
+            let height = store.tip().height;
             let outputs = snapshots()?.output_count();
             Ok(Offer { height, changed, outputs }.encode())
         }

@@ -1,7 +1,6 @@
 //! What finished erasures cost, and that their data stays away.
 
 use std::{
-    ops::RangeInclusive,
     os::unix::fs::MetadataExt,
     path::Path,
     sync::atomic::{AtomicU64, Ordering::SeqCst},
@@ -16,8 +15,9 @@ use cairn_ledger::{
 };
 use cairn_query::KnownErasures;
 use cairn_store::{
-    AssetRange, BlockTree, Located, Maintenance, Spent, StoreError, StoreReader, StoreWriter,
-    UnspentPart, UnspentRange, erasure_table::StoredErasure,
+    AssetRange, BlockTree, Located, Maintenance, OwnedOutput, OwnerRange, Spent, StoreError,
+    StoreReader, StoreWriter, TipAndState, UnspentPart, UnspentRange, erasure_table::StoredErasure,
+    forward,
 };
 use sha2::{Digest, Sha256};
 
@@ -29,14 +29,6 @@ struct Counting {
     dropped_to: AtomicU64,
     reads: AtomicU64,
     backup_reads: AtomicU64,
-}
-
-macro_rules! forward {
-    ($(fn $name:ident($($argument:ident: $type:ty),*) -> $result:ty;)*) => {
-        $(fn $name(&self, $($argument: $type),*) -> $result {
-            self.store.$name($($argument),*)
-        })*
-    };
 }
 
 impl StoreReader for Counting {
@@ -54,7 +46,9 @@ impl StoreReader for Counting {
     }
 
     forward! {
-        fn tip() -> (Tip, StateHash);
+        self => self.store;
+        fn tip() -> Tip;
+        fn tip_and_state() -> TipAndState;
         fn tips() -> watch::Receiver<Height>;
         fn block_tree() -> Arc<BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
@@ -63,13 +57,13 @@ impl StoreReader for Counting {
         fn last_transaction_of(asset: &TransactionId) -> Result<Option<Place>, StoreError>;
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Result<Vec<OutputReference>, StoreError>;
         fn unspent_outputs(range: &UnspentRange) -> Result<UnspentPart, StoreError>;
-        fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
-            -> Result<Vec<(Height, OutputReference)>, StoreError>;
+        fn outputs_between(owner: &PublicKey, range: &OwnerRange) -> Result<Vec<OwnedOutput>, StoreError>;
     }
 }
 
 impl StoreWriter for Counting {
     forward! {
+        self => self.store;
         fn commit(block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError>;
         fn set_past(state: StateHash) -> Result<(), StoreError>;
     }

@@ -157,7 +157,7 @@ impl Feed {
     ) -> io::Result<Self> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build()?;
         Ok(Self {
-            goal: store.tip().0.height,
+            goal: store.tip().height,
             state,
             store,
             metrics,
@@ -266,7 +266,7 @@ impl Feed {
                 Err(Unopened::Unusable { path, why }) => (path, why),
             }
         };
-        let tip = self.store.tip().0;
+        let tip = self.store.tip();
         // A new chain has no index yet, which is not worth a warning.
         if tip.height > Height(0) && !self.logged.contains(&why) {
             let path = file.display();

@@ -104,7 +104,7 @@ impl Ledger {
     }
 
     fn tip(&self) -> Height {
-        self.store.tip().0.height
+        self.store.tip().height
     }
 
     fn search(&self, scratch: &Scratch) -> Search {
@@ -739,7 +739,7 @@ fn no_search_is_answered_while_the_blocks_before_a_snapshot_are_absent() {
 
     let block = |height| source.block(Height(height)).unwrap().unwrap();
     let mut parts = snapshot_parts(&*source, Height(3)).map(Result::unwrap);
-    joined.install(&block(3), source.tip().0.state_root, &mut parts).unwrap();
+    joined.install(&block(3), source.tip().state_root, &mut parts).unwrap();
     eventually("searches fail", || search.height().is_err());
     (1..3).for_each(|height| joined.repair(&block(height)).unwrap());
     eventually("the query index is whole", || {

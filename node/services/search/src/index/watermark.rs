@@ -141,7 +141,7 @@ impl Listed {
             return Err(unusable(&"it has another layout"));
         }
         let metas = index.load_metas().map_err(|error| unusable(&error))?;
-        let chain = store.tip().0.chain;
+        let chain = store.tip().chain;
         let watermark = match &metas.payload {
             Some(payload) => {
                 Watermark::decode(payload).ok_or_else(|| unusable(&"its mark is damaged"))?

@@ -22,7 +22,7 @@ impl Blocks<'_> {
     fn check_opens(&self, data: &Path, audit: &Audit) -> Result<(), Error> {
         let store =
             Embedded::open(data, Arc::clone(self.trusted.genesis()), DamagedBlocks::Refuse)?;
-        let (tip, _) = store.tip();
+        let tip = store.tip();
         store.stop();
         if tip != *audit.tip() {
             return Err(DirectoryFault::LostBlocks(data.to_owned()).into());

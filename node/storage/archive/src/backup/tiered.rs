@@ -155,7 +155,7 @@ impl TieredStore {
             let unindexed = self.store.unindexed().filter(|it| !self.failures.is_damage_at(*it));
             let unread = self.erasures.read_to().next();
             let height = unindexed.map_or(unread, |it| it.min(unread));
-            if height > self.store.tip().0.height {
+            if height > self.store.tip().height {
                 return Ok(false);
             }
             if unindexed != Some(height) && self.pass_gap(height)? {
@@ -342,7 +342,7 @@ impl TieredStore {
     /// Adds the erasures of the blocks that were committed since the last [`Self::fill`].
     fn catch_up(&self) -> Result<(), Fault> {
         let watch = Stopwatch::start();
-        let tip = self.store.tip().0.height;
+        let tip = self.store.tip().height;
         loop {
             let next = self.erasures.read_to().next();
             if next > tip {

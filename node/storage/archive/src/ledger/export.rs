@@ -109,7 +109,7 @@ impl<'a> Export<'a> {
     ) -> Result<(Height, u64), Error> {
         let mut last = Height(0);
         let mut transactions = 0;
-        let total = self.store.tip().0.height.0;
+        let total = self.store.tip().height.0;
         let erasures = self.erasures(monitor)?;
         while let Some(block) = self.store.block(last.next())? {
             check_interrupt(monitor)?;

@@ -75,7 +75,7 @@ fn an_exported_ledger_is_imported_byte_for_byte() {
         assert_eq!(import(&scratch.0.join(file), &federation, &data).unwrap(), 3);
         let imported =
             Embedded::open(&data, Arc::clone(&federation.genesis), DamagedBlocks::Refuse).unwrap();
-        assert_eq!(imported.tip(), store.tip());
+        assert_eq!(imported.tip_and_state(), store.tip_and_state());
         for height in (1..=3).map(Height) {
             assert_eq!(imported.block(height).unwrap(), store.block(height).unwrap());
         }
@@ -114,7 +114,7 @@ fn a_state_on_disk_gives_the_outcomes_of_one_in_memory() {
     let mut source = LedgerReader::open(&out, &federation.genesis).unwrap();
     let audit =
         walk(&mut source, &Trusted::of(federation.genesis), &Unattended, &mut visitor).unwrap();
-    assert_eq!(*audit.tip(), store.tip().0);
+    assert_eq!(*audit.tip(), store.tip());
     assert!(audit.totals().refused > 2);
     assert!(scratch.0.join(&names(&scratch)[0]).join("rows").exists());
     drop(visitor);

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use cairn_ledger::{block::Block, ids::Height};
 
-use crate::{Snapshots, Store, StoreError, add_past, snapshot_parts, with_changes};
+use crate::{Snapshots, Store, StoreError, TipAndState, add_past, derive_changes, snapshot_parts};
 
 /// The maximum number of blocks in a step. Commits wait for one step at the switch.
 const STEP_BLOCKS: usize = if cfg!(test) { 2 } else { 64 };
@@ -49,14 +49,14 @@ pub(crate) struct Copier<'a> {
 
 impl Copier<'_> {
     pub(crate) fn progress(&self) -> String {
-        format!("copies block {} of {}", next_needed(self.copy), self.source.tip().0.height)
+        format!("copies block {} of {}", next_needed(self.copy), self.source.tip().height)
     }
 
     /// Copies the next blocks. Returns whether the copy has all that the source had before this call.
     pub(crate) fn advance(&self) -> Result<bool, Setback> {
-        let (tip, state) = self.source.tip();
+        let TipAndState { tip, state } = self.source.tip_and_state();
         let pruned_to = self.source.pruned_to();
-        let copied = self.copy.tip().0.height;
+        let copied = self.copy.tip().height;
         if pruned_to > Height(0) && copied == Height(0) {
             return self.install_snapshot().map(|()| false);
         }
@@ -71,12 +71,12 @@ impl Copier<'_> {
         }
         if copied < tip.height {
             self.copy
-                .commit_all(&with_changes(self.copy, self.blocks(copied.next(), tip.height)?)?)?;
+                .commit_all(&derive_changes(self.copy, self.blocks(copied.next(), tip.height)?)?)?;
         }
-        if self.copy.tip().0.height == tip.height && state.blocks().is_some() {
+        if self.copy.tip().height == tip.height && state.blocks().is_some() {
             add_past(self.copy)?;
         }
-        let (copied, _) = self.copy.tip();
+        let copied = self.copy.tip();
         if copied.height >= tip.height && copied != tip {
             return Err(Setback::Restart("it has another last block or state".to_owned()));
         }
@@ -96,7 +96,7 @@ impl Copier<'_> {
     }
 
     fn install_snapshot(&self) -> Result<(), Setback> {
-        let (tip, _) = self.source.tip();
+        let tip = self.source.tip();
         let height = tip.height;
         let state_root = tip.state_root;
         self.source.block_tree().catch_up(self.source).map_err(wait)?;
@@ -136,7 +136,7 @@ impl Copier<'_> {
 
 /// The first block that a copy lacks.
 pub(crate) fn next_needed(copy: &dyn Store) -> Height {
-    snapshots(copy).first_absent().unwrap_or_else(|| copy.tip().0.height.next())
+    snapshots(copy).first_absent().unwrap_or_else(|| copy.tip().height.next())
 }
 
 pub(crate) fn snapshots(store: &dyn Store) -> &dyn Snapshots {

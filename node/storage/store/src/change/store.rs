@@ -1,7 +1,6 @@
 //! The calls of the node. They go to the active store, and those that remove data also concern the copy.
 
 use std::{
-    ops::RangeInclusive,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -15,27 +14,19 @@ use cairn_ledger::{
 use tokio::sync::watch;
 
 use crate::{
-    AssetRange, DamageCounts, IdRange, Located, Maintenance, Rows, SnapshotPart, Snapshots, Spent,
-    Store, StoreError, StoreReader, StoreStatus, StoreWriter, UnspentList, UnspentPart,
-    UnspentRange,
+    AssetRange, BlockWithChanges, DamageCounts, IdRange, Located, Maintenance, OwnedOutput,
+    OwnerRange, Rows, SnapshotPart, Snapshots, Spent, Store, StoreError, StoreReader, StoreStatus,
+    StoreWriter, TipAndState, UnspentList, UnspentPart, UnspentRange,
     change::{
         ChangingStore,
         copy::{next_needed, snapshots},
         record::Other,
     },
+    forward,
 };
 
 /// How long a call waits for a step of the copy. A snapshot or an outage takes longer.
 const STEP_WITHIN: Duration = Duration::from_secs(2);
-
-/// Methods that the active store answers alone.
-macro_rules! forward {
-    ($(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
-        $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
-            self.active().$name($($argument),*)
-        })*
-    };
-}
 
 impl ChangingStore {
     /// Writes to the active store, which stays the active one meanwhile.
@@ -55,7 +46,9 @@ impl StoreReader for ChangingStore {
     }
 
     forward! {
-        fn tip() -> (Tip, StateHash);
+        self => self.active();
+        fn tip() -> Tip;
+        fn tip_and_state() -> TipAndState;
         fn block_tree() -> Arc<crate::BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
         fn block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
@@ -68,8 +61,7 @@ impl StoreReader for ChangingStore {
         fn transactions_along(asset: &TransactionId, range: &AssetRange) -> Result<Vec<Place>, StoreError>;
         fn last_transaction_of(asset: &TransactionId) -> Result<Option<Place>, StoreError>;
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Result<Vec<OutputReference>, StoreError>;
-        fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
-            -> Result<Vec<(Height, OutputReference)>, StoreError>;
+        fn outputs_between(owner: &PublicKey, range: &OwnerRange) -> Result<Vec<OwnedOutput>, StoreError>;
         fn unspent_outputs(range: &UnspentRange) -> Result<UnspentPart, StoreError>;
         fn unspent_count(list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError>;
         fn pruned_to() -> Height;
@@ -90,10 +82,10 @@ impl StoreWriter for ChangingStore {
         Ok(())
     }
 
-    fn commit_all(&self, blocks: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
+    fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
         let committed = self.write(|store| store.commit_all(blocks));
         // The first blocks may be stored after an error, too.
-        let height = self.tip().0.height;
+        let height = self.tip().height;
         self.tips.send_if_modified(|last| std::mem::replace(last, height) != height);
         committed
     }
@@ -101,6 +93,7 @@ impl StoreWriter for ChangingStore {
 
 impl Maintenance for ChangingStore {
     forward! {
+        self => self.active();
         fn scrub() -> Result<(), StoreError>;
         fn suspect();
         fn damaged() -> Vec<Height>;
@@ -148,7 +141,7 @@ impl Maintenance for ChangingStore {
         let active = self.active();
         match (&*slot, self.record().other) {
             (Some(copy), Other::Copy) => {
-                if copy.pruned_to() < active.pruned_to() && copy.tip().0.height > Height(0) {
+                if copy.pruned_to() < active.pruned_to() && copy.tip().height > Height(0) {
                     return Err(waits());
                 }
                 match copy.erase(heights, edit) {
@@ -173,7 +166,7 @@ impl Maintenance for ChangingStore {
             None => Height(0),
             _ if self.record().other != Other::Copy || !self.has_other_store() => to,
             _ if self.check_room().is_err() => to,
-            Some(Some(copy)) if copy.tip().0.height == Height(0) => to,
+            Some(Some(copy)) if copy.tip().height == Height(0) => to,
             Some(Some(copy)) => Height(next_needed(&**copy).0.saturating_sub(2)),
             Some(None) => Height(0),
         };

@@ -6,12 +6,11 @@ use cairn_ledger::{erasure::Mark, genesis::Genesis, ids::TransactionId};
 
 use super::*;
 use crate::{
-    DamagedBlocks, Maintenance, Snapshots, Spent, StoreReader,
+    DamagedBlocks, Maintenance, Snapshots, Spent, StoreReader, derive_changes,
     embedded::Embedded,
     memory::MemoryStore,
     snapshot_parts,
     testing::{Federation, Signed, create, key, transfer},
-    with_changes,
 };
 
 /// The test begins with the first, and changes to the second.
@@ -76,7 +75,7 @@ impl Node {
         let asset = |at: u64| create(&key(1), &at.to_string(), &[(&[key(1).public()], 1)]);
         let give =
             |it: Signed| transfer(it.id, &[(&key(1), it.output(0))], &[(&[key(2).public()], 1)]);
-        let height = self.model.tip().0.height.0;
+        let height = self.model.tip().height.0;
         let body = [asset(height + 1).bytes, give(asset(height)).bytes];
         assert_eq!(
             self.federation.commit(store, &body),
@@ -92,7 +91,10 @@ impl Node {
         assert!(!self.folders.exists(store.plan.wanted.other()));
         self.commit(store);
         let owned = |store: &dyn Store| store.outputs_of(&key(2).public(), Spent::No, 99).unwrap();
-        assert_eq!((store.tip(), owned(store)), (self.model.tip(), owned(&self.model)));
+        assert_eq!(
+            (store.tip_and_state(), owned(store)),
+            (self.model.tip_and_state(), owned(&self.model))
+        );
     }
 }
 
@@ -176,10 +178,10 @@ fn a_node_that_joins_from_pruned_peers_begins_the_copy_again() {
     (0..3).for_each(|_| _ = node.federation.commit(&node.model, &[]));
     let block = |height| node.model.block(Height(height)).unwrap().unwrap();
     let peer = Folders(node.folders.0.join("peer"), Arc::clone(&node.folders.1)).open(NEW).unwrap();
-    peer.commit_all(&with_changes(&*peer, (1..=7).map(block).collect()).unwrap()).unwrap();
+    peer.commit_all(&derive_changes(&*peer, (1..=7).map(block).collect()).unwrap()).unwrap();
     let mut parts = snapshot_parts(copy::snapshots(&*peer), Height(7)).map(Result::unwrap);
     store.block_tree().copy_from(&*peer).unwrap();
-    store.install(&block(7), peer.tip().0.state_root, &mut parts).unwrap();
+    store.install(&block(7), peer.tip().state_root, &mut parts).unwrap();
     assert!(store.step().unwrap_err().contains("begins again"));
     assert_eq!(store.prune(Height(6)).unwrap(), Height(6));
     node.finish(&store);

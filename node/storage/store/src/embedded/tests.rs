@@ -158,10 +158,10 @@ fn the_state_is_correct_after_many_restarts() {
         federation.commit(&store, &[moved.bytes]);
         unspent += 3;
         if block % 7 < 3 {
-            let tip = store.tip();
+            let tip = store.tip_and_state();
             drop(store);
             store = open();
-            assert_eq!(store.tip(), tip);
+            assert_eq!(store.tip_and_state(), tip);
             let found = store.outputs_of(&alice.public(), Spent::No, usize::MAX).unwrap();
             assert_eq!(found.len(), unspent, "block {block}");
         }
@@ -176,11 +176,11 @@ fn the_past_survives_a_restart_before_the_first_block() {
     let federation = Federation::newest(1);
     let store = open(&scratch.0, &federation).unwrap();
     crate::add_past(&store).unwrap();
-    let tip = store.tip();
+    let tip = store.tip_and_state();
     drop(store);
     let store = open(&scratch.0, &federation).unwrap();
     crate::add_past(&store).unwrap();
-    assert_eq!(store.tip(), tip);
+    assert_eq!(store.tip_and_state(), tip);
 }
 
 #[test]
@@ -237,7 +237,7 @@ fn only_an_incomplete_last_record_is_dropped() {
     let middle = usize::try_from(from + SECTOR as u64 + 100).unwrap();
     drop(log_only(&whole[..middle]).unwrap());
     let store = open(&copy.0, &scenario.federation).unwrap();
-    assert_eq!(store.tip().0.height, Height(3));
+    assert_eq!(store.tip().height, Height(3));
     let slice: Vec<_> = last.body.clone();
     assert_eq!(scenario.federation.commit(&store, &slice), last);
     scenario.blocks.push(last);

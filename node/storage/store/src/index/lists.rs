@@ -13,7 +13,7 @@ use super::{
     entry::{Bounds, Entries, Entry, Family, id_key, merged, owner_key, position, positions},
     row::TransactionRow,
 };
-use crate::{AssetRange, Spent, StoreError, whole_blocks};
+use crate::{AssetRange, OwnedOutput, OwnerRange, Spent, StoreError};
 
 impl Index {
     /// The number of entries of a family. Those that a snapshot had too count twice.
@@ -96,12 +96,13 @@ impl Index {
         owner: &PublicKey,
         heights: RangeInclusive<Height>,
         backwards: bool,
-    ) -> impl Iterator<Item = Result<(Height, OutputReference), StoreError>> {
+    ) -> impl Iterator<Item = Result<OwnedOutput, StoreError>> {
         let key = (Family::Owners, owner_key(owner));
         self.transactions(key, positions(heights), backwards).flat_map(move |found| match found {
             Ok((place, row)) => {
                 let owned = row.outputs().filter(|(_, it)| it.owners().contains(owner));
-                let mut owned: Vec<_> = owned.map(|(at, _)| Ok((place.height, at))).collect();
+                let mut owned: Vec<_> =
+                    owned.map(|(at, _)| Ok(OwnedOutput { height: place.height, at })).collect();
                 if backwards {
                     owned.reverse();
                 }
@@ -119,8 +120,8 @@ impl Index {
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
         let tip = self.height();
-        let select = |found: Result<(Height, OutputReference), StoreError>| {
-            let (_, at) = found?;
+        let select = |output: Result<OwnedOutput, StoreError>| {
+            let at = output?.at;
             let is_wanted =
                 spent == Spent::Either || self.is_spent(&at, tip)? == (spent == Spent::Yes);
             Ok(is_wanted.then_some(at))
@@ -133,11 +134,9 @@ impl Index {
     pub(super) fn outputs_between(
         &self,
         owner: &PublicKey,
-        heights: &RangeInclusive<Height>,
-        newest_first: bool,
-        least: usize,
-    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-        let heights = *heights.start()..=self.height().min(*heights.end());
-        whole_blocks(self.outputs(owner, heights, newest_first), least)
+        range: &OwnerRange,
+    ) -> Result<Vec<OwnedOutput>, StoreError> {
+        let heights = *range.heights.start()..=self.height().min(*range.heights.end());
+        range.take_whole_blocks(self.outputs(owner, heights, range.newest_first))
     }
 }

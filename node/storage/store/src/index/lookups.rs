@@ -20,7 +20,7 @@ use super::{
     unreadable,
 };
 use crate::{
-    Committed, Created, Located, Rows, StoreError,
+    Committed, Created, Located, Refused, Rows, StoreError,
     files::corrupt,
     pool::{self, AllCores},
 };
@@ -291,7 +291,7 @@ fn rows_of_block(height: Height, stored: Vec<Row>) -> Rows {
             }
             Row::Spender(at, value) if registry::is_key(&at) => rows.entries.push((at, value)),
             Row::Spender(at, spender) => rows.spent.push((at, spender)),
-            Row::Refusal(id, index) => rows.refused.push((id, index)),
+            Row::Refusal(id, index) => rows.refused.push(Refused { id, index }),
             Row::Block(..) => unreachable!("it follows the rows of its block"),
         }
     }

@@ -11,7 +11,7 @@ use super::{
     entry::{Bounds, Entry, Family, id_key, mix, output_key, owner_key, position},
     row::RowWriter,
 };
-use crate::Rows;
+use crate::{Refused, Rows};
 
 /// The weight of a block beside its rows, because reading it again after a crash takes time, too.
 const BLOCK_WEIGHT: usize = 16;
@@ -47,7 +47,7 @@ impl Encoded {
         for (at, by) in spent.iter().chain(&block.entries) {
             encoded.add_spender(block.height, at, by);
         }
-        for (id, index) in &block.refused {
+        for Refused { id, index } in &block.refused {
             encoded.add_refusal(block.place(*index), id);
         }
         let row = encoded.rows.block(block.height);

@@ -61,7 +61,7 @@ impl Model {
                 rows.created.push(Created { at: made, index: at, row });
             }
         }
-        rows.refused.push((self.id(), creates + transfers));
+        rows.refused.push(crate::Refused { id: self.id(), index: creates + transfers });
         rows.entries.push((OutputReference { transaction: self.id(), index: u32::MAX }, self.id()));
         self.push(index, rows);
     }
@@ -94,7 +94,7 @@ impl Model {
                 );
                 assets.entry(it.asset).or_default().push(rows.place(it.index));
             }
-            let (refused, at) = rows.refused[0];
+            let crate::Refused { id: refused, index: at } = rows.refused[0];
             let (_, unknown) = rows.entries[0];
             assert_eq!(index.locate(&refused).unwrap(), Some(Located::Refused(rows.place(at))));
             assert_eq!(index.locate(&unknown).unwrap(), None);

@@ -24,7 +24,7 @@ use cairn_ledger::{
 
 pub(crate) use self::{removal::erase_in, terms::TermsChain};
 use crate::{
-    AssetRange, Located, Spent, Store,
+    AssetRange, Located, OwnedOutput, OwnerRange, Spent, Store, TipAndState,
     testing::{Federation, Signed, create, create_once, key, transfer},
 };
 
@@ -56,7 +56,7 @@ fn an_empty_store_is_at_genesis(make: Make<'_>) {
     let federation = Federation::new(4);
     let (store, reopen) = make(&federation.genesis);
     let check = |store: &dyn Store| {
-        let (tip, state) = store.tip();
+        let TipAndState { tip, state } = store.tip_and_state();
         assert_eq!(tip, Tip::genesis(federation.genesis.chain()));
         assert_eq!(state, StateHash::default());
         let nothing = TransactionId([1; 32]);
@@ -110,7 +110,7 @@ impl Scenario {
 
     /// Checks that every kind of read returns the data of the scenario.
     pub(crate) fn check(&self, store: &dyn Store) {
-        let (tip, state) = store.tip();
+        let TipAndState { tip, state } = store.tip_and_state();
         let last = self.blocks.last().unwrap();
         assert_eq!(tip, Tip::after(&last.header, state.root()));
         assert_eq!(state.rows(), 4);
@@ -246,12 +246,12 @@ impl Scenario {
 
     /// The same outputs, in parts that end with a block.
     fn check_outputs_by_block(&self, store: &dyn Store) {
-        let tip = store.tip().0.height;
+        let tip = store.tip().height;
         let ranges = [(0, tip.0), (1, 1), (2, 3), (3, u64::MAX), (4, 2)];
         for owner in (1..=3).map(|owner| key(owner).public()) {
             let made = store.outputs_of(&owner, Spent::Either, 99).unwrap();
             let made = made.into_iter().map(|at| match store.locate(&at.transaction).unwrap() {
-                Some(Located::Committed(place)) => (place.height, at),
+                Some(Located::Committed(place)) => OwnedOutput { height: place.height, at },
                 other => panic!("{other:?}"),
             });
             let made: Vec<_> = made.collect();
@@ -259,26 +259,25 @@ impl Scenario {
                 ranges.into_iter().flat_map(|it| [(it, 1), (it, 2), (it, 99)])
             {
                 let heights = Height(from)..=Height(to);
-                let within = made.iter().copied().filter(|(height, _)| heights.contains(height));
+                let within = made.iter().copied().filter(|output| heights.contains(&output.height));
                 for newest_first in [false, true] {
                     let mut expected: Vec<_> = within.clone().collect();
                     if newest_first {
                         expected.reverse();
                     }
-                    if let Some(&(last, _)) = expected.get(least - 1) {
+                    if let Some(&OwnedOutput { height: last, .. }) = expected.get(least - 1) {
                         let beyond = |height: Height| {
                             if newest_first { height < last } else { height > last }
                         };
-                        expected.retain(|(height, _)| !beyond(*height));
+                        expected.retain(|output| !beyond(output.height));
                     }
-                    let mut found = store
-                        .outputs_between(&owner, heights.clone(), newest_first, least)
-                        .unwrap();
-                    assert!(found.is_sorted_by_key(|(height, _)| {
+                    let range = OwnerRange { heights: heights.clone(), newest_first, least };
+                    let mut found = store.outputs_between(&owner, &range).unwrap();
+                    assert!(found.is_sorted_by_key(|OwnedOutput { height, .. }| {
                         if newest_first { u64::MAX - height.0 } else { height.0 }
                     }));
-                    found.sort_by_key(|(height, at)| (*height, at.transaction, at.index));
-                    expected.sort_by_key(|(height, at)| (*height, at.transaction, at.index));
+                    found.sort();
+                    expected.sort();
                     assert_eq!(found, expected, "{heights:?}, {newest_first}, {least}");
                 }
             }
@@ -372,7 +371,7 @@ fn an_idempotency_key_stays_used(make: Make<'_>) {
         assert_eq!(view.outputs[&used], OutputState::Spent(first.id));
         assert_eq!(view.outputs[&free], OutputState::Unknown);
         let block = federation.commit(store, &[create_once(&alice, "used", note).bytes]);
-        assert_eq!((block.header.committed, store.tip().1.rows()), (0, 1));
+        assert_eq!((block.header.committed, store.tip_and_state().state.rows()), (0, 1));
     };
     check(&*store, "second");
     store.stop();
@@ -400,7 +399,7 @@ fn readers_see_complete_blocks(make: Make<'_>) {
                 while !done.load(Ordering::Relaxed) {
                     let unspent = store.outputs_of(&owner, Spent::No, 9).unwrap();
                     assert_eq!(unspent.len(), 1);
-                    let (tip, state) = store.tip();
+                    let TipAndState { tip, state } = store.tip_and_state();
                     assert_eq!(state.rows(), 1);
                     let place = store.last_transaction_of(&asset).unwrap().unwrap();
                     assert!(place.height >= tip.height);
@@ -425,7 +424,7 @@ fn a_block_that_does_not_follow_panics(make: Make<'_>) {
     let refused = |block: &Arc<Block>, changes: &Changes| {
         let committed = AssertUnwindSafe(|| store.commit(block, changes));
         assert!(catch_unwind(committed).is_err());
-        assert_eq!(store.tip().0.height, Height(1), "a bug of the caller changes nothing");
+        assert_eq!(store.tip().height, Height(1), "a bug of the caller changes nothing");
     };
     refused(&first, &changes);
     let (next, changes) = federation.decide(&*store, &[]);

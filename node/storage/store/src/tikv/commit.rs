@@ -80,7 +80,7 @@ impl Committer {
         if let Some(why) = &commits.over {
             return Err(StoreError::Foreign(why.clone()));
         }
-        let before = self.index.tip().0;
+        let before = self.index.tip();
         let written = self
             .write(before, &commits.unanswered, stored, pieces)
             .and_then(|()| commits.pinned.pin(stored));

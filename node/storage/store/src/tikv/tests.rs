@@ -95,7 +95,7 @@ fn plan(scenario: &Scenario) -> Vec<(Arc<Block>, Changes)> {
 /// Commits the blocks of a plan that the store lacks.
 fn commit_rest(store: &dyn Store, plan: &[(Arc<Block>, Changes)]) -> Result<(), StoreError> {
     for (block, changes) in plan {
-        if block.header.height > store.tip().0.height {
+        if block.header.height > store.tip().height {
             store.commit(block, changes)?;
         }
     }
@@ -321,8 +321,8 @@ fn the_older_of_two_processes_with_the_same_keys_stops() {
         assert!(matches!(refused, StoreError::Foreign(_)), "{refused}");
     }
     federation.commit(&newer, &[]);
-    assert_eq!(newer.tip().0.height, Height(2));
-    assert_eq!(older.tip().0.height, Height(1));
+    assert_eq!(newer.tip().height, Height(2));
+    assert_eq!(older.tip().height, Height(1));
 }
 
 #[test]
@@ -364,7 +364,7 @@ fn a_rollback_of_tikv_is_detected() {
         let copy = Scratch::copy_of(&scratch.0);
         memory_keys.put_back(rows.clone());
         let store = open(&memory_keys, &copy.0, &scenario.federation.genesis).unwrap();
-        assert_eq!(store.tip().0.height, Height(height));
+        assert_eq!(store.tip().height, Height(height));
         commit_rest(&store, &plan(&scenario)).unwrap();
         scenario.check(&store);
         drop(store);
@@ -379,7 +379,7 @@ fn a_rollback_of_tikv_is_detected() {
     // All keys are lost.
     memory_keys.put_back(BTreeMap::new());
     let store = open(&memory_keys, &scratch.0, &scenario.federation.genesis).unwrap();
-    assert_eq!(store.tip().0.height, Height(0));
+    assert_eq!(store.tip().height, Height(0));
     commit_rest(&store, &plan(&scenario)).unwrap();
     scenario.check(&store);
 }

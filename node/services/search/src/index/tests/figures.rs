@@ -142,7 +142,7 @@ fn figures() {
     let clock = Stopwatch::start();
     let directory = scratch.0.join("search");
     let search = Search::open(&directory, store.clone(), Arc::default()).unwrap();
-    wait_for(&search, store.tip().0.height, Duration::from_secs(3600));
+    wait_for(&search, store.tip().height, Duration::from_secs(3600));
     let seconds = clock.seconds();
     #[expect(clippy::cast_precision_loss, reason = "figures are for people")]
     let (rate, each) = (assets as f64 / seconds, folder_bytes(&directory) as f64 / assets as f64);
@@ -180,7 +180,7 @@ fn figures() {
 
 /// Erases every hundredth asset, which touches all segments.
 fn measure_erasure(store: &dyn Store, search: &Search) {
-    let height = store.tip().0.height;
+    let height = store.tip().height;
     let mark = cairn_ledger::erasure::Mark { erasure: TransactionId([1; 32]), height, time_ms: 1 };
     let heights: Vec<_> = (1..=height.0).map(Height).collect();
     let mut places = Vec::new();

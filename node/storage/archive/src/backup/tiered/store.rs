@@ -1,6 +1,6 @@
 //! The calls of a store. Those for dropped blocks go to the backup, and all others to the pruned store.
 
-use std::{ops::RangeInclusive, sync::Arc};
+use std::sync::Arc;
 
 use cairn_ledger::{
     block::{Block, Header, Place, Tip},
@@ -9,21 +9,13 @@ use cairn_ledger::{
     state::{Changes, StateHash},
 };
 use cairn_store::{
-    AssetRange, BlockTree, Located, Maintenance, Rows, Snapshots, Spent, Store, StoreError,
-    StoreReader, StoreStatus, StoreWriter, UnspentList, UnspentPart, UnspentRange,
+    AssetRange, BlockTree, Located, Maintenance, OwnedOutput, OwnerRange, Rows, Snapshots, Spent,
+    Store, StoreError, StoreReader, StoreStatus, StoreWriter, TipAndState, UnspentList,
+    UnspentPart, UnspentRange, forward,
 };
 use tokio::sync::watch;
 
 use super::TieredStore;
-
-/// Methods that the pruned store answers alone.
-macro_rules! forward {
-    ($(fn $name:ident($($argument:ident: $type:ty),*) $(-> $result:ty)?;)*) => {
-        $(fn $name(&self, $($argument: $type),*) $(-> $result)? {
-            self.store.$name($($argument),*)
-        })*
-    };
-}
 
 /// Methods that its index answers. That lacks dropped blocks only until it is filled.
 macro_rules! from_index {
@@ -112,7 +104,9 @@ impl StoreReader for TieredStore {
     }
 
     forward! {
-        fn tip() -> (Tip, StateHash);
+        self => self.store;
+        fn tip() -> Tip;
+        fn tip_and_state() -> TipAndState;
         fn tips() -> watch::Receiver<Height>;
         fn block_tree() -> Arc<BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
@@ -128,13 +122,13 @@ impl StoreReader for TieredStore {
         fn outputs_of(owner: &PublicKey, spent: Spent, most: usize) -> Vec<OutputReference>;
         fn unspent_outputs(range: &UnspentRange) -> UnspentPart;
         fn unspent_count(list: UnspentList, as_of: Height) -> Option<usize>;
-        fn outputs_between(owner: &PublicKey, heights: RangeInclusive<Height>, newest_first: bool, least: usize)
-            -> Vec<(Height, OutputReference)>;
+        fn outputs_between(owner: &PublicKey, range: &OwnerRange) -> Vec<OwnedOutput>;
     }
 }
 
 impl StoreWriter for TieredStore {
     forward! {
+        self => self.store;
         fn commit(block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError>;
         fn set_past(state: StateHash) -> Result<(), StoreError>;
     }
@@ -158,6 +152,7 @@ impl Maintenance for TieredStore {
     }
 
     forward! {
+        self => self.store;
         fn damaged() -> Vec<Height>;
         fn repair(block: &Block) -> Result<(), StoreError>;
         fn repair_all(blocks: &[Block]) -> Result<(), StoreError>;
@@ -166,6 +161,7 @@ impl Maintenance for TieredStore {
 
 impl Store for TieredStore {
     forward! {
+        self => self.store;
         fn snapshots() -> Option<&dyn Snapshots>;
         fn status() -> StoreStatus;
         fn interrupt();

@@ -118,7 +118,7 @@ impl World {
 
     /// Drops all blocks so far.
     fn prune(&mut self) {
-        let to = self.store.tip().0.height;
+        let to = self.store.tip().height;
         self.create(&format!("after {to}"));
         self.store.block_tree().catch_up(&*self.store).unwrap();
         assert_eq!(self.store.prune(to).unwrap(), to);

@@ -34,13 +34,13 @@ impl Released {
 
 /// Compares all that the rules read, and what a pruned store must still list.
 fn assert_same_state(store: &Embedded, whole: &Embedded) {
-    let height = whole.tip().0.height;
+    let height = whole.tip().height;
     let parts =
-        |it: &Embedded| Vec::from_iter(snapshot_parts(it, it.tip().0.height).map(Result::unwrap));
-    assert_eq!(store.tip(), whole.tip());
+        |it: &Embedded| Vec::from_iter(snapshot_parts(it, it.tip().height).map(Result::unwrap));
+    assert_eq!(store.tip_and_state(), whole.tip_and_state());
     assert!(parts(store) == parts(whole));
     for rows in (1..=height.0).map(|it| whole.rows(Height(it)).unwrap()) {
-        for (id, _) in &rows.refused {
+        for crate::Refused { id, .. } in &rows.refused {
             assert_eq!(store.locate(id).unwrap(), whole.locate(id).unwrap());
         }
         for made in &rows.created {
@@ -170,7 +170,7 @@ fn a_store_with_a_damaged_block_keeps_its_state() {
     let file = fs::File::options().write(true).open(path).unwrap();
     file.write_all_at(b"damage", u64::from(span.sector) * SECTOR as u64 + 100).unwrap();
     let store = released.open(&data).unwrap();
-    assert_eq!((store.tip(), store.damaged()), (whole.tip(), vec![Height(2)]));
+    assert_eq!((store.tip_and_state(), store.damaged()), (whole.tip_and_state(), vec![Height(2)]));
     store.repair(&whole.block(Height(2)).unwrap().unwrap()).unwrap();
     assert_same_state(&store, &whole);
 }
@@ -206,7 +206,7 @@ fn the_blocks_of_an_earlier_version_are_packed_behind_the_start() {
     let data = released.data(0);
     let store = released.open(&data).unwrap();
     let blocks = |it: &Embedded| {
-        Vec::from_iter((1..=it.tip().0.height.0).map(|at| it.block_to_index(Height(at)).unwrap()))
+        Vec::from_iter((1..=it.tip().height.0).map(|at| it.block_to_index(Height(at)).unwrap()))
     };
     let before = blocks(&store);
     let bytes = store.block_bytes();

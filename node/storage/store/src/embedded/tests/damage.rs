@@ -17,7 +17,7 @@ pub(super) fn open_fetching(
 /// Repairs a store with the blocks of peers, as a validator does, and checks its content.
 fn recover(store: &Arc<Embedded>, scenario: &Scenario) {
     let retrying = RetryingStore::new(Arc::clone(store) as Arc<dyn Store>);
-    for height in (1..=retrying.tip().0.height.0).map(Height) {
+    for height in (1..=retrying.tip().height.0).map(Height) {
         // Without a cache, which would hide the damage.
         if let Err(error) = store.block_to_index(height) {
             assert!(matches!(error, StoreError::Damaged { .. }), "{error}");
@@ -27,7 +27,7 @@ fn recover(store: &Arc<Embedded>, scenario: &Scenario) {
         store.repair(&scenario.blocks[usize::try_from(height.0 - 1).unwrap()]).unwrap();
     }
     assert_eq!(store.damaged(), []);
-    for block in &scenario.blocks[usize::try_from(retrying.tip().0.height.0).unwrap()..] {
+    for block in &scenario.blocks[usize::try_from(retrying.tip().height.0).unwrap()..] {
         assert_eq!(scenario.federation.commit(&retrying, &block.body), *block);
     }
     scenario.check(&retrying);
@@ -56,7 +56,7 @@ fn survives(directory: &Path, scenario: &Scenario, what: &str, harm: impl FnOnce
         Err(StoreError::FormatTooNew { .. }) => return,
         Err(error) => panic!("{what}: {error}"),
     };
-    println!("{what}: {} damaged, tip {}", store.damaged().len(), store.tip().0.height);
+    println!("{what}: {} damaged, tip {}", store.damaged().len(), store.tip().height);
     recover(&store, scenario);
     store.stop();
     drop(store);
@@ -153,7 +153,7 @@ fn a_damaged_last_block_does_not_change_the_tip() {
     let segment = fs::File::options().write(true).open(&file).unwrap();
     segment.write_all_at(&vec![7; usize::try_from(to - from).unwrap()], from).unwrap();
     let store = open_fetching(&scratch.0, &scenario.federation).unwrap();
-    assert_eq!((store.tip().0.height, store.damaged()), (Height(4), vec![Height(4)]));
+    assert_eq!((store.tip().height, store.damaged()), (Height(4), vec![Height(4)]));
     assert_eq!(store.header(Height(4)).unwrap().as_ref(), Some(&scenario.blocks[3].header));
     assert!(matches!(store.block(Height(4)), Err(StoreError::Damaged { height: Height(4) })));
     // The chain does not wait for the repair.

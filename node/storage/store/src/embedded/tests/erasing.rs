@@ -9,7 +9,7 @@ const SECRET: &str = "confidential";
 
 /// Commits a block whose first transaction has the secret. Erasing makes it longer or shorter.
 fn commit_secret(federation: &Federation, store: &Embedded) -> Arc<Block> {
-    let height = store.tip().0.height.0;
+    let height = store.tip().height.0;
     let alice = key(1);
     // The second one makes the blocks fill several segments.
     let notes = [SECRET.repeat(if height % 3 == 0 { 150 } else { 2 }), "public".repeat(170)];
@@ -18,7 +18,7 @@ fn commit_secret(federation: &Federation, store: &Embedded) -> Arc<Block> {
 }
 
 fn erase_all(store: &Embedded) -> Result<(), StoreError> {
-    let heights: Vec<_> = (1..=store.tip().0.height.0).map(Height).collect();
+    let heights: Vec<_> = (1..=store.tip().height.0).map(Height).collect();
     store.erase(&heights, &mut |block| erase_in(block, [0]))
 }
 
@@ -75,7 +75,7 @@ fn a_single_validator_goes_on_after_a_crash_at_any_segment() {
                 keep_only_blocks(&crashed.0);
             }
             let store = open(&crashed.0, &federation).unwrap();
-            assert_eq!(store.tip().0.height, Height(14));
+            assert_eq!(store.tip().height, Height(14));
             blocks.push(commit_secret(&federation, &store));
             erase_all(&store).unwrap();
             drop(store);
@@ -117,7 +117,7 @@ fn intact_blocks_after_a_damaged_one_stay_until_they_are_fetched_again() {
     let file = fs::File::options().write(true).open(first).unwrap();
     file.write_all_at(b"damage", 2 * SECTOR as u64 + 100).unwrap();
     let store = open_fetching(&scratch.0, &federation).unwrap();
-    assert_eq!(store.tip().0.height, Height(0));
+    assert_eq!(store.tip().height, Height(0));
     assert!(matches!(erase_all(&store), Err(StoreError::Unreachable(_))));
     assert!(files_with_secret(&store).len() >= 3);
 }

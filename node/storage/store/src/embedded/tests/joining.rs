@@ -37,7 +37,7 @@ pub(super) fn complete(store: &Arc<Embedded>, scenario: &Scenario) {
         store.repair(&scenario.blocks[usize::try_from(height.0 - 1).unwrap()]).unwrap();
     }
     let retrying = RetryingStore::new(Arc::clone(store) as Arc<dyn Store>);
-    for block in &scenario.blocks[usize::try_from(store.tip().0.height.0).unwrap()..] {
+    for block in &scenario.blocks[usize::try_from(store.tip().height.0).unwrap()..] {
         assert_eq!(scenario.federation.commit(&retrying, &block.body), *block);
     }
     assert_eq!(store.incomplete_because(), None);
@@ -220,7 +220,7 @@ fn a_wrong_snapshot_is_refused_and_changes_nothing() {
         change(&mut partitions, used, &mut root);
         let refused = store.install_all(last, root, partitions.into_iter());
         assert!(matches!(refused, Err(StoreError::Foreign(_))), "{why}: {refused:?}");
-        assert_eq!((store.tip().0.height, store.incomplete_because()), (Height(1), None), "{why}");
+        assert_eq!((store.tip().height, store.incomplete_because()), (Height(1), None), "{why}");
         assert!(!scratch.0.join("index-partial").exists(), "{why}");
     }
     store.install_all(last, root, right.iter().cloned()).unwrap();
@@ -241,7 +241,7 @@ fn a_store_that_joined_survives_the_loss_of_its_index_or_blocks() {
         fs::remove_dir_all(copy.0.join(lost)).unwrap();
         let store = open_fetching(&copy.0, &scenario.federation).unwrap();
         // A validator starts with a damaged last block, but not with an absent one.
-        let last = store.block(store.tip().0.height);
+        let last = store.block(store.tip().height);
         assert!(matches!(last, Ok(_) | Err(StoreError::Damaged { .. })), "{lost:?}: {last:?}");
         complete(&store, &scenario);
         store.stop();

@@ -78,7 +78,7 @@ fn a_pruned_store_without_its_state_refuses_to_open_or_joins_again() {
         let error = open(&copy.0, federation).unwrap_err().to_string();
         assert!(error.contains(lost) && error.contains("cairn backup restore"), "{error}");
         let store = open_fetching(&copy.0, federation).unwrap();
-        assert_eq!((store.tip().0.height, store.pruned_to()), (Height(0), Height(0)));
+        assert_eq!((store.tip().height, store.pruned_to()), (Height(0), Height(0)));
         let root = scenario.blocks[3].header.state_root;
         store.install_all(&scenario.blocks[2], root, snapshot_of(&source, 3).into_iter()).unwrap();
         federation.commit(&*store, &scenario.blocks[3].body);

@@ -53,7 +53,7 @@ const LOSSES: [fn(&Path); 4] = [
 fn the_index_is_rebuilt_from_the_backup_and_the_kept_blocks() {
     for federation in [Federation::new(1), Federation::newest(1)] {
         let (whole, scenario) = pruned(federation);
-        let tip = open(&whole.0, &scenario.federation).unwrap().tip();
+        let tip = open(&whole.0, &scenario.federation).unwrap().tip_and_state();
         for (lose, damaged) in LOSSES
             .into_iter()
             .flat_map(|it| [(it, DamagedBlocks::Refuse), (it, DamagedBlocks::Fetch)])
@@ -62,7 +62,7 @@ fn the_index_is_rebuilt_from_the_backup_and_the_kept_blocks() {
             lose(&copy.0);
             let backup = backup_of(&scenario.federation, &scenario.blocks[..2]);
             let store = open_backed_up(&copy.0, &scenario, damaged, backup).unwrap();
-            assert_eq!((store.tip(), store.unindexed()), (tip.clone(), None));
+            assert_eq!((store.tip_and_state(), store.unindexed()), (tip.clone(), None));
             scenario.check_pruned(&store, 2);
             store.scrub().unwrap();
             drop(store);
@@ -114,7 +114,7 @@ fn a_store_that_waits_for_peers_keeps_its_index_until_the_backup_is_back() {
     let before = contents(&scratch.0.join("index"));
     for _ in 0..2 {
         let store = open_backed_up(&scratch.0, &scenario, DamagedBlocks::Fetch, away()).unwrap();
-        assert_eq!(store.tip().0.height, Height(0));
+        assert_eq!(store.tip().height, Height(0));
         assert!(contents(&scratch.0.join("index-unusable")) == before);
     }
     let backup = backup_of(&scenario.federation, &scenario.blocks[..2]);
@@ -174,7 +174,7 @@ fn an_index_that_was_set_aside_is_taken_back_when_its_files_are() {
     let (scratch, scenario) = pruned(Federation::new(4));
     let open = || open_backed_up(&scratch.0, &scenario, DamagedBlocks::Fetch, away()).unwrap();
     fs::rename(scratch.0.join("index/rows"), scratch.0.join("rows")).unwrap();
-    assert_eq!(open().tip().0.height, Height(0));
+    assert_eq!(open().tip().height, Height(0));
     fs::rename(scratch.0.join("rows"), scratch.0.join("index-unusable/rows")).unwrap();
     scenario.check_pruned(&open(), 2);
 }
@@ -223,7 +223,7 @@ fn open_alone(
 }
 
 fn all_kept(store: &Embedded) -> Vec<Arc<Block>> {
-    let heights = store.pruned_to().next().0..=store.tip().0.height.0;
+    let heights = store.pruned_to().next().0..=store.tip().height.0;
     heights.map(|it| store.block(Height(it)).unwrap().unwrap()).collect()
 }
 

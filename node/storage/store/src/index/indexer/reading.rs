@@ -1,18 +1,18 @@
 //! Answers the reads of a store from its index, or says why the index cannot answer them.
 
-use std::{ops::RangeInclusive, sync::Arc};
+use std::sync::Arc;
 
 use cairn_ledger::{
     block::{Place, Tip},
     ids::{Height, OutputReference, PublicKey, TransactionId},
     link,
-    state::StateHash,
 };
 use tokio::sync::watch;
 
 use super::Indexer;
 use crate::{
-    AssetRange, IdRange, Spent, StoreError, UnspentList, UnspentPart, UnspentRange,
+    AssetRange, IdRange, OwnedOutput, OwnerRange, Spent, StoreError, TipAndState, UnspentList,
+    UnspentPart, UnspentRange,
     index::{Index, entry::Family},
     pruned::Horizon,
 };
@@ -20,7 +20,11 @@ use crate::{
 /// The methods of [`crate::StoreReader`] that both stores answer from their field `index`.
 macro_rules! read_from_index {
     () => {
-        fn tip(&self) -> (cairn_ledger::block::Tip, cairn_ledger::state::StateHash) {
+        fn tip_and_state(&self) -> crate::TipAndState {
+            self.index.tip_and_state()
+        }
+
+        fn tip(&self) -> cairn_ledger::block::Tip {
             self.index.tip()
         }
 
@@ -83,11 +87,9 @@ macro_rules! read_from_index {
         fn outputs_between(
             &self,
             owner: &cairn_ledger::ids::PublicKey,
-            heights: std::ops::RangeInclusive<Height>,
-            newest_first: bool,
-            least: usize,
-        ) -> Result<Vec<(Height, cairn_ledger::ids::OutputReference)>, StoreError> {
-            self.index.outputs_between(owner, &heights, newest_first, least)
+            range: &crate::OwnerRange,
+        ) -> Result<Vec<crate::OwnedOutput>, StoreError> {
+            self.index.outputs_between(owner, range)
         }
 
         fn unspent_outputs(
@@ -117,9 +119,13 @@ macro_rules! read_from_index {
 pub(crate) use read_from_index;
 
 impl Indexer {
-    pub(crate) fn tip(&self) -> (Tip, StateHash) {
+    pub(crate) fn tip(&self) -> Tip {
+        self.head.read().tip.clone()
+    }
+
+    pub(crate) fn tip_and_state(&self) -> TipAndState {
         let head = self.head.read();
-        (head.tip.clone(), head.state.clone())
+        TipAndState { tip: head.tip.clone(), state: head.state.clone() }
     }
 
     pub(crate) fn tips(&self) -> watch::Receiver<Height> {
@@ -238,14 +244,9 @@ impl Indexer {
     pub(crate) fn outputs_between(
         &self,
         owner: &PublicKey,
-        heights: &RangeInclusive<Height>,
-        newest_first: bool,
-        least: usize,
-    ) -> Result<Vec<(Height, OutputReference)>, StoreError> {
-        self.list(|index, horizon| {
-            let found = index.outputs_between(owner, heights, newest_first, least)?;
-            horizon.between(heights, newest_first, least, found)
-        })
+        range: &OwnerRange,
+    ) -> Result<Vec<OwnedOutput>, StoreError> {
+        self.list(|index, horizon| horizon.between(range, index.outputs_between(owner, range)?))
     }
 
     /// See [`crate::Snapshots::output_count`].

@@ -95,8 +95,9 @@ impl Scenario {
             answers!(outputs_of(&owner, Spent::Either, 9));
             for (from, newest_first) in (0..5).flat_map(|it| [(it, false), (it, true)]) {
                 let read = |store: &dyn Store| {
-                    let heights = Height(from)..=Height(4);
-                    store.outputs_between(&owner, heights, newest_first, 2).map(BTreeSet::from_iter)
+                    let range =
+                        OwnerRange { heights: Height(from)..=Height(4), newest_first, least: 2 };
+                    store.outputs_between(&owner, &range).map(BTreeSet::from_iter)
                 };
                 match read(store) {
                     Err(StoreError::Pruned { .. }) => assert!(from <= to),

@@ -188,7 +188,7 @@ fn calls_time_out_while_all_servers_are_down() {
     let known = Reads { transactions: vec![there.id], outputs: Vec::new() };
     away(store.commit(&block, &changes).unwrap_err());
     // Reads that do not need TiKV succeed.
-    assert_eq!(store.tip().0.height, Height(1));
+    assert_eq!(store.tip().height, Height(1));
     assert!(store.view(&known).unwrap().transactions[&there.id]);
     assert!(!store.view(&reads).unwrap().transactions[&made.id]);
     servers.revive();

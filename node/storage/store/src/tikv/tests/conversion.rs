@@ -33,7 +33,7 @@ fn earlier_rows(rows: &Rows, hash_key: &[u8; 32]) -> Vec<(Vec<u8>, Vec<u8>)> {
         put(&mut row, rows.height.0);
         pairs.push((key.finish(), row.finish()));
     }
-    for (id, index) in &rows.refused {
+    for crate::Refused { id, index } in &rows.refused {
         let hash = blake3::keyed_hash(hash_key, &[&b"r"[..], &id.0].concat());
         let key = [b"r", &hash.as_bytes()[..16], &[1, rows.height.0 as u8]].concat();
         pairs.push((key, vec![*index as u8]));
@@ -49,7 +49,7 @@ fn the_earlier_index_of_a_pruned_store_is_converted_with_its_lists_and_refusals(
         let path = ledger.scratch.0.join(INDEX);
         let binding = store.tikv.binding();
         let all = Vec::from_iter((1..=height).map(|it| store.rows(Height(it)).unwrap()));
-        let refused = all.iter().flat_map(|rows| &rows.refused).map(|(id, _)| *id);
+        let refused = all.iter().flat_map(|rows| &rows.refused).map(|refused| refused.id);
         let refused = Vec::from_iter(refused.map(|id| (id, store.locate(&id).unwrap())));
         assert!(refused.iter().any(|it| matches!(it.1, Some(Located::Refused(_)))));
         store.prune(Height(3)).unwrap();

@@ -4,10 +4,10 @@ use std::cell::Cell;
 
 use super::*;
 use crate::{
+    derive_changes,
     scrub_position::PositionFile,
     snapshot_parts,
     tikv::scrub::{Pass, schedule::Resumed},
-    with_changes,
 };
 
 const BLOCKS: u64 = 600;
@@ -37,7 +37,7 @@ impl SmallBlocks {
     fn stored(count: u64) -> Self {
         let chain = Self::new(count);
         let store = chain.open();
-        store.commit_all(&with_changes(&store, chain.blocks.clone()).unwrap()).unwrap();
+        store.commit_all(&derive_changes(&store, chain.blocks.clone()).unwrap()).unwrap();
         store.stop();
         chain
     }
@@ -75,13 +75,15 @@ fn a_run_whose_answer_is_lost_may_be_repeated_with_other_blocks() {
         let keys = MemoryKeys::new();
         let scratch = Scratch::absent();
         let store = open(&keys, &scratch.0, &chain.federation.genesis).unwrap();
-        let plan = with_changes(&store, chain.blocks.clone()).unwrap();
+        let plan = derive_changes(&store, chain.blocks.clone()).unwrap();
         keys.fail_after(steps, false);
         assert!(store.commit_all(&plan[..4]).is_err());
-        assert_eq!(store.tip().0.height, Height(0));
+        assert_eq!(store.tip().height, Height(0));
         keys.restore();
         store.commit_all(&plan[..again]).unwrap();
-        commit_rest(&store, &plan).unwrap();
+        for next in &plan[again..] {
+            store.commit(&next.block, &next.changes).unwrap();
+        }
         assert!(store.scrub().unwrap().is_clean());
     }
 }
@@ -94,7 +96,7 @@ fn the_blocks_before_a_snapshot_are_stored_in_one_write() {
     let joined = chain.open();
     let mut parts = snapshot_parts(&whole, Height(100)).map(Result::unwrap);
     joined.block_tree().copy_from(&whole).unwrap();
-    joined.install(&source.blocks[99], whole.tip().0.state_root, &mut parts).unwrap();
+    joined.install(&source.blocks[99], whole.tip().state_root, &mut parts).unwrap();
     let earlier = Vec::from_iter(source.blocks[..99].iter().map(|it| Block::clone(it)));
     let mut with_fork = earlier.clone();
     let fork = MemoryStore::new(&source.federation.genesis);

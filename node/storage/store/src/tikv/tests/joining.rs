@@ -1,7 +1,7 @@
 //! Snapshots from and for the store in TiKV, and the history that follows them.
 
 use super::*;
-use crate::{DamagedBlocks, embedded::Embedded, snapshot_parts, with_changes};
+use crate::{DamagedBlocks, derive_changes, embedded::Embedded, snapshot_parts};
 
 fn parts_of(store: &dyn Snapshots, height: u64) -> Vec<SnapshotPart> {
     snapshot_parts(store, Height(height)).map(Result::unwrap).collect()
@@ -53,10 +53,10 @@ fn both_stores_give_the_same_snapshots_and_terms_hold_after_one() {
     let last = chain.federation.commit(&embedded, &[]);
     let later = [chain.scenario.refusals(), chain.scenario.continuation()].concat();
     let next = chain.commit(&embedded, &later);
-    let tip = embedded.tip().0.height.0;
+    let tip = embedded.tip().height.0;
     let blocks: Vec<_> = (1..=tip).map(|it| embedded.block(Height(it)).unwrap().unwrap()).collect();
     for some in blocks.chunks(blocks.len().div_ceil(2)) {
-        tikv.commit_all(&with_changes(&tikv, some.to_vec()).unwrap()).unwrap();
+        tikv.commit_all(&derive_changes(&tikv, some.to_vec()).unwrap()).unwrap();
     }
     for height in 1..=tip {
         assert!(parts_of(&tikv, height) == parts_of(&embedded, height), "{height}");
@@ -86,9 +86,7 @@ fn a_snapshot_that_takes_several_flushes_has_the_outputs_of_an_owner_in_order() 
     federation.commit(&source, &assets.collect::<Vec<_>>());
     let last = federation.commit(&source, &[]);
     joined.block_tree().copy_from(&source).unwrap();
-    joined
-        .install(&last, source.tip().0.state_root, &mut parts_of(&source, 2).into_iter())
-        .unwrap();
+    joined.install(&last, source.tip().state_root, &mut parts_of(&source, 2).into_iter()).unwrap();
     joined.prune(Height(1)).unwrap();
     let owned = |store: &TikvStore| store.outputs_of(&owner.public(), Spent::No, 999).unwrap();
     assert_eq!((owned(&joined), joined.output_count()), (owned(&source), source.output_count()));
@@ -149,7 +147,7 @@ fn a_wrong_snapshot_changes_nothing_and_a_right_one_keeps_the_own_blocks() {
         ("an early end", right[..right.len() - 1].to_vec()),
     ] {
         assert!(matches!(source.install(&store, &parts), Err(StoreError::Foreign(_))), "{why}");
-        assert_eq!((store.tip().0.height, store.incomplete_because()), (Height(1), None), "{why}");
+        assert_eq!((store.tip().height, store.incomplete_because()), (Height(1), None), "{why}");
     }
     source.install(&store, right).unwrap();
     assert_eq!(store.first_absent(), Some(Height(2)));
@@ -174,7 +172,7 @@ fn a_snapshot_is_installed_or_not_after_a_crash_at_any_step() {
         drop(store);
         keys.restore();
         let store = open();
-        heights.push(store.tip().0.height.0);
+        heights.push(store.tip().height.0);
         source.complete(&store);
         source.0.check(&store);
     }

@@ -10,6 +10,7 @@ use super::{
     cluster::{cluster, space},
     *,
 };
+use crate::TipAndState;
 use cairn_base::clock::Stopwatch;
 
 const TRANSACTIONS: usize = 4000;
@@ -29,7 +30,7 @@ fn owner_of(number: u64) -> PublicKey {
 /// The next block, with this number of CREATE transactions and their outputs.
 fn next(
     federation: &Federation,
-    (tip, mut state): (Tip, StateHash),
+    TipAndState { tip, mut state }: TipAndState,
     first: u64,
 ) -> (Arc<Block>, Changes) {
     let mut created = Vec::new();
@@ -84,7 +85,7 @@ fn outputs_by_the_million() {
     let mut times = Vec::new();
     let mut most = 0;
     for at in 0..blocks {
-        let (block, changes) = next(&federation, store.tip(), at * TRANSACTIONS as u64);
+        let (block, changes) = next(&federation, store.tip_and_state(), at * TRANSACTIONS as u64);
         let watch = Stopwatch::start();
         while let Err(error) = store.commit(&block, &changes) {
             println!("{error}");
@@ -92,7 +93,7 @@ fn outputs_by_the_million() {
         times.push(watch.seconds());
         most = most.max(resident_mib());
         if at % 10 == 9 || at + 1 == blocks {
-            let outputs = store.tip().1.rows();
+            let outputs = store.tip_and_state().state.rows();
             println!(
                 "{outputs} outputs after {:.0} s: {} MiB resident, at most {most}",
                 all.seconds(),

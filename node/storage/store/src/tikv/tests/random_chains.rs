@@ -1,6 +1,7 @@
 //! Random chains in two stores, which must give the same answer to every query.
 
 use super::{memory_keys::MemoryKeys, *};
+use crate::OwnerRange;
 
 /// A random number generator that repeats its values for the same seed.
 pub(super) struct Random(u64);
@@ -47,7 +48,7 @@ impl RandomChain {
 
     /// Checks that both stores return the same data.
     fn compare(&self, one: &dyn Store, other: &dyn Store) {
-        assert_eq!(one.tip(), other.tip());
+        assert_eq!(one.tip_and_state(), other.tip_and_state());
         let mut reads = Reads::default();
         for (made, asset, outputs, _) in &self.made {
             assert_eq!(one.locate(&made.id).unwrap(), other.locate(&made.id).unwrap());
@@ -70,13 +71,12 @@ impl RandomChain {
                 assert_eq!(of(one), of(other));
             }
             for (newest_first, least) in [(false, 1), (true, 1), (false, 70), (true, 70)] {
-                let heights = Height(2)..=one.tip().0.height;
-                let [mut found, mut expected] = [one, other].map(|store| {
-                    store.outputs_between(&owner, heights.clone(), newest_first, least).unwrap()
-                });
-                let order = |of: &(Height, OutputReference)| (of.0, of.1.transaction, of.1.index);
-                found.sort_by_key(order);
-                expected.sort_by_key(order);
+                let heights = Height(2)..=one.tip().height;
+                let range = OwnerRange { heights, newest_first, least };
+                let mut found = one.outputs_between(&owner, &range).unwrap();
+                let mut expected = other.outputs_between(&owner, &range).unwrap();
+                found.sort();
+                expected.sort();
                 assert_eq!(found, expected);
             }
         }
@@ -188,7 +188,7 @@ fn random_crashes_and_tampering_are_repaired() {
             memory_keys.fail_after(chain.random.below(60) as i64, chain.random.below(2) == 0);
             // The process ends here, whatever the result is.
             let _ = open(&memory_keys, &scratch.0, &federation.genesis).map(|store| {
-                let next = store.tip().0.height.0 as usize;
+                let next = store.tip().height.0 as usize;
                 commit_rest(&store, &plan[..(next + chain.random.below(4)).min(plan.len())])
             });
             memory_keys.restore();
