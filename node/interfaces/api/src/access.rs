@@ -194,7 +194,7 @@ pub(super) fn client_of(request: &Request) -> ClientId {
     let Some(AdmittedClient { address, client, .. }) = request.extensions().get() else {
         return ClientId::Node;
     };
-    let credential = client.bucket().map(|hash| ClientId::of_credential(&hash));
+    let credential = client.bucket().map(|hash| ClientId::from_credential(&hash));
     credential.unwrap_or_else(|| ClientId::Network(network_of(*address)))
 }
 

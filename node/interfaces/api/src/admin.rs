@@ -103,8 +103,8 @@ async fn ready(State(admin): Shared) -> Response {
 async fn metrics(State(admin): Shared, headers: HeaderMap) -> Response {
     let Admin { metrics, mempool, .. } = &*admin;
     if let Some(mempool) = mempool {
-        metrics.pending_transactions.set(value_of(mempool.waiting()));
-        metrics.pending_bytes.set(value_of(mempool.waiting_bytes()));
+        metrics.pending_transactions.set(value_of(mempool.pending_count()));
+        metrics.pending_bytes.set(value_of(mempool.pending_bytes()));
     }
     let tokio = tokio::runtime::Handle::current().metrics();
     metrics.tokio_workers.set(value_of(tokio.num_workers()));

@@ -160,7 +160,7 @@ fn decide(
         transaction::parse(Arc::clone(bytes), Strictness::Strict).ok().map(|t| t.id())
     };
     let ids: Vec<Option<TransactionId>> = batch.transactions.iter().map(id).collect();
-    mempool.decided(&block, &ids, &DecisionTimes::default());
+    mempool.apply_block(&block, &ids, &DecisionTimes::default());
     block.header.order_to
 }
 

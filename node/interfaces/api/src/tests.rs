@@ -657,7 +657,7 @@ async fn a_refusal_after_admission_has_its_reason_in_v1() {
     let body = text(&given(&made, 3));
     let second = world.post("/api/v1/transactions?mode=commit", body);
     let another_validator = async {
-        while world.api.mempool.waiting() == 0 {
+        while world.api.mempool.pending_count() == 0 {
             tokio::task::yield_now().await;
         }
         // Another transfer of the same token is committed before this one is in the log.
@@ -786,14 +786,14 @@ async fn v2_refusals_have_details() {
     let v1 = world.post("/api/v1/transactions", text(&later)).await;
     assert_eq!(v1.status, StatusCode::ACCEPTED, "v1 lets the ledger decide, as upstream does");
     world.order.script.lock().has_no_leader = false;
-    while world.api.mempool.waiting() > 0 {
+    while world.api.mempool.pending_count() > 0 {
         tokio::task::yield_now().await;
     }
     let reply = world.post("/api/v2/transactions", text(&given(&other, 4))).await;
     assert_eq!(reply.json()["code"], "DOUBLE_SPEND", "who waited is decided");
     let parsed = transaction::parse(given(&other, 4).bytes, Strictness::Strict).unwrap();
     let another = transaction::admit(vec![parsed]).pop().unwrap().unwrap();
-    assert_eq!(world.api.mempool.spender(&another), None, "and forgotten");
+    assert_eq!(world.api.mempool.find_conflict(&another), None, "and forgotten");
 }
 
 #[tokio::test]

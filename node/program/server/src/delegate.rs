@@ -51,7 +51,7 @@ impl Delegator {
     /// Blocks only if there is a signer, and the volume has no delegation of its key.
     pub(crate) fn start(self) -> Result<SharedCredential, SignerError> {
         let signer = match &self.member {
-            MemberKey::Local(key) => return Ok(SharedCredential::of(key)),
+            MemberKey::Local(key) => return Ok(SharedCredential::from_member_key(key)),
             MemberKey::External(signer) => Arc::clone(signer),
         };
         let stored = self.stored();

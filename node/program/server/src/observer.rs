@@ -11,7 +11,7 @@ use cairn_base::exit::Failure;
 use cairn_history::History;
 use cairn_ledger::ids::Height;
 use cairn_mesh::{AskError, Peer};
-use cairn_observer::{AddressBook, Cursor, Upstream, forward, repair};
+use cairn_observer::{Cursor, SourceAddresses, Upstream, forward, repair};
 use cairn_store::{Store, retrying::RetryingStore};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::{
@@ -171,7 +171,8 @@ impl QuorumHeight for Freshness {
     async fn stale_because(&self) -> Option<String> {
         let not_ready = || self.status.borrow().not_ready_because.clone();
         if self.settings.stale_reads && self.catching_up.pending_because().is_none()
-            || not_ready().is_none() && self.upstream.confirm(self.settings.max_staleness).await
+            || not_ready().is_none()
+                && self.upstream.confirm_current(self.settings.max_staleness).await
         {
             return None;
         }
@@ -193,16 +194,16 @@ impl ValidatorConnections for Upstream {
 }
 
 /// `[peers]`, and the file of addresses beside the configuration, which may change.
-fn address_book(config: &Config) -> AddressBook {
+fn address_book(config: &Config) -> SourceAddresses {
     let peers = config.peers.clone();
     let mut file = AddressFile::of(config);
-    AddressBook::open(&config.data, move || {
+    SourceAddresses::open(&config.data, move || {
         peers.clone().into_iter().chain(file.read().clone()).collect()
     })
 }
 
 async fn follow(node: Arc<Node>, upstream: Arc<Upstream>, store: Arc<dyn Store>) -> Failure {
-    upstream.connected().await;
+    upstream.wait_for_sources().await;
     let mut cursor = Cursor::new(Arc::clone(&upstream), store);
     loop {
         let history = node.query.history();
@@ -222,7 +223,7 @@ async fn follow(node: Arc<Node>, upstream: Arc<Upstream>, store: Arc<dyn Store>)
 async fn check_branches(node: Arc<Node>, upstream: Arc<Upstream>) -> Failure {
     loop {
         sleep(COMPARE_EVERY).await;
-        let doubtful = upstream.doubtful().into_iter();
+        let doubtful = upstream.doubtful_sources().into_iter();
         let mut compared: FuturesUnordered<_> =
             doubtful.map(|it| compare(&node, &upstream, it)).collect();
         while let Some(found) = compared.next().await {

@@ -1,7 +1,7 @@
 //! The queue in which the transactions of clients and of peers are parsed, and their signatures verified.
 //!
 //! A signature costs four times as much alone as among 1,024. Work begins at once while a core is free. Under
-//! load it piles up in its [`Source`], and the next check takes up to [`CHECK_LOAD`] of it: requests of
+//! load it piles up in its [`WorkSource`], and the next check takes up to [`CHECK_LOAD`] of it: requests of
 //! clients, filled up with batches of peers. Each [`Lane`] may always run one check, so neither starves the other.
 
 #[cfg(test)]
@@ -49,7 +49,7 @@ pub enum Lane {
 
 /// Holds waiting transactions, and decides their order. The queue calls it under its own lock, so a source must
 /// release its lock before it calls [`CheckQueue::wake`].
-pub trait Source: Send + Sync {
+pub trait WorkSource: Send + Sync {
     /// The load that waits.
     fn load(&self) -> usize;
 
@@ -70,7 +70,7 @@ impl CheckQueue {
     }
 
     /// Serves a source until it is dropped.
-    pub fn register<S: Source + 'static>(&self, lane: Lane, source: &Arc<S>) {
+    pub fn register<S: WorkSource + 'static>(&self, lane: Lane, source: &Arc<S>) {
         self.scheduler.lock().register(lane, source);
     }
 
@@ -102,7 +102,7 @@ struct Check {
 
 /// Decides when a check begins, and what it takes.
 struct Scheduler {
-    sources: Vec<(Lane, Weak<dyn Source>)>,
+    sources: Vec<(Lane, Weak<dyn WorkSource>)>,
     /// The number of running checks of each lane.
     running: [usize; 2],
     cores: usize,
@@ -113,9 +113,9 @@ impl Scheduler {
         Self { sources: Vec::new(), running: [0; 2], cores }
     }
 
-    fn register<S: Source + 'static>(&mut self, lane: Lane, source: &Arc<S>) {
+    fn register<S: WorkSource + 'static>(&mut self, lane: Lane, source: &Arc<S>) {
         let source: Weak<S> = Arc::downgrade(source);
-        let source: Weak<dyn Source> = source;
+        let source: Weak<dyn WorkSource> = source;
         self.sources.retain(|(_, source)| source.strong_count() > 0);
         self.sources.push((lane, source));
     }
@@ -157,7 +157,7 @@ impl Scheduler {
         sources.iter().flat_map(|source| source.take(room)).collect()
     }
 
-    fn sources_of(&self, lane: Lane) -> Vec<Arc<dyn Source>> {
+    fn sources_of(&self, lane: Lane) -> Vec<Arc<dyn WorkSource>> {
         let of_lane = self.sources.iter().filter(|(its, _)| *its == lane);
         of_lane.filter_map(|(_, source)| source.upgrade()).collect()
     }

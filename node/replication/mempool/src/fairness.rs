@@ -23,7 +23,7 @@ pub enum ClientId {
 
 impl ClientId {
     /// The client with this key or hash.
-    pub fn of_credential(bytes: &[u8; 32]) -> Self {
+    pub fn from_credential(bytes: &[u8; 32]) -> Self {
         Self::Credential(u128::from_be_bytes(*bytes.first_chunk().expect("it has 32 bytes")))
     }
 }

@@ -1,7 +1,7 @@
 //! The mempool: holds admitted transactions until a block decides them, and returns the outcome to
 //! their submitters. Its size is bounded.
 //!
-//! [`Mempool::submit_each`] adds transactions, and the chain calls [`Mempool::decided`] for each stored block. A
+//! [`Mempool::submit_each`] adds transactions, and the chain calls [`Mempool::apply_block`] for each stored block. A
 //! transaction leaves by a decision, an erasure or its expiry, and never because a block or an append has failed.
 //!
 //! `state` holds the pending transactions, the queue and the positions in the log, as plain data
@@ -117,6 +117,15 @@ pub struct Load {
     pub latency: Duration,
 }
 
+/// An output that a pending transaction spends already.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Conflict {
+    /// The output that both transactions spend.
+    pub output: OutputReference,
+    /// Of the pending transactions that spend it, the one that arrived first.
+    pub spender: TransactionId,
+}
+
 /// The mempool is full.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
@@ -151,7 +160,7 @@ pub struct Mempool {
 
 impl std::fmt::Debug for Mempool {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "Mempool({} waiting)", self.waiting())
+        write!(f, "Mempool({} waiting)", self.pending_count())
     }
 }
 
@@ -302,15 +311,15 @@ impl Mempool {
         self.state.lock().pending(id)
     }
 
-    /// Returns another pending transaction that spends an output that `transaction` spends, and
-    /// that output. If several spend it, the first that arrived is returned.
-    pub fn spender(&self, transaction: &Admitted) -> Option<(OutputReference, TransactionId)> {
-        self.state.lock().spender(transaction)
+    /// Finds another pending transaction that spends an input of `transaction`.
+    pub fn find_conflict(&self, transaction: &Admitted) -> Option<Conflict> {
+        let (output, spender) = self.state.lock().spender(transaction)?;
+        Some(Conflict { output, spender })
     }
 
     /// Returns an admitted transaction by its exact bytes, so that it is not verified again when it
     /// is read from the log.
-    pub fn admitted(&self, bytes: &[u8]) -> Option<Arc<Admitted>> {
+    pub fn find_admitted(&self, bytes: &[u8]) -> Option<Arc<Admitted>> {
         // The bytes are hashed and compared without the lock: two short locks cost less than a long
         // one.
         let fingerprint = self.state.lock().fingerprints().of(bytes);
@@ -322,7 +331,7 @@ impl Mempool {
     /// was appended at or before the block's `order_to` and is not in the block is appended again,
     /// so a faulty log can only delay it. So is one that the block has before a pending input, once
     /// that input is decided. `seen` holds the times of the decision, for traces.
-    pub fn decided(&self, block: &Block, ids: &[Option<TransactionId>], seen: &DecisionTimes) {
+    pub fn apply_block(&self, block: &Block, ids: &[Option<TransactionId>], seen: &DecisionTimes) {
         let decided = self.state.lock().decided(block, ids, seen, Instant::now());
         if !decided.committed.is_empty() {
             // A task wakes other tasks without the system call that the caller's thread needs for each.
@@ -381,7 +390,7 @@ impl Mempool {
     }
 
     /// Number of pending transactions.
-    pub fn waiting(&self) -> usize {
+    pub fn pending_count(&self) -> usize {
         self.state.lock().waiting()
     }
 
@@ -391,7 +400,7 @@ impl Mempool {
     }
 
     /// Size of all pending transactions in bytes.
-    pub fn waiting_bytes(&self) -> usize {
+    pub fn pending_bytes(&self) -> usize {
         self.state.lock().bytes()
     }
 

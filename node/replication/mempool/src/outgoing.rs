@@ -37,7 +37,7 @@ impl Outgoing {
     }
 
     /// Records in their traces that they have left.
-    pub fn sent(&self) {
+    pub fn note_sent(&self) {
         self.mempool.state.lock().sent(&self.taken);
     }
 }
@@ -74,9 +74,9 @@ impl Mempool {
     /// Requests that were checked together are submitted one by one. The first would otherwise leave alone.
     async fn yield_to_submitters(&self) {
         for _ in 0..YIELDS_MAX {
-            let before = self.waiting();
+            let before = self.pending_count();
             tokio::task::yield_now().await;
-            if self.waiting() <= before {
+            if self.pending_count() <= before {
                 return;
             }
         }

@@ -19,7 +19,7 @@ pub enum Prerequisite {
 
 impl Prerequisite {
     /// All prerequisites of a transaction. One may occur twice.
-    pub fn of(transaction: &Parsed) -> impl Iterator<Item = Self> {
+    pub fn required_by(transaction: &Parsed) -> impl Iterator<Item = Self> {
         let spent = transaction.inputs().iter().filter_map(|input| Some(input.spends?.transaction));
         let asset = Some(transaction.asset()).filter(|asset| *asset != transaction.id());
         let subject = match transaction.terms().and_then(|terms| terms.about) {
@@ -28,12 +28,12 @@ impl Prerequisite {
         };
         let delivery = transaction.payout().and_then(|payout| payout.delivery);
         let makers = spent.chain(asset).chain(subject).chain(delivery);
-        makers.map(Self::Transaction).chain(Self::class_of(transaction))
+        makers.map(Self::Transaction).chain(Self::class_required_by(transaction))
     }
 
     /// The version of a class that a CREATE, a revision or an acceptance names, or the version before the one that it
     /// declares.
-    pub fn class_of(transaction: &Parsed) -> Option<Self> {
+    pub fn class_required_by(transaction: &Parsed) -> Option<Self> {
         if let Some(Declaration::Class(class)) = transaction.declaration() {
             let previous = || Self::Class(class_key(&class.name, class.version - 1));
             return (class.version > 1).then(previous);

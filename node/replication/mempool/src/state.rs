@@ -300,7 +300,8 @@ impl MempoolState {
 
     /// The pending transactions on which an entry, or another member of its group, depends.
     fn pending_prerequisites(&self, entry: &Pending) -> impl Iterator<Item = TransactionId> {
-        let all = entry.unit().iter().flat_map(|transaction| Prerequisite::of(transaction));
+        let all =
+            entry.unit().iter().flat_map(|transaction| Prerequisite::required_by(transaction));
         all.filter_map(|wanted| self.prerequisite(wanted))
     }
 

@@ -65,7 +65,7 @@ fn block(height: u64, order_to: u64, outcomes: &[(&[u8], Outcome)]) -> Block {
 
 /// Tells the mempool of a block with one transaction.
 fn decide(mempool: &Mempool, block: &Block, id: TransactionId) {
-    mempool.decided(block, &[Some(id)], &DecisionTimes::default());
+    mempool.apply_block(block, &[Some(id)], &DecisionTimes::default());
 }
 
 fn committed(transaction: &Admitted) -> (&[u8], Outcome) {
@@ -103,7 +103,7 @@ async fn submitters_get_the_place_of_a_committed_transaction() {
     decide(&mempool, &block(1, 1, &[committed(&transaction)]), transaction.id());
     assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(FIRST)));
     assert!(!mempool.is_pending(&transaction.id()));
-    assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (0, 0));
+    assert_eq!((mempool.pending_count(), mempool.pending_bytes()), (0, 0));
 }
 
 #[tokio::test(start_paused = true)]
@@ -114,7 +114,7 @@ async fn the_load_of_a_block_is_forgotten_when_no_other_follows() {
     mempool.submit_all(CLIENT, vec![Arc::clone(&first), one("b")], None).unwrap();
     sleep(latency).await;
     let block = block(1, 1, &[committed(&first)]);
-    mempool.decided(&block, &[Some(first.id())], &DecisionTimes::default());
+    mempool.apply_block(&block, &[Some(first.id())], &DecisionTimes::default());
     assert_eq!(mempool.load(), Load { pending: 2, latency });
     sleep(3 * latency).await;
     assert_eq!(mempool.load(), Load::default());
@@ -179,7 +179,7 @@ async fn submitters_of_one_id_get_the_same_outcome() {
     log.reaches(2).await;
     assert_eq!(log.transactions().len(), 2, "the second copy went nowhere");
     let outcomes = [committed(&transaction), committed(&other)];
-    mempool.decided(
+    mempool.apply_block(
         &block(1, 2, &outcomes),
         &[Some(transaction.id()), Some(other.id())],
         &DecisionTimes::default(),
@@ -200,7 +200,7 @@ async fn a_duplicate_is_reported_as_committed_in_the_earlier_block() {
     let why = Refusal::Duplicate(id);
     decide(&mempool, &block(9, 1, &[refused(&transaction, &why)]), id);
     assert_eq!(outcome.await, Ok(SubmitOutcome::Committed(earlier)));
-    assert_eq!(mempool.waiting(), 0);
+    assert_eq!(mempool.pending_count(), 0);
 }
 
 #[tokio::test]
@@ -226,7 +226,7 @@ async fn omitted_transactions_are_appended_again_a_limited_number_of_times() {
     for height in 1..=8 {
         log.reaches(usize::try_from(height).unwrap()).await;
         // The append may or may not have returned yet; both orders must work.
-        mempool.decided(&block(height, height, &[]), &[], &DecisionTimes::default());
+        mempool.apply_block(&block(height, height, &[]), &[], &DecisionTimes::default());
     }
     assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));
     assert_eq!(log.transactions().len(), 8);
@@ -289,7 +289,7 @@ impl Ledger<'_> {
             }
             self.height += 1;
             let block = block(self.height as u64, self.height as u64, &outcomes);
-            mempool.decided(&block, &ids, &DecisionTimes::default());
+            mempool.apply_block(&block, &ids, &DecisionTimes::default());
         }
     }
 }
@@ -307,7 +307,11 @@ async fn transfers_that_overtake_their_input_are_appended_again_once_it_is_decid
         sleep(2 * APPEND_DELAY_MAX).await;
         ledger.decide(&log, &mempool).await;
     }
-    assert_eq!((ledger.committed, mempool.waiting()), (0, 20), "the asset is not in the log yet");
+    assert_eq!(
+        (ledger.committed, mempool.pending_count()),
+        (0, 20),
+        "the asset is not in the log yet"
+    );
     sleep(Duration::from_secs(10)).await;
     ledger.decide(&log, &mempool).await;
     for outcome in outcomes {
@@ -332,7 +336,7 @@ async fn a_transfer_that_overtakes_its_input_is_appended_again_after_a_refusal_o
         let unknown = Refusal::InputUnknown(asset.id());
         for (height, transaction, why) in [(1, transfer, &unknown), (2, asset, &why)] {
             let block = block(height, height, &[refused(transaction, why)]);
-            mempool.decided(&block, &[Some(transaction.id())], &DecisionTimes::default());
+            mempool.apply_block(&block, &[Some(transaction.id())], &DecisionTimes::default());
             sleep(Duration::from_secs(10)).await;
         }
         let expected = [transfer, asset, transfer].map(|it| Arc::clone(it.bytes()));
@@ -362,7 +366,7 @@ async fn what_is_held_is_appended_later() {
     mempool.set_admission_mode(AdmissionMode::Held);
     mempool.submit_all(CLIENT, vec![one("a")], None).unwrap();
     sleep(Duration::from_secs(10)).await;
-    assert_eq!((mempool.waiting(), log.batches().len()), (1, 0));
+    assert_eq!((mempool.pending_count(), log.batches().len()), (1, 0));
     mempool.set_admission_mode(AdmissionMode::Closed);
     assert_eq!(log.reaches(1).await[0].transactions.len(), 1);
 }
@@ -375,9 +379,9 @@ async fn transactions_that_wait_for_appends_are_sent_in_full_batches() {
     mempool.submit_all(CLIENT, many, None).unwrap();
     // Appends that never return hold all permits, so the rest stays queued.
     tokio::task::yield_now().await;
-    assert_eq!(mempool.waiting(), 2500);
+    assert_eq!(mempool.pending_count(), 2500);
     mempool.stop().await;
-    assert_eq!(mempool.waiting(), 0);
+    assert_eq!(mempool.pending_count(), 0);
 
     let log = working_log();
     let mempool = open(&log);
@@ -430,7 +434,7 @@ async fn transactions_are_accepted_all_or_none() {
     let three = vec![one("b"), one("c"), one("d")];
     let busy = Busy { waiting: 1, retry_after_s: 1 };
     assert_eq!(mempool.submit_all(CLIENT, three, None), Err(busy));
-    assert_eq!(mempool.waiting(), 1, "none of them came in");
+    assert_eq!(mempool.pending_count(), 1, "none of them came in");
     mempool.submit_all(CLIENT, vec![one("b"), one("c")], None).unwrap();
     assert!(mempool.submit(one("d"), None).is_err());
     assert!(mempool.submit(one("a"), None).is_ok(), "what is in already takes no room");
@@ -447,7 +451,7 @@ async fn the_outcome_is_unknown_after_the_time_limit() {
     let mempool = limited(&hanging_log(), limits);
     let outcome = mempool.submit(one("a"), None).unwrap();
     assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));
-    assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (0, 0));
+    assert_eq!((mempool.pending_count(), mempool.pending_bytes()), (0, 0));
 }
 
 #[tokio::test]
@@ -457,22 +461,22 @@ async fn stopping_resolves_pending_and_later_transactions() {
     mempool.stop().await;
     assert_eq!(outcome.await, Ok(SubmitOutcome::Unknown));
     assert_eq!(mempool.submit(one("b"), None).unwrap().await, Ok(SubmitOutcome::Unknown));
-    assert_eq!(mempool.waiting(), 0);
+    assert_eq!(mempool.pending_count(), 0);
 }
 
 #[tokio::test]
 async fn admitted_transactions_are_found_by_their_exact_bytes_only() {
     let mempool = open(&hanging_log());
     let transaction = one("a");
-    assert!(mempool.admitted(transaction.bytes()).is_none());
+    assert!(mempool.find_admitted(transaction.bytes()).is_none());
     mempool.submit_all(CLIENT, vec![Arc::clone(&transaction)], None).unwrap();
-    let found = mempool.admitted(transaction.bytes()).unwrap();
+    let found = mempool.find_admitted(transaction.bytes()).unwrap();
     assert_eq!(found.id(), transaction.id());
     let mut spelled_otherwise = transaction.bytes().to_vec();
     spelled_otherwise.push(b' ');
-    assert!(mempool.admitted(&spelled_otherwise).is_none());
+    assert!(mempool.find_admitted(&spelled_otherwise).is_none());
     decide(&mempool, &block(1, 1, &[committed(&transaction)]), transaction.id());
-    assert!(mempool.admitted(transaction.bytes()).is_none(), "what left is not kept");
+    assert!(mempool.find_admitted(transaction.bytes()).is_none(), "what left is not kept");
 }
 
 #[tokio::test]
@@ -500,11 +504,11 @@ async fn a_group_with_one_member_signed_anew_counts_with_all_its_bytes() {
         admitted_bytes(&member.signed().unwrap())
     };
     mempool.submit_all(CLIENT, vec![signed(0, 0), signed(1, 0)], None).unwrap();
-    let once = mempool.waiting_bytes();
+    let once = mempool.pending_bytes();
     mempool.submit_all(CLIENT, vec![signed(0, 0), signed(1, 1)], None).unwrap();
-    assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (3, 2 * once));
+    assert_eq!((mempool.pending_count(), mempool.pending_bytes()), (3, 2 * once));
     mempool
         .submit_all(CLIENT, vec![signed(0, 2), signed(1, 2), signed(0, 2), signed(1, 3)], None)
         .unwrap();
-    assert_eq!((mempool.waiting(), mempool.waiting_bytes()), (6, 4 * once));
+    assert_eq!((mempool.pending_count(), mempool.pending_bytes()), (6, 4 * once));
 }

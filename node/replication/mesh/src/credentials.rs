@@ -42,7 +42,7 @@ impl SharedCredential {
     }
 
     /// Shares the member key itself.
-    pub fn of(member: &SigningKey) -> Self {
+    pub fn from_member_key(member: &SigningKey) -> Self {
         Self::new(Credential::of(member))
     }
 
@@ -72,7 +72,7 @@ impl SharedCredential {
 
 impl From<SigningKey> for SharedCredential {
     fn from(member: SigningKey) -> Self {
-        Self::of(&member)
+        Self::from_member_key(&member)
     }
 }
 

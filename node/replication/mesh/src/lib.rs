@@ -165,12 +165,12 @@ impl Contact {
     /// A validator and its address, which is empty if it is not known.
     pub fn new(validator: Validator, address: String) -> Self {
         Self { name: validator.name, member_key: validator.member_key, addresses: Vec::new() }
-            .or_at(address)
+            .with_address(address)
     }
 
     /// Adds an address, unless it is empty or known.
     #[must_use]
-    pub fn or_at(mut self, address: String) -> Self {
+    pub fn with_address(mut self, address: String) -> Self {
         if !address.is_empty() && !self.addresses.contains(&address) {
             self.addresses.push(address);
         }
@@ -335,7 +335,7 @@ impl Mesh {
     }
 
     /// Lets these members connect as guests from now on, and no others: their connections end.
-    pub fn admit(&self, guests: Vec<Contact>) {
+    pub fn set_guests(&self, guests: Vec<Contact>) {
         self.connections.admit(guests);
     }
 
@@ -442,7 +442,7 @@ impl Mesh {
 
     /// The connected peers from which bytes came within that time. An idle peer sends a ping every three
     /// seconds; a connection without any bytes is closed after ten.
-    pub fn heard(&self, lately: Duration) -> Vec<Peer> {
+    pub fn active_within(&self, lately: Duration) -> Vec<Peer> {
         let connections = self.connections.all();
         let heard = connections.iter().filter(|connection| connection.quiet() < lately);
         heard.map(|connection| connection.peer).collect()

@@ -61,7 +61,7 @@ fn key(n: u8) -> SigningKey {
 
 fn first_identity() -> Identity {
     let tally = Arc::new(counters::Tally::new());
-    Identity::new(SharedCredential::of(&key(0)), ChainId([1; 32]), tally)
+    Identity::new(SharedCredential::from_member_key(&key(0)), ChainId([1; 32]), tally)
 }
 
 fn members(count: u8, chain: u8) -> Members {
@@ -98,7 +98,7 @@ fn unstarted(members: Members, me: Peer, key: &SigningKey, at: &[String]) -> Nod
     let mesh = Mesh::among(
         members,
         me,
-        SharedCredential::of(key),
+        SharedCredential::from_member_key(key),
         others.collect(),
         u64::from_be_bytes(cairn_base::clock::random()),
     );
@@ -182,7 +182,13 @@ async fn a_full_queue_drops_messages_without_waiting() {
 async fn too_many_requests_at_once_are_declined() {
     let (mut listeners, at) = listeners(2).await;
     let gate = Arc::new(Notify::new());
-    let second = Mesh::among(members(2, 1), 1, SharedCredential::of(&key(1)), BTreeMap::new(), 7);
+    let second = Mesh::among(
+        members(2, 1),
+        1,
+        SharedCredential::from_member_key(&key(1)),
+        BTreeMap::new(),
+        7,
+    );
     let echo = Arc::new(Echo { gate: Some(gate.clone()), ..Echo::default() });
     second.serve(Channel::Blocks, echo.clone());
     second.start(listeners.pop().unwrap());
@@ -234,7 +240,8 @@ async fn a_peer_is_found_at_its_second_address_when_a_stranger_has_the_first() {
     other.keys[1] = key(66).public();
     let stranger = node(other, 1, &key(66), listeners.pop().unwrap(), &[]);
     let addresses = BTreeMap::from([(1, at[1..].to_vec())]);
-    let first = Mesh::among(members(2, 1), 0, SharedCredential::of(&key(0)), addresses, 7);
+    let first =
+        Mesh::among(members(2, 1), 0, SharedCredential::from_member_key(&key(0)), addresses, 7);
     first.start(listeners.pop().unwrap());
     eventually("connected", || first.connected() == [1]).await;
     assert_eq!(stranger.mesh.counters().connects, 0);
@@ -583,13 +590,13 @@ async fn a_handshake_from_before_the_other_process_connected_proves_nothing() {
 async fn only_peers_that_sent_bytes_lately_count_as_heard() {
     let (nodes, _) = connected(3).await;
     let mesh = &nodes[1].mesh;
-    assert_eq!(mesh.heard(DEADLINE), [0, 2]);
-    assert!(mesh.heard(Duration::ZERO).is_empty(), "no peer was heard within that time");
+    assert_eq!(mesh.active_within(DEADLINE), [0, 2]);
+    assert!(mesh.active_within(Duration::ZERO).is_empty(), "no peer was heard within that time");
     assert_eq!(mesh.connected().len(), 2);
     // Any message restarts the timeout.
     let since = Stopwatch::start();
     nodes[0].mesh.send(1, Channel::Chain, Bytes::from_static(b"here"));
-    let just_now = || mesh.heard(since.elapsed()).contains(&0);
+    let just_now = || mesh.active_within(since.elapsed()).contains(&0);
     eventually("heard since", just_now).await;
 }
 
@@ -619,7 +626,13 @@ async fn a_peer_is_found_by_its_name() {
 #[tokio::test]
 async fn a_peer_that_does_not_answer_in_time_or_ends_is_silent() {
     let (mut listeners, at) = listeners(2).await;
-    let second = Mesh::among(members(2, 1), 1, SharedCredential::of(&key(1)), BTreeMap::new(), 7);
+    let second = Mesh::among(
+        members(2, 1),
+        1,
+        SharedCredential::from_member_key(&key(1)),
+        BTreeMap::new(),
+        7,
+    );
     let echo = Arc::new(Echo { gate: Some(Arc::default()), ..Echo::default() });
     second.serve(Channel::Blocks, echo.clone());
     second.start(listeners.pop().unwrap());
@@ -646,7 +659,7 @@ async fn a_member_that_does_not_know_that_it_is_a_guest_is_connected() {
     let returning = node(changing(2), 1, &key(1), listeners.remove(1), &at);
     let validator = node(changing(1), 0, &key(0), listeners.remove(0), &at[..1]);
     let name = "validator-1".to_owned();
-    validator.mesh.admit(vec![Contact {
+    validator.mesh.set_guests(vec![Contact {
         name,
         member_key: key(1).public(),
         addresses: Vec::new(),

@@ -17,13 +17,13 @@ const FILE: &str = "sources.json";
 pub(crate) type Addresses = BTreeMap<String, String>;
 
 /// The addresses that an observer knows without asking.
-pub struct AddressBook {
+pub struct SourceAddresses {
     configured: Box<dyn FnMut() -> Vec<(String, String)> + Send>,
     path: PathBuf,
     proven: Addresses,
 }
 
-impl AddressBook {
+impl SourceAddresses {
     /// `configured` returns names and addresses. It is called again and again, and may read a file.
     pub fn open(
         data: &Path,

@@ -157,8 +157,8 @@ impl Cursor {
     fn commit(&mut self, first: &Block, following: &[Block]) -> Result<Committed, CommitError> {
         let LocalLedger { query, mempool, .. } = &self.upstream.ledger;
         let history = query.history();
-        let has_pending = mempool.waiting() > 0;
-        let known = |bytes: &[u8]| has_pending.then(|| mempool.admitted(bytes)).flatten();
+        let has_pending = mempool.pending_count() > 0;
+        let known = |bytes: &[u8]| has_pending.then(|| mempool.find_admitted(bytes)).flatten();
         let trusted = following.iter().take_while(|it| history.check_trusted(&it.header).is_ok());
         let run = self.executor.commit_run(first, trusted, known)?;
         let mut committed = Committed { blocks: run.len(), begins_epoch: false };
@@ -189,7 +189,7 @@ impl Cursor {
             tracing::info!(target: LOG_TARGET, from = tip.height.next().0, protocol = federation.protocol(), validators = names.join(", "), "the federation has changed");
         }
         self.upstream.sources.lock().stored(tip.block, federation.set(), self.upstream.now());
-        mempool.decided(&block, &ids, &DecisionTimes::default());
+        mempool.apply_block(&block, &ids, &DecisionTimes::default());
         self.count(&block);
         Ok(begins_epoch)
     }

@@ -43,7 +43,7 @@ pub async fn forward(upstream: Arc<Upstream>) {
                 choice += 1;
                 sleep(RETRY_AFTER).await;
             } else {
-                batch.sent();
+                batch.note_sent();
                 sent.push_back((upstream.now(), batch));
             }
         }

@@ -48,11 +48,11 @@ use cairn_store::Store;
 use cairn_telemetry::metrics::Metrics;
 
 pub use self::{
-    addresses::AddressBook,
+    addresses::SourceAddresses,
     cursor::Cursor,
     forwarding::forward,
     repair::repair,
-    serving::{ObserverPort, PortSettings, Writer},
+    serving::{AllowedWriter, ObserverPort, PortSettings},
     status::ObserverReporter,
     upstream::Upstream,
 };

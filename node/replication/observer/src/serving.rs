@@ -38,7 +38,7 @@ const CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// Observers whose transactions a validator takes. They bypass the access control of its API.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Writer {
+pub enum AllowedWriter {
     /// All that its own member has admitted.
     Own,
     /// The one that its own member has admitted under this name.
@@ -47,7 +47,7 @@ pub enum Writer {
     Key(PublicKey),
 }
 
-impl Writer {
+impl AllowedWriter {
     pub(crate) fn covers(&self, admission: &Observer, validator: &str) -> bool {
         let is_own = admission.is_of(validator);
         match self {
@@ -62,7 +62,7 @@ impl Writer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PortSettings {
     /// The observers whose transactions it takes.
-    pub writers: Vec<Writer>,
+    pub writers: Vec<AllowedWriter>,
     /// The rate at which it sends blocks to the observers of one member.
     pub mib_per_second: NonZeroU32,
 }
@@ -71,7 +71,7 @@ pub struct PortSettings {
 pub struct ObserverPort {
     ledger: LocalLedger,
     member_key: PublicKey,
-    writers: Vec<Writer>,
+    writers: Vec<AllowedWriter>,
     addresses: Mutex<Bytes>,
     budget: Arc<Budget>,
     epoch: Mutex<Option<ServedEpoch>>,
@@ -248,7 +248,7 @@ impl ObserverPort {
         let tip = query.history().tip();
         let next = query.height().next();
         let mut admitted = Vec::with_capacity(body.len());
-        for candidate in candidates(body, |bytes| mempool.admitted(bytes)) {
+        for candidate in candidates(body, |bytes| mempool.find_admitted(bytes)) {
             match candidate {
                 Candidate::Admitted(transaction) => admitted.push(transaction),
                 Candidate::Refused { refusal, .. } => return Err(RequestError::Refused(refusal)),
@@ -256,7 +256,7 @@ impl ObserverPort {
         }
         admitted.retain(|transaction| tip.record().admits(next, transaction).is_ok());
         query.count_steps(&admitted)?;
-        Ok(mempool.submit_all(ClientId::of_credential(&observer.0), admitted, None)?)
+        Ok(mempool.submit_all(ClientId::from_credential(&observer.0), admitted, None)?)
     }
 }
 

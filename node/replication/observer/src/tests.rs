@@ -13,7 +13,7 @@ use cairn_store::testing::Federation;
 use cairn_verifier::read::Confirmation;
 
 use crate::{
-    Writer,
+    AllowedWriter,
     sources::{Claim, Sources},
     turns::{Turns, Undelivered},
     wire::{Report, Request, SignedConfirmation},
@@ -314,11 +314,11 @@ fn another_member_cannot_grant_writes_by_its_choice_of_a_name() {
     #[rustfmt::skip]
     let table = [
         // at alice, at bob
-        (Writer::Own,                       [true, false]),
-        (Writer::Named("shop".to_owned()),  [true, false]),
-        (Writer::Named("other".to_owned()), [false, false]),
-        (Writer::Key(key),                  [true, true]),
-        (Writer::Key(PublicKey([2; 32])),   [false, false]),
+        (AllowedWriter::Own,                       [true, false]),
+        (AllowedWriter::Named("shop".to_owned()),  [true, false]),
+        (AllowedWriter::Named("other".to_owned()), [false, false]),
+        (AllowedWriter::Key(key),                  [true, true]),
+        (AllowedWriter::Key(PublicKey([2; 32])),   [false, false]),
     ];
     for (writer, expected) in table {
         assert_eq!(

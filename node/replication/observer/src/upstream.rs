@@ -28,7 +28,7 @@ use tokio::{
 };
 
 use crate::{
-    AddressBook, LocalLedger,
+    LocalLedger, SourceAddresses,
     addresses::Addresses,
     sources::{Claim, Fault, Source, Sources},
     wire::{Report, Request, SignedConfirmation},
@@ -85,7 +85,7 @@ impl Upstream {
     }
 
     /// Keeps a connection to each known address, until the future is dropped.
-    pub async fn connect(self: Arc<Self>, mut book: AddressBook) {
+    pub async fn connect(self: Arc<Self>, mut book: SourceAddresses) {
         let mut tasks = JoinSet::new();
         let mut dialled = BTreeMap::<String, AbortHandle>::new();
         loop {
@@ -110,7 +110,7 @@ impl Upstream {
 
     /// Returns when all validators answer, or shortly after the first source does. Otherwise that one would
     /// send all of a short chain.
-    pub async fn connected(&self) {
+    pub async fn wait_for_sources(&self) {
         self.ahead.notified().await;
         let all = async {
             let count = self.ledger.query.history().epoch().set.validators().len();
@@ -123,7 +123,7 @@ impl Upstream {
 
     /// Whether the observer was current at most `age` ago, and has every block that it knows of. Waits
     /// shortly for that. With no age it has every block that was reported as committed before the call.
-    pub async fn confirm(&self, age: Duration) -> bool {
+    pub async fn confirm_current(&self, age: Duration) -> bool {
         if is_planted("observer-never-catches-up") {
             return true;
         }
@@ -234,7 +234,7 @@ impl Upstream {
     }
 
     /// The addresses of the sources that answer, and that are not known to share the observer's last blocks.
-    pub fn doubtful(&self) -> Vec<String> {
+    pub fn doubtful_sources(&self) -> Vec<String> {
         let (sources, now) = (self.sources.lock(), self.now());
         let is_doubtful =
             |it: &Source| it.report(now).is_some() && sources.fault(it, now).is_some();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use cairn_base::clock::Stopwatch;
 use cairn_mempool::{
     Mempool,
-    checks::{Finish, Source, Verdict, Work},
+    checks::{Finish, Verdict, Work, WorkSource},
 };
 use cairn_query::Query;
 use cairn_telemetry::metrics::Metrics;
@@ -24,7 +24,7 @@ pub(super) struct Checker {
     pub(super) runtime: Handle,
 }
 
-impl Source for Checker {
+impl WorkSource for Checker {
     fn load(&self) -> usize {
         self.queue.lock().load()
     }

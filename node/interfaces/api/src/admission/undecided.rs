@@ -63,14 +63,15 @@ impl<'a> Undecided<'a> {
                 *state = OutputState::Spent(*value);
             }
         }
-        let mut wanted: Vec<_> = transactions.iter().flat_map(|it| Prerequisite::of(it)).collect();
+        let mut wanted: Vec<_> =
+            transactions.iter().flat_map(|it| Prerequisite::required_by(it)).collect();
         let mut seen = HashSet::new();
         while let Some(next) = wanted.pop() {
             if seen.insert(next)
                 && let Some(maker) = self.find(next)
             {
                 assume_committed(&mut view, &maker);
-                wanted.extend(Prerequisite::class_of(&maker));
+                wanted.extend(Prerequisite::class_required_by(&maker));
             }
         }
         view

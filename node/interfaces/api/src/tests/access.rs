@@ -230,7 +230,7 @@ async fn requests_are_limited_in_time_and_number() {
     let asked = asked.map(|_| Body::from(made.bytes.to_vec()));
     let router = world.router.clone();
     let slow = tokio::spawn(async move { ask(&router, asked).await });
-    while world.api.mempool.waiting() == 0 {
+    while world.api.mempool.pending_count() == 0 {
         tokio::task::yield_now().await;
     }
     let other = world.get("/api/v2/transactions/x").await;

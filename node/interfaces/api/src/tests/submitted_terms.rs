@@ -85,7 +85,7 @@ fn decide(world: &World, list: &[&Signed]) {
     let body = Vec::from_iter(list.iter().map(|it| Arc::clone(&it.bytes)));
     let block = world.federation.commit(&*world.store, &body);
     let ids = Vec::from_iter(list.iter().map(|it| Some(it.id)));
-    world.api.mempool.decided(&block, &ids, &Default::default());
+    world.api.mempool.apply_block(&block, &ids, &Default::default());
 }
 
 /// The ids in the next batch of the direct path, which is then lost.
@@ -207,7 +207,7 @@ async fn members_that_come_one_by_one_are_committed_in_spite_of_false_ones() {
     for early in [&impostor(&c, 0), &c, &impostor(&c, 1), &impostor(&b, 0), &a, &impostor(&a, 0)] {
         assert_eq!(world.post(V1, text(early)).await.status, StatusCode::ACCEPTED);
     }
-    assert_eq!(world.api.mempool.waiting(), 0);
+    assert_eq!(world.api.mempool.pending_count(), 0);
     decide(&world, &[&a]);
     assert_eq!(
         world.get(&format!("/api/v2/transactions/{}", a.id)).await.json()["status"],
@@ -311,11 +311,11 @@ async fn a_pending_group_leaves_whole_until_a_block_has_it_whole() {
     assert_eq!(lost_batch(&world, 2).await, [plain.id]);
     for lie in [&[&a, &plain, &b][..], &[&b, &a], &[&a, &impostor(&b, 0)]] {
         decide(&world, lie);
-        assert_eq!(world.api.mempool.waiting(), 2);
+        assert_eq!(world.api.mempool.pending_count(), 2);
         assert_eq!(lost_batch(&world, 2).await, [a.id, b.id]);
     }
     decide(&world, &[&a, &a, &b]);
-    assert_eq!(world.api.mempool.waiting(), 0);
+    assert_eq!(world.api.mempool.pending_count(), 0);
 }
 
 #[tokio::test]

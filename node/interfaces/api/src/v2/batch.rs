@@ -38,7 +38,7 @@ use super::{
     slices::{self, Form, NotAList},
     transactions::{alone, status_of},
 };
-use cairn_mempool::{SubmitOutcome, check_group_size};
+use cairn_mempool::{Conflict, SubmitOutcome, check_group_size};
 use cairn_query::Decision;
 use cairn_telemetry::traces::TraceStage;
 
@@ -330,8 +330,8 @@ fn report(id: TransactionId, outcome: SubmitOutcome, as_of: Height, api: &Api) -
 /// Rejects a transaction whose input a pending transaction spends. Concurrent requests may both
 /// pass this check; then the block refuses one of them.
 fn may_spend(api: &Api, transaction: &Admitted) -> Result<(), ApiError> {
-    match api.mempool.spender(transaction) {
-        Some((output, by)) => Err(ApiError::InputPending { output, by }),
+    match api.mempool.find_conflict(transaction) {
+        Some(Conflict { output, spender }) => Err(ApiError::InputPending { output, by: spender }),
         None => Ok(()),
     }
 }

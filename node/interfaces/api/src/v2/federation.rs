@@ -203,7 +203,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         clock_offset_ms,
         search_height: api.search.nearly().unwrap_or(Height(0)),
         search_off: api.search.off().cloned(),
-        pending: api.mempool.waiting(),
+        pending: api.mempool.pending_count(),
         observer: current.observer,
         pruning: current.pruning,
         versions: Versions {

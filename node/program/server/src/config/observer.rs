@@ -2,7 +2,7 @@
 
 use std::{num::NonZeroU32, time::Duration};
 
-use cairn_observer::{PortSettings, Writer};
+use cairn_observer::{AllowedWriter, PortSettings};
 use serde::Deserialize;
 
 use super::{FederationSection, is_dns_label};
@@ -76,12 +76,12 @@ pub(super) fn port(section: &FederationSection) -> Result<PortSettings, String> 
     })
 }
 
-fn writer(text: &str) -> Result<Writer, String> {
+fn writer(text: &str) -> Result<AllowedWriter, String> {
     let name = text.trim().to_lowercase();
     match text.trim().parse() {
-        Ok(key) => Ok(Writer::Key(key)),
-        Err(_) if name == "*" => Ok(Writer::Own),
-        Err(_) if is_dns_label(&name) => Ok(Writer::Named(name)),
+        Ok(key) => Ok(AllowedWriter::Key(key)),
+        Err(_) if name == "*" => Ok(AllowedWriter::Own),
+        Err(_) if is_dns_label(&name) => Ok(AllowedWriter::Named(name)),
         Err(_) => Err(format!(
             "federation.observer_writes: {text:?} must be the name of an observer, its public key, or \"*\""
         )),

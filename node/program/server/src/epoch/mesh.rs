@@ -52,7 +52,7 @@ impl Peers {
             {
                 return Contact::new(validator, address);
             }
-            Contact::new(validator, address).or_at(configured)
+            Contact::new(validator, address).with_address(configured)
         };
         let mut contacts: Vec<_> = record.members().map(contact).collect();
         for missing in contacts.iter().filter(|it| it.addresses.is_empty()) {
@@ -103,7 +103,7 @@ impl MeshOpener {
             member_key: node.credential.clone(),
             incarnation: self.incarnation,
         });
-        mesh.admit(guests(&history.tip()));
+        mesh.set_guests(guests(&history.tip()));
         // Each of them may be on a branch that the recovery has abandoned.
         let recovered = history.recoveries().iter().flat_map(|at| history.at(*at).validators());
         mesh.allow_inquiries(recovered.map(|it| it.member_key).collect());

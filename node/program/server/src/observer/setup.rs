@@ -95,7 +95,7 @@ impl ObserverSetup {
     fn probe(&self, key: &SigningKey) -> Result<(bool, Vec<String>), Failure> {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let chain = self.trust.genesis().chain();
-        let credential = SharedCredential::of(key);
+        let credential = SharedCredential::from_member_key(key);
         let dials =
             self.peers.iter().map(|it| SourceConnection::dial(&it.1, chain, credential.clone()));
         let answers = runtime.map_err(Failure::general)?.block_on(join_all(dials));

@@ -222,8 +222,8 @@ impl StatusReporter {
         metrics.order_absent.set(i64::from(now.without_log));
         metrics.order_leader.set(i64::from(now.leads));
         metrics.order_term.set(value_of(self.order.term()));
-        metrics.pending_transactions.set(value_of(self.mempool.waiting()));
-        metrics.pending_bytes.set(value_of(self.mempool.waiting_bytes()));
+        metrics.pending_transactions.set(value_of(self.mempool.pending_count()));
+        metrics.pending_bytes.set(value_of(self.mempool.pending_bytes()));
         count_damage(&*self.store, metrics);
         let mesh = self.mesh.counters();
         advance_to(&metrics.mesh_connects, mesh.connects);
@@ -250,7 +250,7 @@ impl StatusReporter {
 
     /// Who leads the log, as far as it was known before, and as it is now.
     fn count_leaders(&self, before: Option<Peer>) -> Option<Peer> {
-        let now = self.leader_of(&self.order.lead(&self.mesh.heard(LATELY)));
+        let now = self.leader_of(&self.order.lead(&self.mesh.active_within(LATELY)));
         self.metrics.order_has_leader.set(i64::from(now.is_some()));
         // The first is no change, and nobody for a while neither.
         if before.is_some() && now.is_some() && before != now {
@@ -260,7 +260,7 @@ impl StatusReporter {
     }
 
     pub(super) fn status(&mut self, chain: &ChainStatus) -> NodeStatus {
-        let others = self.mesh.heard(LATELY);
+        let others = self.mesh.active_within(LATELY);
         let lead = self.order.lead(&others);
         let reachable: Vec<Peer> = [self.me].into_iter().chain(others).collect();
         let is_cut_off = quorum::others_may_decide(&self.set, &reachable);
@@ -421,7 +421,8 @@ impl StatusReporter {
         missing: Option<String>,
     ) -> Option<String> {
         let height = chain.tip.height;
-        let waits = missing.is_none() && (chain.round.is_some() || self.mempool.waiting() > 0);
+        let waits =
+            missing.is_none() && (chain.round.is_some() || self.mempool.pending_count() > 0);
         self.undecided.take_if(|(_, since)| !waits || *since != height);
         let since = waits.then(|| self.undecided.get_or_insert((Stopwatch::start(), height)).0);
         let is_stalled = since.is_some_and(|since| since.elapsed() >= DECIDED_WITHIN);

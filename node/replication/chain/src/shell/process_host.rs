@@ -92,7 +92,7 @@ impl Host for ProcessHost {
     }
 
     fn admit_guests(&mut self, federation: &FederationTip) {
-        self.mesh.admit(guests(federation));
+        self.mesh.set_guests(guests(federation));
     }
 
     fn is_log_durable(&self) -> bool {
@@ -109,7 +109,7 @@ impl Host for ProcessHost {
         self.direct.iter().for_each(direct::tasks::DirectTasks::block_stored);
         self.ahead.store(waiting_bytes, Ordering::Relaxed);
         self.tip.send_replace(stored.tip.clone());
-        self.mempool.decided(&stored.block, &stored.ids, times);
+        self.mempool.apply_block(&stored.block, &stored.ids, times);
         (self.on_stored)(stored);
     }
 

@@ -105,7 +105,7 @@ impl Reader {
         let metrics = self.metrics.clone();
         tokio::task::spawn_blocking(move || {
             let watch = Stopwatch::start();
-            let mut prepared = prepare(&entries, |bytes| mempool.admitted(bytes));
+            let mut prepared = prepare(&entries, |bytes| mempool.find_admitted(bytes));
             let count = entries.iter().map(|entry| entry.batch.transactions.len()).sum();
             metrics.checked("log", count, watch.seconds());
             if prepared.last().is_none_or(|last| last.position() < end) {

@@ -14,7 +14,7 @@ use super::*;
 #[derive(Default)]
 struct Backlog(Mutex<usize>);
 
-impl Source for Backlog {
+impl WorkSource for Backlog {
     fn load(&self) -> usize {
         *self.0.lock() * 1024
     }

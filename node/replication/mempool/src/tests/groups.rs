@@ -83,7 +83,7 @@ async fn a_true_member_is_accepted_early_amid_too_many_combinations() {
     for (index, member) in members.iter().enumerate() {
         hold(&mempool, party(index), member).unwrap();
     }
-    assert_eq!(mempool.waiting(), 12);
+    assert_eq!(mempool.pending_count(), 12);
 }
 
 #[tokio::test]
@@ -123,7 +123,7 @@ async fn among_clients_that_hold_equally_many_places_the_oldest_gives_way() {
     assert_eq!(hold(&mempool, party(7), &members[0]), Err(GroupError::Crowded));
     hold(&mempool, party(5000), &members[0]).unwrap();
     hold(&mempool, party(5001), &members[1]).unwrap();
-    assert_eq!(mempool.waiting(), 2);
+    assert_eq!(mempool.pending_count(), 2);
     assert_eq!(outcomes[0].try_recv(), Ok(SubmitOutcome::Unknown));
     assert!(outcomes[2].try_recv().is_err());
 }
@@ -152,6 +152,6 @@ async fn a_copy_that_is_submitted_alone_ends_the_wait_of_a_held_member_only_if_i
         decide(&mempool, &block(1, 0, &[(&member.bytes()[..], refused)]), id);
         assert_eq!((mempool.is_held(&id), outcome.try_recv().is_err()), (stays, stays));
         hold(&mempool, party(1), &members[1]).unwrap();
-        assert_eq!(mempool.waiting(), if stays { 2 } else { 0 });
+        assert_eq!(mempool.pending_count(), if stays { 2 } else { 0 });
     }
 }

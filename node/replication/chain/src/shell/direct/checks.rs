@@ -11,7 +11,7 @@ use std::{
 
 use cairn_consensus::direct::{BatchId, SignedBatch};
 use cairn_ledger::execution::Candidate;
-use cairn_mempool::checks::{CheckQueue, Finish, Lane, Source, Work, check_here};
+use cairn_mempool::checks::{CheckQueue, Finish, Lane, Work, WorkSource, check_here};
 use cairn_mesh::Peer;
 use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
@@ -136,7 +136,7 @@ impl Checks {
     }
 }
 
-impl Source for Checks {
+impl WorkSource for Checks {
     fn load(&self) -> usize {
         self.waiting.lock().load()
     }

@@ -149,7 +149,7 @@ impl Sender {
         let batch = Arc::new(batch.with_packed(packed));
         let id = batch.id();
         let load = batch.load();
-        outgoing.iter().for_each(Outgoing::sent);
+        outgoing.iter().for_each(Outgoing::note_sent);
         let steps = outgoing.as_ref().map_or(0, Outgoing::steps);
         let sent = Sent { id, load, steps, since: Stopwatch::start(), transactions: outgoing };
         self.window.state.lock().sent.push(sent);
