@@ -76,7 +76,7 @@ pub(super) fn export(arguments: &Export) -> Result<Printed, Failure> {
     }
     // From here on a signal lets the copy be removed.
     let interrupt = Interrupt::listen()?;
-    let copy = TemporaryCopy::of(&config.data).map_err(store_failure)?;
+    let copy = TemporaryCopy::create(&config.data).map_err(store_failure)?;
     if copy.is_none() {
         validator_config::note_conversion(&config.data);
     }

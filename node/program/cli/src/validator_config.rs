@@ -40,7 +40,7 @@ pub(super) fn load(path: &Path, overrides: &Overrides) -> Result<Config, Failure
 
 /// Warns before a command converts the data of an earlier version.
 pub(super) fn note_conversion(data: &Path) {
-    if Directory::is_earlier(data) {
+    if Directory::has_earlier_format(data) {
         let data = data.display();
         note!(
             "{data} is of an earlier version: this command converts it, and that version then refuses it"

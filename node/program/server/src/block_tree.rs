@@ -78,7 +78,7 @@ async fn scrub(node: &Node) {
     let tree = node.store.block_tree();
     let mut page = u64::from(u32::from_be_bytes(clock::random::<4>()));
     loop {
-        let pages = block_in_place(|| tree.pages()).unwrap_or(1);
+        let pages = block_in_place(|| tree.page_count()).unwrap_or(1);
         page = (page + 1) % pages;
         let checked = block_in_place(|| {
             if tree.scrub_page(page)? {

@@ -264,5 +264,5 @@ pub(crate) fn remove(path: &Path) -> std::result::Result<(), StoreError> {
         Ok(_) => fs::remove_file(path),
         Err(_) => Ok(()),
     };
-    removed.map_err(|error| sorted::failed("removing", path, error.into()))
+    removed.map_err(|error| sorted::store_error("removing", path, error.into()))
 }

@@ -21,7 +21,7 @@ use cairn_base::{
 use cairn_ledger::encoding::Reader;
 use cairn_store::{
     StoreError,
-    sorted::{self, take},
+    sorted::{self, take_in_order},
 };
 use fjall::{Database, Keyspace, PersistMode, Slice};
 use foldhash::HashMap;
@@ -101,13 +101,14 @@ impl Table {
         if let Some(directory) = directory.filter(|it| it.exists()) {
             let failed = |error: fjall::Error| {
                 if sorted::is_transient(&error) {
-                    IndexError::Transient(sorted::failed("opening", directory, error))
+                    IndexError::Transient(sorted::store_error("opening", directory, error))
                 } else {
                     table.unusable(error)
                 }
             };
             let (rows, _) = table.open_tree(directory).map_err(failed)?;
-            sorted::check(rows, &Pace::at_once()).map_err(|error| failed(error.into()))?;
+            sorted::verify_checksums(rows, &Pace::at_once())
+                .map_err(|error| failed(error.into()))?;
         }
         Ok(table)
     }
@@ -155,16 +156,16 @@ impl Table {
         }
         let bounds = (Bound::Included(&keys.start()[..]), Bound::Included(&keys.end()[..]));
         let mut found: BTreeMap<Slice, Slice> =
-            take(self.recent.read().range::<[u8], _>(bounds), backwards, most)
+            take_in_order(self.recent.read().range::<[u8], _>(bounds), backwards, most)
                 .map(|(key, value)| (key.clone(), value.clone()))
                 .collect();
         if let Some((rows, _)) = self.tree.get() {
-            for row in take(rows.range(keys), backwards, most) {
+            for row in take_in_order(rows.range(keys), backwards, most) {
                 let (key, value) = row.into_inner().map_err(|it| self.failed("reading", it))?;
                 found.entry(key).or_insert(value);
             }
         }
-        take(found.values(), backwards, most).map(|bytes| self.decode(bytes)).collect()
+        take_in_order(found.values(), backwards, most).map(|bytes| self.decode(bytes)).collect()
     }
 
     pub(crate) fn put(&self, key: &[u8], value: &impl Row) {
@@ -186,7 +187,7 @@ impl Table {
         // After a failed compaction the tree compacts nothing until it is opened again.
         database
             .persist(PersistMode::Buffer)
-            .map_err(|it| sorted::failed("compacting", directory, it))?;
+            .map_err(|it| sorted::store_error("compacting", directory, it))?;
         sorted::ingest(rows, self.new_rows()).map_err(|it| self.failed("writing", it))?;
         // The rows are freed after the locks are released.
         let _flushed = std::mem::take(&mut *self.recent.write());
@@ -254,7 +255,7 @@ impl Table {
             return Ok(tree);
         }
         let database = sorted::open(directory, CACHE_BYTES)?;
-        let rows = database.keyspace("rows", sorted::partitioned)?;
+        let rows = database.keyspace("rows", sorted::partitioned_options)?;
         Ok(self.tree.get_or_init(|| (rows, database)))
     }
 
@@ -266,7 +267,9 @@ impl Table {
 
     fn failed(&self, doing: &'static str, error: fjall::Error) -> IndexError {
         match &self.directory {
-            Some(path) if !sorted::is_damaged(&error) => sorted::failed(doing, path, error).into(),
+            Some(path) if !sorted::is_damaged(&error) => {
+                sorted::store_error(doing, path, error).into()
+            }
             _ => self.unusable(error),
         }
     }

@@ -28,8 +28,8 @@ use cairn_store::{
 
 use crate::notes::{bit_of, heights_in_word, word_of};
 
-pub(crate) const FIRST: Slot = (Height(0), 0);
-pub(crate) const LAST: Slot = (Height(u64::MAX), u32::MAX);
+pub(crate) const FIRST: Slot = Slot { height: Height(0), index: 0 };
+pub(crate) const LAST: Slot = Slot { height: Height(u64::MAX), index: u32::MAX };
 
 /// The number of rows that a long search reads at a time.
 const PAGE_ROWS: usize = 32;
@@ -56,7 +56,7 @@ impl Catalog {
         to: Slot,
     ) -> Result<Option<Arc<CommittedErasure>>, StoreError> {
         let slot = self.erasures.slots(from..=to, true, 1)?.pop();
-        slot.map(|slot| self.erasures.at(slot)).transpose()
+        slot.map(|slot| self.erasures.get_at(slot)).transpose()
     }
 
     /// The number of erasures from a slot on.
@@ -79,7 +79,7 @@ impl Catalog {
         name: TransactionId,
         height: Height,
     ) -> Result<Vec<Slot>, StoreError> {
-        let slots = self.erasures.naming(&name)?;
+        let slots = self.erasures.slots_naming(&name)?;
         for slot in &slots {
             self.add_height(&slot_key(b'h', *slot), height);
         }
@@ -102,7 +102,7 @@ impl Catalog {
     /// Whether a place has a committed target, or its block a refused one.
     pub(crate) fn may_have_copy(&self, Place { height, index }: Place) -> Result<bool, StoreError> {
         let rows = self.erasures.rows();
-        Ok(rows.get(&slot_key(b'c', (height, index)))?.is_some()
+        Ok(rows.get(&slot_key(b'c', Slot { height, index }))?.is_some()
             || rows.get(&height_key(b"b", height))?.is_some())
     }
 
@@ -112,7 +112,8 @@ impl Catalog {
     }
 
     pub(crate) fn add_committed(&self, id: TransactionId, place: Place) {
-        self.erasures.rows().put(slot_key(b'c', (place.height, place.index)), id.0.to_vec());
+        let slot = Slot { height: place.height, index: place.index };
+        self.erasures.rows().put(slot_key(b'c', slot), id.0.to_vec());
     }
 
     /// The committed targets in a block.
@@ -120,11 +121,12 @@ impl Catalog {
         &self,
         height: Height,
     ) -> Result<Vec<(TransactionId, Place)>, StoreError> {
-        let keys = slot_key(b'c', (height, 0))..=slot_key(b'c', (height, u32::MAX));
+        let key = |index| slot_key(b'c', Slot { height, index });
+        let keys = key(0)..=key(u32::MAX);
         let mut committed = Vec::new();
         for row in self.erasures.rows().range(keys, false, usize::MAX)? {
-            let (_, index) = self.erasures.slot_of(&row.key[1..])?;
-            let id = TransactionId(self.erasures.fixed(&row.value)?);
+            let index = self.erasures.decode_slot(&row.key[1..])?.index;
+            let id = TransactionId(self.erasures.decode_array(&row.value)?);
             committed.push((id, Place { height, index }));
         }
         Ok(committed)
@@ -181,11 +183,11 @@ impl Catalog {
     ) -> Result<Option<Height>, StoreError> {
         let mut start = expiring_key(period, from);
         loop {
-            let keys = start..=expiring_key(period, LAST.0);
+            let keys = start..=expiring_key(period, LAST.height);
             let mut page = self.erasures.rows().range(keys, false, PAGE_ROWS)?;
             for row in &page {
                 let word = self.last_number(&row.key)?;
-                let bits = u64::from_be_bytes(self.erasures.fixed(&row.value)?);
+                let bits = u64::from_be_bytes(self.erasures.decode_array(&row.value)?);
                 if let Some(height) = heights_in_word(word, bits).find(|it| *it >= from) {
                     return Ok(Some(height));
                 }
@@ -203,11 +205,11 @@ impl Catalog {
     ) -> Result<Option<Mark>, StoreError> {
         let mut slots = Vec::new();
         for name in names {
-            slots.extend(self.erasures.naming(name)?);
+            slots.extend(self.erasures.slots_naming(name)?);
         }
         slots.sort_unstable();
         for slot in slots {
-            let named = self.erasures.at(slot)?;
+            let named = self.erasures.get_at(slot)?;
             if named.erasure.covers(it).is_ok() {
                 return Ok(Some(named.mark));
             }
@@ -275,18 +277,18 @@ impl Catalog {
     }
 
     fn heights(&self, prefix: &[u8]) -> Result<Vec<Height>, StoreError> {
-        let keys = height_key(prefix, FIRST.0)..=height_key(prefix, LAST.0);
+        let keys = height_key(prefix, FIRST.height)..=height_key(prefix, LAST.height);
         let rows = self.erasures.rows().range(keys, false, usize::MAX)?;
         rows.iter().map(|row| self.last_number(&row.key).map(Height)).collect()
     }
 
     fn expiring_bits(&self, period: u64, height: Height) -> Result<u64, StoreError> {
         let value = self.erasures.rows().get(&expiring_key(period, height))?;
-        value.map_or(Ok(0), |it| self.erasures.fixed(&it).map(u64::from_be_bytes))
+        value.map_or(Ok(0), |it| self.erasures.decode_array(&it).map(u64::from_be_bytes))
     }
 
     fn last_number(&self, key: &[u8]) -> Result<u64, StoreError> {
-        self.erasures.fixed(&key[key.len().saturating_sub(8)..]).map(u64::from_be_bytes)
+        self.erasures.decode_array(&key[key.len().saturating_sub(8)..]).map(u64::from_be_bytes)
     }
 }
 
@@ -303,17 +305,20 @@ fn has_data(block: &Block, index: u32) -> bool {
 }
 
 pub(crate) fn slot_of(erasure: &CommittedErasure) -> Slot {
-    (erasure.mark.height, erasure.index)
+    Slot { height: erasure.mark.height, index: erasure.index }
 }
 
 /// A slot between that of a transaction and that of the next, or the latter.
-pub(crate) fn slot_after((height, index): Slot) -> Slot {
-    (height, index + 1)
+pub(crate) fn slot_after(slot: Slot) -> Slot {
+    Slot { index: slot.index + 1, ..slot }
 }
 
 /// The same before a transaction.
-pub(crate) fn slot_before((height, index): Slot) -> Slot {
-    index.checked_sub(1).map_or((Height(height.0 - 1), u32::MAX), |index| (height, index))
+pub(crate) fn slot_before(Slot { height, index }: Slot) -> Slot {
+    match index.checked_sub(1) {
+        Some(index) => Slot { height, index },
+        None => Slot { height: Height(height.0 - 1), index: u32::MAX },
+    }
 }
 
 /// The refused transactions of a block, with their indexes.

@@ -285,7 +285,7 @@ impl Files {
         if !self.keeps_erasures || self.kept(&name).is_some_and(|kept| kept.mark == it.mark) {
             return Ok(());
         }
-        self.write(&name, &StoredErasure::of(it))
+        self.write(&name, &StoredErasure::new(it))
     }
 
     /// The files, among which the kept erasures are.

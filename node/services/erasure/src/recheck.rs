@@ -253,7 +253,7 @@ impl Eraser {
         let mut batch = Batch::default();
         let mut targets = 0;
         for slot in slots {
-            let erasure = Arc::unwrap_or_clone(self.catalog.erasures.at(slot)?);
+            let erasure = Arc::unwrap_or_clone(self.catalog.erasures.get_at(slot)?);
             targets += erasure.erasure.targets.len();
             batch.erasures.push(erasure);
             batch.heights.extend(self.catalog.heights_of(slot)?);

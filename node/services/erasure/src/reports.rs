@@ -15,7 +15,7 @@ use cairn_telemetry::metrics::value_of;
 
 use crate::{
     Eraser,
-    catalog::{FIRST, slot_after, slot_before, slot_of},
+    catalog::{FIRST, Slot, slot_after, slot_before, slot_of},
     scan::Scan,
     work::Undone,
 };
@@ -100,13 +100,14 @@ impl Eraser {
         let known = known.map(|it| slot_of(&it));
         // What a pruned erasure has covered is in earlier blocks, and so pruned too.
         let pruned = || self.query.committed_at(&request.erasure, self.store.pruned_to()).ok()?;
-        let slot = known.or_else(|| pruned().map(|it| (it.height, it.index)));
+        let slot = known
+            .or_else(|| pruned().map(|place| Slot { height: place.height, index: place.index }));
         let slot = slot.ok_or_else(|| format!("it is at block {tip}, and lacks this erasure"))?;
         let (undone, why) = self.undone();
         if undone.contains(slot) {
             return Err(why.unwrap_or_else(|| "it is erasing".to_owned()));
         }
-        if searched < slot.0 {
+        if searched < slot.height {
             return Err("it looks for the copies".to_owned());
         }
         let before_late_copies = undone.late.range(..slot).map(|(_, copy)| Height(copy.0 - 1));
@@ -138,8 +139,8 @@ impl Eraser {
     ) -> Result<Option<(Vec<ErasureEntry>, bool)>, StoreError> {
         let (undone, _) = self.undone();
         let Selection { heights, newest_first, after, most } = selection;
-        let mut first = (*heights.start(), 0);
-        let mut last = (*heights.end(), u32::MAX);
+        let mut first = Slot { height: *heights.start(), index: 0 };
+        let mut last = Slot { height: *heights.end(), index: u32::MAX };
         if let Some(id) = after {
             let Some(after) = self.catalog.erasures.get(id)? else { return Ok(None) };
             if newest_first {
@@ -156,7 +157,7 @@ impl Eraser {
             if page.len() >= *most || targets >= PAGE_TARGETS_MAX {
                 return Ok(Some((page, true)));
             }
-            let erasure = self.catalog.erasures.at(slot)?;
+            let erasure = self.catalog.erasures.get_at(slot)?;
             targets += erasure.erasure.targets.len();
             page.push(self.entry_of(&erasure, &undone)?);
         }

@@ -236,9 +236,9 @@ impl Eraser {
         loop {
             let files = self.files.lock();
             let from = self.scan.lock().notes.unkept_from;
-            let Some(from) = from.filter(|it| it.0 <= to) else { return to };
+            let Some(from) = from.filter(|slot| slot.height <= to) else { return to };
             if watch.elapsed() > KEEP_FOR || self.keep_next(&files, from).is_err() {
-                return Height(from.0.0 - 1);
+                return Height(from.height.0 - 1);
             }
         }
     }
@@ -246,7 +246,7 @@ impl Eraser {
     fn keep_next(&self, files: &Files, from: Slot) -> Result<(), StoreError> {
         let next = self.catalog.erasures.slots(from..=LAST, false, 1)?.pop();
         if let Some(slot) = next {
-            files.keep(&*self.catalog.erasures.at(slot)?)?;
+            files.keep(&*self.catalog.erasures.get_at(slot)?)?;
         }
         self.scan.lock().notes.unkept_from = next.map(slot_after);
         Ok(())
@@ -440,7 +440,7 @@ impl Eraser {
     fn locate_targets(&self) -> Result<(), StoreError> {
         let unlocated = self.scan.lock().unlocated.clone();
         for slot in unlocated {
-            for target in &self.catalog.erasures.at(slot)?.erasure.targets {
+            for target in &self.catalog.erasures.get_at(slot)?.erasure.targets {
                 self.locate(target.transaction)?;
             }
             self.scan.lock().unlocated.remove(&slot);

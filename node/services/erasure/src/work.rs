@@ -54,9 +54,9 @@ impl Undone {
     }
 
     fn add(&mut self, erasure: Slot, copy: Option<Height>) {
-        let late = copy.filter(|copy| erasure != FIRST && *copy > erasure.0);
+        let late = copy.filter(|copy| erasure != FIRST && *copy > erasure.height);
         let late = late.filter(|_| !is_planted("erased-bytes-hold-up-erasures"));
-        self.from = self.from.min(late.map_or(erasure, |copy| (copy, 0)));
+        self.from = self.from.min(late.map_or(erasure, |height| Slot { height, index: 0 }));
         if let Some(copy) = late {
             self.late.entry(erasure).and_modify(|it| *it = copy.min(*it)).or_insert(copy);
         }

@@ -345,7 +345,7 @@ impl Pruner {
     /// The last block that is beyond a limit.
     fn wanted(&self, retention: &Retention) -> Result<Height, StoreError> {
         let most = self.store.tip().height.0.saturating_sub(KEPT_BLOCKS);
-        let by_size = retention.bytes.map_or(0, |bytes| self.store.prunable_for(bytes).0);
+        let by_size = retention.bytes.map_or(0, |bytes| self.store.prune_height_for(bytes).0);
         let mut low = by_size.min(most).max(self.store.pruned_to().0);
         let mut high = most;
         while let Some(age) = retention.age

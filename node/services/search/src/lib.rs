@@ -146,7 +146,7 @@ impl Selection {
     /// The list of the store that has all rows, if they are the unspent outputs of an owner or an asset.
     pub fn unspent_list(&self) -> Option<UnspentList> {
         let is_unspent = self.rows == Rows::Outputs && self.spent == Some(false);
-        UnspentList::of(self.owner, self.asset).filter(|_| is_unspent)
+        UnspentList::new(self.owner, self.asset).filter(|_| is_unspent)
     }
 
     /// Whether the rows are found with the search index, and not by their owner or asset.

@@ -307,7 +307,7 @@ impl BlockTree {
     }
 
     /// The number of pages of [`Self::scrub_page`]; at least one.
-    pub fn pages(&self) -> Result<u64, StoreError> {
+    pub fn page_count(&self) -> Result<u64, StoreError> {
         self.with(|nodes| Ok(nodes.stored.div_ceil(PAGE_BLOCKS).max(1)))
     }
 
@@ -321,7 +321,7 @@ impl BlockTree {
 
     /// Checks the whole file, if there is one, and repairs it from the store's blocks as far as they go.
     pub fn scrub(&self, store: &dyn StoreReader, findings: &Findings) -> Result<(), StoreError> {
-        if !self.path.exists() || self.check(0..self.pages()? * PAGE_BLOCKS)? {
+        if !self.path.exists() || self.check(0..self.page_count()? * PAGE_BLOCKS)? {
             return Ok(());
         }
         findings.add(Problem::DamagedBlockTree, &self.path, "a checksum is wrong");

@@ -30,7 +30,7 @@ use parking_lot::{Mutex, MutexGuard, RwLock};
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
-pub use self::record::Record;
+pub use self::record::ChangeRecord;
 use self::{
     copy::{Copier, Setback},
     record::Other,
@@ -103,7 +103,7 @@ pub struct ChangingStore {
     is_copy_checked: AtomicBool,
     /// Writes to the active store share it, and the switch excludes them.
     writes: RwLock<()>,
-    record: Mutex<Record>,
+    record: Mutex<ChangeRecord>,
     active: RwLock<Arc<dyn Store>>,
     tips: watch::Sender<Height>,
     progress: Mutex<Option<String>>,
@@ -120,10 +120,10 @@ impl ChangingStore {
     /// When no thread can be started.
     pub fn start(
         active: Arc<dyn Store>,
-        record: Record,
+        record: ChangeRecord,
         plan: Plan,
     ) -> std::io::Result<Arc<dyn Store>> {
-        if record == Record::settled(plan.wanted) {
+        if record == ChangeRecord::settled(plan.wanted) {
             return Ok(active);
         }
         tracing::info!(target: LOG_TARGET, store = %plan.wanted, "changes its store");
@@ -133,7 +133,7 @@ impl ChangingStore {
         Ok(store)
     }
 
-    fn new(active: Arc<dyn Store>, record: Record, plan: Plan) -> Self {
+    fn new(active: Arc<dyn Store>, record: ChangeRecord, plan: Plan) -> Self {
         Self {
             progress: Mutex::new(Some(format!("it changes to the store \"{}\"", plan.wanted))),
             plan,
@@ -151,7 +151,7 @@ impl ChangingStore {
 
     fn run(&self) {
         let mut has_failed = false;
-        while self.record() != Record::settled(self.plan.wanted) {
+        while self.record() != ChangeRecord::settled(self.plan.wanted) {
             if self.is_ending.load(Ordering::SeqCst) {
                 return;
             }
@@ -171,7 +171,7 @@ impl ChangingStore {
 
     /// Does the next piece of work. An error is the sentence for the status.
     fn step(&self) -> Result<(), String> {
-        let Record { active, other } = self.record();
+        let ChangeRecord { active, other } = self.record();
         let done = match other {
             Other::Absent => self.set_other(Other::Copy),
             Other::Copy if active == self.plan.wanted => self.set_other(Other::Obsolete),
@@ -245,7 +245,7 @@ impl ChangingStore {
             return Ok(false);
         }
         self.scrub_period.get().map_or(Ok(()), |period| copy.scrub_every(*period))?;
-        let switched = Record { active: self.plan.wanted, other: Other::Obsolete };
+        let switched = ChangeRecord { active: self.plan.wanted, other: Other::Obsolete };
         if let Err(error) = switched.write(&self.plan.directory) {
             // Either store may be the active one after a crash, so no block is stored until that is certain.
             while record.write(&self.plan.directory).is_err() {
@@ -295,11 +295,11 @@ impl ChangingStore {
 
     fn set_other(&self, other: Other) -> Result<(), StoreError> {
         let mut record = self.record.lock();
-        let next = Record { other, ..*record };
+        let next = ChangeRecord { other, ..*record };
         next.write(&self.plan.directory).map(|()| *record = next)
     }
 
-    fn record(&self) -> Record {
+    fn record(&self) -> ChangeRecord {
         *self.record.lock()
     }
 

@@ -40,7 +40,7 @@ pub fn derive_changes(
         if (header.parent, header.state_root) != (tip.block, tip.state_root) {
             return Err(foreign("does not follow from the blocks before it"));
         }
-        let rows = Rows::replayed(&block).map_err(foreign)?;
+        let rows = Rows::from_block(&block).map_err(foreign)?;
         state.add_past_rows(|_| rows.sum());
         let Rows { committed, created, spent, entries, .. } = rows;
         let created: Vec<_> = created.into_iter().map(|it| (it.at, it.row)).collect();

@@ -50,7 +50,8 @@ use crate::{
     BackupBlocks, DamageCounts, DamagedBlocks, Findings, IdRange, Maintenance, Rows, SnapshotPart,
     Snapshots, Store, StoreError, StoreStatus, StoreWriter,
     files::{Directory, damaged_path},
-    index::{Encoded, Indexer, Limits, StoredBlocks},
+    index::{EncodedRows, Indexer, Limits, StoredBlocks},
+    next_block::NextBlock,
     pool,
     threads::Workers,
 };
@@ -195,7 +196,7 @@ impl Embedded {
         let first = self.blocks.pruned_to().next();
         let heights = unread.into_iter().flat_map(|it| it.start.max(first).0..it.end.0).map(Height);
         for height in heights.filter(|it| !self.blocks.lacks(*it)) {
-            match self.index.read_earlier(height) {
+            match self.index.add_stored_block(height) {
                 Ok(()) | Err(StoreError::Damaged { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -242,9 +243,9 @@ impl StoreWriter for Embedded {
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        self.index.assert_next(&[(block, changes)]);
-        self.index.wait_for_room()?;
-        let encode = || Encoded::of(&Rows::of(block, changes));
+        self.index.assert_next(&[NextBlock { block, changes }]);
+        self.index.wait_for_capacity()?;
+        let encode = || EncodedRows::encode(&Rows::from_changes(block, changes));
         let (rows, appended) = pool::join(block.body.len(), encode, || self.blocks.append(block));
         appended?;
         self.blocks.cache(block, None);
@@ -278,17 +279,17 @@ impl Maintenance for Embedded {
     }
 
     fn repair(&self, block: &Block) -> Result<(), StoreError> {
-        self.index.make_room()?;
+        self.index.flush_if_full()?;
         let is_stored = self.blocks.repair(block, || self.index.tip())?;
         if is_stored { self.index.add_earlier(block) } else { Ok(()) }
     }
 
-    fn unindexed(&self) -> Option<Height> {
-        self.index.unindexed()
+    fn first_unindexed(&self) -> Option<Height> {
+        self.index.first_unindexed()
     }
 
     fn index_pruned(&self, block: &Block) -> Result<(), StoreError> {
-        self.index.make_room()?;
+        self.index.flush_if_full()?;
         self.index.add_earlier(block)
     }
 
@@ -308,7 +309,7 @@ impl Maintenance for Embedded {
         self.prune_blocks(to)
     }
 
-    fn prunable_for(&self, bytes: u64) -> Height {
+    fn prune_height_for(&self, bytes: u64) -> Height {
         // Nothing more is prunable while the places cannot be read.
         self.blocks.log().height_for(bytes).unwrap_or_else(|_| self.blocks.pruned_to())
     }
@@ -336,7 +337,7 @@ impl Snapshots for Embedded {
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(), StoreError> {
         let (draft, state) =
-            self.index.draft((last, state_root, &self.directory.block_tree), parts)?;
+            self.index.build_draft(last, state_root, &self.directory.block_tree, parts)?;
         let _pruning = self.pruning.lock();
         let skipped = self.blocks.log().height().next()..last.header.height;
         self.blocks.damage().absent.insert_all(skipped);
@@ -345,7 +346,7 @@ impl Snapshots for Embedded {
         self.blocks.set_pruned(Height(0))?;
         self.index.take_draft(&last.header, state)?;
         self.index_stored_blocks()?;
-        self.index.announce();
+        self.index.announce_tip();
         Ok(())
     }
 

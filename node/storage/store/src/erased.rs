@@ -8,7 +8,7 @@ use crate::StoreError;
 ///
 /// # Errors
 /// [`StoreError::Foreign`] when the certificate would no longer prove the block.
-pub(super) fn edited(
+pub(super) fn apply_edit(
     stored: &Block,
     edit: &mut dyn FnMut(&mut Block),
 ) -> Result<Option<Block>, StoreError> {

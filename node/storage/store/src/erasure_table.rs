@@ -28,8 +28,27 @@ const ERASURE_OVERHEAD: usize = 4;
 
 const SLOT_BYTES: usize = 12;
 
-/// The height and the index of a transaction, which sort in the order of the chain.
-pub type Slot = (Height, u32);
+/// The place of a transaction. Slots sort in the order of the chain. In JSON a slot is the array `[height, index]`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(from = "(Height, u32)", into = "(Height, u32)")]
+pub struct Slot {
+    /// The height of the transaction's block.
+    pub height: Height,
+    /// The transaction's index in that block.
+    pub index: u32,
+}
+
+impl From<(Height, u32)> for Slot {
+    fn from((height, index): (Height, u32)) -> Self {
+        Self { height, index }
+    }
+}
+
+impl From<Slot> for (Height, u32) {
+    fn from(slot: Slot) -> Self {
+        (slot.height, slot.index)
+    }
+}
 
 /// A committed erasure, as files have it.
 #[derive(Serialize, Deserialize)]
@@ -44,7 +63,7 @@ pub struct StoredErasure {
 
 impl StoredErasure {
     /// The stored form of an erasure.
-    pub fn of(erasure: &CommittedErasure) -> Self {
+    pub fn new(erasure: &CommittedErasure) -> Self {
         let Mark { erasure: id, height, time_ms } = erasure.mark;
         let signers = erasure.signers.clone();
         Self { id, height, index: erasure.index, time_ms, signers, data: erasure.erasure.to_json() }
@@ -91,20 +110,20 @@ impl ErasureTable {
 
     /// Returns whether the erasure is new. After an error nothing is added.
     pub fn add(&self, erasure: &CommittedErasure) -> Result<bool, StoreError> {
-        let slot = (erasure.mark.height, erasure.index);
+        let slot = Slot { height: erasure.mark.height, index: erasure.index };
         if self.rows.get(&slot_key(b'S', slot))?.is_some() {
             return Ok(false);
         }
         let count = self.count()? + 1;
         let mut named = Vec::new();
         for target in &erasure.erasure.targets {
-            let mut slots = self.naming(&target.transaction)?;
+            let mut slots = self.slots_naming(&target.transaction)?;
             slots.insert(slots.partition_point(|it| *it < slot), slot);
             named.push((id_key(b'T', &target.transaction), slots));
         }
         // In this order a reader finds each row to which another one refers.
         let id = erasure.mark.erasure;
-        let text = serde_json::to_vec(&StoredErasure::of(erasure)).expect("it has plain fields");
+        let text = serde_json::to_vec(&StoredErasure::new(erasure)).expect("it has plain fields");
         self.rows.put(id_key(b'E', &id), text);
         self.rows.put(slot_key(b'S', slot), id.0.to_vec());
         for (key, slots) in named {
@@ -117,7 +136,7 @@ impl ErasureTable {
     /// The number of erasures.
     pub fn count(&self) -> Result<u64, StoreError> {
         let Some(value) = self.rows.get(b"N")? else { return Ok(0) };
-        Ok(u64::from_be_bytes(self.fixed(&value)?))
+        Ok(u64::from_be_bytes(self.decode_array(&value)?))
     }
 
     /// The erasure with an id.
@@ -128,7 +147,8 @@ impl ErasureTable {
         }
         let Some(text) = self.rows.get(&id_key(b'E', id))? else { return Ok(None) };
         let erasure = serde_json::from_slice(&text).ok().and_then(StoredErasure::parse);
-        let erasure = Arc::new(erasure.ok_or_else(|| self.rows.damaged("an erasure is invalid"))?);
+        let erasure =
+            Arc::new(erasure.ok_or_else(|| self.rows.mark_damaged("an erasure is invalid"))?);
         if cache.targets > CACHED_TARGETS_MAX {
             *cache = Cache::default();
         }
@@ -138,16 +158,16 @@ impl ErasureTable {
     }
 
     /// The erasure in a slot that the table has named. It is missing only if the table was cleared since.
-    pub fn at(&self, slot: Slot) -> Result<Arc<CommittedErasure>, StoreError> {
+    pub fn get_at(&self, slot: Slot) -> Result<Arc<CommittedErasure>, StoreError> {
         let cleared = || StoreError::Unreachable("its list of erasures is made again".to_owned());
         let id = self.rows.get(&slot_key(b'S', slot))?.ok_or_else(cleared)?;
-        self.get(&TransactionId(self.fixed(&id)?))?.ok_or_else(cleared)
+        self.get(&TransactionId(self.decode_array(&id)?))?.ok_or_else(cleared)
     }
 
     /// The erasures that name a transaction, in the order of the chain.
-    pub fn naming(&self, target: &TransactionId) -> Result<Vec<Slot>, StoreError> {
+    pub fn slots_naming(&self, target: &TransactionId) -> Result<Vec<Slot>, StoreError> {
         let value = self.rows.get(&id_key(b'T', target))?.unwrap_or_default();
-        value.chunks(SLOT_BYTES).map(|bytes| self.slot_of(bytes)).collect()
+        value.chunks(SLOT_BYTES).map(|bytes| self.decode_slot(bytes)).collect()
     }
 
     /// The first `most` erasures of a range, or the last ones from the end on.
@@ -159,18 +179,21 @@ impl ErasureTable {
     ) -> Result<Vec<Slot>, StoreError> {
         let keys = slot_key(b'S', *within.start())..=slot_key(b'S', *within.end());
         let rows = self.rows.range(keys, newest_first, most)?;
-        rows.iter().map(|row| self.slot_of(&row.key[1..])).collect()
+        rows.iter().map(|row| self.decode_slot(&row.key[1..])).collect()
     }
 
     /// Reads a slot, as [`slot_key`] writes it after the letter.
-    pub fn slot_of(&self, bytes: &[u8]) -> Result<Slot, StoreError> {
-        let [height @ .., a, b, c, d] = self.fixed::<SLOT_BYTES>(bytes)?;
-        Ok((Height(u64::from_be_bytes(height)), u32::from_be_bytes([a, b, c, d])))
+    pub fn decode_slot(&self, bytes: &[u8]) -> Result<Slot, StoreError> {
+        let [height @ .., a, b, c, d] = self.decode_array::<SLOT_BYTES>(bytes)?;
+        Ok(Slot {
+            height: Height(u64::from_be_bytes(height)),
+            index: u32::from_be_bytes([a, b, c, d]),
+        })
     }
 
     /// Reads a field of a row. Another length is damage.
-    pub fn fixed<const N: usize>(&self, bytes: &[u8]) -> Result<[u8; N], StoreError> {
-        bytes.try_into().map_err(|error| self.rows.damaged(error))
+    pub fn decode_array<const N: usize>(&self, bytes: &[u8]) -> Result<[u8; N], StoreError> {
+        bytes.try_into().map_err(|error| self.rows.mark_damaged(error))
     }
 }
 
@@ -179,7 +202,7 @@ pub fn slot_key(family: u8, slot: Slot) -> Vec<u8> {
     [family].into_iter().chain(slot_bytes(slot)).collect()
 }
 
-fn slot_bytes((height, index): Slot) -> impl Iterator<Item = u8> {
+fn slot_bytes(Slot { height, index }: Slot) -> impl Iterator<Item = u8> {
     height.0.to_be_bytes().into_iter().chain(index.to_be_bytes())
 }
 

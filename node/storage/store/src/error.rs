@@ -82,6 +82,13 @@ impl StoreError {
     }
 }
 
+/// Why a store that began with a snapshot cannot answer yet.
+pub(crate) fn missing_history(blocks: u64) -> String {
+    format!(
+        "it joined from a snapshot, and fetches the {blocks} earlier blocks that it still lacks"
+    )
+}
+
 fn damage_at(offset: u64) -> String {
     match offset {
         0 => "damaged or missing".to_owned(),

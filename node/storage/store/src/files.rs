@@ -145,13 +145,13 @@ impl Directory {
         findings: &Findings,
         is_of_chain: impl Fn(&Path) -> Result<Option<bool>, StoreError>,
     ) -> Result<Self, StoreError> {
-        let directory = Self::hold(path)?;
+        let directory = Self::lock(path)?;
         directory.check_label(chain, findings, is_of_chain)?;
         Ok(directory)
     }
 
     /// Locks the directory for this process, whatever it contains, and creates it if necessary.
-    pub fn hold(path: &Path) -> Result<Self, StoreError> {
+    pub fn lock(path: &Path) -> Result<Self, StoreError> {
         fs::create_dir_all(path).map_err(io_error("making", path))?;
         let lock_path = path.join("lock");
         let lock = File::options()
@@ -177,7 +177,7 @@ impl Directory {
     }
 
     /// Whether a directory has the format of an earlier version. Opening its store converts it.
-    pub fn is_earlier(path: &Path) -> bool {
+    pub fn has_earlier_format(path: &Path) -> bool {
         let text = fs::read(path.join("store.json")).unwrap_or_default();
         serde_json::from_slice::<Label>(&text).is_ok_and(|it| it.format < FORMAT)
     }

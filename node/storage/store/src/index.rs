@@ -59,7 +59,7 @@ pub(crate) use self::{
     draft::Draft,
     indexer::{Head, Indexer, Limits, StoredBlocks, read_from_index},
     manifest::Progress,
-    memtable::Encoded,
+    memtable::EncodedRows,
     rebuilding::{KeptBlocks, Rebuild},
     replay::BlockOrigin,
 };
@@ -75,7 +75,7 @@ const REJECTED: &str = "rejected";
 
 /// Where an index is, and whose it is.
 #[derive(Clone, Debug)]
-pub(crate) struct Home {
+pub(crate) struct IndexDirectory {
     pub(crate) path: PathBuf,
     /// The id of the chain, or of the store in TiKV. An index with another label is not used.
     pub(crate) label: [u8; 32],
@@ -87,7 +87,7 @@ pub(crate) struct Home {
     pub(crate) earlier_key: Option<[u8; 32]>,
 }
 
-impl Home {
+impl IndexDirectory {
     /// The directory in which the index is built from a snapshot.
     pub(crate) fn draft(&self) -> Self {
         self.beside("-partial")
@@ -228,7 +228,7 @@ impl Home {
 /// An open index. It stays readable when its directory is replaced.
 #[derive(Debug)]
 pub(crate) struct Index {
-    home: Home,
+    directory: IndexDirectory,
     /// A random number in checksums and hash tables. Without it, a client cannot choose ids that collide there.
     salt: u64,
     rows: File,
@@ -266,53 +266,55 @@ impl Index {
     /// If blocks are pruned, an index that does not reach `pruned_to` is left as it is, and the error is
     /// [`StoreError::Corrupt`].
     pub(crate) fn open(
-        home: &Home,
+        directory: &IndexDirectory,
         pruned_to: Height,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let why = match Self::read(home) {
-            _ if home.damage_note().exists() => "it could not be read".to_owned(),
+        let why = match Self::read(directory) {
+            _ if directory.damage_note().exists() => "it could not be read".to_owned(),
             Ok(index) if index.height() >= pruned_to => return Ok(index),
             Ok(_) => "it is too old".to_owned(),
-            Err(_) if !home.path.exists() && pruned_to == Height(0) => return Self::create(home),
-            Err(_) if !home.path.exists() => "it does not exist".to_owned(),
+            Err(_) if !directory.path.exists() && pruned_to == Height(0) => {
+                return Self::create(directory);
+            }
+            Err(_) if !directory.path.exists() => "it does not exist".to_owned(),
             Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
             Err(error) => return Err(error),
         };
-        Self::replace_unusable(home, &why, pruned_to, findings)
+        Self::replace_unusable(directory, &why, pruned_to, findings)
     }
 
     /// Replaces an index by an empty one, unless blocks are pruned.
     pub(crate) fn replace_unusable(
-        home: &Home,
+        directory: &IndexDirectory,
         why: &str,
         pruned_to: Height,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         if pruned_to > Height(0) {
-            return Err(home.irreplaceable(&why));
+            return Err(directory.irreplaceable(&why));
         }
-        tracing::warn!(target: "cairn_node::store::index", path = %home.path.display(), why, "rebuilds the query index from the blocks");
-        findings.add(Problem::UnusableIndex, &home.path, why);
+        tracing::warn!(target: "cairn_node::store::index", path = %directory.path.display(), why, "rebuilds the query index from the blocks");
+        findings.add(Problem::UnusableIndex, &directory.path, why);
         // The rebuild may meet a damaged block that only this index covers.
-        home.set_aside()?;
-        Self::create(home)
+        directory.set_aside()?;
+        Self::create(directory)
     }
 
     /// Makes an empty index in place of whatever is there.
-    pub(crate) fn create(home: &Home) -> Result<Self, StoreError> {
-        home.remove()?;
-        fs::create_dir_all(&home.path)
-            .and_then(|()| File::create(home.path.join(ROWS)))
-            .map_err(io_error("making", &home.path))?;
-        Manifest::empty().write(home)?;
-        sync_directory(&home.path.with_file_name(""))?;
-        Self::read(home)
+    pub(crate) fn create(directory: &IndexDirectory) -> Result<Self, StoreError> {
+        directory.remove()?;
+        fs::create_dir_all(&directory.path)
+            .and_then(|()| File::create(directory.path.join(ROWS)))
+            .map_err(io_error("making", &directory.path))?;
+        Manifest::empty().write(directory)?;
+        sync_directory(&directory.path.with_file_name(""))?;
+        Self::read(directory)
     }
 
-    fn read(home: &Home) -> Result<Self, StoreError> {
-        let manifest = Manifest::read(home)?;
-        let path = home.path.join(ROWS);
+    fn read(directory: &IndexDirectory) -> Result<Self, StoreError> {
+        let manifest = Manifest::read(directory)?;
+        let path = directory.path.join(ROWS);
         let rows = File::options().read(true).write(true).open(&path);
         let rows = rows.map_err(unreadable(&path, 0))?;
         let length = rows.metadata().map_err(unreadable(&path, 0))?.len();
@@ -320,7 +322,8 @@ impl Index {
             return Err(corrupt(&path, length, "it is too short"));
         }
         let salt = manifest.salt;
-        let runs = manifest.runs.iter().map(|it| Run::open(&home.path, *it, salt).map(Arc::new));
+        let runs =
+            manifest.runs.iter().map(|it| Run::open(&directory.path, *it, salt).map(Arc::new));
         let tables = Tables {
             runs: runs.collect::<Result<_, _>>()?,
             frozen: None,
@@ -328,13 +331,13 @@ impl Index {
             unspent: UnspentCache::new(salt),
             progress: manifest.progress.clone(),
         };
-        run::remove_others(&home.path, &manifest.runs);
+        run::remove_others(&directory.path, &manifest.runs);
         Ok(Self {
-            home: home.clone(),
+            directory: directory.clone(),
             salt,
             rows,
             tables: RwLock::new(tables),
-            unspent: UnspentLists::open(&home.path, salt, manifest.progress.height),
+            unspent: UnspentLists::open(&directory.path, salt, manifest.progress.height),
             saved: Mutex::new(Some(manifest)),
             is_damaged: AtomicBool::new(false),
             #[cfg(test)]
@@ -357,7 +360,7 @@ impl Index {
         let is_new = !self.is_damaged.swap(true, Relaxed);
         if is_new && self.saved.lock().is_some() {
             // Without the note, the damage is found again.
-            let _ = fs::write(self.home.damage_note(), b"");
+            let _ = fs::write(self.directory.damage_note(), b"");
         }
         is_new
     }

@@ -8,14 +8,10 @@
 
 use std::sync::Arc;
 
-use cairn_ledger::{
-    block::{Block, Tip},
-    genesis::Genesis,
-    ids::PublicKey,
-    rules::OutputRow,
-};
+use cairn_ledger::genesis::Genesis;
 
 mod backup_blocks;
+mod block_cache;
 mod block_tree;
 mod certified;
 pub mod change;
@@ -32,12 +28,12 @@ mod forwarding;
 mod index;
 mod lookup;
 pub mod memory;
+mod next_block;
 mod packed_block;
 mod past;
 pub mod pool;
 mod progress_log;
 mod pruned;
-mod recent;
 pub mod retrying;
 mod rows;
 mod scrub_position;
@@ -76,27 +72,3 @@ pub use traits::{
 
 /// The genesis, which is needed to verify blocks.
 pub type Chain = Arc<Genesis>;
-
-/// The distinct owners of an output, in its order.
-fn owners(row: &OutputRow) -> impl Iterator<Item = &PublicKey> {
-    let owners = row.owners.iter().enumerate();
-    owners.filter(|(at, owner)| !row.owners[..*at].contains(owner)).map(|(_, owner)| owner)
-}
-
-/// Why a store that began with a snapshot cannot answer yet.
-fn lacks_history(blocks: u64) -> String {
-    format!(
-        "it joined from a snapshot, and fetches the {blocks} earlier blocks that it still lacks"
-    )
-}
-
-/// Panics unless the block follows the last one, and can be decoded again. Callers verify a block from outside first.
-fn assert_next(tip: &Tip, block: &Block) {
-    let header = &block.header;
-    assert_eq!(header.height, tip.height.next(), "blocks are committed in height order");
-    assert_eq!(header.parent, tip.block, "a block names the one before it");
-    assert_eq!(header.chain, tip.chain, "a block belongs to the chain of the store");
-    assert!(block.certificate.is_for(header), "a block is stored with its own certificate");
-    assert_eq!(block.body.len(), header.transactions as usize, "the header counts the body");
-    assert_eq!(block.body.len(), block.outcomes.len(), "each transaction has one outcome");
-}

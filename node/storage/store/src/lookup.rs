@@ -45,7 +45,7 @@ pub struct AssetRange {
 
 impl AssetRange {
     /// Whether a transaction at this place is selected.
-    pub fn holds(&self, place: Place) -> bool {
+    pub fn contains(&self, place: Place) -> bool {
         let order = |place: Place| (place.height, place.index);
         let behind = self.after.is_none_or(|after| {
             if self.newest_first {
@@ -63,7 +63,8 @@ impl AssetRange {
         &self,
         places: impl DoubleEndedIterator<Item = Result<Place, StoreError>>,
     ) -> Result<Vec<Place>, StoreError> {
-        let held = places.filter(|place| place.as_ref().map_or(true, |place| self.holds(*place)));
+        let held =
+            places.filter(|place| place.as_ref().map_or(true, |place| self.contains(*place)));
         if self.newest_first {
             held.rev().take(self.most).collect()
         } else {
@@ -124,7 +125,7 @@ pub enum UnspentList {
 
 impl UnspentList {
     /// The list of an owner, an asset or both; `None` without either.
-    pub fn of(owner: Option<PublicKey>, asset: Option<TransactionId>) -> Option<Self> {
+    pub fn new(owner: Option<PublicKey>, asset: Option<TransactionId>) -> Option<Self> {
         match (owner, asset) {
             (Some(owner), Some(asset)) => Some(Self::Holding(owner, asset)),
             (Some(owner), None) => Some(Self::Owner(owner)),

@@ -21,7 +21,8 @@ use tokio::sync::watch;
 use super::{
     AssetRange, Located, Maintenance, OutputPlace, OwnedOutput, OwnerRange, Refused, Spent, Store,
     StoreError, StoreReader, StoreWriter, TipAndState, UnspentOutput, UnspentPart, UnspentRange,
-    erased::edited, owners, pruned::Horizon, recent::size, rows::Rows,
+    block_cache::size_in_memory, erased::apply_edit, next_block::assert_follows, pruned::Horizon,
+    rows::Rows,
 };
 
 /// Blocks and state in maps.
@@ -99,7 +100,7 @@ impl Tables {
         for created in rows.created {
             let place = Place { height: rows.height, index: created.index };
             self.outputs.push(UnspentOutput { place, at: created.at, row: created.row.clone() });
-            for owner in owners(&created.row) {
+            for owner in distinct_owners(&created.row) {
                 self.owners.entry(*owner).or_default().push(created.at);
             }
             self.unspent.insert(created.at, created.row);
@@ -250,9 +251,9 @@ impl StoreWriter for MemoryStore {
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        let rows = Rows::of(block, changes);
+        let rows = Rows::from_changes(block, changes);
         let mut tables = self.tables.write();
-        super::assert_next(&tables.tip, block);
+        assert_follows(&tables.tip, block);
         tables.apply(rows);
         assert_eq!(
             tables.unspent.len() as u64,
@@ -280,7 +281,7 @@ impl Maintenance for MemoryStore {
     ) -> Result<(), StoreError> {
         for height in heights {
             let Some(stored) = self.tables.read().blocks.get(height).cloned() else { continue };
-            if let Some(block) = edited(&stored, edit)? {
+            if let Some(block) = apply_edit(&stored, edit)? {
                 self.tables.write().blocks.entry(*height).and_modify(|it| *it = Arc::new(block));
             }
         }
@@ -295,23 +296,29 @@ impl Maintenance for MemoryStore {
         Ok(to)
     }
 
-    fn prunable_for(&self, bytes: u64) -> Height {
+    fn prune_height_for(&self, bytes: u64) -> Height {
         let tables = self.tables.read();
         let mut sum = 0;
         let too_much = tables.blocks.values().rfind(|block| {
-            sum += size(block) as u64;
+            sum += size_in_memory(block) as u64;
             sum > bytes
         });
         too_much.map_or(tables.horizon.0, |block| block.header.height)
     }
 
     fn block_bytes(&self) -> u64 {
-        self.tables.read().blocks.values().map(|block| size(block) as u64).sum()
+        self.tables.read().blocks.values().map(|block| size_in_memory(block) as u64).sum()
     }
 }
 
 impl Store for MemoryStore {
     fn stop(&self) {}
+}
+
+/// The owners of an output in their order, each once.
+fn distinct_owners(row: &OutputRow) -> impl Iterator<Item = &PublicKey> {
+    let owners = row.owners.iter().enumerate();
+    owners.filter(|(index, owner)| !row.owners[..*index].contains(owner)).map(|(_, owner)| owner)
 }
 
 #[cfg(test)]

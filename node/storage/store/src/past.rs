@@ -2,7 +2,6 @@
 //! over all blocks. From then on each block adds to both.
 
 use cairn_ledger::{
-    block::Header,
     digest::Frontier,
     ids::Height,
     state::{RowSum, StateHash},
@@ -11,7 +10,7 @@ use cairn_ledger::{
 use crate::{
     SnapshotPart, Store, StoreError, TipAndState,
     chunk::{ChunkReader, refused},
-    rows::Rows,
+    rows::{ParsedBlock, Rows},
     snapshot_parts,
 };
 
@@ -35,7 +34,8 @@ pub(crate) fn with_past(store: &(impl Store + ?Sized)) -> Result<StateHash, Stor
     let Some(snapshots) = store.snapshots().filter(|_| tip.height > Height(0)) else {
         let read = |height| {
             let block = store.block_to_follow(Height(height))?;
-            Ok((block.header.clone(), Rows::replayed(&block).map_err(refused)?))
+            let rows = Rows::from_block(&block).map_err(refused)?;
+            Ok(ParsedBlock { header: block.header.clone(), rows })
         };
         return from_blocks(&state, (1..=tip.height.0).map(read));
     };
@@ -54,12 +54,12 @@ pub(crate) fn with_past(store: &(impl Store + ?Sized)) -> Result<StateHash, Stor
 /// The state after all blocks of a chain, with the past that follows from them.
 pub(crate) fn from_blocks(
     state: &StateHash,
-    blocks: impl Iterator<Item = Result<(Header, Rows), StoreError>>,
+    blocks: impl Iterator<Item = Result<ParsedBlock, StoreError>>,
 ) -> Result<StateHash, StoreError> {
     let mut sum = RowSum::default();
     let mut frontier = Frontier::default();
     for block in blocks {
-        let (header, rows) = block?;
+        let ParsedBlock { header, rows } = block?;
         sum.merge(&rows.sum());
         frontier.push(header.id());
     }

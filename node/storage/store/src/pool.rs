@@ -50,11 +50,13 @@ impl Cores for AllCores {
 pub(crate) fn map_parts<T: Send, R: Send>(
     items: usize,
     parts: impl Iterator<Item = T>,
-    work: impl Fn((usize, T)) -> R + Sync,
+    work: impl Fn(usize, T) -> R + Sync,
 ) -> Vec<R> {
-    let Some(threads) = threads_for(items) else { return parts.enumerate().map(work).collect() };
+    let Some(threads) = threads_for(items) else {
+        return parts.enumerate().map(|(index, part)| work(index, part)).collect();
+    };
     let parts: Vec<_> = parts.enumerate().collect();
-    threads.install(|| parts.into_par_iter().map(&work).collect())
+    threads.install(|| parts.into_par_iter().map(|(index, part)| work(index, part)).collect())
 }
 
 /// Runs `here` on this thread, and meanwhile `beside`, which works on so many `items`.
@@ -118,7 +120,7 @@ mod tests {
             let items: Vec<_> = (0..length).collect();
             let work = |first, share: &[usize]| (first, share.to_vec());
             assert_eq!(AllCores.map(&items, work), OneCore.map(&items, work));
-            assert_eq!(map_parts(length, items.iter(), |(at, _)| at), items);
+            assert_eq!(map_parts(length, items.iter(), |index, _| index), items);
             assert_eq!(join(length, || 1, || 2), (1, 2));
         }
     }

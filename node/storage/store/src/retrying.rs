@@ -43,7 +43,7 @@ impl RetryingStore {
     }
 
     /// Repeats a call as it repeats those of the store. `doing` is for the log.
-    pub fn wait<T>(
+    pub fn retry<T>(
         &self,
         doing: &str,
         mut call: impl FnMut() -> Result<T, StoreError>,
@@ -87,38 +87,38 @@ impl StoreReader for RetryingStore {
     }
 
     fn view(&self, reads: &Reads) -> Result<View, StoreError> {
-        self.wait("reading the state", || self.store.view(reads))
+        self.retry("reading the state", || self.store.view(reads))
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.wait("reading a block", || self.store.block(height))
+        self.retry("reading a block", || self.store.block(height))
     }
 
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.wait("reading a block", || self.store.block_to_index(height))
+        self.retry("reading a block", || self.store.block_to_index(height))
     }
 
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
-        self.wait("reading a header", || self.store.header(height))
+        self.retry("reading a header", || self.store.header(height))
     }
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
-        self.wait("reading a transaction", || self.store.transaction(place))
+        self.retry("reading a transaction", || self.store.transaction(place))
     }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
-        self.wait("reading an index", || self.store.locate(id))
+        self.retry("reading an index", || self.store.locate(id))
     }
 
     fn rows(&self, height: Height) -> Result<Rows, StoreError> {
-        self.wait("reading an index", || self.store.rows(height))
+        self.retry("reading an index", || self.store.rows(height))
     }
 
     fn output_rows(
         &self,
         outputs: &[OutputReference],
     ) -> Result<Vec<Option<OutputRow>>, StoreError> {
-        self.wait("reading an index", || self.store.output_rows(outputs))
+        self.retry("reading an index", || self.store.output_rows(outputs))
     }
 
     fn transactions_along(
@@ -126,11 +126,11 @@ impl StoreReader for RetryingStore {
         asset: &TransactionId,
         range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
-        self.wait("reading an index", || self.store.transactions_along(asset, range))
+        self.retry("reading an index", || self.store.transactions_along(asset, range))
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
-        self.wait("reading an index", || self.store.last_transaction_of(asset))
+        self.retry("reading an index", || self.store.last_transaction_of(asset))
     }
 
     fn outputs_of(
@@ -139,7 +139,7 @@ impl StoreReader for RetryingStore {
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
-        self.wait("reading an index", || self.store.outputs_of(owner, spent, most))
+        self.retry("reading an index", || self.store.outputs_of(owner, spent, most))
     }
 
     fn outputs_between(
@@ -147,30 +147,30 @@ impl StoreReader for RetryingStore {
         owner: &PublicKey,
         range: &OwnerRange,
     ) -> Result<Vec<OwnedOutput>, StoreError> {
-        self.wait("reading an index", || self.store.outputs_between(owner, range))
+        self.retry("reading an index", || self.store.outputs_between(owner, range))
     }
 
     fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
-        self.wait("reading an index", || self.store.unspent_outputs(range))
+        self.retry("reading an index", || self.store.unspent_outputs(range))
     }
 
     fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError> {
-        self.wait("reading an index", || self.store.unspent_count(list, as_of))
+        self.retry("reading an index", || self.store.unspent_count(list, as_of))
     }
 }
 
 impl StoreWriter for RetryingStore {
     fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
-        self.wait("storing the hash of the state", || self.store.set_past(state.clone()))
+        self.retry("storing the hash of the state", || self.store.set_past(state.clone()))
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        self.wait("storing a block", || self.store.commit(block, changes))
+        self.retry("storing a block", || self.store.commit(block, changes))
     }
 
     fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
         let mut rest = blocks;
-        self.wait("storing a block", || {
+        self.retry("storing a block", || {
             self.store.commit_all(rest).inspect_err(|_| {
                 let tip = self.store.tip().height;
                 rest = &rest[rest.partition_point(|next| next.block.header.height <= tip)..];
@@ -184,21 +184,21 @@ impl Maintenance for RetryingStore {
     forward! {
         self => self.store;
         fn damage_counts() -> DamageCounts;
-        fn suspect();
+        fn report_divergence();
         fn damaged() -> Vec<Height>;
         fn repair(block: &Block) -> Result<(), StoreError>;
         fn repair_all(blocks: &[Block]) -> Result<(), StoreError>;
         fn distrust(height: Height);
         fn erase(heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError>;
         fn prune(to: Height) -> Result<Height, StoreError>;
-        fn prunable_for(bytes: u64) -> Height;
+        fn prune_height_for(bytes: u64) -> Height;
         fn block_bytes() -> u64;
     }
 }
 
 impl Store for RetryingStore {
     fn state_with_past(&self) -> Result<StateHash, StoreError> {
-        self.wait("reading all rows for protocol 4", || self.store.state_with_past())
+        self.retry("reading all rows for protocol 4", || self.store.state_with_past())
     }
 
     fn interrupt(&self) {

@@ -7,7 +7,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use cairn_ledger::{
-    block::{Block, Place},
+    block::{Block, Header, Place},
     erasure,
     execution::{self, Outcome},
     ids::{Height, OutputReference, TransactionId},
@@ -66,12 +66,19 @@ pub struct Rows {
     pub entries: Vec<(OutputReference, TransactionId)>,
 }
 
+/// What an index needs of a stored block.
+#[derive(Debug)]
+pub(crate) struct ParsedBlock {
+    pub(crate) header: Header,
+    pub(crate) rows: Rows,
+}
+
 impl Rows {
     /// The rows of a block that was just executed.
     ///
     /// # Panics
     /// When the changes do not belong to the block.
-    pub(super) fn of(block: &Block, changes: &Changes) -> Self {
+    pub(super) fn from_changes(block: &Block, changes: &Changes) -> Self {
         let mut committed = Vec::with_capacity(changes.committed.len());
         let mut created = Vec::with_capacity(changes.created.len());
         // Both lists are in the order of the block.
@@ -97,7 +104,7 @@ impl Rows {
     }
 
     /// The rows of a stored block, with its stored outcomes.
-    pub(super) fn replayed(block: &Block) -> Result<Self, &'static str> {
+    pub(super) fn from_block(block: &Block) -> Result<Self, &'static str> {
         let mut rows = Self {
             height: block.header.height,
             committed: Vec::new(),
@@ -128,11 +135,12 @@ impl Rows {
     }
 
     /// The rows of a block that a store has.
-    pub(super) fn of_stored(
+    pub(super) fn read_from(
         store: &(impl StoreReader + ?Sized),
         height: Height,
     ) -> Result<Self, StoreError> {
-        Self::replayed(&*store.block_to_follow(height)?).map_err(|_| StoreError::Damaged { height })
+        Self::from_block(&*store.block_to_follow(height)?)
+            .map_err(|_| StoreError::Damaged { height })
     }
 
     /// Whether both have the same rows. An execution and a replay may list the spenders in different orders.

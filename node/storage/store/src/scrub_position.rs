@@ -31,7 +31,7 @@ pub(crate) struct PositionFile {
 }
 
 impl PositionFile {
-    pub(crate) fn at(path: PathBuf) -> Self {
+    pub(crate) fn new(path: PathBuf) -> Self {
         Self { path, since_saved: Stopwatch::start() }
     }
 
@@ -78,12 +78,12 @@ mod tests {
         let directory = cairn_testing::Scratch::in_memory();
         fs::create_dir_all(&directory.0).unwrap();
         let path = directory.0.join("scrub");
-        let mut file = PositionFile::at(path.clone());
+        let mut file = PositionFile::new(path.clone());
         assert_eq!(file.read(), ScrubPosition::default());
 
         let position = ScrubPosition { height: Height(7), detail: vec![1, 2, 3] };
         file.save(&position);
-        assert_eq!(PositionFile::at(path.clone()).read(), position);
+        assert_eq!(PositionFile::new(path.clone()).read(), position);
 
         let bytes = fs::read(&path).unwrap();
         for at in 0..bytes.len() {

@@ -29,7 +29,7 @@ pub fn open(path: &Path, cache_bytes: u64) -> Result<Database, fjall::Error> {
 }
 
 /// The options of a tree whose memory does not grow: its filters and indexes are read in parts, through the cache.
-pub fn partitioned() -> KeyspaceCreateOptions {
+pub fn partitioned_options() -> KeyspaceCreateOptions {
     KeyspaceCreateOptions::default()
         .filter_block_partitioning_policy(PartitioningPolicy::all(true))
         .index_block_partitioning_policy(PartitioningPolicy::all(true))
@@ -50,7 +50,7 @@ pub fn ingest(tree: &Keyspace, mut rows: Vec<(UserKey, UserValue)>) -> Result<()
 }
 
 /// The first `most` rows, or the last ones from the end on.
-pub fn take<I: DoubleEndedIterator>(
+pub fn take_in_order<I: DoubleEndedIterator>(
     mut rows: I,
     backwards: bool,
     most: usize,
@@ -59,7 +59,7 @@ pub fn take<I: DoubleEndedIterator>(
 }
 
 /// Compares the files of a tree with their checksums.
-pub fn check(tree: &Keyspace, pace: &Pace<'_>) -> io::Result<()> {
+pub fn verify_checksums(tree: &Keyspace, pace: &Pace<'_>) -> io::Result<()> {
     // Keeps a compaction from removing the files.
     let _version = tree.tree.current_version();
     for file in files(tree)? {
@@ -160,7 +160,7 @@ fn io_cause(error: &fjall::Error) -> Option<&io::Error> {
 }
 
 /// Adds the failed action and the path to an error of the tree.
-pub fn failed(doing: &'static str, path: &Path, error: fjall::Error) -> StoreError {
+pub fn store_error(doing: &'static str, path: &Path, error: fjall::Error) -> StoreError {
     let full = io_cause(&error).filter(|cause| is_full(cause)).map(|cause| {
         cause.raw_os_error().map_or_else(|| cause.kind().into(), io::Error::from_raw_os_error)
     });

@@ -65,6 +65,7 @@ use super::{
     StoreError, StoreReader, StoreStatus, StoreWriter,
     files::Directory,
     index::{Indexer, Limits, read_from_index},
+    next_block::NextBlock,
     threads::Workers,
 };
 
@@ -303,7 +304,9 @@ impl TikvStore {
             return Ok(None);
         }
         if self.absent().contains(&height) {
-            return Err(StoreError::Unreachable(crate::lacks_history(self.absent_count() as u64)));
+            return Err(StoreError::Unreachable(crate::error::missing_history(
+                self.absent_count() as u64,
+            )));
         }
         read().map_err(|error| match error {
             StoreError::Corrupt { .. } => {
@@ -357,7 +360,7 @@ impl StoreReader for TikvStore {
     fn unavailable_because(&self) -> Option<String> {
         self.tikv
             .unavailable_because()
-            .or_else(|| Some(self.index.whole_index().err()?.to_string()))
+            .or_else(|| Some(self.index.complete_index().err()?.to_string()))
     }
 }
 
@@ -368,11 +371,14 @@ impl StoreWriter for TikvStore {
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        self.committer.commit(&[(block, changes)])
+        self.committer.commit(&[NextBlock { block, changes }])
     }
 
     fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
-        let blocks: Vec<_> = blocks.iter().map(|next| (&next.block, &next.changes)).collect();
+        let blocks: Vec<_> = blocks
+            .iter()
+            .map(|BlockWithChanges { block, changes }| NextBlock { block, changes })
+            .collect();
         self.committer.commit(&blocks)
     }
 }
@@ -380,7 +386,7 @@ impl StoreWriter for TikvStore {
 impl Maintenance for TikvStore {
     fn damage_counts(&self) -> DamageCounts {
         let blocks = *self.blocks.counts();
-        self.index.with_counts(blocks)
+        self.index.add_damage_counts(blocks)
     }
 
     fn scrub(&self) -> Result<(), StoreError> {
@@ -392,7 +398,7 @@ impl Maintenance for TikvStore {
         self.workers.spawn("scrub", self.directory.path(), move || scrub.run_periodically(period))
     }
 
-    fn suspect(&self) {
+    fn report_divergence(&self) {
         self.tikv.leave_note(&self.directory.join(DIVERGED));
     }
 
@@ -406,7 +412,7 @@ impl Maintenance for TikvStore {
 
     fn repair_all(&self, mut blocks: &[Block]) -> Result<(), StoreError> {
         while let Some(first) = blocks.first() {
-            self.index.make_room()?;
+            self.index.flush_if_full()?;
             let done = if self.absent().contains(&first.header.height) {
                 self.add_earlier(blocks)?.max(1)
             } else {
@@ -417,12 +423,12 @@ impl Maintenance for TikvStore {
         Ok(())
     }
 
-    fn unindexed(&self) -> Option<Height> {
-        self.index.unindexed()
+    fn first_unindexed(&self) -> Option<Height> {
+        self.index.first_unindexed()
     }
 
     fn index_pruned(&self, block: &Block) -> Result<(), StoreError> {
-        self.index.make_room()?;
+        self.index.flush_if_full()?;
         self.index.add_earlier(block)
     }
 
@@ -443,7 +449,7 @@ impl Maintenance for TikvStore {
     }
 
     /// Nothing more is prunable while TiKV is unreachable.
-    fn prunable_for(&self, bytes: u64) -> Height {
+    fn prune_height_for(&self, bytes: u64) -> Height {
         self.newest_within(bytes).map_or_else(|_| self.pruned_to(), |newest| newest.after)
     }
 

@@ -135,7 +135,7 @@ pub trait StoreReader: Send + Sync + 'static {
     /// # Errors
     /// Those of [`Self::block_to_follow`].
     fn rows(&self, height: Height) -> Result<Rows, StoreError> {
-        Rows::of_stored(self, height)
+        Rows::read_from(self, height)
     }
 
     /// Committed outputs, spent or not; `None` for one that is unknown.
@@ -200,7 +200,7 @@ pub trait StoreReader: Send + Sync + 'static {
     }
 
     /// The last pruned block; 0 if there is none. Blocks, headers and transactions up to it fail with
-    /// [`StoreError::Pruned`], and so do lists that may lack rows of [`Maintenance::unindexed`] blocks. The state,
+    /// [`StoreError::Pruned`], and so do lists that may lack rows of [`Maintenance::first_unindexed`] blocks. The state,
     /// outcomes and the unspent outputs of an owner stay whole.
     fn pruned_to(&self) -> Height {
         Height(0)
@@ -286,7 +286,7 @@ pub trait Maintenance {
     /// Reports that data from the store led to a state that differs from that of the federation.
     /// The next opening then compares all rows with the blocks. Does nothing for stores that no
     /// other program can change.
-    fn suspect(&self) {}
+    fn report_divergence(&self) {}
 
     /// Committed blocks that are known to be unreadable. Peers have them.
     fn damaged(&self) -> Vec<Height> {
@@ -343,7 +343,7 @@ pub trait Maintenance {
     }
 
     /// The first pruned block whose rows the index lacks, because it began with a snapshot or is of an earlier version.
-    fn unindexed(&self) -> Option<Height> {
+    fn first_unindexed(&self) -> Option<Height> {
         None
     }
 
@@ -356,7 +356,7 @@ pub trait Maintenance {
     }
 
     /// The least height up to which blocks must be pruned so that the others take at most `bytes`.
-    fn prunable_for(&self, _bytes: u64) -> Height {
+    fn prune_height_for(&self, _bytes: u64) -> Height {
         Height(0)
     }
 

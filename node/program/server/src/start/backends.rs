@@ -11,7 +11,7 @@ use cairn_history::History;
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_store::{
     BackupBlocks, DamagedBlocks, Directory, Findings, Store, StoreError,
-    change::{Backends, ChangingStore, Plan, Record},
+    change::{Backends, ChangeRecord, ChangingStore, Plan},
     embedded::{Embedded, TemporaryCopy},
     tikv::TikvStore,
 };
@@ -83,7 +83,7 @@ pub fn discard_store_in(
         return Ok(());
     }
     let location = StoreLocation::new(config, directory, genesis, Arc::default())?;
-    let directory = Arc::new(Directory::hold(directory).map_err(store_failure)?);
+    let directory = Arc::new(Directory::lock(directory).map_err(store_failure)?);
     LockedStores { location, directory }.delete(StoreKind::Tikv).map_err(store_failure)
 }
 
@@ -91,7 +91,7 @@ pub fn discard_store_in(
 pub(super) struct StoreLocation {
     path: PathBuf,
     validator: String,
-    record: Record,
+    record: ChangeRecord,
     /// The store that the configuration names.
     wanted: StoreKind,
     genesis: Arc<Genesis>,
@@ -108,7 +108,7 @@ impl StoreLocation {
         genesis: &Arc<Genesis>,
         metrics: Arc<Metrics>,
     ) -> Result<Self, Failure> {
-        let record = Record::read(path, config.store).map_err(store_failure)?;
+        let record = ChangeRecord::read(path, config.store).map_err(store_failure)?;
         let is_used = config.order == OrderKind::Tikv
             || [config.store, record.active].contains(&StoreKind::Tikv)
             || TikvStore::is_in(path);
@@ -154,7 +154,7 @@ impl StoreLocation {
             }
         };
         // Another process may have switched before this one had the lock.
-        if Record::read(&self.path, self.record.active)? != self.record {
+        if ChangeRecord::read(&self.path, self.record.active)? != self.record {
             return Err(StoreError::InUse { path: self.path.display().to_string() }.into());
         }
         Ok((store, LockedStores { location: self, directory }))

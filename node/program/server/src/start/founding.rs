@@ -104,7 +104,7 @@ pub(super) fn is_due(config: &Config) -> Result<bool, Failure> {
 pub(super) async fn wait(config: &Config) -> Result<Option<FoundedNode>, Failure> {
     // Durably: the keys in it must not go with its name.
     keys::make_directory(&config.data).map_err(|error| create_dir_failure(&config.data, error))?;
-    let _directory = Directory::hold(&config.data).map_err(store_failure)?;
+    let _directory = Directory::lock(&config.data).map_err(store_failure)?;
     // Before the keys: a busy port must change no file.
     let admin = listen(config.listen.admin, "admin")?;
     let http = HttpServices::open(config)?;
@@ -265,7 +265,7 @@ pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Fail
     if config.observer.is_some() || is_new(config, genesis) || returns_without_key(config) {
         keys::make_directory(&config.data)
             .map_err(|error| create_dir_failure(&config.data, error))?;
-        let _directory = Directory::hold(&config.data).map_err(store_failure)?;
+        let _directory = Directory::lock(&config.data).map_err(store_failure)?;
         return make_keys(config).map(drop);
     }
     let consensus = config.data.join("consensus.key");

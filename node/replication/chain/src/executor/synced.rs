@@ -87,7 +87,7 @@ impl Executor {
     ) -> Result<Vec<Stored>, CommitError> {
         let mut last = self.execute_synced(first, &known).inspect_err(|error| {
             if matches!(error, CommitError::Diverged { .. }) {
-                self.store.suspect();
+                self.store.report_divergence();
             }
         })?;
         let mut run = Vec::new();

@@ -384,7 +384,7 @@ async fn a_lost_catalog_is_made_again_with_the_erasures_of_pruned_blocks() {
         match lost {
             "notes" => fs::write(path, "damaged").unwrap(),
             "notes.tree" => fs::remove_dir_all(path).unwrap(),
-            _ => drop(world.eraser.catalog.erasures.rows().damaged("a test says so")),
+            _ => drop(world.eraser.catalog.erasures.rows().mark_damaged("a test says so")),
         }
         if lost == "a row" {
             assert!(world.eraser.visible(Arc::clone(&kept)).is_err());
@@ -417,7 +417,7 @@ async fn the_files_of_an_earlier_version_are_converted() {
         "expiring": {"1": {"0": 1 << 4 | 1 << 7}},
     });
     fs::create_dir(world.data.join("erasure")).unwrap();
-    for (name, value) in [("notes", notes), ("3-0", json!(StoredErasure::of(&erasure)))] {
+    for (name, value) in [("notes", notes), ("3-0", json!(StoredErasure::new(&erasure)))] {
         let text = value.to_string().into_bytes();
         let path = world.data.join("erasure").join(name);
         fs::write(path, [&Sha256::digest(&text)[..], &text].concat()).unwrap();

@@ -152,7 +152,8 @@ impl TieredStore {
         let watch = Stopwatch::start();
         while watch.elapsed() < ROUND {
             // The index waits at a damaged block, and the search for erasures goes on.
-            let unindexed = self.store.unindexed().filter(|it| !self.failures.is_damage_at(*it));
+            let unindexed =
+                self.store.first_unindexed().filter(|it| !self.failures.is_damage_at(*it));
             let unread = self.erasures.read_to().next();
             let height = unindexed.map_or(unread, |it| it.min(unread));
             if height > self.store.tip().height {
@@ -221,7 +222,7 @@ impl TieredStore {
     fn first_unfilled(&self) -> Option<Height> {
         let unread = Some(self.erasures.read_to().next());
         let unread = unread.filter(|it| *it <= self.store.pruned_to());
-        unread.into_iter().chain(self.store.unindexed()).min()
+        unread.into_iter().chain(self.store.first_unindexed()).min()
     }
 
     /// A dropped block without the data that the chain has erased.

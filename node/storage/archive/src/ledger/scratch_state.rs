@@ -97,7 +97,7 @@ impl ScratchState {
         monitor.spills_to(self.path());
         let open = |path: &Path| {
             let database = sorted::open(&path.join("rows"), CACHE_BYTES)?;
-            Ok((database.keyspace("rows", sorted::partitioned)?, database))
+            Ok((database.keyspace("rows", sorted::partitioned_options)?, database))
         };
         self.tree =
             self.path().map(open).transpose().map_err(|error| self.failed("opening", error))?;
@@ -121,7 +121,9 @@ impl ScratchState {
     }
 
     fn failed(&self, doing: &'static str, error: fjall::Error) -> Error {
-        unusable(sorted::failed(doing, self.path().expect("only the tree fails"), error).into())
+        unusable(
+            sorted::store_error(doing, self.path().expect("only the tree fails"), error).into(),
+        )
     }
 }
 

@@ -15,7 +15,7 @@ const FILE: &str = "store-change.json";
 
 /// The stores of a data directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Record {
+pub struct ChangeRecord {
     /// The store that has all committed blocks.
     pub active: StoreKind,
     pub(crate) other: Other,
@@ -32,7 +32,7 @@ pub(crate) enum Other {
     Obsolete,
 }
 
-impl Record {
+impl ChangeRecord {
     /// Reads the file. Without it, the only store in the directory is active, or else the configured one.
     ///
     /// # Errors

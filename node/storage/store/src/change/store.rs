@@ -95,11 +95,11 @@ impl Maintenance for ChangingStore {
     forward! {
         self => self.active();
         fn scrub() -> Result<(), StoreError>;
-        fn suspect();
+        fn report_divergence();
         fn damaged() -> Vec<Height>;
-        fn prunable_for(bytes: u64) -> Height;
+        fn prune_height_for(bytes: u64) -> Height;
         fn block_bytes() -> u64;
-        fn unindexed() -> Option<Height>;
+        fn first_unindexed() -> Option<Height>;
         fn index_pruned(block: &Block) -> Result<(), StoreError>;
     }
 

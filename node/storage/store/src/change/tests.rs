@@ -61,7 +61,7 @@ impl Node {
         let directory = self.folders.0.clone();
         let backends = Box::new(self.folders.clone());
         let record =
-            Record::read(&directory, if backends.exists(NEW) { NEW } else { OLD }).unwrap();
+            ChangeRecord::read(&directory, if backends.exists(NEW) { NEW } else { OLD }).unwrap();
         let active = backends.open(record.active).unwrap();
         ChangingStore::new(
             active,
@@ -85,7 +85,7 @@ impl Node {
     }
 
     fn finish(&self, store: &ChangingStore) {
-        while store.record() != Record::settled(store.plan.wanted) {
+        while store.record() != ChangeRecord::settled(store.plan.wanted) {
             store.step().unwrap();
         }
         assert!(!self.folders.exists(store.plan.wanted.other()));
@@ -117,7 +117,7 @@ fn no_block_is_lost_by_a_crash_after_any_step() {
         }
     }
     let store = node.start(NEW);
-    assert_eq!(store.record(), Record { active: NEW, other: Other::Obsolete });
+    assert_eq!(store.record(), ChangeRecord { active: NEW, other: Other::Obsolete });
     node.finish(&store);
 }
 

@@ -22,8 +22,8 @@ use super::{
     segments::{Log, pruned},
 };
 use crate::{
-    Findings, Problem, Rows, StoreError, certified, files::damaged_path, index::StoredBlocks,
-    packed_block, pool, recent::Recent,
+    Findings, Problem, StoreError, block_cache::BlockCache, certified, files::damaged_path,
+    index::StoredBlocks, packed_block, pool, rows::ParsedBlock,
 };
 
 /// The blocks of one chain. A block is here shortly before it is part of the state, so readers
@@ -33,7 +33,7 @@ pub(super) struct BlockFiles {
     genesis: Arc<Genesis>,
     directory: PathBuf,
     log: Log,
-    recent: Mutex<Recent>,
+    recent: Mutex<BlockCache>,
     /// How often stored blocks have changed. It rises under the lock of `recent`.
     revision: AtomicU64,
     rewriting: Mutex<()>,
@@ -196,7 +196,7 @@ impl BlockFiles {
         {
             let absent = &self.damage.lock().absent;
             if absent.contains(height) {
-                return Err(StoreError::Unreachable(crate::lacks_history(absent.count())));
+                return Err(StoreError::Unreachable(crate::error::missing_history(absent.count())));
             }
         }
         read().map_err(|error| match error {
@@ -271,7 +271,7 @@ impl BlockFiles {
 }
 
 impl StoredBlocks for BlockFiles {
-    fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError> {
+    fn read_rows(&self, height: Height) -> Result<ParsedBlock, StoreError> {
         self.of_block(height, || self.reader().parse_one(height))
     }
 

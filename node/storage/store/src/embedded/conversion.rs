@@ -19,7 +19,7 @@ use crate::{
     files::{corrupt, io_error, is_damage, remove_if_there, remove_tree},
     index::{
         Progress,
-        conversion::{EmbeddedTree, guarded, is_earlier, saved_state::SavedState},
+        conversion::{EmbeddedTree, catch_panics, is_earlier_index, saved_state::SavedState},
     },
     progress_log::ProgressLog,
 };
@@ -30,13 +30,15 @@ const MOVED: &str = "moved";
 
 /// Does nothing if the directory is of this version. Raises `pruned_to` if the earlier index knows of more pruned blocks.
 pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
-    let home = &opening.home;
-    if is_earlier(home) || !home.path.exists() && home.path.with_file_name(SNAPSHOT).exists() {
+    let index_directory = &opening.index_directory;
+    if is_earlier_index(index_directory)
+        || !index_directory.path.exists() && index_directory.path.with_file_name(SNAPSHOT).exists()
+    {
         tracing::info!(target: "cairn_node::store::embedded", "converts the store of an earlier version, which cannot open it afterwards");
-        match guarded(home, || convert_files(opening, pruned_to)) {
+        match catch_panics(index_directory, || convert_files(opening, pruned_to)) {
             Ok(()) => {}
             Err(error @ StoreError::Corrupt { .. }) if *pruned_to > Height(0) => {
-                return Err(home.irreplaceable(&error));
+                return Err(index_directory.irreplaceable(&error));
             }
             // The earlier files may be all that tells of the lost blocks, and no peer would bring these back.
             Err(error)
@@ -47,12 +49,12 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
             Err(StoreError::Corrupt { .. }) => {}
             Err(error) => return Err(error),
         }
-        if is_earlier(home) {
-            home.remove()?;
+        if is_earlier_index(index_directory) {
+            index_directory.remove()?;
         }
     }
     // The earlier index of a pruned store may be missing now, and be put back.
-    if *pruned_to == Height(0) || home.path.exists() {
+    if *pruned_to == Height(0) || index_directory.path.exists() {
         remove_earlier_files(opening)
     } else {
         Ok(())
@@ -65,19 +67,19 @@ fn is_of_log(opening: &Opening<'_>, error: &StoreError) -> bool {
 
 /// Removes all but the earlier index.
 pub(super) fn remove_earlier_files(opening: &Opening<'_>) -> Result<(), StoreError> {
-    remove_tree(&opening.home.path.with_file_name(SNAPSHOT))?;
-    remove_tree(&opening.home.path.with_file_name(temporary_copy::NAME))?;
+    remove_tree(&opening.index_directory.path.with_file_name(SNAPSHOT))?;
+    remove_tree(&opening.index_directory.path.with_file_name(temporary_copy::NAME))?;
     remove_if_there(&opening.blocks.join(MOVED))
 }
 
 fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
-    let path = opening.home.path.with_file_name(SNAPSHOT);
+    let path = opening.index_directory.path.with_file_name(SNAPSHOT);
     let saved = SavedState::read(&path, opening.genesis.chain());
     // The state and the tree each know of committed blocks, also if the other is unusable.
     if let Ok(saved) = &saved {
         write_places(opening, saved)?;
     }
-    let tree = EmbeddedTree::open(&opening.home)?;
+    let tree = EmbeddedTree::open(&opening.index_directory)?;
     *pruned_to = tree.pruned_to.max(*pruned_to);
     pruned::write(opening.blocks, *pruned_to)?;
     let unread =
@@ -106,7 +108,7 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
         return Ok(());
     }
     let blocks = Blocks { genesis: &opening.genesis, directory: opening.blocks, log: &log };
-    let later = (first.0 + 1..=log.height().0).map(|it| Ok(blocks.parse_one(Height(it))?.1));
+    let later = (first.0 + 1..=log.height().0).map(|it| Ok(blocks.parse_one(Height(it))?.rows));
     tree.convert(&saved, later, (opening.options.index, *pruned_to))
 }
 

@@ -11,7 +11,7 @@ use cairn_base::clock::Stopwatch;
 use cairn_ledger::{block::Block, ids::Height};
 
 use super::scrub::Scrub;
-use crate::{StoreError, erased::edited, files::sync_directory, packed_block};
+use crate::{StoreError, erased::apply_edit, files::sync_directory, packed_block};
 
 /// The most that is compacted in a second while blocks are being committed.
 const BYTES_PER_SECOND: f64 = 64.0 * 1024.0 * 1024.0;
@@ -129,7 +129,7 @@ impl Scrub {
         }
         let read = || self.blocks.reader().read(height, Block::decode_own);
         let Some(stored) = self.blocks.of_block(height, read)? else { return Ok(None) };
-        let edited = edited(&stored, edit)?;
+        let edited = apply_edit(&stored, edit)?;
         let Some(block) = edited.or_else(|| self.is_plain(height).then_some(stored)) else {
             return Ok(None);
         };

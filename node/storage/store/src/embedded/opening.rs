@@ -27,7 +27,7 @@ use super::{
 use crate::{
     BackupBlocks, DamagedBlocks, Findings, Problem, StoreError,
     files::{Directory, damaged_path, remove_if_there},
-    index::{Head, Home, Index, Progress, Rebuild},
+    index::{Head, Index, IndexDirectory, Progress, Rebuild},
 };
 
 /// The name of the index's directory.
@@ -104,18 +104,19 @@ impl Opened {
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let home = home_in(&directory, &genesis);
+        let index_directory = home_in(&directory, &genesis);
         let blocks = directory.join("blocks");
-        let opening = Opening { home, blocks: &blocks, genesis, damaged, options, findings };
+        let opening =
+            Opening { index_directory, blocks: &blocks, genesis, damaged, options, findings };
         let (blocks, head) = opening.read_or_rebuild()?;
         Ok(Self { blocks, head, directory })
     }
 }
 
-fn home_in(directory: &Directory, genesis: &Genesis) -> Home {
+fn home_in(directory: &Directory, genesis: &Genesis) -> IndexDirectory {
     let remedy = "otherwise a node with peers joins again at its next start; `cairn backup restore` \
                   would lose the blocks after the backup";
-    Home {
+    IndexDirectory {
         path: directory.join(INDEX),
         label: genesis.chain().0,
         backup: directory.backup.clone(),
@@ -151,7 +152,7 @@ fn known_of(saved: &Progress, pruned_to: Height, dropped_to: Height) -> Known {
 
 /// What is needed to read a locked directory.
 pub(super) struct Opening<'a> {
-    pub(super) home: Home,
+    pub(super) index_directory: IndexDirectory,
     /// The directory of the block log.
     pub(super) blocks: &'a Path,
     pub(super) genesis: Arc<Genesis>,
@@ -164,16 +165,17 @@ impl Opening<'_> {
     fn read_or_rebuild(&self) -> Result<(BlockFiles, Head), StoreError> {
         let mut pruned_to = pruned::read(self.blocks);
         let fetches = self.damaged == DamagedBlocks::Fetch;
-        self.home.take_back()?;
+        self.index_directory.take_back()?;
         self.undo_reset()?;
         // The index is the only one that there is, and its files may have been put back.
         let tries_noted_index = !fetches && pruned_to > Height(0);
-        if tries_noted_index && self.home.backup.is_none() {
-            remove_if_there(&self.home.damage_note())?;
+        if tries_noted_index && self.index_directory.backup.is_none() {
+            remove_if_there(&self.index_directory.damage_note())?;
         }
         let lost = match self.read(&mut pruned_to) {
             Err(error @ StoreError::Corrupt { .. })
-                if pruned_to > Height(0) && (fetches || self.home.is_named_by(&error)) =>
+                if pruned_to > Height(0)
+                    && (fetches || self.index_directory.is_named_by(&error)) =>
             {
                 error
             }
@@ -185,9 +187,9 @@ impl Opening<'_> {
                 self.forget_state(&error, pruned_to)?;
                 self.read(&mut Height(0))
             }
-            Err(error) if tries_noted_index && self.home.opens_despite_note() => {
+            Err(error) if tries_noted_index && self.index_directory.opens_despite_note() => {
                 tracing::warn!(target: "cairn_node::store::embedded", %error, "the damaged query index stays in use");
-                remove_if_there(&self.home.damage_note())?;
+                remove_if_there(&self.index_directory.damage_note())?;
                 self.read(&mut pruned_to)
             }
             Err(error) => Err(error),
@@ -195,21 +197,25 @@ impl Opening<'_> {
     }
 
     fn rebuild_index(&self, lost: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
-        let Self { home, genesis, findings, .. } = self;
+        let Self { index_directory, genesis, findings, .. } = self;
         let limits = self.options.index;
-        Rebuild { home, limits, genesis, pruned_to, findings }.run(lost, || {
-            let saved = Progress { height: home.saved_height(), ..Progress::default() };
-            Ok(KeptLog { genesis, log: self.open_log(&saved, pruned_to, Height(0))?.0 })
-        })
+        Rebuild { directory: index_directory, limits, genesis, pruned_to, findings }.run(
+            lost,
+            || {
+                let saved =
+                    Progress { height: index_directory.saved_height(), ..Progress::default() };
+                Ok(KeptLog { genesis, log: self.open_log(&saved, pruned_to, Height(0))?.0 })
+            },
+        )
     }
 
     /// Gives a store that waits for peers at height 0 its state back, if the backup answers now.
     fn undo_reset(&self) -> Result<(), StoreError> {
-        let pruned_to = pruned::before_reset(self.blocks, self.home.saved_height())?;
+        let pruned_to = pruned::before_reset(self.blocks, self.index_directory.saved_height())?;
         if pruned_to > Height(0)
-            && self.home.backup.is_some()
+            && self.index_directory.backup.is_some()
             && let Err(error) =
-                self.rebuild_index(&self.home.irreplaceable(&"it was lost"), pruned_to)
+                self.rebuild_index(&self.index_directory.irreplaceable(&"it was lost"), pruned_to)
         {
             if self.damaged == DamagedBlocks::Refuse {
                 return Err(error);
@@ -222,17 +228,21 @@ impl Opening<'_> {
     /// Sets the index of a pruned store aside. Its blocks stay.
     fn forget_state(&self, error: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
         tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
-        self.findings.add(Problem::IrreplaceableFile, damaged_path(error, &self.home.path), error);
-        self.home.set_aside()?;
+        self.findings.add(
+            Problem::IrreplaceableFile,
+            damaged_path(error, &self.index_directory.path),
+            error,
+        );
+        self.index_directory.set_aside()?;
         conversion::remove_earlier_files(self)?;
         pruned::reset(self.blocks, pruned_to)
     }
 
     /// Raises `pruned_to` if the index knows of more pruned blocks.
     fn read(&self, pruned_to: &mut Height) -> Result<(BlockFiles, Head), StoreError> {
-        self.home.resolve_drafts(Height(u64::MAX))?;
+        self.index_directory.resolve_drafts(Height(u64::MAX))?;
         conversion::convert(self, pruned_to)?;
-        let index = Index::open(&self.home, *pruned_to, self.findings)?;
+        let index = Index::open(&self.index_directory, *pruned_to, self.findings)?;
         let saved = index.progress(Progress::clone);
         *pruned_to = saved.pruned_to.max(*pruned_to);
         let before_reset = pruned::before_reset(self.blocks, saved.height)?;
@@ -243,7 +253,7 @@ impl Opening<'_> {
         let (log, missing) = self.open_log(&saved, *pruned_to, dropped_to)?;
         let Replayed { head, damaged } = self.replay(index, &log, (*pruned_to, dropped_to))?;
         if dropped_to == Height(0) && !log.has_forgotten_blocks() {
-            self.home.remove_aside();
+            self.index_directory.remove_aside();
         }
         let kept = pruned_to.next()..=head.tip.height;
         let lacking = damaged.into_iter().chain(missing.iter()).filter(|it| kept.contains(it));
@@ -291,7 +301,7 @@ impl Opening<'_> {
         } else {
             match replay.run(index) {
                 Err(StoreError::Corrupt { path, what, .. })
-                    if Path::new(&path).starts_with(&self.home.path)
+                    if Path::new(&path).starts_with(&self.index_directory.path)
                         || damaged == DamagedBlocks::Fetch && pruned_to == Height(0) =>
                 {
                     what
@@ -299,6 +309,6 @@ impl Opening<'_> {
                 replayed => return replayed,
             }
         };
-        replay.run(Index::replace_unusable(&self.home, &why, pruned_to, findings)?)
+        replay.run(Index::replace_unusable(&self.index_directory, &why, pruned_to, findings)?)
     }
 }

@@ -132,7 +132,7 @@ impl Framing {
     /// When the payload has 4 GiB or more, which the limits exclude.
     pub(super) fn frame(&self, payload: &Payload<'_>, first: usize, sectors: &mut [[u8; SECTOR]]) {
         let items = sectors.len() / SECTORS_PER_ITEM;
-        pool::map_parts(items, sectors.chunks_mut(SHARE), |(share, sectors)| {
+        pool::map_parts(items, sectors.chunks_mut(SHARE), |share, sectors| {
             for (number, sector) in (first + share * SHARE..).zip(sectors) {
                 let (piece, tail) = sector.split_at_mut(PIECE);
                 payload.fill(number, piece);

@@ -24,6 +24,7 @@ use crate::{
     index::{BlockOrigin, Head, Index, KeptBlocks, Limits},
     past,
     progress_log::ProgressLog,
+    rows::ParsedBlock,
 };
 
 /// The number of blocks that are read and parsed together, which limits the memory.
@@ -36,9 +37,6 @@ pub(super) struct Blocks<'a> {
     pub(super) directory: &'a Path,
     pub(super) log: &'a Log,
 }
-
-/// The header of a block, and its rows.
-pub(super) type Parsed = (Header, Rows);
 
 /// Decodes a block, with more or fewer checks.
 pub(super) type Decode = fn(&[u8], usize) -> Result<Block, DecodeError>;
@@ -59,16 +57,16 @@ impl Blocks<'_> {
     }
 
     /// Reads and parses blocks in parallel. The results are in the order of the chain.
-    pub(super) fn parse(&self, from: Height, to: Height) -> Vec<Result<Parsed, StoreError>> {
+    pub(super) fn parse(&self, from: Height, to: Height) -> Vec<Result<ParsedBlock, StoreError>> {
         let heights: Vec<_> = (from.0..=to.0).map(Height).collect();
         on_all_cores(&heights, |height| self.parse_one(*height))
     }
 
-    pub(super) fn parse_one(&self, height: Height) -> Result<Parsed, StoreError> {
+    pub(super) fn parse_one(&self, height: Height) -> Result<ParsedBlock, StoreError> {
         let block = self.read(height, Block::decode)?;
         let block = block.ok_or_else(|| self.diverged(height, "is not there"))?;
-        let rows = Rows::replayed(&block).map_err(|what| self.diverged(height, what))?;
-        Ok((block.header, rows))
+        let rows = Rows::from_block(&block).map_err(|what| self.diverged(height, what))?;
+        Ok(ParsedBlock { header: block.header, rows })
     }
 
     /// Whether the block at a height has this id, if it or the next block can be read.
@@ -146,7 +144,7 @@ impl Replay<'_> {
             let to = Height(next.0 + CHUNK_BLOCKS - 1).min(log.height());
             for (height, parsed) in (next.0..).map(Height).zip(self.blocks.parse(next, to)) {
                 match parsed {
-                    Ok((header, rows)) => {
+                    Ok(ParsedBlock { header, rows }) => {
                         let with_past = |it: &StateHash| self.with_past(it, height);
                         index.replay(
                             self.blocks.origin(),

@@ -86,7 +86,7 @@ impl Scrub {
     }
 
     fn position_file(&self) -> PositionFile {
-        PositionFile::at(self.directory.join(POSITION))
+        PositionFile::new(self.directory.join(POSITION))
     }
 
     /// Reads from the saved position on, until `wait` returns false. Returns whether the pass has ended.
@@ -115,7 +115,7 @@ impl Scrub {
 
     pub(super) fn counts(&self) -> DamageCounts {
         let blocks = self.blocks.damage().counts();
-        self.index.with_counts(blocks)
+        self.index.add_damage_counts(blocks)
     }
 
     /// Reads everything once. The repair of the index continues after that.

@@ -32,11 +32,12 @@ impl TemporaryCopy {
     ///
     /// # Errors
     /// [`StoreError::InUse`], or when a file cannot be copied.
-    pub fn of(data: &Path) -> Result<Option<Self>, StoreError> {
-        if !Directory::is_earlier(data) || !Embedded::is_in(data) || TikvStore::is_in(data) {
+    pub fn create(data: &Path) -> Result<Option<Self>, StoreError> {
+        if !Directory::has_earlier_format(data) || !Embedded::is_in(data) || TikvStore::is_in(data)
+        {
             return Ok(None);
         }
-        let copy = Self { _original: Directory::hold(data)?, path: data.join(NAME) };
+        let copy = Self { _original: Directory::lock(data)?, path: data.join(NAME) };
         remove_tree(&copy.path)?;
         fs::create_dir(&copy.path).map_err(io_error("making", &copy.path))?;
         for name in ["store.json", "blocks", INDEX, "index.damaged", SNAPSHOT] {

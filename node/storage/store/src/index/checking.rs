@@ -43,8 +43,8 @@ impl Index {
         let mut manifest = {
             let saved = self.saved.lock();
             let Some(manifest) = &*saved else { return Ok(()) };
-            if Manifest::read(&self.home)?.runs != manifest.runs {
-                return Err(corrupt(&self.home.path, 0, "its manifest is an older one"));
+            if Manifest::read(&self.directory)?.runs != manifest.runs {
+                return Err(corrupt(&self.directory.path, 0, "its manifest is an older one"));
             }
             manifest.clone()
         };
@@ -59,7 +59,7 @@ impl Index {
         };
         let start = position.get();
         if start.run == 0 {
-            let path = self.home.path.join(ROWS);
+            let path = self.directory.path.join(ROWS);
             let check_from = |first, has_read: &dyn Fn(u64, u64) -> bool| {
                 let rows = open_uncached(&path).map_err(unreadable(&path, 0))?;
                 row::check(rows, &path, first..manifest.row_bytes, has_read)
@@ -84,9 +84,10 @@ impl Index {
                 break;
             }
             let first = if name.number == start.run { start.pages } else { 0 };
-            let checked = Run::check(&self.home.path, name, self.salt, first, &|pages, bytes| {
-                has_read(CheckedTo { run: name.number, pages, ..start }, bytes)
-            });
+            let checked =
+                Run::check(&self.directory.path, name, self.salt, first, &|pages, bytes| {
+                    has_read(CheckedTo { run: name.number, pages, ..start }, bytes)
+                });
             // A run that was merged into another is removed.
             if checked.is_err() && self.saved.lock().iter().any(|it| it.runs.contains(&name)) {
                 return checked;

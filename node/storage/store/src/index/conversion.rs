@@ -17,28 +17,28 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 
 pub(super) use self::tikv::hashed_id;
 pub(crate) use self::{embedded::EmbeddedTree, tikv::TikvTree};
-use super::{Draft, Home};
+use super::{Draft, IndexDirectory};
 use crate::{StoreError, files::corrupt, sorted};
 
 /// Whether an earlier version has made the index.
-pub(crate) fn is_earlier(home: &Home) -> bool {
-    ["version", "keyspaces"].iter().any(|name| home.path.join(name).exists())
+pub(crate) fn is_earlier_index(directory: &IndexDirectory) -> bool {
+    ["version", "keyspaces"].iter().any(|name| directory.path.join(name).exists())
 }
 
 /// Puts a draft in the place of the earlier index.
-fn complete(draft: Draft, home: &Home) -> Result<(), StoreError> {
+fn complete(draft: Draft, directory: &IndexDirectory) -> Result<(), StoreError> {
     draft.finish()?;
-    home.resolve_drafts(Height(u64::MAX))?;
-    tracing::info!(target: "cairn_node::store::index", path = %home.path.display(), "the index of an earlier version is converted");
+    directory.resolve_drafts(Height(u64::MAX))?;
+    tracing::info!(target: "cairn_node::store::index", path = %directory.path.display(), "the index of an earlier version is converted");
     Ok(())
 }
 
 /// Runs a conversion. The tree is a library, which may panic on damaged files.
-pub(crate) fn guarded<T>(
-    home: &Home,
+pub(crate) fn catch_panics<T>(
+    directory: &IndexDirectory,
     convert: impl FnOnce() -> Result<T, StoreError>,
 ) -> Result<T, StoreError> {
-    let damaged = || Err(corrupt(&home.path, 0, "it cannot be read"));
+    let damaged = || Err(corrupt(&directory.path, 0, "it cannot be read"));
     catch_unwind(AssertUnwindSafe(convert)).unwrap_or_else(|_| damaged())
 }
 
@@ -49,10 +49,10 @@ struct Tree<'a> {
 }
 
 impl<'a> Tree<'a> {
-    fn open(home: &'a Home) -> Result<Self, StoreError> {
-        let path = &home.path;
+    fn open(directory: &'a IndexDirectory) -> Result<Self, StoreError> {
+        let path = &directory.path;
         // Without that file, the library would create a tree.
-        if !path.join("version").exists() || home.damage_note().exists() {
+        if !path.join("version").exists() || directory.damage_note().exists() {
             return Err(corrupt(path, 0, "it is missing or damaged"));
         }
         let database = sorted::open(path, 8 * 1024 * 1024);
@@ -90,6 +90,6 @@ fn failed(path: &Path, error: fjall::Error) -> StoreError {
     if sorted::is_damaged(&error) {
         corrupt(path, 0, error.to_string())
     } else {
-        sorted::failed("reading", path, error)
+        sorted::store_error("reading", path, error)
     }
 }

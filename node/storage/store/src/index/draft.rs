@@ -1,5 +1,5 @@
 //! Builds an index from the state at a height instead of from blocks, beside the one in use. A draft is complete once
-//! its manifest names a block, and from then on [`Home::resolve_drafts`] takes it after a crash.
+//! its manifest names a block, and from then on [`IndexDirectory::resolve_drafts`] takes it after a crash.
 
 use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::{
@@ -11,7 +11,7 @@ use cairn_ledger::{
     state::StateHash,
 };
 
-use super::{Encoded, Home, Index, Limits, Progress, memtable::UNKNOWN_ASSET};
+use super::{EncodedRows, Index, IndexDirectory, Limits, Progress, memtable::UNKNOWN_ASSET};
 use crate::{
     BlockTree, Rows, SnapshotPart, StoreError,
     chunk::{ChunkReader, RuleRows, Status, refused, steps},
@@ -27,8 +27,12 @@ pub(crate) struct Draft {
 }
 
 impl Draft {
-    pub(super) fn create(home: &Home, limits: Limits) -> Result<Self, StoreError> {
-        Ok(Self { index: Index::create(&home.draft())?, limits, outputs: StateHash::default() })
+    pub(super) fn create(directory: &IndexDirectory, limits: Limits) -> Result<Self, StoreError> {
+        Ok(Self {
+            index: Index::create(&directory.draft())?,
+            limits,
+            outputs: StateHash::default(),
+        })
     }
 
     /// Reads the snapshot after the block `last`, and compares it with the certified state. Returns the hash of that.
@@ -37,13 +41,13 @@ impl Draft {
     /// # Errors
     /// [`StoreError::Foreign`]; no file is left.
     pub(super) fn of_snapshot(
-        (home, limits): (&Home, Limits),
+        (directory, limits): (&IndexDirectory, Limits),
         (last, state_root, tree): (&Block, Hash, &BlockTree),
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(Self, StateHash), StoreError> {
         let height = last.header.height;
         let build = || {
-            let mut draft = Self::create(home, limits)?;
+            let mut draft = Self::create(directory, limits)?;
             let mut reader = ChunkReader::default();
             for part in parts {
                 let SnapshotPart::Chunk(chunk) = part else {
@@ -51,13 +55,13 @@ impl Draft {
                     continue;
                 };
                 // The rest of the disk is for blocks.
-                let path = &draft.index.home.path;
+                let path = &draft.index.directory.path;
                 check_room(path, 4 * RESERVE_BYTES).map_err(io_error("making", path))?;
                 let (rows, unspent) = reader.read(&chunk).map_err(refused)?;
                 draft.add_state(height, &rows, &steps::take_created(unspent).map_err(refused)?)?;
             }
             let state = reader.finish(draft.outputs.clone(), (tree, height), state_root)?;
-            draft.add(Encoded::of(&Rows::replayed(last).map_err(refused)?))?;
+            draft.add(EncodedRows::encode(&Rows::from_block(last).map_err(refused)?))?;
             draft.index.flush()?;
             draft.index.update(|it| {
                 (it.height, it.block, it.snapshot) = (height, last.header.id(), height);
@@ -68,7 +72,7 @@ impl Draft {
         };
         build().map_err(|error: StoreError| {
             // Where it cannot be removed, it takes space only.
-            let _ = home.draft().remove();
+            let _ = directory.draft().remove();
             refused(error)
         })
     }
@@ -90,7 +94,7 @@ impl Draft {
         self.add(encode(height, rows, unspent).ok_or_else(misfit)?)
     }
 
-    pub(super) fn add(&self, rows: Encoded) -> Result<(), StoreError> {
+    pub(super) fn add(&self, rows: EncodedRows) -> Result<(), StoreError> {
         self.index.tables.write().active.add(rows);
         self.index.flush_above(self.limits.flush_weight)
     }
@@ -111,8 +115,8 @@ fn encode(
     height: Height,
     (committed, spent): &RuleRows,
     unspent: &[(OutputReference, OutputRow)],
-) -> Option<Encoded> {
-    let mut encoded = Encoded::default();
+) -> Option<EncodedRows> {
+    let mut encoded = EncodedRows::default();
     spent.iter().for_each(|(at, by)| encoded.add_spender(height, at, by));
     let mut unspent = unspent.chunk_by(|a, b| a.0.transaction == b.0.transaction).peekable();
     for (id, Status { place, created }) in committed {

@@ -16,25 +16,27 @@ use cairn_ledger::{
     block::{Block, Header, Tip},
     ids::{BlockId, Hash, Height},
     limits::BLOCK_BYTES_MAX,
-    state::{Changes, StateHash},
+    state::StateHash,
 };
 use cairn_metrics::Histogram;
 use parking_lot::RwLock;
 use tokio::sync::watch;
 
 pub(crate) use self::reading::read_from_index;
-use super::{CheckedTo, Draft, Encoded, Home, Index};
+use super::{CheckedTo, Draft, EncodedRows, Index, IndexDirectory};
 use crate::{
     BlockTree, DamageCounts, Findings, Problem, Rows, SnapshotPart, StoreError,
     chunk::refused,
     files::{damaged_path, io_error},
+    next_block::{NextBlock, assert_follows},
+    rows::ParsedBlock,
     threads::Monitor,
 };
 
 /// The blocks of a store, from which its index is rebuilt.
 pub(crate) trait StoredBlocks: Send + Sync {
     /// Reads a block. One that is damaged is recorded as such, and gives [`StoreError::Damaged`].
-    fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError>;
+    fn read_rows(&self, height: Height) -> Result<ParsedBlock, StoreError>;
 
     /// Whether a block has to come from a peer.
     fn lacks(&self, height: Height) -> bool;
@@ -43,7 +45,7 @@ pub(crate) trait StoredBlocks: Send + Sync {
     fn pruned_to(&self) -> Height;
 
     /// Is called when the index is durable up to a block.
-    fn index_is_saved(&self, _height: Height, _block: BlockId) {}
+    fn on_index_saved(&self, _height: Height, _block: BlockId) {}
 }
 
 /// With this variable, a program that is built for tests flushes its index every few blocks.
@@ -106,7 +108,7 @@ struct Work {
 }
 
 pub(crate) struct Indexer {
-    pub(crate) home: Home,
+    pub(crate) directory: IndexDirectory,
     pub(crate) limits: Limits,
     head: RwLock<Head>,
     blocks: Arc<dyn StoredBlocks>,
@@ -119,7 +121,7 @@ pub(crate) struct Indexer {
 
 impl std::fmt::Debug for Indexer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Indexer").field("path", &self.home.path).finish_non_exhaustive()
+        f.debug_struct("Indexer").field("path", &self.directory.path).finish_non_exhaustive()
     }
 }
 
@@ -130,12 +132,12 @@ impl Indexer {
         limits: Limits,
         findings: &Findings,
     ) -> Self {
-        let home = head.index.home.clone();
+        let directory = head.index.directory.clone();
         let tips = watch::Sender::new(head.tip.height);
         let work = Monitor::default();
         let seconds = OnceLock::new();
         let findings = findings.clone();
-        Self { home, limits, head: RwLock::new(head), blocks, work, tips, seconds, findings }
+        Self { directory, limits, head: RwLock::new(head), blocks, work, tips, seconds, findings }
     }
 
     /// The index, whatever its height.
@@ -153,15 +155,15 @@ impl Indexer {
     }
 
     /// Waits until the index is not too far behind the commits.
-    pub(crate) fn wait_for_room(&self) -> Result<(), StoreError> {
+    pub(crate) fn wait_for_capacity(&self) -> Result<(), StoreError> {
         let mut work = self.work.lock();
         loop {
             if let Some(why) = &work.error {
-                return Err(io_error("writing", &self.home.path)(std::io::Error::other(
+                return Err(io_error("writing", &self.directory.path)(std::io::Error::other(
                     why.clone(),
                 )));
             }
-            if self.whole_index()?.weight() <= self.limits.weight_max || work.stopping {
+            if self.complete_index()?.weight() <= self.limits.weight_max || work.stopping {
                 return Ok(());
             }
             if work.interrupted {
@@ -176,12 +178,12 @@ impl Indexer {
     ///
     /// # Panics
     /// Unless they follow the last block.
-    pub(crate) fn assert_next(&self, blocks: &[(&Arc<Block>, &Changes)]) -> Tip {
+    pub(crate) fn assert_next(&self, blocks: &[NextBlock<'_>]) -> Tip {
         let head = self.head.read();
         let mut tip = head.tip.clone();
         let mut outputs = head.state.rows();
-        for (block, changes) in blocks {
-            crate::assert_next(&tip, block);
+        for NextBlock { block, changes } in blocks {
+            assert_follows(&tip, block);
             assert_eq!(
                 (outputs + changes.created.len() as u64).checked_sub(changes.spent.len() as u64),
                 Some(changes.state.rows()),
@@ -194,7 +196,7 @@ impl Indexer {
     }
 
     /// Shows the next block to readers. It is durable.
-    pub(crate) fn commit(&self, header: &Header, rows: Encoded, state: &StateHash) {
+    pub(crate) fn commit(&self, header: &Header, rows: EncodedRows, state: &StateHash) {
         let tip = Tip::after(header, state.root());
         let index = {
             let head = &mut *self.head.write();
@@ -214,7 +216,7 @@ impl Indexer {
         let height = block.header.height;
         if index.progress(|it| it.is_unread(height)) {
             let foreign = |why| StoreError::Foreign(format!("block {height} {why}"));
-            self.add_rows(&index, &Rows::replayed(block).map_err(foreign)?);
+            self.add_rows(&index, &Rows::from_block(block).map_err(foreign)?);
         }
         // The thread may wait for this block.
         self.wake();
@@ -223,22 +225,22 @@ impl Indexer {
 
     fn add_rows(&self, index: &Index, rows: &Rows) {
         let was_incomplete = self.snapshot_height().is_some();
-        index.add_earlier(rows.height, Encoded::of(rows));
+        index.add_earlier(rows.height, EncodedRows::encode(rows));
         if was_incomplete && self.snapshot_height().is_none() {
             tracing::info!(target: "cairn_node::store::index", "the history before the snapshot is complete");
         }
     }
 
     /// Flushes if earlier blocks have filled the memtable. It is called before each of them is stored or added.
-    pub(crate) fn make_room(&self) -> Result<(), StoreError> {
+    pub(crate) fn flush_if_full(&self) -> Result<(), StoreError> {
         let index = self.index();
         if index.weight() > self.limits.weight_max { self.flush(&index) } else { Ok(()) }
     }
 
     /// Adds a stored block that the index has not read, while the store is opened.
-    pub(crate) fn read_earlier(&self, height: Height) -> Result<(), StoreError> {
+    pub(crate) fn add_stored_block(&self, height: Height) -> Result<(), StoreError> {
         let index = self.index();
-        let (_, rows) = self.blocks.read_rows(height)?;
+        let rows = self.blocks.read_rows(height)?.rows;
         index.flush_above(self.limits.replay_weight())?;
         self.add_rows(&index, &rows);
         Ok(())
@@ -261,8 +263,8 @@ impl Indexer {
 
     /// Makes the index durable, so that the blocks up to a height can be pruned. From then on only a backup can rebuild it.
     pub(crate) fn prepare_pruning(&self, to: Height) -> Result<(), StoreError> {
-        let index = self.whole_index()?;
-        if self.work.lock().renewal.is_some() || self.home.damage_note().exists() {
+        let index = self.complete_index()?;
+        if self.work.lock().renewal.is_some() || self.directory.damage_note().exists() {
             return Err(StoreError::Unreachable("the query index is damaged".to_owned()));
         }
         index.update(|it| it.pruned_to = it.pruned_to.max(to));
@@ -275,55 +277,57 @@ impl Indexer {
         let saved = index.flush()?;
         self.seconds.get().inspect(|it| it.observe(watch.seconds()));
         self.wake();
-        self.blocks.index_is_saved(saved.height, saved.block);
+        self.blocks.on_index_saved(saved.height, saved.block);
         Ok(())
     }
 
     /// Builds the index for [`crate::Snapshots::install`], and returns it with the hash of its state.
-    pub(crate) fn draft(
+    pub(crate) fn build_draft(
         &self,
-        (last, state_root, tree): (&Block, Hash, &BlockTree),
+        last: &Block,
+        state_root: Hash,
+        tree: &BlockTree,
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(Draft, StateHash), StoreError> {
         if last.header.height <= self.height() {
             return Err(refused(format!("block {} is here already", last.header.height)));
         }
-        Draft::of_snapshot((&self.home, self.limits), (last, state_root, tree), parts)
+        Draft::of_snapshot((&self.directory, self.limits), (last, state_root, tree), parts)
     }
 
-    /// Continues with the finished draft. Receivers of tips are notified by [`Indexer::announce`].
+    /// Continues with the finished draft. Receivers of tips are notified by [`Indexer::announce_tip`].
     pub(crate) fn take_draft(&self, last: &Header, state: StateHash) -> Result<(), StoreError> {
         let mut work = self.work.lock();
         let head = &mut *self.head.write();
-        self.replace(head, &self.home.draft())?;
+        self.replace(head, &self.directory.draft())?;
         (head.tip, head.header) = (Tip::after(last, state.root()), Some(last.clone()));
         (head.state, work.renewal) = (state, None);
         Ok(())
     }
 
-    pub(crate) fn announce(&self) {
+    pub(crate) fn announce_tip(&self) {
         self.tips.send_replace(self.height());
     }
 
     /// Puts a complete index from another directory in the place of the one in use.
-    fn replace(&self, head: &mut Head, new: &Home) -> Result<(), StoreError> {
+    fn replace(&self, head: &mut Head, new: &IndexDirectory) -> Result<(), StoreError> {
         *head.index.saved.lock() = None;
-        self.home.take(new)?;
-        head.index = Arc::new(Index::read(&self.home)?);
+        self.directory.take(new)?;
+        head.index = Arc::new(Index::read(&self.directory)?);
         Ok(())
     }
 
     /// Records that an index is damaged. The one in use is rebuilt, unless it is irreplaceable.
-    pub(crate) fn found_damaged(&self, index: &Arc<Index>, error: &StoreError) {
+    pub(crate) fn report_damage(&self, index: &Arc<Index>, error: &StoreError) {
         // Locked first, so that a second finder does not return before the repair has been requested.
         let mut work = self.work.lock();
         if !Arc::ptr_eq(index, &self.index()) || !index.note_damage() {
             return;
         }
-        let path = damaged_path(error, &self.home.path);
+        let path = damaged_path(error, &self.directory.path);
         let is_irreplaceable = self.is_irreplaceable();
         if is_irreplaceable {
-            let error = self.home.irreplaceable(error);
+            let error = self.directory.irreplaceable(error);
             tracing::error!(target: "cairn_node::store::index", %error, "the query index of a pruned store is damaged");
             self.findings.add(Problem::IrreplaceableFile, path, error);
         } else {
@@ -337,7 +341,7 @@ impl Indexer {
 
     /// Whether blocks are pruned, and no backup is known that has them.
     fn is_irreplaceable(&self) -> bool {
-        self.is_pruned() && self.home.backup.is_none()
+        self.is_pruned() && self.directory.backup.is_none()
     }
 
     fn is_pruned(&self) -> bool {
@@ -353,7 +357,7 @@ impl Indexer {
     pub(crate) fn scrub_from(&self, position: &Cell<CheckedTo>, pace: &Pace<'_>) {
         let index = self.index();
         if let Err(error @ StoreError::Corrupt { .. }) = index.check_files(position, pace) {
-            self.found_damaged(&index, &error);
+            self.report_damage(&index, &error);
         }
     }
 
@@ -366,10 +370,10 @@ impl Indexer {
         while self.is_repairing(&work) {
             self.work.wait(&mut work);
         }
-        if self.is_pruned() && self.home.damage_note().exists() {
-            return Err(self.home.irreplaceable(&"a part of it cannot be read"));
+        if self.is_pruned() && self.directory.damage_note().exists() {
+            return Err(self.directory.irreplaceable(&"a part of it cannot be read"));
         }
-        if work.error.is_none() && work.renewal.is_none() && self.whole_index().is_ok() {
+        if work.error.is_none() && work.renewal.is_none() && self.complete_index().is_ok() {
             [Problem::UnusableIndex, Problem::DamagedIndexFile, Problem::IndexWriteFailed]
                 .into_iter()
                 .for_each(|problem| self.findings.mark_repaired(problem));
@@ -378,7 +382,7 @@ impl Indexer {
     }
 
     /// Adds the damage of the index to that of the blocks.
-    pub(crate) fn with_counts(&self, blocks: DamageCounts) -> DamageCounts {
+    pub(crate) fn add_damage_counts(&self, blocks: DamageCounts) -> DamageCounts {
         let own = self.work.lock().counts;
         let damaged = blocks.damaged + own.damaged;
         let repaired = blocks.repaired + own.repaired;

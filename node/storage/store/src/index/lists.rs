@@ -88,7 +88,9 @@ impl Index {
         let created = self.creation(asset)?.map(Ok);
         let (before, after) = if range.newest_first { (None, created) } else { (created, None) };
         let all = before.into_iter().chain(transfers).chain(after);
-        all.filter(|it| it.as_ref().map_or(true, |it| range.holds(*it))).take(range.most).collect()
+        all.filter(|it| it.as_ref().map_or(true, |it| range.contains(*it)))
+            .take(range.most)
+            .collect()
     }
 
     fn outputs(

@@ -53,7 +53,7 @@ impl Lookup<'_> {
         (at, most): (u64, u64),
         read: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<T, StoreError> {
-        let path = || self.index.home.path.join(ROWS);
+        let path = || self.index.directory.path.join(ROWS);
         let memtable = self.tables.memtables().filter(|it| it.start <= at).last();
         let found = if let Some(memtable) = memtable {
             read(memtable.rows.get((at - memtable.start) as usize..).unwrap_or_default())
@@ -181,7 +181,7 @@ impl Lookup<'_> {
         if let Some((place, _)) = self.transaction(id)? {
             return Ok(Some(Located::Committed(place)));
         }
-        let hashed = self.index.home.earlier_key.map(|key| hashed_id(&key, id));
+        let hashed = self.index.directory.earlier_key.map(|key| hashed_id(&key, id));
         let latest = match (self.refusal(id)?, hashed) {
             (None, Some(hashed)) => self.refusal(&hashed)?,
             (found, _) => found,
@@ -249,13 +249,18 @@ impl Index {
     /// The same as they are stored.
     pub(super) fn block_rows(&self, height: Height) -> Result<Option<Vec<Row>>, StoreError> {
         let Some((at, bytes)) = self.look(|it| it.block(height))? else { return Ok(None) };
-        let damaged = |it: DecodeError| corrupt(&self.home.path.join(ROWS), at, it.to_string());
+        let damaged =
+            |it: DecodeError| corrupt(&self.directory.path.join(ROWS), at, it.to_string());
         decode_block(&bytes).map(Some).map_err(damaged)
     }
 
     /// Applies a block of this index to the hash of the state before it. Returns false if the block spends an output
     /// that the index lacks.
-    pub(crate) fn advance(&self, state: &mut StateHash, rows: &Rows) -> Result<bool, StoreError> {
+    pub(crate) fn apply_to_state(
+        &self,
+        state: &mut StateHash,
+        rows: &Rows,
+    ) -> Result<bool, StoreError> {
         rows.created.iter().for_each(|it| state.add(&it.at, &it.row));
         for (at, _) in &rows.spent {
             let Some(row) = self.look(|it| it.output_row(at))? else { return Ok(false) };

@@ -9,7 +9,7 @@ use cairn_ledger::{
     state::StateHash,
 };
 
-use super::{Home, run::RunName, unreadable};
+use super::{IndexDirectory, run::RunName, unreadable};
 use crate::{
     StoreError,
     files::{corrupt, replace},
@@ -101,18 +101,18 @@ impl Manifest {
         Self { salt, row_bytes: 0, runs: Vec::new(), last_run: 0, progress: Progress::default() }
     }
 
-    pub(super) fn write(&self, home: &Home) -> Result<(), StoreError> {
+    pub(super) fn write(&self, directory: &IndexDirectory) -> Result<(), StoreError> {
         let mut writer = Writer::tagged(TAG);
-        writer.raw(&home.label).u64(self.salt).u64(self.row_bytes).u64(self.last_run);
+        writer.raw(&directory.label).u64(self.salt).u64(self.row_bytes).u64(self.last_run);
         write_runs(&mut writer, &self.runs);
         self.progress.write(&mut writer);
-        write_checked(&home.path.join(FILE), writer.finish())
+        write_checked(&directory.path.join(FILE), writer.finish())
     }
 
-    pub(super) fn read(home: &Home) -> Result<Self, StoreError> {
-        let path = home.path.join(FILE);
+    pub(super) fn read(directory: &IndexDirectory) -> Result<Self, StoreError> {
+        let path = directory.path.join(FILE);
         let bytes = read_checked(&path)?;
-        let own = bytes.strip_prefix(TAG).and_then(|it| it.strip_prefix(&home.label));
+        let own = bytes.strip_prefix(TAG).and_then(|it| it.strip_prefix(&directory.label));
         let own = own.ok_or_else(|| corrupt(&path, 0, "it belongs to another store"))?;
         Self::decode(own).map_err(|error| corrupt(&path, 0, error.to_string()))
     }

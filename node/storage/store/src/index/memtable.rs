@@ -20,16 +20,16 @@ const BYTES_PER_WEIGHT: usize = 64;
 
 /// Rows with their entries, ready to be added to any index. Offsets count from the first of these rows.
 #[derive(Debug, Default)]
-pub(crate) struct Encoded {
+pub(crate) struct EncodedRows {
     rows: RowWriter,
     entries: Vec<(Family, Entry)>,
     /// The keys of the outputs, and their rows.
     pub(super) created: Vec<(u64, u64)>,
 }
 
-impl Encoded {
+impl EncodedRows {
     /// All rows of a block.
-    pub(crate) fn of(block: &Rows) -> Self {
+    pub(crate) fn encode(block: &Rows) -> Self {
         let mut encoded = Self::default();
         encoded.entries.reserve(block.len() + block.committed.len() + 1);
         let mut created = block.created.iter().peekable();
@@ -132,7 +132,7 @@ impl Memtable {
         self.start + self.rows.len() as u64
     }
 
-    pub(super) fn add(&mut self, encoded: Encoded) {
+    pub(super) fn add(&mut self, encoded: EncodedRows) {
         let offset = self.end();
         let salt = self.salt;
         self.rows.extend_from_slice(&encoded.rows.rows.finish());

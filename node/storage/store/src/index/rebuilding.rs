@@ -13,7 +13,7 @@ use cairn_ledger::{
     state::{RowSum, StateHash},
 };
 
-use super::{BlockOrigin, Home, Index, Limits};
+use super::{BlockOrigin, Index, IndexDirectory, Limits};
 use crate::{
     BackupCursor, Findings, Problem, Rows, StoreError,
     files::{corrupt, io_error, sync_directory},
@@ -31,7 +31,7 @@ pub(crate) trait KeptBlocks {
 
 /// The input of a rebuild.
 pub(crate) struct Rebuild<'a> {
-    pub(crate) home: &'a Home,
+    pub(crate) directory: &'a IndexDirectory,
     pub(crate) limits: Limits,
     pub(crate) genesis: &'a Genesis,
     pub(crate) pruned_to: Height,
@@ -52,12 +52,12 @@ impl Rebuild<'_> {
             StoreError::Corrupt { what, .. } => what.clone(),
             other => other.to_string(),
         };
-        let Some(backup) = &self.home.backup else {
+        let Some(backup) = &self.directory.backup else {
             return Err(self.fail(why));
         };
         tracing::warn!(target: "cairn_node::store::index", error = %lost, "rebuilds the query index from the backup and the kept blocks");
-        self.home.check_room_for_copy()?;
-        let draft = self.home.renewal();
+        self.directory.check_room_for_copy()?;
+        let draft = self.directory.renewal();
         let built = backup
             .open()
             .map_err(|cause| self.fail(cause))
@@ -69,12 +69,12 @@ impl Rebuild<'_> {
             return Err(self.fail(format!("{why}; the rebuild from the backup has failed: {what}")));
         }
         // Under this name it is taken after a crash too.
-        let complete = self.home.draft();
+        let complete = self.directory.draft();
         complete.remove()?;
         fs::rename(&draft.path, &complete.path).map_err(io_error("renaming", &draft.path))?;
-        sync_directory(&self.home.path.with_file_name(""))?;
-        self.home.take(&complete)?;
-        self.findings.add(Problem::IndexRebuiltFromBackup, &self.home.path, "");
+        sync_directory(&self.directory.path.with_file_name(""))?;
+        self.directory.take(&complete)?;
+        self.findings.add(Problem::IndexRebuiltFromBackup, &self.directory.path, "");
         self.findings.mark_repaired(Problem::IndexRebuiltFromBackup);
         self.findings.mark_repaired(Problem::IrreplaceableFile);
         Ok(())
@@ -82,7 +82,7 @@ impl Rebuild<'_> {
 
     fn build(
         &self,
-        draft: &Home,
+        draft: &IndexDirectory,
         mut backup: BackupCursor,
         kept: &impl KeptBlocks,
     ) -> Result<(), StoreError> {
@@ -93,7 +93,7 @@ impl Rebuild<'_> {
         let index = Index::create(draft)?;
         let mut read_backup = |height| backup.block(height).map_err(|cause| self.fail(cause));
         let mut progress = ProgressLog::start("reading blocks", last.0);
-        let origin = BlockOrigin { chain: self.genesis.chain(), path: &self.home.path };
+        let origin = BlockOrigin { chain: self.genesis.chain(), path: &self.directory.path };
         let mut state = StateHash::default();
         // The past, until protocol 4 makes it a part of the state.
         let mut sum = RowSum::default();
@@ -105,7 +105,7 @@ impl Rebuild<'_> {
                 Some(Err(StoreError::Corrupt { .. })) if height < last => read_backup(height)?,
                 Some(own) => own?,
             };
-            let rows = Rows::replayed(&block)
+            let rows = Rows::from_block(&block)
                 .map_err(|what| self.fail(format!("block {height} {what}")))?;
             let with_past =
                 |it: &StateHash| Some(it.clone().with_past(sum.clone(), frontier.clone()));
@@ -121,6 +121,6 @@ impl Rebuild<'_> {
     }
 
     fn fail(&self, what: impl Into<String>) -> StoreError {
-        corrupt(&self.home.path, 0, what)
+        corrupt(&self.directory.path, 0, what)
     }
 }

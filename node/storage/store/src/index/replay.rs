@@ -8,7 +8,7 @@ use cairn_ledger::{
     state::StateHash,
 };
 
-use super::{Encoded, Index};
+use super::{EncodedRows, Index};
 use crate::{Rows, StoreError, files::corrupt};
 
 /// The blocks that are replayed.
@@ -49,8 +49,8 @@ impl Index {
             let with_past = with_past.filter(|it| it.root() == header.state_root);
             *state = with_past.ok_or_else(|| origin.diverged(height, what))?;
         }
-        self.push(header, Encoded::of(rows), None);
-        if !self.advance(state, rows)? {
+        self.push(header, EncodedRows::encode(rows), None);
+        if !self.apply_to_state(state, rows)? {
             return Err(origin.diverged(height, "spends what is not there"));
         }
         state.end_block(header.id());

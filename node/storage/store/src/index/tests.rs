@@ -68,7 +68,7 @@ impl Model {
 
     fn push(&mut self, index: &Index, rows: Rows) {
         let header = cairn_testing::chain::header_on(&Tip::genesis(ChainId([1; 32])), 0, 0);
-        index.push(&Header { height: rows.height, ..header }, Encoded::of(&rows), None);
+        index.push(&Header { height: rows.height, ..header }, EncodedRows::encode(&rows), None);
         self.blocks.push(rows);
     }
 
@@ -118,8 +118,8 @@ impl Model {
     }
 }
 
-fn home(scratch: &Scratch) -> Home {
-    Home {
+fn index_directory(scratch: &Scratch) -> IndexDirectory {
+    IndexDirectory {
         path: scratch.0.join("index"),
         label: [1; 32],
         backup: None,
@@ -128,8 +128,8 @@ fn home(scratch: &Scratch) -> Home {
     }
 }
 
-fn reopen(home: &Home) -> Index {
-    Index::open(home, Height(1), &Findings::ignored()).unwrap()
+fn reopen(index_directory: &IndexDirectory) -> Index {
+    Index::open(index_directory, Height(1), &Findings::ignored()).unwrap()
 }
 
 #[test]
@@ -137,19 +137,22 @@ fn answers_are_exact_in_memtables_and_in_merged_runs_also_when_keys_collide() {
     for (beginnings, each) in [(0, 40), (3, 4)] {
         let scratch = Scratch::in_memory();
         let mut model = Model { beginnings, ..Model::default() };
-        let mut index = Index::create(&home(&scratch)).unwrap();
+        let mut index = Index::create(&index_directory(&scratch)).unwrap();
         for round in 1..=14 {
             model.add(&index, (2, each), if round == 5 { 12 } else { 2 });
             index.flush_above(if round % 7 == 0 { usize::MAX } else { 0 }).unwrap();
             if round % 7 == 0 {
                 model.check(&index);
                 index.flush().unwrap();
-                index = reopen(&index.home);
+                index = reopen(&index.directory);
             }
         }
         model.check(&index);
         index.check_files(&Default::default(), &Pace::at_once()).unwrap();
-        assert!(files_below(&index.home.path).len() <= 2 + 4, "runs are merged, and then removed");
+        assert!(
+            files_below(&index.directory.path).len() <= 2 + 4,
+            "runs are merged, and then removed"
+        );
     }
 }
 
@@ -158,7 +161,7 @@ fn answers_are_exact_in_memtables_and_in_merged_runs_also_when_keys_collide() {
 fn a_flush_or_a_merge_counts_only_with_its_manifest() {
     let scratch = Scratch::in_memory();
     let mut model = Model::default();
-    let index = Index::create(&home(&scratch)).unwrap();
+    let index = Index::create(&index_directory(&scratch)).unwrap();
     for _ in 0..3 {
         model.add(&index, (5, 5), 2);
         index.flush().unwrap();
@@ -167,24 +170,28 @@ fn a_flush_or_a_merge_counts_only_with_its_manifest() {
     let unspent = model.unspent.clone();
     model.add(&index, (5, 5), 2);
     index.flush_above(0).unwrap();
-    for path in files_below(&index.home.path).iter().filter(|it| !it.ends_with(manifest::FILE)) {
+    for path in files_below(&index.directory.path).iter().filter(|it| !it.ends_with(manifest::FILE))
+    {
         let bytes = fs::read(path).unwrap();
-        fs::write(home(&crashed).path.join(path.file_name().unwrap()), &bytes[..bytes.len() - 9])
-            .unwrap();
+        fs::write(
+            index_directory(&crashed).path.join(path.file_name().unwrap()),
+            &bytes[..bytes.len() - 9],
+        )
+        .unwrap();
     }
-    let index = reopen(&home(&crashed));
+    let index = reopen(&index_directory(&crashed));
     (model.unspent, _) = (unspent, model.blocks.pop());
     model.check(&index);
     model.add(&index, (1, 9), 1);
     index.flush_above(0).unwrap();
-    model.check(&reopen(&index.home));
+    model.check(&reopen(&index.directory));
 }
 
 #[test]
 fn an_index_is_built_without_merges_that_the_disk_has_no_room_for() {
     let scratch = Scratch::in_memory();
     let mut model = Model::default();
-    let index = Index::create(&home(&scratch)).unwrap();
+    let index = Index::create(&index_directory(&scratch)).unwrap();
     for _ in 0..4 {
         model.add(&index, (5, 5), 2);
         index.flush().unwrap();
@@ -201,16 +208,16 @@ fn an_index_is_built_without_merges_that_the_disk_has_no_room_for() {
 fn any_changed_byte_is_found_by_the_start_or_the_scrub() {
     let scratch = Scratch::in_memory();
     let mut model = Model::default();
-    let index = Index::create(&home(&scratch)).unwrap();
+    let index = Index::create(&index_directory(&scratch)).unwrap();
     model.add(&index, (2, 2), 2);
     index.flush().unwrap();
-    for path in files_below(&index.home.path) {
+    for path in files_below(&index.directory.path) {
         let bytes = fs::read(&path).unwrap();
         for at in (0..bytes.len()).step_by(7) {
             let mut changed = bytes.clone();
             changed[at] ^= 1 << (at % 8);
             fs::write(&path, changed).unwrap();
-            let checked = Index::read(&index.home)
+            let checked = Index::read(&index.directory)
                 .and_then(|it| it.check_files(&Default::default(), &Pace::at_once()));
             assert!(
                 matches!(checked, Err(StoreError::Corrupt { .. })),
@@ -225,7 +232,7 @@ fn any_changed_byte_is_found_by_the_start_or_the_scrub() {
 struct NoBlocks;
 
 impl StoredBlocks for NoBlocks {
-    fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError> {
+    fn read_rows(&self, height: Height) -> Result<crate::rows::ParsedBlock, StoreError> {
         Err(StoreError::Damaged { height })
     }
 
@@ -241,7 +248,7 @@ impl StoredBlocks for NoBlocks {
 #[test]
 fn damage_that_two_threads_find_is_counted_before_either_returns() {
     let scratch = Scratch::in_memory();
-    let index = Arc::new(Index::create(&home(&scratch)).unwrap());
+    let index = Arc::new(Index::create(&index_directory(&scratch)).unwrap());
     let head = Head {
         tip: Tip::genesis(ChainId([1; 32])),
         header: None,
@@ -250,8 +257,8 @@ fn damage_that_two_threads_find_is_counted_before_either_returns() {
     };
     let indexer = Indexer::new(head, Arc::new(NoBlocks), Limits::default(), &Findings::ignored());
     let find = || {
-        indexer.found_damaged(&index, &corrupt(&scratch.0, 0, "it is too short"));
-        indexer.with_counts(DamageCounts::default()).damaged
+        indexer.report_damage(&index, &corrupt(&scratch.0, 0, "it is too short"));
+        indexer.add_damage_counts(DamageCounts::default()).damaged
     };
     thread::scope(|scope| {
         // As a flush does, this holds up the first thread while it writes the note.
@@ -267,7 +274,7 @@ fn damage_that_two_threads_find_is_counted_before_either_returns() {
 fn a_transfer_takes_at_most_205_bytes_and_a_new_id_reads_almost_no_page() {
     let scratch = Scratch::in_memory();
     let mut model = Model::default();
-    let index = Index::create(&home(&scratch)).unwrap();
+    let index = Index::create(&index_directory(&scratch)).unwrap();
     model.add(&index, (100, 0), 1);
     index.flush().unwrap();
     let before = index.bytes();

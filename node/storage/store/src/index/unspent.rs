@@ -146,7 +146,7 @@ impl UnspentLists {
 
 impl Index {
     fn lists_directory(&self) -> PathBuf {
-        self.home.path.join(DIRECTORY)
+        self.directory.path.join(DIRECTORY)
     }
 
     /// Discards the lists if a result says that they are damaged, and returns `None` then.

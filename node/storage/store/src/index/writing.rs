@@ -6,7 +6,7 @@ use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::{block::Header, ids::Height, state::StateHash};
 
 use super::{
-    Encoded, Index, Progress, ROWS,
+    EncodedRows, Index, Progress, ROWS,
     entry::{Entries, Entry, Family, merged},
     manifest::Manifest,
     memtable::Memtable,
@@ -31,7 +31,7 @@ pub(super) fn replaced() -> StoreError {
 
 impl Index {
     /// Adds the next block. `state` is the hash of the state after it.
-    pub(crate) fn push(&self, header: &Header, rows: Encoded, state: Option<&StateHash>) {
+    pub(crate) fn push(&self, header: &Header, rows: EncodedRows, state: Option<&StateHash>) {
         let block = header.id();
         let state = state.cloned();
         let tables = &mut *self.tables.write();
@@ -47,7 +47,7 @@ impl Index {
     }
 
     /// Adds an earlier block, if it is unread. Its rows take precedence over those of a snapshot.
-    pub(crate) fn add_earlier(&self, height: Height, rows: Encoded) {
+    pub(crate) fn add_earlier(&self, height: Height, rows: EncodedRows) {
         let tables = &mut *self.tables.write();
         if tables.progress.is_unread(height) {
             tables.progress.mark_read(height);
@@ -90,7 +90,7 @@ impl Index {
         (memtable, progress): &(Memtable, Progress),
     ) -> Result<(), StoreError> {
         write_synced(&self.rows, &memtable.rows, memtable.start)
-            .map_err(io_error("writing", &self.home.path.join(ROWS)))?;
+            .map_err(io_error("writing", &self.directory.path.join(ROWS)))?;
         let mut runs = self.tables.read().runs.clone();
         if !memtable.rows.is_empty() {
             let writer = self.begin_run(saved)?;
@@ -109,7 +109,7 @@ impl Index {
 
     fn begin_run(&self, saved: &mut Manifest) -> Result<RunWriter, StoreError> {
         saved.last_run += 1;
-        RunWriter::create(&self.home.path, saved.last_run, self.salt)
+        RunWriter::create(&self.directory.path, saved.last_run, self.salt)
     }
 
     /// After an error the disk has either manifest, so the runs of both stay until the next start.
@@ -120,8 +120,8 @@ impl Index {
         runs: &[Arc<Run>],
     ) -> Result<(), StoreError> {
         let new = Manifest { runs: runs.iter().map(|run| run.name).collect(), ..new };
-        sync_directory(&self.home.path)?;
-        new.write(&self.home).map(|()| *saved = new)
+        sync_directory(&self.directory.path)?;
+        new.write(&self.directory).map(|()| *saved = new)
     }
 
     /// The smallest runs that are due to be merged; none if there are none.
@@ -136,8 +136,8 @@ impl Index {
         goes_on: &dyn Fn() -> bool,
     ) -> Result<(), StoreError> {
         let bytes: u64 = runs.iter().map(|run| run.name.bytes).sum();
-        check_room(&self.home.path, RESERVE_BYTES + bytes)
-            .map_err(io_error("merging", &self.home.path))?;
+        check_room(&self.directory.path, RESERVE_BYTES + bytes)
+            .map_err(io_error("merging", &self.directory.path))?;
         let writer = self.begin_run(self.saved.lock().as_mut().ok_or_else(replaced)?)?;
         let path = writer.path.clone();
         let run = write_run(writer, |family| {

@@ -144,16 +144,16 @@ impl Table {
         if keys.is_empty() {
             return Ok(Vec::new());
         }
-        let in_tail = super::take(content.tail.range(keys.clone()), backwards, most);
+        let in_tail = super::take_in_order(content.tail.range(keys.clone()), backwards, most);
         let mut found: BTreeMap<_, _> =
             in_tail.map(|(key, value)| (key.clone(), value.clone())).collect();
         if let Some(tree) = &content.tree {
-            for row in super::take(tree.rows.range(keys), backwards, most) {
+            for row in super::take_in_order(tree.rows.range(keys), backwards, most) {
                 let (key, value) = row.into_inner().map_err(|it| self.failed("reading", it))?;
                 found.entry(key.to_vec()).or_insert_with(|| value.to_vec());
             }
         }
-        let rows = super::take(found.into_iter(), backwards, most);
+        let rows = super::take_in_order(found.into_iter(), backwards, most);
         Ok(rows.map(|(key, value)| Row { key, value }).collect())
     }
 
@@ -212,9 +212,9 @@ impl Table {
     /// Compares the files of the tree with their checksums.
     pub fn scrub(&self) -> Result<(), StoreError> {
         let Some(tree) = self.content.read().tree.clone() else { return Ok(()) };
-        super::check(&tree.rows, &Pace::at_once()).map_err(|error| {
+        super::verify_checksums(&tree.rows, &Pace::at_once()).map_err(|error| {
             if is_damage(&error) {
-                self.damaged(error)
+                self.mark_damaged(error)
             } else {
                 io_error("reading", &self.path)(error)
             }
@@ -240,7 +240,7 @@ impl Table {
     }
 
     /// Records damage, such as a row that its owner cannot decode.
-    pub fn damaged(&self, why: impl Display) -> StoreError {
+    pub fn mark_damaged(&self, why: impl Display) -> StoreError {
         if !self.is_damaged.swap(true, SeqCst) {
             tracing::warn!(target: LOG_TARGET, path = %self.path.display(), %why, "a table is damaged: it is made again");
         }
@@ -260,7 +260,7 @@ impl Table {
             Some(tree) => tree,
             None => {
                 remove_tree(&path)?;
-                Tree::open(&path).map_err(|error| super::failed("creating", &path, error))?
+                Tree::open(&path).map_err(|error| super::store_error("creating", &path, error))?
             }
         };
         let mut rows = vec![(SAVE_KEY.into(), save.encode().into())];
@@ -274,9 +274,9 @@ impl Table {
 
     fn failed(&self, doing: &'static str, error: fjall::Error) -> StoreError {
         if super::is_damaged(&error) {
-            self.damaged(error)
+            self.mark_damaged(error)
         } else {
-            super::failed(doing, &tree_path(&self.path), error)
+            super::store_error(doing, &tree_path(&self.path), error)
         }
     }
 }
@@ -306,7 +306,7 @@ impl Tree {
     fn open(path: &Path) -> Result<Self, fjall::Error> {
         let database = super::open(path, CACHE_BYTES)?;
         let compaction = Arc::new(Leveled::default().with_table_target_size(FILE_BYTES));
-        let options = || super::partitioned().compaction_strategy(compaction);
+        let options = || super::partitioned_options().compaction_strategy(compaction);
         Ok(Self { rows: database.keyspace("rows", options)?, _database: database })
     }
 }
@@ -337,7 +337,7 @@ fn load(path: &Path) -> Result<Option<(Progress, Content)>, StoreError> {
     match Tree::open(&directory).and_then(|tree| Ok((tree.rows.get(SAVE_KEY)?, tree))) {
         Ok((save, tree)) => Ok(save.and_then(|save| with_tree(progress, content, tree, &save))),
         Err(error) if super::is_transient(&error) => {
-            Err(super::failed("opening", &directory, error))
+            Err(super::store_error("opening", &directory, error))
         }
         Err(error) => {
             tracing::warn!(target: LOG_TARGET, path = %path.display(), %error, "a table cannot be opened: it is made again");

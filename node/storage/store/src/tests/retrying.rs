@@ -25,7 +25,7 @@ fn calls_wait_during_an_outage() {
         0..3 => Err(away()),
         _ => Ok("there"),
     };
-    assert_eq!(retrying().wait("testing", outage).unwrap(), "there");
+    assert_eq!(retrying().retry("testing", outage).unwrap(), "there");
     assert_eq!(calls.into_inner(), 4);
 }
 
@@ -37,7 +37,7 @@ fn full(again: bool) -> StoreError {
 #[test]
 fn space_is_waited_for_when_nothing_was_written() {
     let mut answers = [Ok(()), Err(full(true))].into_iter();
-    assert!(retrying().wait("testing", || answers.next_back().unwrap()).is_ok());
+    assert!(retrying().retry("testing", || answers.next_back().unwrap()).is_ok());
 }
 
 #[test]
@@ -45,7 +45,7 @@ fn other_errors_are_returned_immediately() {
     for error in [StoreError::Foreign("not ours".to_owned()), full(false)] {
         let text = error.to_string();
         let mut answers = [Err::<(), _>(error)].into_iter();
-        let returned = retrying().wait("testing", || answers.next().unwrap()).unwrap_err();
+        let returned = retrying().retry("testing", || answers.next().unwrap()).unwrap_err();
         assert_eq!(returned.to_string(), text);
     }
 }
@@ -54,7 +54,7 @@ fn other_errors_are_returned_immediately() {
 fn calls_fail_after_the_end() {
     let retrying = retrying();
     let waiting = Arc::clone(&retrying);
-    let waits = thread::spawn(move || waiting.wait("testing", || Err::<(), _>(away())));
+    let waits = thread::spawn(move || waiting.retry("testing", || Err::<(), _>(away())));
     retrying.interrupt();
     assert!(matches!(waits.join().unwrap(), Err(StoreError::Unreachable(_))));
 }

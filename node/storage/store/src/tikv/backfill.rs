@@ -70,7 +70,7 @@ impl TikvStore {
         while let Some(Range { start: height, end }) = index.progress(|it| it.unread_after(last)) {
             last = height;
             if height >= snapshot {
-                match self.signals.retry(|| self.index.read_earlier(height)) {
+                match self.signals.retry(|| self.index.add_stored_block(height)) {
                     Ok(()) | Err(StoreError::Damaged { .. }) => continue,
                     Err(error) => return Err(error),
                 }
@@ -81,7 +81,7 @@ impl TikvStore {
             let read = || ahead.block(&self.tikv, self.blocks.genesis(), height, until);
             match is_there.then(|| self.signals.retry(read)) {
                 Some(Ok(block)) => {
-                    self.index.make_room().and_then(|()| self.index.add_earlier(&block))?
+                    self.index.flush_if_full().and_then(|()| self.index.add_earlier(&block))?
                 }
                 None | Some(Err(StoreError::Corrupt { .. })) => last = Height(snapshot.0 - 1),
                 Some(Err(error)) => return Err(error),

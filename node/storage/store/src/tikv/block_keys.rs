@@ -24,7 +24,7 @@ use super::{
     },
     keyring::{BlockVersion, ENCRYPTED, Keyring},
 };
-use crate::{DamageCounts, StoreError, recent::Recent, rows::Rows};
+use crate::{DamageCounts, StoreError, block_cache::BlockCache, rows::Rows};
 
 /// The maximum number of damaged blocks that are recorded. Others are found after these have been
 /// repaired.
@@ -41,7 +41,7 @@ pub(super) struct BlockKeys {
     pub(super) rewriting: Mutex<()>,
     /// Readers share it, so that the version of a block stays in TiKV until they have read and cached it.
     versions: RwLock<()>,
-    recent: Mutex<Recent>,
+    recent: Mutex<BlockCache>,
     /// Where the latest reads have ended, the oldest first.
     readers: Mutex<VecDeque<ReadAhead>>,
     /// Readable blocks with a false mark of erasure.
@@ -162,7 +162,7 @@ impl BlockKeys {
     ) -> Result<(), StoreError> {
         let changed = change(&self.tikv.keyring);
         let _no_readers = self.versions.write();
-        *self.recent.lock() = Recent::default();
+        *self.recent.lock() = BlockCache::default();
         self.readers.lock().clear();
         changed
     }
@@ -202,7 +202,7 @@ impl BlockKeys {
     /// The rows of a certified block. Invalid content is damage.
     pub(super) fn rows(&self, block: &Block) -> Result<Rows, StoreError> {
         let height = block.header.height;
-        Rows::replayed(block).map_err(|what| StoreError::Corrupt {
+        Rows::from_block(block).map_err(|what| StoreError::Corrupt {
             path: self.tikv.name().to_owned(),
             at: height.0,
             what: format!("block {height} {what}"),

@@ -3,10 +3,7 @@
 
 use std::sync::Arc;
 
-use cairn_ledger::{
-    block::{Block, BlockReference, Tip},
-    state::Changes,
-};
+use cairn_ledger::block::{BlockReference, Tip};
 use cairn_tikv::Pair;
 use parking_lot::Mutex;
 
@@ -14,11 +11,7 @@ use super::{
     authenticated::AuthenticatedKeys, block_keys::BlockKeys, families::TIP, pinned::Pinned,
     stored_tip::StoredTip,
 };
-use crate::{
-    Rows, StoreError,
-    index::{Encoded, Indexer},
-    pool,
-};
+use crate::{StoreError, index::Indexer, next_block::NextBlock, pool};
 
 /// The only part that moves the tip.
 pub(super) struct Committer {
@@ -42,15 +35,15 @@ pub(super) struct Commits {
 }
 
 impl Committer {
-    pub(super) fn commit(&self, blocks: &[(&Arc<Block>, &Changes)]) -> Result<(), StoreError> {
-        let Some((_, last)) = blocks.last() else { return Ok(()) };
+    pub(super) fn commit(&self, blocks: &[NextBlock<'_>]) -> Result<(), StoreError> {
+        let Some(last) = blocks.last() else { return Ok(()) };
         let mut commits = self.commits.lock();
         let tip = self.index.assert_next(blocks);
-        let stored = StoredTip { tip, state: last.state.clone(), writer: self.me };
-        self.index.wait_for_room()?;
+        let stored = StoredTip { tip, state: last.changes.state.clone(), writer: self.me };
+        self.index.wait_for_capacity()?;
         let mut write = || {
             let mut pieces = Vec::new();
-            for (block, _) in blocks {
+            for NextBlock { block, .. } in blocks {
                 pieces.extend(self.blocks.pairs(block)?);
             }
             if blocks.len() > 1 {
@@ -59,11 +52,11 @@ impl Committer {
             }
             self.move_tip(&mut commits, &stored, pieces)
         };
-        let encode = || Vec::from_iter(blocks.iter().map(|it| Encoded::of(&Rows::of(it.0, it.1))));
+        let encode = || Vec::from_iter(blocks.iter().map(NextBlock::encode_rows));
         let (rows, written) =
-            pool::join(blocks.iter().map(|it| it.0.body.len()).sum(), encode, &mut write);
+            pool::join(blocks.iter().map(|next| next.block.body.len()).sum(), encode, &mut write);
         written?;
-        for ((block, changes), rows) in blocks.iter().zip(rows) {
+        for (NextBlock { block, changes }, rows) in blocks.iter().zip(rows) {
             self.blocks.cache(block);
             self.index.commit(&block.header, rows, &changes.state);
         }

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{Block, Header, Tip},
+    block::{Block, Tip},
     genesis::Genesis,
     ids::{BlockId, Height},
 };
@@ -17,12 +17,13 @@ use super::{
     families::{WATERMARK, Watermark},
 };
 use crate::{
-    Findings, Problem, Rows, StoreError,
+    Findings, Problem, StoreError,
     files::Directory,
     index::{
-        Home, Index, KeptBlocks, Limits, Rebuild, StoredBlocks,
-        conversion::{TikvTree, guarded, is_earlier},
+        Index, IndexDirectory, KeptBlocks, Limits, Rebuild, StoredBlocks,
+        conversion::{TikvTree, catch_panics, is_earlier_index},
     },
+    rows::ParsedBlock,
 };
 
 const REMEDY: &str = "only if other validators have the ledger, you may instead remove tikv.secret, tikv.keys, tikv.keys.d and tip.pinned, so that it joins again";
@@ -37,12 +38,12 @@ pub(super) struct IndexedBlocks {
 }
 
 impl StoredBlocks for IndexedBlocks {
-    fn read_rows(&self, height: Height) -> Result<(Header, Rows), StoreError> {
+    fn read_rows(&self, height: Height) -> Result<ParsedBlock, StoreError> {
         let block =
             self.ahead.lock().block(&self.tikv, self.blocks.genesis(), height, self.first_tip);
         let read = block.and_then(|it| Ok((self.blocks.rows(&it)?, it.header)));
         let Err(error @ StoreError::Corrupt { .. }) = read else {
-            return read.map(|(rows, header)| (header, rows));
+            return read.map(|(rows, header)| ParsedBlock { header, rows });
         };
         if self.blocks.add_damaged(height) {
             tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
@@ -60,7 +61,7 @@ impl StoredBlocks for IndexedBlocks {
     }
 
     /// After an error the next start only checks more blocks.
-    fn index_is_saved(&self, height: Height, block: BlockId) {
+    fn on_index_saved(&self, height: Height, block: BlockId) {
         if height > Height(0) {
             let _ = self.tikv.raise_watermark(Watermark { height, block });
         }
@@ -110,18 +111,18 @@ pub(super) fn open_index(
     let pruned_to = tikv.keyring.pruned_to();
     let path = directory.join(INDEX);
     let earlier_key = Some(binding.key);
-    let home = Home {
+    let index_directory = IndexDirectory {
         path,
         label: binding.label,
         backup: directory.backup.clone(),
         remedy: REMEDY,
         earlier_key,
     };
-    home.resolve_drafts(tip.height)?;
-    let open = || open_stored(&home, (tikv, genesis, tip), limits, findings);
+    index_directory.resolve_drafts(tip.height)?;
+    let open = || open_stored(&index_directory, (tikv, genesis, tip), limits, findings);
     match open() {
-        Err(lost) if pruned_to > Height(0) && home.is_named_by(&lost) => {
-            Rebuild { home: &home, limits, genesis, pruned_to, findings }
+        Err(lost) if pruned_to > Height(0) && index_directory.is_named_by(&lost) => {
+            Rebuild { directory: &index_directory, limits, genesis, pruned_to, findings }
                 .run(&lost, || Ok(KeptKeys { tikv, genesis, tip }))?;
             open()
         }
@@ -130,16 +131,16 @@ pub(super) fn open_index(
 }
 
 fn open_stored(
-    home: &Home,
+    index_directory: &IndexDirectory,
     (tikv, genesis, tip): (&AuthenticatedKeys, &Genesis, &Tip),
     limits: Limits,
     findings: &Findings,
 ) -> Result<Index, StoreError> {
     let pruned_to = tikv.keyring.pruned_to();
-    if is_earlier(home) {
+    if is_earlier_index(index_directory) {
         tracing::info!(target: "cairn_node::store::tikv", "converts the store of an earlier version, which cannot open it afterwards");
         let convert = || {
-            let tree = TikvTree::open(home)?;
+            let tree = TikvTree::open(index_directory)?;
             let is_needed = pruned_to > Height(0) || tree.snapshot > Height(0);
             if !is_needed || !(pruned_to..=tip.height).contains(&tree.height) {
                 return Ok(());
@@ -152,22 +153,22 @@ fn open_stored(
             };
             tree.convert(block, limits, pruned_to)
         };
-        let why = match guarded(home, convert) {
+        let why = match catch_panics(index_directory, convert) {
             Ok(()) => "it is of another block".to_owned(),
             Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
             Err(error) => return Err(error),
         };
-        match is_earlier(home) {
-            true if pruned_to > Height(0) => return Err(home.irreplaceable(&why)),
-            true => home.remove()?,
+        match is_earlier_index(index_directory) {
+            true if pruned_to > Height(0) => return Err(index_directory.irreplaceable(&why)),
+            true => index_directory.remove()?,
             false => {}
         }
     }
-    let index = Index::open(home, pruned_to, findings)?;
+    let index = Index::open(index_directory, pruned_to, findings)?;
     let (height, block) = index.progress(|it| (it.height, it.block));
     if height < tip.height || height == Height(0) || (height, block) == (tip.height, tip.block) {
         return Ok(index);
     }
     let why = format!("it is of another block {height} than the store has");
-    Index::replace_unusable(home, &why, pruned_to, findings)
+    Index::replace_unusable(index_directory, &why, pruned_to, findings)
 }

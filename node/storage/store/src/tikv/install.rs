@@ -24,7 +24,7 @@ impl TikvStore {
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(), StoreError> {
         let (draft, state) =
-            self.index.draft((last, state_root, &self.directory.block_tree), parts)?;
+            self.index.build_draft(last, state_root, &self.directory.block_tree, parts)?;
         let tip = Tip::after(&last.header, state_root);
         let writer = self.committer.me;
         let height = tip.height;
@@ -46,7 +46,7 @@ impl TikvStore {
         // An erasure would skip the blocks from before the snapshot until they are found again.
         self.index_stored_blocks()?;
         drop(rewriting);
-        self.index.announce();
+        self.index.announce_tip();
         Ok(())
     }
 }

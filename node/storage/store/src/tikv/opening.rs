@@ -124,7 +124,7 @@ impl TikvStore {
         match store.signals.retry(|| index.catch_up(u64::MAX)) {
             // The thread continues after the repair.
             Ok(()) | Err(StoreError::Damaged { .. }) => {}
-            Err(error @ StoreError::Corrupt { .. }) => index.found_damaged(&index.index(), &error),
+            Err(error @ StoreError::Corrupt { .. }) => index.report_damage(&index.index(), &error),
             Err(error) => return Err(error),
         }
         store.index_stored_blocks()?;

@@ -8,7 +8,7 @@ use super::{
     keyring::is_committed_in_clear,
     remote::{RemoteKeys, remove_range},
 };
-use crate::{StoreError, StoreReader, erased::edited};
+use crate::{StoreError, StoreReader, erased::apply_edit};
 
 /// The number of blocks for which the keyring is written once.
 const BLOCKS_TOGETHER: usize = 256;
@@ -40,7 +40,7 @@ impl TikvStore {
                 let needs_key = stored.marks().next().is_some()
                     && self.tikv.keyring.version(height)?.is_first();
                 if let Some(block) =
-                    edited(&stored, edit)?.as_ref().or(needs_key.then_some(&stored))
+                    apply_edit(&stored, edit)?.as_ref().or(needs_key.then_some(&stored))
                 {
                     versions.extend(self.blocks.write_versions(&[block])?);
                 }

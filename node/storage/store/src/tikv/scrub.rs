@@ -330,7 +330,7 @@ impl Scrub {
             );
             return Ok(None);
         }
-        if !self.index.read(|index| index.advance(&mut state, &rows))? {
+        if !self.index.read(|index| index.apply_to_state(&mut state, &rows))? {
             return Ok(None);
         }
         state.end_block(block.header.id());
@@ -339,17 +339,21 @@ impl Scrub {
 
     /// Whether the index has the rows of a block. If it has others, it is rebuilt.
     fn compare_index(&self, rows: &Rows, report: &mut ScrubReport) -> Result<bool, StoreError> {
-        let (Ok(index), height) = (self.index.whole_index(), rows.height) else { return Ok(false) };
+        let (Ok(index), height) = (self.index.complete_index(), rows.height) else {
+            return Ok(false);
+        };
         let error = match index.rows(height) {
             Ok(Some(found)) if found.is_same(rows) => return Ok(true),
             Ok(None) if index.progress(|it| it.is_unread(height)) => return Ok(false),
-            Ok(_) => {
-                corrupt(&self.index.home.path, 0, format!("its rows of block {height} are wrong"))
-            }
+            Ok(_) => corrupt(
+                &self.index.directory.path,
+                0,
+                format!("its rows of block {height} are wrong"),
+            ),
             Err(error @ StoreError::Corrupt { .. }) => error,
             Err(error) => return Err(error),
         };
-        self.index.found_damaged(&index, &error);
+        self.index.report_damage(&index, &error);
         report.named.extend((report.named.len() < NAMED_MAX).then(|| error.to_string()));
         Ok(false)
     }

@@ -13,7 +13,7 @@ use cairn_ledger::{
     execution::Outcome,
     transaction::{Declaration, parse_stored},
 };
-use cairn_store::erasure_table::{ErasureTable, slot_key};
+use cairn_store::erasure_table::{ErasureTable, Slot, slot_key};
 
 /// Keeps those among some transactions of a verified block.
 pub(super) fn keep(table: &ErasureTable, block: &Block, indexes: impl Iterator<Item = u32>) {
@@ -40,5 +40,5 @@ fn declares_class(bytes: &Arc<[u8]>) -> bool {
 }
 
 fn key_of(Place { height, index }: Place) -> Vec<u8> {
-    slot_key(b'c', (height, index))
+    slot_key(b'c', Slot { height, index })
 }

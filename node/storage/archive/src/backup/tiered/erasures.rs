@@ -123,10 +123,10 @@ impl KnownErasures {
         let names = names_in(block);
         let mut slots = BTreeSet::new();
         for name in &names {
-            slots.extend(self.table.naming(name)?);
+            slots.extend(self.table.slots_naming(name)?);
         }
         for slot in slots {
-            let mut erasure = CommittedErasure::clone(&*self.table.at(slot)?);
+            let mut erasure = CommittedErasure::clone(&*self.table.get_at(slot)?);
             erasure.erasure.targets.retain(|it| names.contains(&it.transaction));
             erasure.erasure.targets.shrink_to_fit();
             erasures.set.add([erasure]);
@@ -201,7 +201,7 @@ impl KnownErasures {
 
     #[cfg(test)]
     pub(super) fn damage(&self) {
-        self.table.rows().damaged("a test says so");
+        self.table.rows().mark_damaged("a test says so");
     }
 
     fn save(&self, saved: &mut Saved) -> Result<(), StoreError> {

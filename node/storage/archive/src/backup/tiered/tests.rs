@@ -231,13 +231,13 @@ fn the_list_of_erasures_is_converted_stays_on_disk_and_is_made_again_after_damag
 
     // The file of an earlier version, with many erasures that no block of this test has.
     let erasure = world.blocks[2].erasures().remove(0);
-    let mut all = vec![StoredErasure::of(&erasure)];
+    let mut all = vec![StoredErasure::new(&erasure)];
     for index in 1..1000_u32 {
         let mut other = CommittedErasure { index, ..erasure.clone() };
         other.mark.erasure.0[..4].copy_from_slice(&index.to_be_bytes());
         let target = Target::new(other.mark.erasure, other.mark.erasure);
         other.erasure = Erasure::split(Ground::Issuer, vec![target], None).remove(0);
-        all.push(StoredErasure::of(&other));
+        all.push(StoredErasure::new(&other));
     }
     let text = serde_json::to_vec(&(all, [0; 0])).unwrap();
     let rest = [&3_u64.to_be_bytes()[..], &world.blocks[2].header.id().0, &text].concat();

@@ -58,7 +58,7 @@ fn a_pruned_store_is_converted_whole_whenever_the_conversion_was_killed() {
     let converted = released.data(3);
     let whole = released.open(&all).unwrap();
     let store = released.open(&converted).unwrap();
-    assert!(store.pruned_to() >= Height(42) && store.unindexed() == Some(Height(1)));
+    assert!(store.pruned_to() >= Height(42) && store.first_unindexed() == Some(Height(1)));
     assert_same_state(&store, &whole);
     drop(store);
     assert!(!converted.0.join("snapshot").exists() && !all.0.join("snapshot").exists());
@@ -89,16 +89,16 @@ fn a_temporary_copy_is_converted_and_no_file_of_the_original_changes() {
     let released = Released::new();
     let all = released.data(0);
     let whole = released.open(&all).unwrap();
-    assert!(TemporaryCopy::of(&all.0).unwrap().is_none(), "it is of this version");
+    assert!(TemporaryCopy::create(&all.0).unwrap().is_none(), "it is of this version");
     for data in [released.data(0), released.data(3)] {
         let contents = || {
             let hash = |path: PathBuf| (blake3::hash(&fs::read(&path).unwrap()), path);
             Vec::from_iter(files_below(&data.0).into_iter().map(hash))
         };
         // This makes the file `lock`.
-        drop(Directory::hold(&data.0).unwrap());
+        drop(Directory::lock(&data.0).unwrap());
         let before = contents();
-        let copy = TemporaryCopy::of(&data.0).unwrap().unwrap();
+        let copy = TemporaryCopy::create(&data.0).unwrap().unwrap();
         let genesis = Arc::clone(&released.genesis);
         let store = Embedded::open(copy.path(), genesis, DamagedBlocks::Refuse).unwrap();
         assert_same_state(&store, &whole);
@@ -187,7 +187,7 @@ fn pruned_blocks_complete_the_lists_of_a_converted_store() {
     let (spent, spender) = rows.spent[0];
     let owner = whole.output_rows(&[spent]).unwrap()[0].as_ref().unwrap().owners[0];
     assert!(matches!(store.outputs_of(&owner, Spent::Yes, 99), Err(StoreError::Pruned { .. })));
-    while let Some(height) = store.unindexed() {
+    while let Some(height) = store.first_unindexed() {
         store.index_pruned(&whole.block(height).unwrap().unwrap()).unwrap();
     }
     store.stop();

@@ -62,7 +62,7 @@ fn the_index_is_rebuilt_from_the_backup_and_the_kept_blocks() {
             lose(&copy.0);
             let backup = backup_of(&scenario.federation, &scenario.blocks[..2]);
             let store = open_backed_up(&copy.0, &scenario, damaged, backup).unwrap();
-            assert_eq!((store.tip_and_state(), store.unindexed()), (tip.clone(), None));
+            assert_eq!((store.tip_and_state(), store.first_unindexed()), (tip.clone(), None));
             scenario.check_pruned(&store, 2);
             store.scrub().unwrap();
             drop(store);

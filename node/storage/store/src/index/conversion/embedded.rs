@@ -18,7 +18,7 @@ use super::{Tree, complete, saved_state::SavedState};
 use crate::{
     Rows, StoreError,
     chunk::Status,
-    index::{Draft, Encoded, Home, Limits, Progress, unreadable},
+    index::{Draft, EncodedRows, IndexDirectory, Limits, Progress, unreadable},
     progress_log::ProgressLog,
 };
 
@@ -28,7 +28,7 @@ const PRUNED: u8 = 64 + WHOLE;
 const PARTIAL: u8 = 128 + WHOLE;
 
 pub(crate) struct EmbeddedTree<'a> {
-    home: &'a Home,
+    directory: &'a IndexDirectory,
     tree: Tree<'a>,
     /// The last block whose rows all families have.
     pub(crate) height: Height,
@@ -46,10 +46,10 @@ struct Partition {
 }
 
 impl<'a> EmbeddedTree<'a> {
-    pub(crate) fn open(home: &'a Home) -> Result<Self, StoreError> {
-        let tree = Tree::open(home)?;
+    pub(crate) fn open(directory: &'a IndexDirectory) -> Result<Self, StoreError> {
+        let tree = Tree::open(directory)?;
         let (pruned_to, partial_to) = Default::default();
-        let mut this = Self { home, tree, height: Height(u64::MAX), pruned_to, partial_to };
+        let mut this = Self { directory, tree, height: Height(u64::MAX), pruned_to, partial_to };
         for name in ["bodies", "transactions", "assets", "owners", "spenders"] {
             match this.tree.get(&this.tree.family(name)?, MARK)? {
                 Some(mark) => this.add_mark(&mark).map_err(|it| this.tree.malformed(&it))?,
@@ -67,7 +67,7 @@ impl<'a> EmbeddedTree<'a> {
         reader.raw(32)?;
         self.height = self.height.min(height);
         match layout {
-            _ if chain != self.home.label => return Err(reader.malformed()),
+            _ if chain != self.directory.label => return Err(reader.malformed()),
             WHOLE => {}
             PRUNED => self.pruned_to = self.pruned_to.max(Height(reader.u64()?)),
             PARTIAL => self.partial_to = Height(reader.u64()?),
@@ -84,10 +84,10 @@ impl<'a> EmbeddedTree<'a> {
         blocks: impl Iterator<Item = Result<Rows, StoreError>>,
         (limits, pruned_to): (Limits, Height),
     ) -> Result<(), StoreError> {
-        let home = self.home;
+        let directory = self.directory;
         let height = saved.height;
         let mut partitions: Vec<_> = (0..=u8::MAX).map(|_| Partition::default()).collect();
-        let mut draft = Draft::create(home, limits)?;
+        let mut draft = Draft::create(directory, limits)?;
         for rows in blocks {
             let rows = rows?;
             let is_saved = rows.height <= height;
@@ -109,7 +109,7 @@ impl<'a> EmbeddedTree<'a> {
             let rows = (Vec::from_iter(partition.committed), spent.collect());
             let outputs = saved
                 .outputs(byte)
-                .map_err(unreadable(&home.path.with_file_name("snapshot"), 0))?;
+                .map_err(unreadable(&directory.path.with_file_name("snapshot"), 0))?;
             draft.add_state(height, &rows, &outputs).map_err(|error| match error {
                 StoreError::Foreign(why) => self.tree.malformed(&why),
                 other => other,
@@ -128,12 +128,17 @@ impl<'a> EmbeddedTree<'a> {
         let unread = Vec::from_iter(Some(unread));
         draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
         drop(self);
-        complete(draft, home)
+        complete(draft, directory)
     }
 
     /// Adds its rows up to a height to a partition, and returns its refusals.
-    fn read(&self, byte: u8, height: Height, into: &mut Partition) -> Result<Encoded, StoreError> {
-        let mut refusals = Encoded::default();
+    fn read(
+        &self,
+        byte: u8,
+        height: Height,
+        into: &mut Partition,
+    ) -> Result<EncodedRows, StoreError> {
+        let mut refusals = EncodedRows::default();
         self.tree.visit((&self.tree.family("transactions")?, &[byte]), |key, value| {
             let (Ok(id), mut reader) =
                 (key.try_into().map(TransactionId), Reader::new("status", value))

@@ -17,7 +17,7 @@ use super::{Tree, complete};
 use crate::{
     StoreError,
     index::{
-        Draft, Encoded, Home, Limits, Progress,
+        Draft, EncodedRows, IndexDirectory, Limits, Progress,
         row::{Output, take_reference},
     },
     progress_log::ProgressLog,
@@ -39,7 +39,7 @@ pub(in crate::index) fn hashed_id(key: &[u8; 32], id: &TransactionId) -> Transac
 }
 
 pub(crate) struct TikvTree<'a> {
-    home: &'a Home,
+    directory: &'a IndexDirectory,
     rows: Keyspace,
     tree: Tree<'a>,
     /// The last block whose rows it has.
@@ -49,10 +49,10 @@ pub(crate) struct TikvTree<'a> {
 }
 
 impl<'a> TikvTree<'a> {
-    pub(crate) fn open(home: &'a Home) -> Result<Self, StoreError> {
-        let tree = Tree::open(home)?;
+    pub(crate) fn open(directory: &'a IndexDirectory) -> Result<Self, StoreError> {
+        let tree = Tree::open(directory)?;
         let rows = tree.family("rows")?;
-        if tree.get(&rows, b"born")? != Some([&[LAYOUT][..], &home.label].concat()) {
+        if tree.get(&rows, b"born")? != Some([&[LAYOUT][..], &directory.label].concat()) {
             return Err(tree.malformed(&"it is another volume's, or lost what it had"));
         }
         let [reach, base] = [&b"reach"[..], b"base"].map(|key| tree.get(&rows, key));
@@ -66,7 +66,7 @@ impl<'a> TikvTree<'a> {
             Ok((Height(Reader::new("reach of the index", &reach).u64()?), Height(snapshot)))
         };
         let (height, snapshot) = read().map_err(|it: DecodeError| tree.malformed(&it))?;
-        Ok(Self { home, rows, tree, height, snapshot })
+        Ok(Self { directory, rows, tree, height, snapshot })
     }
 
     /// Replaces it by a new index. `block` is the one at its height.
@@ -76,16 +76,16 @@ impl<'a> TikvTree<'a> {
         limits: Limits,
         pruned_to: Height,
     ) -> Result<(), StoreError> {
-        let home = self.home;
+        let directory = self.directory;
         let height = self.height;
         let snapshot = self.snapshot;
-        let draft = Draft::create(home, limits)?;
+        let draft = Draft::create(directory, limits)?;
         let prefixes =
             [b't', b's', b'r'].into_iter().flat_map(|it| (0..=u8::MAX).map(move |byte| [it, byte]));
         let mut progress = ProgressLog::start("converting the earlier index", 3 * 256);
         for (step, prefix) in (0..).zip(prefixes) {
             progress.reached(step);
-            let mut rows = Encoded::default();
+            let mut rows = EncodedRows::default();
             self.tree.visit((&self.rows, &prefix), |key, value| match key {
                 b"reach" => Ok(()),
                 _ => self.add_row(&mut rows, Reader::new("key", key), Reader::new("row", value)),
@@ -97,12 +97,12 @@ impl<'a> TikvTree<'a> {
         let unread = Vec::from_iter(Some(Height(1)..height.next()));
         draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
         drop(self);
-        complete(draft, home)
+        complete(draft, directory)
     }
 
     fn add_row(
         &self,
-        rows: &mut Encoded,
+        rows: &mut EncodedRows,
         mut key: Reader<'_>,
         mut value: Reader<'_>,
     ) -> Result<(), DecodeError> {

@@ -49,7 +49,7 @@ macro_rules! read_from_index {
         fn rows(&self, height: Height) -> Result<crate::Rows, StoreError> {
             match self.index.read(|index| index.rows(height))? {
                 Some(rows) => Ok(rows),
-                None => crate::Rows::of_stored(self, height),
+                None => crate::Rows::read_from(self, height),
             }
         }
 
@@ -133,7 +133,7 @@ impl Indexer {
     }
 
     /// The index, if it has all blocks up to the tip.
-    pub(crate) fn whole_index(&self) -> Result<Arc<Index>, StoreError> {
+    pub(crate) fn complete_index(&self) -> Result<Arc<Index>, StoreError> {
         let head = self.head.read();
         match (head.index.height(), head.tip.height) {
             (has, all) if has < all => Err(StoreError::Unreachable(format!(
@@ -149,12 +149,12 @@ impl Indexer {
         &self,
         read: impl FnOnce(&Index) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        let index = self.whole_index()?;
+        let index = self.complete_index()?;
         let found = read(&index);
         let Err(error @ StoreError::Corrupt { .. }) = found else { return found };
-        self.found_damaged(&index, &error);
+        self.report_damage(&index, &error);
         Err(if self.is_irreplaceable() {
-            self.home.irreplaceable(&error)
+            self.directory.irreplaceable(&error)
         } else {
             StoreError::Unreachable("the query index is being rebuilt".to_owned())
         })
@@ -275,8 +275,8 @@ impl Indexer {
         self.index().progress(|it| it.unlisted_after(pruned_to).map(|_| it.snapshot))
     }
 
-    /// See [`crate::Maintenance::unindexed`].
-    pub(crate) fn unindexed(&self) -> Option<Height> {
+    /// See [`crate::Maintenance::first_unindexed`].
+    pub(crate) fn first_unindexed(&self) -> Option<Height> {
         let first = self.index().progress(|it| it.unread_after(Height(0)))?.start;
         (first <= self.blocks.pruned_to()).then_some(first)
     }
@@ -288,7 +288,7 @@ fn incomplete_because(index: &Index, pruned_to: Height) -> Option<String> {
         let first = pruned_to.next();
         let counts =
             progress.unread.iter().map(|it| it.end.0.saturating_sub(it.start.max(first).0));
-        Some(crate::lacks_history(counts.sum()))
+        Some(crate::error::missing_history(counts.sum()))
     })
 }
 

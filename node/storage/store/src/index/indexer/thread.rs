@@ -9,14 +9,15 @@ use cairn_base::{
     clock::Stopwatch,
     files::{RESERVE_BYTES, check_room},
 };
-use cairn_ledger::{block::Header, ids::Height};
+use cairn_ledger::ids::Height;
 
 use super::{Indexer, Work};
 use crate::{
     BackupCursor, Problem, Rows, StoreError,
     files::{corrupt, io_error},
-    index::{Encoded, Index},
+    index::{EncodedRows, Index},
     progress_log::ProgressLog,
+    rows::ParsedBlock,
     threads::lower_priority,
 };
 
@@ -86,13 +87,13 @@ impl Indexer {
             self.work.update(|work| work.failed[task as usize] = has_failed.then(Stopwatch::start));
         }
         if renewal.take().is_some() {
-            let _ = self.home.renewal().remove();
+            let _ = self.directory.renewal().remove();
         }
         if !self.work.lock().abandoned
             && let Err(error) = self.flush_with_lists(&self.index())
         {
             tracing::warn!(target: "cairn_node::store::index", %error, "the query index was not written: the next start reads more blocks");
-            self.findings.add(Problem::IndexWriteFailed, &self.home.path, error);
+            self.findings.add(Problem::IndexWriteFailed, &self.directory.path, error);
         }
     }
 
@@ -176,19 +177,19 @@ impl Indexer {
         (index, error): (&Arc<Index>, &StoreError),
         (had_failed, failures): (bool, &mut usize),
     ) {
-        let path = &self.home.path;
+        let path = &self.directory.path;
         match (task, error) {
             (_, StoreError::Unreachable(_)) if task != Task::Renew => {}
             (Task::Renew, _) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be replaced");
-                self.findings.add(Problem::IndexNotReplaced, self.home.renewal().path, error);
+                self.findings.add(Problem::IndexNotReplaced, self.directory.renewal().path, error);
             }
             (_, StoreError::Full { .. }) if had_failed => {}
             (_, StoreError::Full { .. }) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index waits for room on the disk");
                 self.findings.add(Problem::IndexWithoutSpace, path, error);
             }
-            (_, StoreError::Corrupt { .. }) => self.found_damaged(index, error),
+            (_, StoreError::Corrupt { .. }) => self.report_damage(index, error),
             (Task::CatchUp | Task::Merge | Task::ListUnspent, _) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be written: tries again");
                 self.findings.add(Problem::IndexWriteFailed, path, error);
@@ -205,7 +206,7 @@ impl Indexer {
         let (mut work, is_irreplaceable) = (self.work.lock(), self.is_irreplaceable());
         if failures == 1 {
             tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be written: tries again");
-            self.findings.add(Problem::IndexWriteFailed, &self.home.path, error);
+            self.findings.add(Problem::IndexWriteFailed, &self.directory.path, error);
         } else if !is_irreplaceable && work.renewal.is_none() {
             work.counts.damaged += 1;
             work.renewal = Some(Height(1));
@@ -214,7 +215,7 @@ impl Indexer {
             && (is_irreplaceable || work.failed[Task::Renew as usize].is_some())
         {
             tracing::error!(target: "cairn_node::store::index", %error, "the index takes no more blocks");
-            self.findings.add(Problem::IndexStopped, &self.home.path, error);
+            self.findings.add(Problem::IndexStopped, &self.directory.path, error);
             work.error = Some(error.to_string());
         }
     }
@@ -231,20 +232,23 @@ impl Indexer {
             return self.read_next(index);
         };
         let block = backup.block(height).map_err(|why| self.backup_error(&why))?;
-        let rows = Rows::replayed(&block).map_err(|why| self.backup_error(why))?;
-        Self::add_next(index, (block.header, rows))
+        let rows = Rows::from_block(&block).map_err(|why| self.backup_error(why))?;
+        Self::add_next(index, ParsedBlock { header: block.header, rows })
     }
 
     fn backup_error(&self, why: &str) -> StoreError {
-        corrupt(&self.home.path, 0, format!("the rebuild from the backup has failed: {why}"))
+        corrupt(&self.directory.path, 0, format!("the rebuild from the backup has failed: {why}"))
     }
 
-    fn add_next(index: &Index, (header, rows): (Header, Rows)) -> Result<(), StoreError> {
+    fn add_next(
+        index: &Index,
+        ParsedBlock { header, rows }: ParsedBlock,
+    ) -> Result<(), StoreError> {
         let (height, last) = index.progress(|it| (it.height, it.block));
         if height > Height(0) && header.parent != last {
-            return Err(corrupt(&index.home.path, 0, "it does not match the stored blocks"));
+            return Err(corrupt(&index.directory.path, 0, "it does not match the stored blocks"));
         }
-        index.push(&header, Encoded::of(&rows), None);
+        index.push(&header, EncodedRows::encode(&rows), None);
         Ok(())
     }
 
@@ -262,7 +266,7 @@ impl Indexer {
         if head.index.height() == head.tip.height {
             head.index.update(|it| it.state = Some(head.state.clone()));
             drop(head);
-            self.home.remove_aside();
+            self.directory.remove_aside();
         }
         Ok(())
     }
@@ -276,7 +280,7 @@ impl Indexer {
             }
             Ok(true) | Err(_) => {
                 *renewal = None;
-                let _ = self.home.renewal().remove();
+                let _ = self.directory.renewal().remove();
                 added.is_err().then_some(Height(1))
             }
         };
@@ -288,17 +292,17 @@ impl Indexer {
 
     /// Returns whether the new index is in place.
     fn add_blocks(&self, renewal: &mut Option<Renewal>) -> Result<bool, StoreError> {
-        let home = self.home.renewal();
+        let directory = self.directory.renewal();
         // The rest of the disk is for blocks.
-        check_room(&home.path.with_file_name(""), 4 * RESERVE_BYTES)
-            .map_err(io_error("making", &home.path))?;
+        check_room(&directory.path.with_file_name(""), 4 * RESERVE_BYTES)
+            .map_err(io_error("making", &directory.path))?;
         let renewal = match renewal {
             Some(renewal) => renewal,
             None => {
-                let backup = self.home.backup.as_ref().filter(|_| self.is_pruned());
+                let backup = self.directory.backup.as_ref().filter(|_| self.is_pruned());
                 let backup = backup.map(|it| it.open()).transpose();
                 let backup = backup.map_err(|why| self.backup_error(&why))?;
-                renewal.insert(Renewal { index: Index::create(&home)?, backup })
+                renewal.insert(Renewal { index: Index::create(&directory)?, backup })
             }
         };
         for _ in 0..STEP_BLOCKS {
@@ -322,7 +326,7 @@ impl Indexer {
                 (it.state, it.pruned_to) = (Some(head.state.clone()), self.blocks.pruned_to())
             });
             new.flush()?;
-            self.replace(head, &home)?;
+            self.replace(head, &directory)?;
         }
         self.work.lock().counts.repaired += 1;
         tracing::info!(target: "cairn_node::store::index", height = new.height().0, "the damaged query index was replaced");

@@ -88,7 +88,7 @@ fn page(index: &Index, list: UnspentList) -> (usize, usize) {
 }
 
 fn files_of_lists(index: &Index) -> Vec<PathBuf> {
-    files_below(&index.home.path.join("unspent")).into_iter().collect()
+    files_below(&index.directory.path.join("unspent")).into_iter().collect()
 }
 
 #[test]
@@ -96,12 +96,12 @@ fn a_page_reads_the_same_rows_after_ten_times_the_payments_also_after_a_start() 
     for payments in [20, 200] {
         let scratch = Scratch::in_memory();
         let mut model = Model::default();
-        let mut index = Index::create(&home(&scratch)).unwrap();
+        let mut index = Index::create(&index_directory(&scratch)).unwrap();
         for round in 0..6 {
             model.pay(&index, payments);
             if round == 5 {
                 save(&index);
-                index = reopen(&index.home);
+                index = reopen(&index.directory);
             } else if round > 0 {
                 save(&index);
             } else {
@@ -127,7 +127,7 @@ fn lists_are_exact_at_every_height_across_saves_and_starts() {
     for beginnings in [0, 3] {
         let scratch = Scratch::in_memory();
         let mut model = Model { beginnings, ..Model::default() };
-        let mut index = Index::create(&home(&scratch)).unwrap();
+        let mut index = Index::create(&index_directory(&scratch)).unwrap();
         for round in 1..=16 {
             model.add(&index, (1, if beginnings == 0 { 25 } else { 3 }), 2);
             match round % 8 {
@@ -135,7 +135,7 @@ fn lists_are_exact_at_every_height_across_saves_and_starts() {
                 // The lists on the disk are two blocks behind.
                 7 => {
                     index.flush().unwrap();
-                    index = reopen(&index.home);
+                    index = reopen(&index.directory);
                 }
                 _ => {}
             }
@@ -150,7 +150,7 @@ fn lists_are_exact_at_every_height_across_saves_and_starts() {
 fn lists_that_are_missing_or_damaged_are_built_again_and_answers_stay_exact() {
     let scratch = Scratch::in_memory();
     let mut model = Model::default();
-    let index = Index::create(&home(&scratch)).unwrap();
+    let index = Index::create(&index_directory(&scratch)).unwrap();
     model.pay(&index, 40);
     model.add(&index, (2, 9), 2);
     save(&index);
@@ -162,7 +162,7 @@ fn lists_that_are_missing_or_damaged_are_built_again_and_answers_stay_exact() {
         // Each page of a run is damaged, and not its footer.
         (9..(bytes.len() / 1024 * 1024).max(10)).step_by(256).for_each(|at| bytes[at] ^= 1);
         if is_lost { fs::remove_file(&file) } else { fs::write(&file, bytes) }.unwrap();
-        let index = reopen(&home(&copy));
+        let index = reopen(&index_directory(&copy));
         model.check_unspent(&index, Height(2));
         advance(&index);
         model.check_unspent(&index, Height(2));
@@ -175,14 +175,14 @@ fn lists_that_are_missing_or_damaged_are_built_again_and_answers_stay_exact() {
 fn lists_that_are_ahead_of_their_index_are_not_used() {
     let scratch = Scratch::in_memory();
     let mut model = Model::default();
-    let index = Index::create(&home(&scratch)).unwrap();
+    let index = Index::create(&index_directory(&scratch)).unwrap();
     model.add(&index, (2, 5), 2);
     index.flush().unwrap();
     let unspent = model.unspent.clone();
     model.add(&index, (2, 5), 2);
     advance(&index);
     index.save_lists(&index.copy_lists()).unwrap();
-    let index = reopen(&index.home);
+    let index = reopen(&index.directory);
     (model.unspent, _) = (unspent, model.blocks.pop());
     model.add(&index, (1, 7), 2);
     model.check(&index);
@@ -192,7 +192,7 @@ fn lists_that_are_ahead_of_their_index_are_not_used() {
 fn a_build_continues_after_a_start() {
     let scratch = Scratch::in_memory();
     let mut model = Model::default();
-    let mut index = Index::create(&home(&scratch)).unwrap();
+    let mut index = Index::create(&index_directory(&scratch)).unwrap();
     model.add(&index, (4, 60), 2);
     // Each step scans a quarter, and each start follows one step.
     for _ in 0..4 {
@@ -201,7 +201,7 @@ fn a_build_continues_after_a_start() {
         let unsaved = index.copy_lists();
         index.flush().unwrap();
         index.save_lists(&unsaved).unwrap();
-        index = reopen(&index.home);
+        index = reopen(&index.directory);
     }
     assert_eq!(index.unspent_count(UnspentList::Owner(SHOP), Height(1)).unwrap(), Some(0));
     model.check(&index);

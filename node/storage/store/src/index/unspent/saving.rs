@@ -126,8 +126,8 @@ impl Index {
     pub(in crate::index) fn save_lists(&self, unsaved: &UnsavedLists) -> Result<(), StoreError> {
         // Reads work without the lists, so a build leaves the rest of the disk to the blocks.
         let reserves = if unsaved.reached.unscanned.is_some() { 4 } else { 1 };
-        check_room(&self.home.path, reserves * RESERVE_BYTES)
-            .map_err(io_error("writing", &self.home.path))?;
+        check_room(&self.directory.path, reserves * RESERVE_BYTES)
+            .map_err(io_error("writing", &self.directory.path))?;
         let entries = Box::new(unsaved.entries.iter().copied().map(Ok));
         let run = self.write_list_run(unsaved.salt, entries)?;
         {
@@ -166,8 +166,8 @@ impl Index {
         // Other runs may be due afterwards, and a merge that fails is repeated.
         self.unspent.request_work();
         let bytes: u64 = runs.iter().map(|run| run.name.bytes).sum();
-        check_room(&self.home.path, RESERVE_BYTES + bytes)
-            .map_err(io_error("merging", &self.home.path))?;
+        check_room(&self.directory.path, RESERVE_BYTES + bytes)
+            .map_err(io_error("merging", &self.directory.path))?;
         let pairs = AtomicU64::new(0);
         let entries = without_pairs(entries_to_merge(&runs, SECTION, goes_on), &pairs);
         let written = self.write_list_run(salt, entries);

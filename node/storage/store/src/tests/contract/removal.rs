@@ -41,7 +41,7 @@ pub(super) fn a_pruned_store_gives_whole_answers_or_none(make: Make<'_>) {
     let (store, reopen) = make(&federation.genesis);
     let scenario = Scenario::run(federation, &*store);
     let bytes = store.block_bytes();
-    assert_eq!([bytes, bytes - 1].map(|it| store.prunable_for(it)), [0, 1].map(Height));
+    assert_eq!([bytes, bytes - 1].map(|it| store.prune_height_for(it)), [0, 1].map(Height));
     for (asked, to) in [(1, 1), (0, 1), (9, 3)] {
         assert_eq!(store.prune(Height(asked)).unwrap(), Height(to));
         scenario.check_pruned(&*store, to);

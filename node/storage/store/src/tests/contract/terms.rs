@@ -54,7 +54,7 @@ impl TermsChain {
             Outcome::Refused(why) => Some(why.code()),
         });
         assert_eq!(codes.collect::<Vec<_>>(), expected, "{:?}", block.outcomes);
-        assert_eq!(Rows::replayed(&block), Ok(Rows::of(&block, &changes)));
+        assert_eq!(Rows::from_block(&block), Ok(Rows::from_changes(&block, &changes)));
         store.commit(&block, &changes).unwrap();
         block
     }

@@ -60,7 +60,7 @@ pub(in super::super) fn rows(
 ) -> Vec<Pair> {
     assert!(chain.len() <= FRAME_BYTES_MAX, "limits keep blocks below a frame");
     let whole = u32::try_from(chain.len()).expect("a frame is below 4 GiB");
-    let values = pool::map_parts(offsets.len(), chain.chunks(PIECE_BYTES), |(number, piece)| {
+    let values = pool::map_parts(offsets.len(), chain.chunks(PIECE_BYTES), |number, piece| {
         let start = number * PIECE_BYTES;
         let cuts = offsets[offsets.partition_point(|at| *at <= start)..].iter();
         let cuts = cuts.map(|at| at - start).take_while(|at| *at < piece.len());

@@ -38,7 +38,7 @@ impl Scrub {
     /// The main function of the thread.
     pub(in crate::tikv) fn run_periodically(&self, period: Duration) {
         lower_priority();
-        let mut file = PositionFile::at(self.position.clone());
+        let mut file = PositionFile::new(self.position.clone());
         let mut is_suspicious = self.has_new_note();
         let (mut pass, mut pause) = match self.resume(&file.read()) {
             Resumed::Pass(pass) => (Some(*pass), Duration::ZERO),

@@ -60,7 +60,8 @@ fn the_earlier_index_of_a_pruned_store_is_converted_with_its_lists_and_refusals(
         pairs.push((b"reach".into(), [height, 0].map(u64::to_be_bytes).concat()));
         let database = sorted::open(&path, 1 << 20).unwrap();
         let pairs = pairs.into_iter().map(|(key, value)| (key.into(), value.into())).collect();
-        sorted::ingest(&database.keyspace("rows", sorted::partitioned).unwrap(), pairs).unwrap();
+        sorted::ingest(&database.keyspace("rows", sorted::partitioned_options).unwrap(), pairs)
+            .unwrap();
         drop(database);
         for _ in 0..2 {
             let store = ledger.open().unwrap();

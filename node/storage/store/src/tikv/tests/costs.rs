@@ -53,7 +53,7 @@ impl SmallBlocks {
     }
 
     fn position(&self) -> PositionFile {
-        PositionFile::at(self.scratch.0.join(SCRUB_POSITION))
+        PositionFile::new(self.scratch.0.join(SCRUB_POSITION))
     }
 
     fn resume(&self, store: &TikvStore) -> Pass {
@@ -192,7 +192,7 @@ fn after_a_damaged_row_the_scrub_follows_the_start_and_after_a_divergence_it_pre
     assert_eq!(store.damage_counts().blocks, BLOCKS);
     assert!(chain.keys.copy().contains_key(&key));
 
-    store.suspect();
+    store.report_divergence();
     drop(store);
     assert_eq!(chain.open().damage_counts().blocks, BLOCKS);
     assert_eq!(chain.open().damage_counts().blocks, 0);
@@ -220,17 +220,17 @@ fn the_blocks_of_a_damaged_file_of_keys_come_from_a_peer_and_pruning_goes_on() {
 fn sizes_are_exact_and_older_ones_are_not_read() {
     let chain = SmallBlocks::stored(41);
     let store = chain.open();
-    assert!(chain.calls(|| assert_eq!(store.prunable_for(1), Height(41))) <= 1);
+    assert!(chain.calls(|| assert_eq!(store.prune_height_for(1), Height(41))) <= 1);
     for pruned in [0, 7, 20] {
         store.prune(Height(pruned)).unwrap();
         let mut kept = 0;
         for height in (pruned + 1..=41).rev() {
             kept += store.blocks.sizes([Height(height)].into_iter()).unwrap()[0];
-            let found = [kept, kept - 1].map(|it| store.prunable_for(it).0);
+            let found = [kept, kept - 1].map(|it| store.prune_height_for(it).0);
             assert_eq!(found, [height - 1, height]);
         }
         assert_eq!(store.block_bytes(), kept);
-        let prunable = store.prunable_for(kept / 2);
-        assert_eq!(chain.calls(|| assert_eq!(store.prunable_for(kept / 2), prunable)), 0);
+        let prunable = store.prune_height_for(kept / 2);
+        assert_eq!(chain.calls(|| assert_eq!(store.prune_height_for(kept / 2), prunable)), 0);
     }
 }

@@ -1,7 +1,7 @@
 //! An index that is lost, old, damaged or of another volume.
 
 use super::*;
-use crate::index::{Encoded, Index};
+use crate::index::{EncodedRows, Index};
 
 /// Checks that all reads are correct after a change of the index.
 fn check_with(ledger: &StoredLedger, index: impl Fn(&Path)) {
@@ -124,11 +124,11 @@ fn an_index_that_is_rebuilt_waits_for_a_missing_block() {
 #[test]
 fn the_scrub_rebuilds_an_index_with_other_rows_than_the_blocks() {
     let ledger = StoredLedger::new();
-    let home = ledger.open().unwrap().index.home.clone();
-    let wrong = Index::create(&home).unwrap();
+    let directory = ledger.open().unwrap().index.directory.clone();
+    let wrong = Index::create(&directory).unwrap();
     for block in &ledger.scenario.blocks {
-        let rows = Rows { refused: Vec::new(), ..Rows::replayed(block).unwrap() };
-        wrong.push(&block.header, Encoded::of(&rows), None);
+        let rows = Rows { refused: Vec::new(), ..Rows::from_block(block).unwrap() };
+        wrong.push(&block.header, EncodedRows::encode(&rows), None);
     }
     wrong.flush().unwrap();
     let store = ledger.open().unwrap();

@@ -12,12 +12,12 @@ const BLOCKS_MAX: usize = 64;
 
 /// The most recently used block is the last one.
 #[derive(Debug, Default)]
-pub(super) struct Recent {
+pub(super) struct BlockCache {
     blocks: VecDeque<Arc<Block>>,
     bytes: usize,
 }
 
-impl Recent {
+impl BlockCache {
     pub(super) fn get(&mut self, height: Height) -> Option<Arc<Block>> {
         let at = self.blocks.iter().rposition(|block| block.header.height == height)?;
         let block = self.blocks.remove(at)?;
@@ -28,7 +28,7 @@ impl Recent {
     /// Removes the selected blocks.
     pub(super) fn remove_if(&mut self, is_selected: impl Fn(Height) -> bool) {
         self.blocks.retain(|block| !is_selected(block.header.height));
-        self.bytes = self.blocks.iter().map(|block| size(block)).sum();
+        self.bytes = self.blocks.iter().map(|block| size_in_memory(block)).sum();
     }
 
     /// Returns the blocks that have left the cache.
@@ -37,11 +37,11 @@ impl Recent {
         if self.get(block.header.height).is_some() {
             return evicted;
         }
-        self.bytes += size(&block);
+        self.bytes += size_in_memory(&block);
         self.blocks.push_back(block);
         while self.blocks.len() > BLOCKS_MAX || (self.bytes > BYTES_MAX && self.blocks.len() > 1) {
             let dropped = self.blocks.pop_front().expect("there is more than one");
-            self.bytes -= size(&dropped);
+            self.bytes -= size_in_memory(&dropped);
             evicted.push(dropped);
         }
         evicted
@@ -49,6 +49,6 @@ impl Recent {
 }
 
 /// The approximate size of a block in memory.
-pub(super) fn size(block: &Block) -> usize {
+pub(super) fn size_in_memory(block: &Block) -> usize {
     block.body.iter().map(|bytes| bytes.len() + 64).sum()
 }
