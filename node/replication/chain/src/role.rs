@@ -42,7 +42,7 @@ pub struct Signer {
     /// The journal of the key.
     pub journal: Journal,
     /// The records of the journal for the height after the tip.
-    pub replay: Vec<journal::Record>,
+    pub replay: Vec<journal::JournalRecord>,
 }
 
 impl Role {

@@ -3,7 +3,7 @@
 use std::sync::{Arc, LazyLock};
 
 use cairn_chain::journal::{
-    Journal, JournalError, OwnSignature, Record, Recovered, SignKind, SimulatedDisk,
+    Journal, JournalError, JournalRecord, OwnSignature, Recovered, SignKind, SimulatedDisk,
 };
 use cairn_consensus::{
     message::Message,
@@ -39,7 +39,7 @@ const DAMAGES_MAX: usize = 6;
 /// A synced journal at height 2. Records of height 1 remain behind its end.
 struct Written {
     file: Vec<u8>,
-    records: Vec<Record>,
+    records: Vec<JournalRecord>,
 }
 
 static WRITTEN: LazyLock<Written> = LazyLock::new(|| {
@@ -52,12 +52,12 @@ static WRITTEN: LazyLock<Written> = LazyLock::new(|| {
         journal.reset(Height(2)).expect("the disk works");
         let transactions = vec![Arc::from(&b"one"[..]), Arc::from(&b"two"[..])];
         journal.append_body(BLOCK, &transactions);
-        records.push(Record::Body { block: BLOCK, transactions });
+        records.push(JournalRecord::Body { block: BLOCK, transactions });
         for kind in SignKind::ALL {
             let input = vec![kind as u8; 5];
             journal.append(&input, Some(signature(kind, 2, BLOCK))).expect("it is the first");
             journal.sync().expect("the disk works");
-            records.push(Record::Input(input));
+            records.push(JournalRecord::Input(input));
         }
     });
     Written { file, records }
@@ -171,9 +171,11 @@ fn check_record(kind: u8, payload: &[u8]) {
 
     let disk = SimulatedDisk::holding(file.clone());
     match bounded(payload, || open(&disk, Height(0))).as_ref().map(|(_, it)| &it.records[..]) {
-        Ok([Record::Input(input)]) if kind == KIND_INPUT => assert_eq!(input, payload),
-        Ok([Record::Input(input)]) => assert!(payload.ends_with(input), "it follows a signature"),
-        Ok(records @ [Record::Body { block, transactions }]) => {
+        Ok([JournalRecord::Input(input)]) if kind == KIND_INPUT => assert_eq!(input, payload),
+        Ok([JournalRecord::Input(input)]) => {
+            assert!(payload.ends_with(input), "it follows a signature")
+        }
+        Ok(records @ [JournalRecord::Body { block, transactions }]) => {
             let again = file_after(|journal| journal.append_body(*block, transactions));
             let (_, recovered) =
                 open(&SimulatedDisk::holding(again), Height(0)).expect("it is whole");

@@ -151,7 +151,7 @@ pub(crate) fn open_signing(
     let chain = set.chain();
     let is_of_another = || {
         let opened = Journal::open(&journal_path, chain, key.public(), tip);
-        opened.is_err_and(|error| error.may_observe())
+        opened.is_err_and(|error| error.may_follow())
     };
     if is_registered && journal_path.exists() && is_of_another() {
         std::fs::rename(&journal_path, data.join("journal.old")).map_err(|error| {
@@ -166,7 +166,7 @@ pub(crate) fn open_signing(
     let opened = Journal::open(&journal_path, chain, key.public(), tip);
     let (journal, recovered) = match opened {
         Ok(opened) => opened,
-        Err(error) if error.may_observe() => {
+        Err(error) if error.may_follow() => {
             return Ok(Signing::never(Role::WithoutJournal(me), key.public(), error.to_string()));
         }
         Err(error) => return Err(journal_failure(error)),

@@ -1,16 +1,17 @@
 //! Prevents double signing: remembers the last signatures, and decides whether a new one is allowed.
 
+use std::cmp::Ordering;
+
+use cairn_consensus::record::{Signed, SignedKind};
 use cairn_ledger::{
     encoding::{DecodeError, Reader, Writer},
     ids::{BlockId, Height},
 };
 
-use cairn_consensus::record::{Signed, SignedKind};
-
-/// What kind of message was signed.
+/// The kind of a signed message. The order of the variants gives their numbers in the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SignKind {
-    /// A proposal.
+    /// The proposer offers a block for its round.
     Proposal,
     /// A vote of the first phase.
     Prevote,
@@ -19,45 +20,49 @@ pub enum SignKind {
 }
 
 impl SignKind {
-    /// All, in the order of their numbers.
+    /// All kinds, in the order of their numbers.
     pub const ALL: [Self; 3] = [Self::Proposal, Self::Prevote, Self::Precommit];
 }
 
 /// A signature of this validator's consensus key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct OwnSignature {
-    /// The kind of message.
+    /// A key signs one message of each kind for a height and round.
     pub kind: SignKind,
-    /// The height.
+    /// The height of the signed message.
     pub height: Height,
-    /// The round.
+    /// The round of the signed message.
     pub round: u32,
-    /// The block; nothing for nil.
+    /// The proposed or supported block. `None` in a vote for nil.
     pub value: Option<BlockId>,
-    /// The signature. Ed25519 is deterministic, so equal signatures mean equal messages.
+    /// Ed25519 is deterministic, so equal signatures mean equal messages.
     pub signature: [u8; 64],
 }
 
 impl OwnSignature {
-    /// Bytes of the fixed layout.
+    /// The encoded size: kind, height, round, whether there is a block, block, signature.
     pub(super) const BYTES: usize = 1 + 8 + 4 + 1 + 32 + 64;
 
+    /// Orders two signatures by height, then by round.
+    fn cmp_round(&self, other: &Self) -> Ordering {
+        (self.height, self.round).cmp(&(other.height, other.round))
+    }
+
     pub(super) fn encode(&self, writer: &mut Writer) {
+        let start = writer.len();
         writer.u8(self.kind as u8).u64(self.height.0).u32(self.round);
         writer.u8(u8::from(self.value.is_some())).raw(&self.value.unwrap_or_default().0);
         writer.raw(&self.signature);
+        assert_eq!(writer.len() - start, Self::BYTES, "a signature has a fixed size");
     }
 
     pub(super) fn decode(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let kind = *SignKind::ALL.get(usize::from(reader.u8()?)).ok_or(reader.malformed())?;
         let height = Height(reader.u64()?);
         let round = reader.u32()?;
-        let present = reader.u8()?;
+        let has_block = reader.flag()?;
         let block = BlockId(reader.array()?);
-        if present > 1 {
-            return Err(reader.malformed());
-        }
-        let value = (present == 1).then_some(block);
+        let value = has_block.then_some(block);
         Ok(Self { kind, height, round, value, signature: reader.array()? })
     }
 }
@@ -74,8 +79,8 @@ impl From<Signed> for OwnSignature {
     }
 }
 
-/// Why a signature may not leave the process. [`SignRefused::is_alarm`] is true if that means two processes with
-/// one key, a disk that was put back, or a bug.
+/// Why a signature may not leave the process. The cause is a second process with the same key, a restored disk,
+/// or a bug.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum SignRefused {
     /// Another message of the same kind, height and round was signed.
@@ -83,59 +88,49 @@ pub enum SignRefused {
         "a {kind:?} for {asked:?} at height {height} round {round} would be a second one: {signed:?} was signed"
     )]
     Conflict {
-        /// Which kind.
+        /// The kind of both messages.
         kind: SignKind,
-        /// Where.
+        /// The height of the refused signature.
         height: Height,
-        /// Where.
+        /// The round of the refused signature.
         round: u32,
-        /// What was signed.
+        /// The block of the earlier signature.
         signed: Option<BlockId>,
-        /// What was asked for.
+        /// The block of the refused signature.
         asked: Option<BlockId>,
     },
-    /// A later one was signed already.
+    /// A message of the same kind was signed for a later height or round.
     #[error(
         "a {kind:?} at height {height} round {round} would come after one of height {last_height} round {last_round}"
     )]
     Older {
-        /// Which kind.
+        /// The kind of both messages.
         kind: SignKind,
-        /// Where.
+        /// The height of the refused signature.
         height: Height,
-        /// Where.
+        /// The round of the refused signature.
         round: u32,
-        /// The newest that was signed.
+        /// The height of the newest signature of this kind.
         last_height: Height,
-        /// The newest that was signed.
+        /// The round of the newest signature of this kind.
         last_round: u32,
     },
-    /// The height is decided, or what was signed there is not known for certain.
+    /// The height is decided, or the journal may lack signatures of it.
     #[error("height {height} may not be signed at, the first that may is {first}")]
-    Settled {
-        /// Where.
+    BelowFloor {
+        /// The height of the refused signature.
         height: Height,
-        /// Where signing may begin.
+        /// The first height at which this validator may sign.
         first: Height,
     },
     /// The journal is at another height: the caller forgot to reset it.
     #[error("height {height} may not be signed at while the journal is at height {journal}")]
     NotThisHeight {
-        /// Where.
+        /// The height of the refused signature.
         height: Height,
-        /// Where the journal is.
+        /// The height of the journal.
         journal: Height,
     },
-}
-
-impl SignRefused {
-    /// Whether it has to be logged as an error.
-    pub fn is_alarm(&self) -> bool {
-        match self {
-            Self::Conflict { .. } | Self::Older { .. } | Self::NotThisHeight { .. } => true,
-            Self::Settled { .. } => false,
-        }
-    }
 }
 
 /// The newest own signature of each kind.
@@ -147,19 +142,17 @@ impl Guard {
         self.0[kind as usize].as_ref()
     }
 
-    /// Whether `asked` may be signed: later than all of its kind, or the very same again.
+    /// Allows a signature that is later than all of its kind, or that repeats the newest one.
     pub(super) fn check(&self, asked: &OwnSignature) -> Result<(), SignRefused> {
         let Some(last) = self.last(asked.kind) else { return Ok(()) };
         let OwnSignature { kind, height, round, value, signature } = *asked;
-        match (height, round).cmp(&(last.height, last.round)) {
-            std::cmp::Ordering::Greater => Ok(()),
-            std::cmp::Ordering::Equal if value == last.value && signature == last.signature => {
-                Ok(())
-            }
-            std::cmp::Ordering::Equal => {
+        match asked.cmp_round(last) {
+            Ordering::Greater => Ok(()),
+            Ordering::Equal if value == last.value && signature == last.signature => Ok(()),
+            Ordering::Equal => {
                 Err(SignRefused::Conflict { kind, height, round, signed: last.value, asked: value })
             }
-            std::cmp::Ordering::Less => Err(SignRefused::Older {
+            Ordering::Less => Err(SignRefused::Older {
                 kind,
                 height,
                 round,
@@ -169,19 +162,20 @@ impl Guard {
         }
     }
 
-    /// Whether it is the newest signature of its kind here, or older than that.
+    /// Whether a signature is the newest one of its kind here, or older than that.
     pub(super) fn covers(&self, seen: &OwnSignature) -> bool {
-        self.last(seen.kind).is_some_and(|last| {
-            let last_place = (last.height, last.round);
-            let place = (seen.height, seen.round);
-            last_place > place || (last_place == place && last.signature == seen.signature)
-        })
+        let Some(last) = self.last(seen.kind) else { return false };
+        match seen.cmp_round(last) {
+            Ordering::Less => true,
+            Ordering::Equal => seen.signature == last.signature,
+            Ordering::Greater => false,
+        }
     }
 
-    /// Keeps a signature, unless there is a later one.
+    /// Keeps a signature, unless there is a later one of its kind.
     pub(super) fn remember(&mut self, signed: OwnSignature) {
         let last = &mut self.0[signed.kind as usize];
-        if last.is_none_or(|last| (last.height, last.round) <= (signed.height, signed.round)) {
+        if last.is_none_or(|last| signed.cmp_round(&last).is_ge()) {
             *last = Some(signed);
         }
     }

@@ -5,26 +5,27 @@ use std::{fs::OpenOptions, io, path::Path};
 use cairn_base::files::in_file;
 use cairn_ledger::ids::{ChainId, Height, PublicKey};
 
-use super::{Journal, JournalError, layout::AREA, scan::read_all};
+use super::{Journal, JournalError, layout::RECORDS_START, scan::read_all};
 
 impl Journal {
     /// Writes zeros over everything behind the records of the height in progress, durably. After an error the
-    /// process must end, as after one of [`Journal::sync`].
+    /// process must end, as after a failed [`Journal::sync`].
     pub fn purge(&mut self) -> Result<(), JournalError> {
         self.sync()?;
         let image = read_all(self.disk.as_ref())?;
-        let end = AREA + self.synced;
+        let end = RECORDS_START + self.synced_bytes;
         let stale = usize::try_from(end).ok().and_then(|end| image.get(end..)).unwrap_or_default();
-        let Some(last) = stale.iter().rposition(|byte| *byte != 0) else { return Ok(()) };
+        let Some(last_nonzero) = stale.iter().rposition(|byte| *byte != 0) else { return Ok(()) };
         // The slot of this height must be durable first: the slot before it attests the stale records.
         self.sync_disk()?;
-        self.write(end, &vec![0; last + 1])?;
+        self.write_zeros(end, last_nonzero as u64 + 1)?;
         self.sync_disk()
     }
 
-    /// Purges a journal of any key that is not open, if it exists. It keeps its signatures. `tip` is the height
-    /// of a stored block.
+    /// Purges a journal that no chain has open, whichever key owns it. The journal keeps its signatures. A missing
+    /// file is no error. `tip` is the height of a stored block.
     pub fn purge_file(path: &Path, chain: ChainId, tip: Height) -> Result<(), JournalError> {
+        // The error for a wrong key names the right one.
         let opened = match Self::open(path, chain, PublicKey([0; 32]), tip) {
             Err(JournalError::ForeignKey { found, .. }) => Self::open(path, chain, found, tip),
             opened => opened,

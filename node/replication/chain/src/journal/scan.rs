@@ -3,8 +3,25 @@
 use super::{
     JournalError,
     disk::Disk,
-    layout::{self, AREA, Owner, PAGE_BYTES, Record, Slot},
+    layout::{
+        ALIGN, JournalRecord, Owner, PAGE_BYTES, RECORD_HEADER_BYTES, RECORDS_START, Slot, SlotPage,
+    },
 };
+
+/// The valid content of a journal. Offsets count from the first record.
+pub(super) struct Scanned {
+    /// The newest slot, with the signatures of the records.
+    pub(super) slot: Slot,
+    pub(super) slot_page: SlotPage,
+    /// The records of the slot's generation, up to the first gap.
+    pub(super) records: Vec<JournalRecord>,
+    /// The offset at which `records` end.
+    pub(super) end: u64,
+    /// The offset at which the last whole record behind the gap ends. Without such a record, it equals `end`.
+    pub(super) stale_end: u64,
+    /// Whether a record that was synced cannot be read.
+    pub(super) is_damaged: bool,
+}
 
 pub(super) fn read_all(disk: &dyn Disk) -> Result<Vec<u8>, JournalError> {
     let length = disk.len().map_err(JournalError::io("measuring"))?;
@@ -13,79 +30,90 @@ pub(super) fn read_all(disk: &dyn Disk) -> Result<Vec<u8>, JournalError> {
     Ok(image)
 }
 
-/// The valid content of a journal.
-pub(super) struct Found {
-    pub(super) slot: Slot,
-    pub(super) page: u64,
-    pub(super) records: Vec<Record>,
-    /// Where the records end, in bytes from the area's start.
-    pub(super) end: u64,
-    /// Where the last whole record ends that does not follow from the others.
-    pub(super) stale_end: u64,
-    /// Whether something that was synced cannot be read.
-    pub(super) damaged: bool,
-}
-
+/// `image` is the whole file.
 pub(super) fn scan(
     owner: &Owner,
     image: &[u8],
     warnings: &mut Vec<String>,
-) -> Result<Found, JournalError> {
-    let page = |at: u64| {
-        let at = usize::try_from(at * PAGE_BYTES).expect("three pages fit memory");
-        image.get(at..at + PAGE_BYTES as usize)
-    };
-    owner.check_header(page(0).ok_or(JournalError::Corrupt { what: "the header" })?)?;
-    let slots = [1, 2].map(|at| page(at).and_then(|page| owner.read_slot(page)));
-    if slots.iter().any(Option::is_none) {
-        // One may be torn by a crash. Both cannot: only one is written between two syncs.
-        warnings.push("one of the two slots of the signing state was torn or damaged".to_owned());
-    }
-    let page =
-        u64::from(slots[1].as_ref().map(|s| s.sequence) > slots[0].as_ref().map(|s| s.sequence));
-    let newest = slots.into_iter().flatten().max_by_key(|slot| slot.sequence);
-    let mut slot = newest.ok_or(JournalError::Corrupt { what: "both slots" })?;
-    let area = image.get(AREA as usize..).unwrap_or_default();
+) -> Result<Scanned, JournalError> {
+    let header = page_at(image, 0).ok_or(JournalError::Corrupt { what: "the header" })?;
+    owner.check_header(header)?;
+    let (mut slot, slot_page) = read_newest_slot(owner, image, warnings)?;
+    let area = image.get(RECORDS_START as usize..).unwrap_or_default();
     if let Some(first) = owner.read_record(area, 0)
         && first.stamp.generation > slot.generation
     {
         // The slot that began these records is lost: it was torn with the rest of an unsynced
-        // batch, or damaged later. The records know all that it knew.
+        // write, or damaged later. The stamp of the record replaces it.
         slot.generation = first.stamp.generation;
         slot.height = first.stamp.height;
-        slot.attested = 0;
+        slot.attested_bytes = 0;
     }
+
     let mut records = Vec::new();
     let mut end = 0;
     while let Some(raw) = owner.read_record(area, end)
         && raw.stamp.generation == slot.generation
     {
         let (record, signature) =
-            layout::interpret(&raw).map_err(|_| JournalError::Corrupt { what: "a record" })?;
+            raw.decode().map_err(|_| JournalError::Corrupt { what: "a record" })?;
         records.push(record);
         if let Some(signature) = signature {
             slot.guard.remember(signature);
         }
         end = raw.end;
     }
+
+    // Whole records may follow the gap. Their stamps show whether the bytes of the gap were synced.
     let mut stale_end = end;
-    let mut synced = slot.attested;
-    let mut at = end;
-    while at + layout::RECORD_HEADER <= area.len() {
-        let step =
-            owner.read_record(area, at).filter(|raw| raw.stamp.generation >= slot.generation);
-        if let Some(raw) = step {
-            if raw.stamp.generation > slot.generation && raw.stamp.synced > 0 {
-                slot.generation = raw.stamp.generation;
-                slot.height = raw.stamp.height;
+    let mut synced_bytes = slot.attested_bytes;
+    let mut offset = end;
+    while offset + RECORD_HEADER_BYTES <= area.len() {
+        let raw = match owner.read_record(area, offset) {
+            Some(raw) if raw.stamp.generation >= slot.generation => raw,
+            _ => {
+                offset += ALIGN;
+                continue;
             }
-            synced = synced.max(raw.stamp.synced);
-            stale_end = raw.end.min(area.len());
+        };
+        if raw.stamp.generation > slot.generation && raw.stamp.synced_bytes > 0 {
+            slot.generation = raw.stamp.generation;
+            slot.height = raw.stamp.height;
         }
-        at = step.map_or(at + layout::ALIGN, |raw| raw.end.max(at + layout::ALIGN));
+        synced_bytes = synced_bytes.max(raw.stamp.synced_bytes);
+        stale_end = raw.end.min(area.len());
+        offset = raw.end;
     }
-    let damaged = synced > end as u64;
+    assert!(end <= stale_end, "stale records lie behind the valid ones");
+
     let end = end as u64;
-    let stale_end = stale_end as u64;
-    Ok(Found { slot, page, records, end, stale_end, damaged })
+    let is_damaged = synced_bytes > end;
+    Ok(Scanned { slot, slot_page, records, end, stale_end: stale_end as u64, is_damaged })
+}
+
+fn read_newest_slot(
+    owner: &Owner,
+    image: &[u8],
+    warnings: &mut Vec<String>,
+) -> Result<(Slot, SlotPage), JournalError> {
+    let read = |page: SlotPage| owner.read_slot(page_at(image, page.offset())?);
+    let first = read(SlotPage::First);
+    let second = read(SlotPage::Second);
+    if first.is_none() || second.is_none() {
+        // A crash may tear one slot. It cannot tear both, because only one is written between two syncs.
+        warnings.push("one of the two slots of the signing state was torn or damaged".to_owned());
+    }
+    match (first, second) {
+        (Some(first), Some(second)) if second.sequence > first.sequence => {
+            Ok((second, SlotPage::Second))
+        }
+        (Some(first), _) => Ok((first, SlotPage::First)),
+        (None, Some(second)) => Ok((second, SlotPage::Second)),
+        (None, None) => Err(JournalError::Corrupt { what: "both slots" }),
+    }
+}
+
+/// `None` if the file ends before the page does.
+fn page_at(image: &[u8], offset: u64) -> Option<&[u8]> {
+    image.get(offset as usize..(offset + PAGE_BYTES) as usize)
 }

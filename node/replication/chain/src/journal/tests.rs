@@ -3,7 +3,7 @@
 use cairn_ledger::ids::{BlockId, ChainId, Height, PublicKey};
 
 use super::{
-    disk::{put, sectors},
+    simulated_disk::{split_into_sectors, write_into},
     *,
 };
 
@@ -68,18 +68,18 @@ fn run() -> Run {
 
 /// Every image that a crash after `operations` can leave: the last sync's, with every
 /// subset of the sectors written since when they are few, and many subsets when not.
-fn images(history: &[Operation]) -> Vec<Vec<u8>> {
-    let synced = history.iter().rposition(|o| *o == Operation::Sync).map_or(0, |at| at + 1);
+fn images(history: &[DiskOperation]) -> Vec<Vec<u8>> {
+    let synced = history.iter().rposition(|o| *o == DiskOperation::Sync).map_or(0, |at| at + 1);
     let mut durable = Vec::new();
     let mut at_stake = Vec::new();
     for (index, operation) in history.iter().enumerate() {
-        let Operation::Write(at, bytes) = operation else { continue };
+        let DiskOperation::Write { offset: at, bytes } = operation else { continue };
         if index < synced {
-            put(&mut durable, *at, bytes);
+            write_into(&mut durable, *at, bytes);
         } else {
             // Finer than any disk tears, so that half of a slot may be new and half old. What
             // does not differ (the padding of a page) is not at stake.
-            for (at, sector) in sectors(*at, bytes) {
+            for (at, sector) in split_into_sectors(*at, bytes) {
                 let pieces = sector.chunks(96).enumerate();
                 at_stake.extend(pieces.map(|(i, piece)| (at + 96 * i as u64, piece)).filter(
                     |(at, piece)| {
@@ -101,7 +101,7 @@ fn images(history: &[Operation]) -> Vec<Vec<u8>> {
         let mut image = durable.clone();
         for (index, (at, sector)) in at_stake.iter().enumerate() {
             if mask >> (index % 64) & 1 == 1 {
-                put(&mut image, *at, sector);
+                write_into(&mut image, *at, sector);
             }
         }
         image
@@ -113,7 +113,7 @@ fn images(history: &[Operation]) -> Vec<Vec<u8>> {
 fn a_crash_anywhere_forgets_no_signature_that_was_sent() {
     let Run { disk, sent, stored, appended } = run();
     let history = disk.history();
-    let created = history.iter().position(|o| *o == Operation::Sync).unwrap() + 1;
+    let created = history.iter().position(|o| *o == DiskOperation::Sync).unwrap() + 1;
     let mut opened = 0;
     for crash in created..=history.len() {
         let tip = stored.iter().rev().find(|(at, _)| *at <= crash).map_or(0, |(_, height)| *height);
@@ -141,7 +141,7 @@ fn a_crash_anywhere_forgets_no_signature_that_was_sent() {
             if next.0 <= 3 {
                 assert!(recovered.records.len() >= synced, "crash after {crash}");
                 for (record, (_, input)) in recovered.records.iter().zip(expected) {
-                    assert_eq!(*record, Record::Input(input.clone()));
+                    assert_eq!(*record, JournalRecord::Input(input.clone()));
                 }
             }
         }
@@ -169,7 +169,7 @@ fn a_second_crash_brings_nothing_back_that_the_first_one_dropped() {
         let replacement = [b"taken down".as_slice(), &[0; 599]].concat();
         journal.append(&replacement, None).unwrap();
         journal.sync().unwrap();
-        expected.push(Record::Input(replacement));
+        expected.push(JournalRecord::Input(replacement));
         drop(journal);
         let (_, recovered) = open(&disk, 0);
         assert_eq!(recovered.records, expected);
@@ -202,14 +202,14 @@ fn damage_to_any_byte_that_was_synced_never_loses_a_signature_silently() {
 fn a_damaged_height_stays_unsigned_after_the_damage_is_written_over() {
     let Run { disk, .. } = run();
     let mut image = disk.bytes();
-    image[AREA as usize + 40] ^= 1;
+    image[RECORDS_START as usize + 40] ^= 1;
     let disk = SimulatedDisk::holding(image);
     for _ in 0..3 {
         let (mut journal, recovered) = open(&disk, 3);
         assert_eq!(recovered.may_sign_from, Height(5));
         assert!(recovered.records.is_empty());
         let refused = journal.append(b"x", Some(sign(SignKind::Prevote, 4, 9, 1)));
-        assert!(matches!(refused, Err(SignRefused::Settled { .. })), "{refused:?}");
+        assert!(matches!(refused, Err(SignRefused::BelowFloor { .. })), "{refused:?}");
         journal.append(b"heard", None).unwrap();
         journal.sync().unwrap();
     }
@@ -241,7 +241,7 @@ fn both_slots_or_the_header_damaged_means_never() {
             Journal::open_on(Box::new(SimulatedDisk::holding(image)), CHAIN, KEY, Height(3))
                 .unwrap_err();
         assert!(error.to_string().starts_with("SIGN_STATE_CORRUPT"), "{error}");
-        assert!(error.may_observe());
+        assert!(error.may_follow());
     }
 }
 
@@ -339,7 +339,7 @@ fn a_failed_sync_is_an_error_with_its_word() {
     journal.append(b"heard", None).unwrap();
     let error = journal.sync().unwrap_err();
     assert!(error.to_string().starts_with("FSYNC_FAILED"), "{error}");
-    assert!(!error.may_observe());
+    assert!(!error.may_follow());
 }
 
 #[test]
@@ -357,7 +357,7 @@ fn a_file_is_made_whole_locked_and_known_by_its_owner() {
     drop(journal);
     assert!(Journal::create(&path, CHAIN, KEY).is_err(), "an existing journal is not replaced");
     let (_, recovered) = Journal::open(&path, CHAIN, KEY, Height(0)).unwrap();
-    assert_eq!(recovered.records, [Record::Input(big)]);
+    assert_eq!(recovered.records, [JournalRecord::Input(big)]);
     let error = Journal::open(&path, ChainId([1; 32]), KEY, Height(0)).unwrap_err();
     assert!(error.to_string().starts_with("SIGN_STATE_FOREIGN_CHAIN"), "{error}");
     let error = Journal::open(&path, CHAIN, PublicKey([1; 32]), Height(0)).unwrap_err();
@@ -397,7 +397,7 @@ fn a_purge_removes_earlier_bodies_and_keeps_the_height_in_progress() {
     assert!(!disk.holds_durably(b"a name"));
     disk.crash(|| false);
     let (journal, recovered) = open(&disk, 1);
-    assert_eq!(recovered.records, [Record::Input(b"vote".to_vec())]);
+    assert_eq!(recovered.records, [JournalRecord::Input(b"vote".to_vec())]);
     assert_eq!(recovered.warnings, [""; 0]);
     assert!(journal.check(&sign(SignKind::Prevote, 2, 0, 2)).is_err());
 }
@@ -429,9 +429,9 @@ fn created(count: u8) -> Body {
 }
 
 /// Opens a journal that has one record of a body, with these bytes for its transactions.
-fn open_with_body(kind: u8, stored: &[&[u8]]) -> Result<Vec<Record>, JournalError> {
+fn open_with_body(kind: u8, stored: &[&[u8]]) -> Result<Vec<JournalRecord>, JournalError> {
     let (disk, mut journal) = new();
-    journal.record(kind, |writer| {
+    journal.append_record(kind, |writer| {
         writer.raw(&[1; 32]).u32(stored.len() as u32);
         for bytes in stored {
             writer.bytes(bytes);
@@ -446,13 +446,17 @@ fn a_body_is_written_packed_and_comes_back_whole() {
     let block = BlockId([1; 32]);
     let mut transactions = created(20);
     transactions.push(b"junk".as_slice().into());
-    let second = packed(&transactions[1]);
+    let second = pack(&transactions[1]);
     let (disk, mut journal) = new();
-    journal.append_body_with(block, &transactions, &[None, Some(&second[..])]);
+    journal.append_packed_body(block, &transactions, &[None, Some(&second[..])]);
     journal.sync().unwrap();
     let plain: usize = transactions.iter().map(|it| it.len()).sum();
-    assert!(5 * journal.synced < 3 * plain as u64, "{} of {plain} bytes", journal.synced);
-    assert_eq!(open(&disk, 0).1.records, [Record::Body { block, transactions }]);
+    assert!(
+        5 * journal.synced_bytes < 3 * plain as u64,
+        "{} of {plain} bytes",
+        journal.synced_bytes
+    );
+    assert_eq!(open(&disk, 0).1.records, [JournalRecord::Body { block, transactions }]);
 }
 
 #[test]
@@ -460,13 +464,13 @@ fn the_plain_body_of_an_earlier_program_is_read() {
     let block = BlockId([1; 32]);
     let transactions = created(1);
     let records = open_with_body(layout::KIND_BODY, &[&transactions[0][..]]).unwrap();
-    assert_eq!(records, [Record::Body { block, transactions }]);
+    assert_eq!(records, [JournalRecord::Body { block, transactions }]);
 }
 
 #[test]
 fn a_packed_text_at_the_limit_is_read_and_a_longer_one_is_corrupt() {
     for excess in [0, 1] {
-        let text = packed(&vec![7; cairn_ledger::limits::TRANSACTION_BYTES_MAX + excess]);
+        let text = pack(&vec![7; cairn_ledger::limits::TRANSACTION_BYTES_MAX + excess]);
         let opened = open_with_body(KIND_PACKED_BODY, &[&text[..]]);
         assert_eq!(matches!(opened, Err(JournalError::Corrupt { .. })), excess == 1);
     }

@@ -265,7 +265,11 @@ impl<H: Host> Chain<H> {
             && let Some(journal) = &mut self.signing.journal
         {
             let batches = self.direct.as_ref().map(|it| it.batches_of(header)).unwrap_or_default();
-            journal.append_body_with(id, &body, &super::direct::packed::packed_in(&batches, &body));
+            journal.append_packed_body(
+                id,
+                &body,
+                &super::direct::packed::packed_in(&batches, &body),
+            );
         }
         self.host.serve_body(id, body);
         Ok(())

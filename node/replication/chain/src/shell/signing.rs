@@ -64,8 +64,8 @@ impl SigningState {
         let replay: Vec<_> = replay
             .into_iter()
             .filter_map(|record| match record {
-                journal::Record::Input(bytes) => Record::decode(&bytes, validators).ok(),
-                journal::Record::Body { block, transactions } => {
+                journal::JournalRecord::Input(bytes) => Record::decode(&bytes, validators).ok(),
+                journal::JournalRecord::Body { block, transactions } => {
                     executor.restore_body(block, transactions);
                     None
                 }

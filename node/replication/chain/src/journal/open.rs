@@ -1,0 +1,188 @@
+//! Creates a journal, or opens one and decides from which height on its key may sign.
+
+use std::{fs, io, path::Path};
+
+use cairn_base::files::{in_file, sync_directory_of};
+use cairn_ledger::ids::{ChainId, Height, PublicKey};
+use rustix::fs::{CWD, RenameFlags, renameat_with};
+
+use super::{
+    Disk, Journal, JournalError, JournalRecord,
+    disk::FileDisk,
+    guard::Guard,
+    layout::{Owner, RECORDS_START, Slot, SlotPage},
+    scan::{Scanned, read_all, scan},
+};
+
+/// The step by which a file grows. Zeros are written ahead, so that a sync rarely has to write
+/// metadata, and a full disk is noticed before a vote needs the space.
+const GROWTH_BYTES: u64 = 1 << 20;
+
+/// The state that [`Journal::open`] has recovered from the disk.
+#[derive(Debug)]
+pub struct Recovered {
+    /// The first height at which this node may sign. It is above the height after the tip if the journal may lack
+    /// signatures of that height.
+    pub may_sign_from: Height,
+    /// The highest block that was ever in the store, by the journal.
+    pub highest_stored_height: Height,
+    /// The records of the height after the tip, to be replayed in order.
+    pub records: Vec<JournalRecord>,
+    /// Damage that was repaired, to be logged.
+    pub warnings: Vec<String>,
+}
+
+impl Journal {
+    /// Creates the journal of a key that has certainly signed nothing on this chain. A crash leaves no file, or a
+    /// whole one.
+    pub fn create(path: &Path, chain: ChainId, key: PublicKey) -> Result<Self, JournalError> {
+        let temporary = path.with_extension("new");
+        if let Err(error) = fs::remove_file(&temporary)
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            let error = in_file(&temporary)(error);
+            return Err(JournalError::io("clearing what an earlier start left")(error));
+        }
+        let disk = FileDisk::create(&temporary).map_err(JournalError::io("making"))?;
+        let journal = Self::format(Box::new(disk), Owner { chain, key }, Some(GROWTH_BYTES))?;
+        renameat_with(CWD, &temporary, CWD, path, RenameFlags::NOREPLACE)
+            .map_err(io::Error::from)
+            .map_err(in_file(path))
+            .map_err(JournalError::io("naming"))?;
+        sync_directory_of(path)
+            .map_err(in_file(path))
+            .map_err(JournalError::io("syncing the directory"))?;
+        Ok(journal)
+    }
+
+    /// [`Journal::create`] on any disk.
+    pub fn create_on(
+        disk: Box<dyn Disk>,
+        chain: ChainId,
+        key: PublicKey,
+    ) -> Result<Self, JournalError> {
+        Self::format(disk, Owner { chain, key }, None)
+    }
+
+    /// Opens a journal. `tip` is the height of the last block in the store: nothing at or below it is ever
+    /// signed again. The file is synced before this returns: a killed process may have left bytes in the
+    /// page cache only.
+    pub fn open(
+        path: &Path,
+        chain: ChainId,
+        key: PublicKey,
+        tip: Height,
+    ) -> Result<(Self, Recovered), JournalError> {
+        let disk = FileDisk::open(path).map_err(|error| match error.kind() {
+            io::ErrorKind::NotFound => JournalError::Missing { path: path.display().to_string() },
+            io::ErrorKind::WouldBlock => JournalError::Locked { path: path.display().to_string() },
+            _ => JournalError::io("opening")(error),
+        })?;
+        let (mut journal, recovered) = Self::open_on(Box::new(disk), chain, key, tip)?;
+        journal.growth_bytes = Some(GROWTH_BYTES);
+        Ok((journal, recovered))
+    }
+
+    /// [`Journal::open`] on any disk.
+    pub fn open_on(
+        disk: Box<dyn Disk>,
+        chain: ChainId,
+        key: PublicKey,
+        tip: Height,
+    ) -> Result<(Self, Recovered), JournalError> {
+        let owner = Owner { chain, key };
+        let image = read_all(disk.as_ref())?;
+        let mut warnings = Vec::new();
+        let Scanned { mut slot, slot_page, mut records, end, stale_end, is_damaged } =
+            scan(&owner, &image, &mut warnings)?;
+
+        let next = tip.next();
+        let highest_stored_height = Height(slot.height.0.saturating_sub(1)).max(tip);
+        slot.floor = slot.floor.max(next);
+        if is_damaged {
+            warnings.push(format!(
+                "SIGN_STATE_CORRUPT: records of height {} are damaged; nothing is signed at that height",
+                slot.height
+            ));
+            slot.floor = slot.floor.max(slot.height.next());
+        }
+        if slot.height > next {
+            warnings.push(format!(
+                "STORE_ROLLBACK: the store ends at height {tip}, but block {} was stored once; nothing is signed before height {}",
+                highest_stored_height,
+                slot.height.next()
+            ));
+            slot.floor = slot.floor.max(slot.height.next());
+        }
+        let may_sign_from = slot.floor;
+        // Records are only replayed to go on signing at their height.
+        let can_replay = slot.height == next && may_sign_from == next;
+
+        let mut journal = Self {
+            disk,
+            owner,
+            maybe_torn_up_to: if slot.height >= tip { tip } else { Height(0) },
+            slot,
+            slot_page,
+            is_slot_page_dirty: false,
+            pending: Vec::new(),
+            must_sync: false,
+            synced_bytes: end,
+            growth_bytes: None,
+        };
+        // The bytes may be in the page cache only. They must be durable before anything depends on them, and
+        // before the other slot is written.
+        journal.sync_disk()?;
+        if !can_replay {
+            records = Vec::new();
+            // The new slot holds the floor, because the next records overwrite the damage that shows it.
+            journal.begin_generation(journal.slot.height.max(next))?;
+        } else if stale_end > end {
+            // Whole records after a torn one are erased: the next record could end exactly where one of them
+            // begins.
+            journal.write_zeros(RECORDS_START + end, stale_end - end)?;
+        }
+        journal.sync_disk()?;
+        journal.attest()?;
+
+        assert!(journal.height() > tip, "an open journal is ahead of the store");
+        assert_eq!(journal.may_sign_from(), may_sign_from, "the caller gets the journal's floor");
+        Ok((journal, Recovered { may_sign_from, highest_stored_height, records, warnings }))
+    }
+
+    /// Writes the header and both slots of an empty journal, durably.
+    fn format(
+        disk: Box<dyn Disk>,
+        owner: Owner,
+        growth_bytes: Option<u64>,
+    ) -> Result<Self, JournalError> {
+        let slot = Slot {
+            sequence: 1,
+            generation: 1,
+            height: Height(1),
+            floor: Height(1),
+            attested_bytes: 0,
+            guard: Guard::default(),
+        };
+        let encoded_slot = owner.encode_slot(&slot);
+        let mut journal = Self {
+            disk,
+            owner,
+            slot,
+            slot_page: SlotPage::First,
+            is_slot_page_dirty: true,
+            pending: Vec::new(),
+            must_sync: false,
+            synced_bytes: 0,
+            growth_bytes,
+            maybe_torn_up_to: Height(0),
+        };
+        journal.write(0, &owner.encode_header())?;
+        journal.write(SlotPage::First.offset(), &encoded_slot)?;
+        journal.write(SlotPage::Second.offset(), &encoded_slot)?;
+        // The first step of growth is taken before any vote needs it.
+        journal.grow_to(1)?;
+        journal.sync_disk()?;
+        Ok(journal)
+    }
+}
