@@ -119,7 +119,7 @@ async fn insert(client: TransactionClient, number: usize, one: bool) -> tikv_cli
     let mut transaction = client.begin_with_options(kind).await?;
     transaction.insert(key(number), value(number)).await?;
     // `tikv-client` may report a commit as done that it could not send (see
-    // `node/storage/tikv/src/writes.rs`). This test checks the servers, so a write counts as acknowledged
+    // `node/storage/tikv/src/commit.rs`). This test checks the servers, so a write counts as acknowledged
     // if it can be read at the commit's timestamp.
     let at = transaction.commit().await?.expect("it has something to commit");
     match client.snapshot(at, options()).get(key(number)).await? {

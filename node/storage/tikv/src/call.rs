@@ -13,9 +13,10 @@ use tokio::{
 use crate::{
     CallError,
     client::Shared,
+    connection::Connection,
     error::{AttemptError, RetryAction},
     orphaned_locks,
-    settings::KIB_UNDER_WAY_MAX,
+    settings::KIB_IN_FLIGHT_MAX,
 };
 
 /// The kind of a call, a label value in metrics.
@@ -50,7 +51,14 @@ impl CallKind {
     }
 }
 
-/// A finished call.
+/// The servers that answer a request. An answer of PD does not prove that the stores are reachable.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Responder {
+    Pd,
+    Stores,
+}
+
+/// The labels and the duration of a call, for metrics.
 #[derive(Clone, Debug, PartialEq)]
 pub struct FinishedCall {
     /// get, get_many, scan, insert, put_each, write, update, now or collect_garbage.
@@ -67,28 +75,28 @@ pub type CallObserver = Arc<dyn Fn(&FinishedCall) + Send + Sync>;
 /// The pauses between the attempts of a call, which grow exponentially, and the last error that was
 /// not a timeout.
 pub(crate) struct RetryState {
-    soon: Backoff,
-    later: Backoff,
+    short_backoff: Backoff,
+    long_backoff: Backoff,
     last_error: Option<String>,
 }
 
 impl RetryState {
     pub(crate) fn new() -> Self {
         Self {
-            soon: Backoff::from_millis(5, 250),
-            later: Backoff::from_millis(50, 1000),
+            short_backoff: Backoff::from_millis(5, 250),
+            long_backoff: Backoff::from_millis(50, 1000),
             last_error: None,
         }
     }
 
-    fn advance(&mut self, action: RetryAction) -> Duration {
+    fn next_pause(&mut self, action: RetryAction) -> Duration {
         let backoff = match action {
-            RetryAction::Later | RetryAction::Reconnect => &mut self.later,
+            RetryAction::Later | RetryAction::Reconnect => &mut self.long_backoff,
             RetryAction::Soon
             | RetryAction::TwoPhases
             | RetryAction::Smaller
             | RetryAction::Bug
-            | RetryAction::Never => &mut self.soon,
+            | RetryAction::Never => &mut self.short_backoff,
         };
         jitter(backoff.next_pause(), 0.5..1.0)
     }
@@ -99,7 +107,7 @@ impl RetryState {
 pub(crate) struct Call {
     shared: Arc<Shared>,
     kind: CallKind,
-    begun: Instant,
+    started: Instant,
     deadline: Instant,
     attempt_timeout: Duration,
     /// A range that contains all keys of the call.
@@ -118,53 +126,52 @@ impl Call {
         let mut call = Self::without_permits(shared, kind);
         call.key_range = key_range;
         if kind == CallKind::CollectGarbage {
-            call.limit(crate::garbage::WITHIN);
+            call.set_timeout(crate::garbage::TIMEOUT);
         }
-        let permits = async {
-            let mut permits = vec![acquire(&shared.calls, 1).await];
+        let acquiring = async {
+            let mut permits = vec![acquire(&shared.call_permits, 1).await];
             if bytes > 0 {
-                permits
-                    .push(acquire(&shared.kib, bytes.div_ceil(1024).min(KIB_UNDER_WAY_MAX)).await);
+                let kib = bytes.div_ceil(1024).min(KIB_IN_FLIGHT_MAX);
+                permits.push(acquire(&shared.kib_permits, kib).await);
             }
             permits
         };
         let permits = tokio::select! {
             biased;
             () = shared.closed() => None,
-            permits = shared.runtime.until(call.deadline, permits) => permits,
+            permits = shared.runtime.timeout_at(call.deadline, acquiring) => permits,
         };
-        match permits {
-            Some(permits) => {
-                call._permits = Arc::new(permits);
-                Ok(call)
-            }
-            None => call.report(Err(CallError::Unreachable(if shared.is_closed() {
-                "the client is closed".to_owned()
+        let Some(permits) = permits else {
+            let why = if shared.is_closed() {
+                "the client is closed"
             } else {
-                "too many concurrent calls".to_owned()
-            }))),
-        }
+                "too many concurrent calls"
+            };
+            return call.report(Err(CallError::Unreachable(why.to_owned())));
+        };
+        call._permits = Arc::new(permits);
+        Ok(call)
     }
 
     /// A call that needs no permits, because it checks whether TiKV is back while other calls hold
     /// them.
     pub(crate) fn without_permits(shared: &Arc<Shared>, kind: CallKind) -> Self {
-        let begun = Instant::now();
+        let started = Instant::now();
         Self {
             shared: Arc::clone(shared),
             kind,
-            begun,
-            deadline: begun + shared.settings.call_timeout,
+            started,
+            deadline: started + shared.settings.call_timeout,
             attempt_timeout: shared.settings.attempt_timeout.min(shared.settings.call_timeout),
             key_range: None,
             _permits: Arc::default(),
         }
     }
 
-    /// Sets another time limit, for a single attempt.
-    pub(crate) fn limit(&mut self, within: Duration) {
-        self.deadline = self.begun + within;
-        self.attempt_timeout = within;
+    /// Replaces the time limit of the call, and lets a single attempt use all of it.
+    fn set_timeout(&mut self, timeout: Duration) {
+        self.deadline = self.started + timeout;
+        self.attempt_timeout = timeout;
     }
 
     /// Reports the result to the observer.
@@ -173,7 +180,7 @@ impl Call {
             observer(&FinishedCall {
                 kind: self.kind.label(),
                 outcome: outcome.as_ref().err().map_or("yes", CallError::label),
-                seconds: self.begun.elapsed().as_secs_f64(),
+                seconds: self.started.elapsed().as_secs_f64(),
             });
         }
         outcome
@@ -184,7 +191,7 @@ impl Call {
         self.retry_at_pd(|client| async move { Ok(client.current_timestamp().await?) }).await
     }
 
-    /// Like [`Call::retry`], for a request whose success does not prove that the stores are reachable.
+    /// Does [`Call::retry`] for a request that only PD answers.
     pub(crate) async fn retry_at_pd<T, F>(
         &self,
         request: impl Fn(TransactionClient) -> F,
@@ -193,7 +200,7 @@ impl Call {
         T: Send + 'static,
         F: Future<Output = Result<T, AttemptError>> + Send + 'static,
     {
-        self.repeat(request, false).await
+        self.retry_at(Responder::Pd, request).await
     }
 
     /// Repeats attempts until one succeeds, the error is final, or the time is over.
@@ -205,13 +212,13 @@ impl Call {
         T: Send + 'static,
         F: Future<Output = Result<T, AttemptError>> + Send + 'static,
     {
-        self.repeat(request, true).await
+        self.retry_at(Responder::Stores, request).await
     }
 
-    async fn repeat<T, F>(
+    async fn retry_at<T, F>(
         &self,
+        responder: Responder,
         request: impl Fn(TransactionClient) -> F,
-        asks_stores: bool,
     ) -> Result<T, CallError>
     where
         T: Send + 'static,
@@ -219,7 +226,7 @@ impl Call {
     {
         let mut retries = RetryState::new();
         loop {
-            match self.try_once(&request, asks_stores).await {
+            match self.attempt_at(responder, &request).await {
                 Ok(result) => return Ok(result),
                 Err(failure) => self.pause(&mut retries, failure).await?,
             }
@@ -235,67 +242,83 @@ impl Call {
         T: Send + 'static,
         F: Future<Output = Result<T, AttemptError>> + Send + 'static,
     {
-        self.try_once(request, true).await
+        self.attempt_at(Responder::Stores, request).await
     }
 
-    async fn try_once<T, F>(
+    async fn attempt_at<T, F>(
         &self,
+        responder: Responder,
         request: impl FnOnce(TransactionClient) -> F,
-        asks_stores: bool,
     ) -> Result<T, AttemptError>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, AttemptError>> + Send + 'static,
     {
         let shared = &*self.shared;
-        let begun = Instant::now();
+        let started = Instant::now();
         // The time limit of an attempt grows with the time that the call has taken. Otherwise a
         // slow cluster could never answer a large request.
-        let limit = self.attempt_timeout.max(begun.duration_since(self.begun));
-        let within = limit.min(self.deadline.duration_since(begun));
-        let mut used = None;
+        let grown_timeout = self.attempt_timeout.max(started.duration_since(self.started));
+        let timeout = grown_timeout.min(self.deadline.duration_since(started));
+        let attempt_deadline = started + timeout;
+        let mut used_connection = None;
         let work = async {
             let connection = shared.connection.get(&shared.runtime).await?;
             let task = connection.spawn(request);
-            used = Some(connection);
-            task.result().await.unwrap_or_else(|error| Err(panicked(error)))
+            used_connection = Some(connection);
+            task.result().await.unwrap_or_else(|error| Err(error_of_failed_task(error)))
         };
         let answer = tokio::select! {
             biased;
             () = shared.closed() => return Err(AttemptError::new(RetryAction::Later, "the client is closed")),
-            answer = shared.runtime.until(begun + within, work) => answer,
+            answer = shared.runtime.timeout_at(attempt_deadline, work) => answer,
         };
         let result = answer.unwrap_or_else(|| {
             // After a short time limit, a timeout does not show that the connection is stale.
-            let action = if within >= self.attempt_timeout {
+            let action = if timeout >= self.attempt_timeout {
                 RetryAction::Reconnect
             } else {
                 RetryAction::Later
             };
-            Err(AttemptError::timeout(action, self.kind.label(), begun + within - self.begun))
+            Err(AttemptError::timeout(action, self.kind.label(), attempt_deadline - self.started))
         });
         match &result {
-            Ok(_) => {
-                if let Some(connection) = used {
-                    shared.connection.record_success(connection, asks_stores);
-                }
-                if asks_stores {
-                    shared.reachability.record_success();
-                }
-            }
-            Err(failure) => {
-                if let (RetryAction::Reconnect, Some(connection)) = (failure.action, used) {
-                    shared.connection.record_failure(&connection, failure);
-                }
-                let key = self.key_range.as_ref().map(|key_range| &key_range.start[..]);
-                if failure.is_unavailable()
-                    && shared.reachability.record_failure(begun, key, &failure.message)
-                {
-                    Shared::start_probing(&self.shared);
-                }
-            }
+            Ok(_) => self.record_success(used_connection, responder),
+            Err(failure) => self.record_failure(used_connection, started, failure),
         }
         result
+    }
+
+    fn record_success(&self, connection: Option<Arc<Connection>>, responder: Responder) {
+        if let Some(connection) = connection {
+            self.shared.connection.record_success(connection, responder);
+        }
+        if responder == Responder::Stores {
+            self.shared.reachability.record_success();
+        }
+    }
+
+    /// `connection` is `None` if the attempt could not connect.
+    fn record_failure(
+        &self,
+        connection: Option<Arc<Connection>>,
+        attempt_started: Instant,
+        failure: &AttemptError,
+    ) {
+        if failure.action == RetryAction::Reconnect
+            && let Some(connection) = connection
+        {
+            self.shared.connection.record_failure(&connection, failure);
+        }
+        if !failure.is_unavailable() {
+            return;
+        }
+        let key = self.key_range.as_ref().map(|key_range| &key_range.start[..]);
+        let became_unreachable =
+            self.shared.reachability.record_failure(attempt_started, key, &failure.message);
+        if became_unreachable {
+            Shared::start_probing(&self.shared);
+        }
     }
 
     /// Waits before the next attempt. Returns the error instead when it is final or the time is
@@ -305,9 +328,11 @@ impl Call {
         retries: &mut RetryState,
         mut failure: AttemptError,
     ) -> Result<(), CallError> {
-        let wake = Instant::now() + retries.advance(failure.action);
-        if failure.is_final() || wake >= self.deadline {
-            if let (true, Some(last_error)) = (failure.is_timeout, retries.last_error.take()) {
+        let resume_at = Instant::now() + retries.next_pause(failure.action);
+        if failure.is_final() || resume_at >= self.deadline {
+            if let Some(last_error) = retries.last_error.take()
+                && failure.is_timeout
+            {
                 failure.message = format!("{}; before that: {last_error}", failure.message);
             }
             return Err(failure.into_call_error());
@@ -315,7 +340,9 @@ impl Call {
         if !failure.is_timeout {
             retries.last_error = Some(failure.message.clone());
         }
-        if let (Some(writer), Some(key_range)) = (failure.orphaned_writer, self.key_range.clone()) {
+        if let Some(writer) = failure.orphaned_writer
+            && let Some(key_range) = self.key_range.clone()
+        {
             // When this fails, the next attempt meets the same locks and returns here.
             let release = |client| orphaned_locks::release(client, key_range, writer);
             if let Err(failure) = self.attempt(release).await {
@@ -328,48 +355,48 @@ impl Call {
         tokio::select! {
             biased;
             () = self.shared.closed() => Err(failure.into_call_error()),
-            () = self.shared.runtime.sleep_until(wake) => Ok(()),
+            () = self.shared.runtime.sleep_until(resume_at) => Ok(()),
         }
     }
 
-    /// Runs `work` for several things, at most `at_a_time` concurrently. The first error ends it.
+    /// Runs `work` for each item, at most `concurrency` at a time, and stops at the first error.
     pub(crate) async fn run_all<I, T, F>(
         &self,
-        at_a_time: usize,
-        things: impl IntoIterator<Item = I>,
+        concurrency: usize,
+        items: impl IntoIterator<Item = I>,
         work: impl Fn(Self, I) -> F,
     ) -> Result<Vec<T>, CallError>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, CallError>> + Send + 'static,
     {
-        let mut things = things.into_iter();
+        let mut items = items.into_iter();
         // Dropping the set aborts its tasks.
         let mut running = JoinSet::new();
         let mut results = vec![];
         loop {
-            while running.len() < at_a_time
-                && let Some(thing) = things.next()
+            while running.len() < concurrency
+                && let Some(item) = items.next()
             {
-                running.spawn_on(work(self.clone(), thing), self.shared.runtime.handle());
+                running.spawn_on(work(self.clone(), item), self.shared.runtime.handle());
             }
             match running.join_next().await {
                 None => return Ok(results),
                 Some(Ok(result)) => results.push(result?),
-                Some(Err(error)) => return Err(panicked(error).into_call_error()),
+                Some(Err(error)) => return Err(error_of_failed_task(error).into_call_error()),
             }
         }
     }
 }
 
-async fn acquire(of: &Arc<Semaphore>, count: usize) -> OwnedSemaphorePermit {
+async fn acquire(semaphore: &Arc<Semaphore>, count: usize) -> OwnedSemaphorePermit {
     let count = u32::try_from(count).expect("permits are few");
-    Arc::clone(of).acquire_many_owned(count).await.expect("the semaphore is never closed")
+    Arc::clone(semaphore).acquire_many_owned(count).await.expect("the semaphore is never closed")
 }
 
 /// `tikv-client` panics on some answers of servers. The known cases concern one-phase commits, so
 /// the next attempt uses two phases.
-fn panicked(error: JoinError) -> AttemptError {
+fn error_of_failed_task(error: JoinError) -> AttemptError {
     let message = match error.try_into_panic() {
         Ok(panic) => format!("tikv-client panicked: {}", panic_message(&*panic)),
         Err(error) => error.to_string(),
@@ -379,11 +406,10 @@ fn panicked(error: JoinError) -> AttemptError {
 }
 
 fn panic_message(panic: &(dyn Any + Send)) -> &str {
-    panic
-        .downcast_ref::<String>()
-        .map(String::as_str)
-        .or_else(|| panic.downcast_ref::<&str>().copied())
-        .unwrap_or("without a message")
+    if let Some(message) = panic.downcast_ref::<String>() {
+        return message;
+    }
+    panic.downcast_ref::<&str>().copied().unwrap_or("without a message")
 }
 
 #[cfg(test)]
@@ -393,10 +419,11 @@ mod tests {
     #[test]
     fn pauses_grow_up_to_a_maximum_with_jitter() {
         let mut retries = RetryState::new();
-        let pauses: Vec<_> = (0..12).map(|_| retries.advance(RetryAction::Reconnect)).collect();
+        let pauses: Vec<_> = (0..12).map(|_| retries.next_pause(RetryAction::Reconnect)).collect();
         assert!((25..=50).contains(&pauses[0].as_millis()), "{pauses:?}");
         assert!((500..=1000).contains(&pauses[11].as_millis()), "{pauses:?}");
-        let again: Vec<_> = (0..12).map(|_| RetryState::new().advance(RetryAction::Soon)).collect();
+        let again: Vec<_> =
+            (0..12).map(|_| RetryState::new().next_pause(RetryAction::Soon)).collect();
         assert!(again.iter().all(|pause| pause.as_micros() <= 5000));
         assert!(again.windows(2).any(|pair| pair[0] != pair[1]), "{again:?}");
     }

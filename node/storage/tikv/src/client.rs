@@ -6,7 +6,7 @@ use std::{
     ops::Range,
     panic::resume_unwind,
     sync::{
-        Arc,
+        Arc, Weak,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -14,7 +14,7 @@ use std::{
 
 use parking_lot::Mutex;
 use tikv_client::{
-    Backoff, CheckLevel, RetryOptions, Snapshot, TransactionClient, TransactionOptions,
+    Backoff, CheckLevel, RetryOptions, TransactionClient, TransactionOptions,
     backoff::OPTIMISTIC_BACKOFF, transaction::HeartbeatOption,
 };
 use tokio::{
@@ -30,13 +30,13 @@ use crate::{
     pd::Pd,
     reachability::{Reachability, ReachabilityTracker},
     regions::BoundaryCache,
-    replace::Prepared,
+    replace::PreparedTransaction,
     runtime::OwnedRuntime,
-    settings::{CALLS_MAX, KIB_UNDER_WAY_MAX},
+    settings::{CALLS_MAX, KIB_IN_FLIGHT_MAX},
 };
 
 /// How often the client checks whether an unreachable TiKV is back.
-const PROBE_EVERY: Duration = Duration::from_secs(1);
+const PROBE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// A client for PD and TiKV. Cheap to clone; clones share connections and limits.
 #[derive(Clone)]
@@ -44,19 +44,22 @@ pub struct Client {
     pub(crate) shared: Arc<Shared>,
 }
 
+/// The state that all clones of a client and all its calls share.
 pub(crate) struct Shared {
     pub(crate) settings: Settings,
     pub(crate) pd: Arc<Pd>,
     pub(crate) boundaries: BoundaryCache,
     pub(crate) connection: ConnectionManager,
     pub(crate) reachability: ReachabilityTracker,
-    pub(crate) calls: Arc<Semaphore>,
-    pub(crate) kib: Arc<Semaphore>,
+    /// One permit for each running call.
+    pub(crate) call_permits: Arc<Semaphore>,
+    /// One permit for each KiB that is being written.
+    pub(crate) kib_permits: Arc<Semaphore>,
     pub(crate) observer: Option<CallObserver>,
-    /// For the next [`Client::replace`].
-    pub(crate) prepared: Mutex<Option<Prepared>>,
-    closing: watch::Sender<bool>,
-    probing: AtomicBool,
+    /// The transaction that the next [`Client::replace`] uses.
+    pub(crate) prepared: Mutex<Option<PreparedTransaction>>,
+    is_closing: watch::Sender<bool>,
+    is_probing: AtomicBool,
     /// The runtime for timers and waiting. Requests to TiKV run on the runtime of their connection.
     pub(crate) runtime: OwnedRuntime,
 }
@@ -85,7 +88,7 @@ impl Client {
     }
 
     fn open_with(settings: Settings, observer: Option<CallObserver>) -> Result<Self, CallError> {
-        let settings = settings.checked()?;
+        let settings = settings.validate()?;
         let runtime =
             OwnedRuntime::start("tikv").map_err(|error| CallError::Refused(error.to_string()))?;
         let pd = Arc::new(Pd::new(settings.clone()));
@@ -95,12 +98,12 @@ impl Client {
             boundaries: BoundaryCache::default(),
             settings,
             reachability: ReachabilityTracker::new(),
-            calls: Arc::new(Semaphore::new(CALLS_MAX)),
-            kib: Arc::new(Semaphore::new(KIB_UNDER_WAY_MAX)),
+            call_permits: Arc::new(Semaphore::new(CALLS_MAX)),
+            kib_permits: Arc::new(Semaphore::new(KIB_IN_FLIGHT_MAX)),
             observer,
             prepared: Mutex::default(),
-            closing: watch::Sender::new(false),
-            probing: AtomicBool::new(false),
+            is_closing: watch::Sender::new(false),
+            is_probing: AtomicBool::new(false),
             runtime,
         };
         Ok(Self { shared: Arc::new(shared) })
@@ -114,10 +117,10 @@ impl Client {
         F: Future<Output = T> + Send + 'static,
     {
         let (sender, receiver) = std::sync::mpsc::sync_channel(1);
-        let call = self.shared.runtime.handle().spawn(call(self.clone()));
+        let task = self.shared.runtime.handle().spawn(call(self.clone()));
         self.shared.runtime.handle().spawn(async move {
             // Sending fails when the caller's thread has ended.
-            let _ = sender.send(call.await);
+            let _ = sender.send(task.await);
         });
         let receive = || receiver.recv().expect("the runtime lives as long as its client");
         let blocks_a_worker = Handle::try_current()
@@ -135,7 +138,7 @@ impl Client {
 
     /// Ends all running calls with [`CallError::Unreachable`]; later calls fail likewise.
     pub fn close(&self) {
-        self.shared.closing.send_replace(true);
+        self.shared.is_closing.send_replace(true);
         self.shared.connection.close();
     }
 
@@ -144,7 +147,7 @@ impl Client {
         self.shared.connection.tasks()
     }
 
-    pub(crate) async fn begin(
+    pub(crate) async fn begin_call(
         &self,
         kind: CallKind,
         bytes: usize,
@@ -157,62 +160,68 @@ impl Client {
 impl Shared {
     /// Completes when the client is closed.
     pub(crate) async fn closed(&self) {
-        let mut closing = self.closing.subscribe();
+        let mut is_closing = self.is_closing.subscribe();
         // The sender is a field of `self`, so waiting cannot fail.
-        let _ = closing.wait_for(|closing| *closing).await;
+        let _ = is_closing.wait_for(|is_closing| *is_closing).await;
     }
 
     pub(crate) fn is_closed(&self) -> bool {
-        *self.closing.borrow()
+        *self.is_closing.borrow()
     }
 
     /// Starts a task that reads the last failed key every second until that succeeds.
-    pub(crate) fn start_probing(this: &Arc<Self>) {
-        if this.probing.swap(true, Ordering::SeqCst) {
+    pub(crate) fn start_probing(shared: &Arc<Self>) {
+        if shared.is_probing.swap(true, Ordering::SeqCst) {
             return;
         }
-        let weak = Arc::downgrade(this);
-        this.runtime.handle().spawn(async move {
-            loop {
-                tokio::time::sleep(PROBE_EVERY).await;
-                let Some(shared) = weak.upgrade() else { return };
-                if shared.is_closed() {
-                    return;
-                }
-                if shared.reachability.is_reachable() {
-                    shared.probing.store(false, Ordering::SeqCst);
-                    // TiKV may have become unreachable again while this task was still marked as
-                    // running.
-                    if shared.reachability.is_reachable()
-                        || shared.probing.swap(true, Ordering::SeqCst)
-                    {
-                        return;
-                    }
-                    continue;
-                }
-                let key = shared.reachability.probe_key();
-                let call = Call::without_permits(&shared, CallKind::Probe);
-                let probe = call
-                    .attempt(|client| async move { Ok(snapshot(&client).await?.get(key).await?) });
-                if let Err(failure) = probe.await {
-                    tracing::debug!(why = failure.message, "TiKV is still unreachable");
-                }
+        shared.runtime.handle().spawn(probe_until_reachable(Arc::downgrade(shared)));
+    }
+}
+
+/// The reference is weak, because the client owns the runtime of this task.
+async fn probe_until_reachable(shared: Weak<Shared>) {
+    loop {
+        tokio::time::sleep(PROBE_INTERVAL).await;
+        let Some(shared) = shared.upgrade() else { return };
+        if shared.is_closed() {
+            return;
+        }
+        if shared.reachability.is_reachable() {
+            shared.is_probing.store(false, Ordering::SeqCst);
+            // TiKV may have become unreachable again while this task was still marked as running.
+            if shared.reachability.is_reachable() {
+                return;
             }
-        });
+            let is_other_task_probing = shared.is_probing.swap(true, Ordering::SeqCst);
+            if is_other_task_probing {
+                return;
+            }
+            continue;
+        }
+        let key = shared.reachability.probe_key();
+        let call = Call::without_permits(&shared, CallKind::Probe);
+        if let Err(failure) = call.attempt(|client| read_latest(client, key)).await {
+            tracing::debug!(why = failure.message, "TiKV is still unreachable");
+        }
     }
 }
 
 /// Options that avoid a panic on drop and background tasks that outlive the transaction.
 /// `tikv-client` retries only briefly, because [`Call`] decides about retries and reconnecting.
-pub(crate) fn options() -> TransactionOptions {
-    let region = Backoff::no_jitter_backoff(5, 200, 7);
+pub(crate) fn transaction_options() -> TransactionOptions {
+    let region_backoff = Backoff::no_jitter_backoff(5, 200, 7);
     TransactionOptions::new_optimistic()
         .drop_check(CheckLevel::None)
         .heartbeat_option(HeartbeatOption::NoHeartbeat)
-        .retry_options(RetryOptions::new(region, OPTIMISTIC_BACKOFF))
+        .retry_options(RetryOptions::new(region_backoff, OPTIMISTIC_BACKOFF))
 }
 
-pub(crate) async fn snapshot(client: &TransactionClient) -> Result<Snapshot, AttemptError> {
+/// Reads a key at PD's current time.
+pub(crate) async fn read_latest(
+    client: TransactionClient,
+    key: Vec<u8>,
+) -> Result<Option<Vec<u8>>, AttemptError> {
     let now = client.current_timestamp().await?;
-    Ok(client.snapshot(now, options()))
+    let mut snapshot = client.snapshot(now, transaction_options());
+    Ok(snapshot.get(key).await?)
 }

@@ -8,7 +8,7 @@ use zstd::bulk::{Compressor, Decompressor};
 /// The fastest level with entropy coding, which is enough to shrink hexadecimal and base58 text.
 const LEVEL: i32 = 1;
 /// Shorter values are not compressed.
-const WORTH_BYTES: usize = 128;
+const COMPRESSED_BYTES_MIN: usize = 128;
 /// The first byte of a packed value: 0 for plain bytes; 1 for a length (u32) and a Zstandard frame
 /// (RFC 8878).
 const PLAIN: u8 = 0;
@@ -22,8 +22,9 @@ thread_local! {
 
 /// Compresses a value. The result is at most one byte longer than the value.
 pub fn pack(value: &[u8]) -> Vec<u8> {
-    if value.len() >= WORTH_BYTES
-        && let (Ok(length), Ok(frame)) = (u32::try_from(value.len()), compressed(value))
+    if value.len() >= COMPRESSED_BYTES_MIN
+        && let Ok(length) = u32::try_from(value.len())
+        && let Ok(frame) = compress(value)
         && frame.len() + 4 < value.len()
     {
         return [&[ZSTD], &length.to_be_bytes()[..], &frame].concat();
@@ -32,22 +33,24 @@ pub fn pack(value: &[u8]) -> Vec<u8> {
 }
 
 /// Reverses [`pack`]. `None` for bytes that `pack` did not return, and for values longer than
-/// `most` bytes; no more memory than that is allocated.
-pub fn unpack(packed: &[u8], most: usize) -> Option<Vec<u8>> {
+/// `max_bytes`; no more memory than that is allocated.
+pub fn unpack(packed: &[u8], max_bytes: usize) -> Option<Vec<u8>> {
     match packed.split_first()? {
-        (&PLAIN, value) => (value.len() <= most).then(|| value.to_vec()),
+        (&PLAIN, value) if value.len() <= max_bytes => Some(value.to_vec()),
         (&ZSTD, rest) => {
             let (length, frame) = rest.split_first_chunk()?;
             let length = usize::try_from(u32::from_be_bytes(*length)).ok()?;
-            let value =
-                if length <= most { decompressed(frame, length).ok()? } else { return None };
+            if length > max_bytes {
+                return None;
+            }
+            let value = decompress(frame, length).ok()?;
             (value.len() == length).then_some(value)
         }
         _ => None,
     }
 }
 
-fn compressed(value: &[u8]) -> io::Result<Vec<u8>> {
+fn compress(value: &[u8]) -> io::Result<Vec<u8>> {
     COMPRESSOR.with_borrow_mut(|compressor| {
         if compressor.is_none() {
             *compressor = Some(Compressor::new(LEVEL)?);
@@ -56,7 +59,7 @@ fn compressed(value: &[u8]) -> io::Result<Vec<u8>> {
     })
 }
 
-fn decompressed(frame: &[u8], length: usize) -> io::Result<Vec<u8>> {
+fn decompress(frame: &[u8], length: usize) -> io::Result<Vec<u8>> {
     DECOMPRESSOR.with_borrow_mut(|decompressor| {
         if decompressor.is_none() {
             *decompressor = Some(Decompressor::new()?);
@@ -84,14 +87,14 @@ mod tests {
     #[test]
     fn values_of_every_kind_are_restored() {
         let text = br#"{"asset":{"data":{"kind":"bicycle"}},"#.repeat(3000);
-        for (value, most, why) in [
+        for (value, max_bytes, why) in [
             (Vec::new(), 1, "an empty value"),
             (b"short".to_vec(), 6, "too short to compress"),
             (random_bytes(100_000), 100_001, "random bytes stay plain"),
             (text, 10_000, "text is compressed"),
         ] {
             let packed = pack(&value);
-            assert!(packed.len() <= most, "{why}: {}", packed.len());
+            assert!(packed.len() <= max_bytes, "{why}: {}", packed.len());
             assert_eq!(unpack(&packed, value.len()), Some(value), "{why}");
         }
     }

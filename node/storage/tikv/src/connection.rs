@@ -23,7 +23,8 @@ use tikv_client::TransactionClient;
 use tokio::{sync::OnceCell, time::Instant};
 
 use crate::{
-    dial::dial,
+    call::Responder,
+    dial::{Dialed, dial},
     error::{AttemptError, RetryAction},
     pd::Pd,
     runtime::{AbortOnDrop, OwnedRuntime},
@@ -38,9 +39,9 @@ const RECONNECT_PAUSE_MAX: Duration = Duration::from_secs(1);
 pub(crate) struct Connection {
     client: TransactionClient,
     runtime: OwnedRuntime,
-    since: Instant,
+    opened_at: Instant,
     /// Whether a call has succeeded.
-    worked: AtomicBool,
+    has_worked: AtomicBool,
 }
 
 impl Connection {
@@ -50,13 +51,13 @@ impl Connection {
         pd.keyspace().await?;
         let mut config = pd.settings().config();
         config.keyspace.clone_from(&pd.settings().keyspace);
-        let (client, runtime) =
+        let Dialed { client, runtime } =
             dial(TransactionClient::new_with_config(vec![leader], config)).await?;
         Ok(Arc::new(Self {
             client,
             runtime,
-            since: Instant::now(),
-            worked: AtomicBool::new(false),
+            opened_at: Instant::now(),
+            has_worked: AtomicBool::new(false),
         }))
     }
 
@@ -65,7 +66,7 @@ impl Connection {
         T: Send + 'static,
         F: Future<Output = T> + Send + 'static,
     {
-        AbortOnDrop::of(self.runtime.handle().spawn(request(self.client.clone())))
+        AbortOnDrop::new(self.runtime.handle().spawn(request(self.client.clone())))
     }
 
     pub(crate) fn tasks(&self) -> usize {
@@ -76,32 +77,34 @@ impl Connection {
 /// Holds the current connection and replaces it.
 pub(crate) struct ConnectionManager {
     pd: Arc<Pd>,
-    current: Mutex<CurrentConnection>,
+    current: Mutex<ConnectionState>,
 }
 
 type ConnectResult = Result<Arc<Connection>, AttemptError>;
 
-struct CurrentConnection {
-    number: u64,
+struct ConnectionState {
+    /// Increases whenever the connection is replaced.
+    generation: u64,
     /// Set by the first call that needs the connection; others wait for the same result.
     connection: Arc<OnceCell<ConnectResult>>,
+    /// The earliest time for the next attempt to connect.
     not_before: Instant,
     backoff: Backoff,
     /// Why the previous connection was replaced.
-    why: String,
+    replacement_reason: String,
     /// The last connection that reached the stores. Its cache has their leaders.
-    proven: Option<Arc<Connection>>,
+    last_proven: Option<Arc<Connection>>,
 }
 
 impl ConnectionManager {
     pub(crate) fn new(pd: Arc<Pd>) -> Self {
-        let current = CurrentConnection {
-            number: 0,
+        let current = ConnectionState {
+            generation: 0,
             connection: Arc::default(),
             not_before: Instant::now(),
             backoff: Backoff::new(RECONNECT_PAUSE_MIN, RECONNECT_PAUSE_MAX),
-            why: String::new(),
-            proven: None,
+            replacement_reason: String::new(),
+            last_proven: None,
         };
         Self { pd, current: Mutex::new(current) }
     }
@@ -112,12 +115,15 @@ impl ConnectionManager {
         &self,
         runtime: &OwnedRuntime,
     ) -> Result<Arc<Connection>, AttemptError> {
-        let (number, connection) = {
+        let (generation, connection) = {
             let current = self.current.lock();
             if Instant::now() < current.not_before {
-                return Err(AttemptError::new(RetryAction::Later, current.why.clone()));
+                return Err(AttemptError::new(
+                    RetryAction::Later,
+                    current.replacement_reason.clone(),
+                ));
             }
-            (current.number, Arc::clone(&current.connection))
+            (current.generation, Arc::clone(&current.connection))
         };
         let connected = match connection.get() {
             Some(connected) => connected.clone(),
@@ -129,63 +135,67 @@ impl ConnectionManager {
                 runtime.handle().spawn(connect).await.map_err(tikv_client::Error::from)?
             }
         };
-        connected.inspect_err(|failure| self.replace(number, &failure.message))
+        connected.inspect_err(|failure| self.replace(generation, &failure.message))
     }
 
     /// Changes whenever the connection is replaced.
-    pub(crate) fn number(&self) -> u64 {
-        self.current.lock().number
+    pub(crate) fn generation(&self) -> u64 {
+        self.current.lock().generation
     }
 
-    /// Records an answer, of the stores or only of PD.
-    pub(crate) fn record_success(&self, connection: Arc<Connection>, of_stores: bool) {
-        connection.worked.store(true, Ordering::Relaxed);
-        if of_stores {
-            self.current.lock().proven = Some(connection);
+    /// Records that a request on this connection was answered.
+    pub(crate) fn record_success(&self, connection: Arc<Connection>, responder: Responder) {
+        connection.has_worked.store(true, Ordering::Relaxed);
+        if responder == Responder::Stores {
+            self.current.lock().last_proven = Some(connection);
         }
     }
 
     /// Stops using a connection that may be stale, unless it was replaced already.
     pub(crate) fn record_failure(&self, failed: &Arc<Connection>, failure: &AttemptError) {
         let mut current = self.current.lock();
-        if !matches!(current.connection.get(), Some(Ok(it)) if Arc::ptr_eq(it, failed)) {
+        let is_current = matches!(
+            current.connection.get(),
+            Some(Ok(connection)) if Arc::ptr_eq(connection, failed)
+        );
+        if !is_current {
             return;
         }
-        match current.proven.clone().filter(|it| failure.lacks_leader && !Arc::ptr_eq(it, failed)) {
-            Some(proven) => {
-                current.number += 1;
-                current.connection = Arc::new(OnceCell::from(Ok(proven)));
-            }
-            None => {
-                let number = current.number;
-                drop(current);
-                self.replace(number, &failure.message);
-            }
+        if failure.lacks_leader
+            && let Some(proven) = current.last_proven.clone()
+            && !Arc::ptr_eq(&proven, failed)
+        {
+            current.generation += 1;
+            current.connection = Arc::new(OnceCell::from(Ok(proven)));
+            return;
         }
+        let generation = current.generation;
+        drop(current);
+        self.replace(generation, &failure.message);
     }
 
-    /// Replaces connection `number` at the next call. Does nothing when it was replaced already, or
+    /// Replaces the connection of `generation` at the next call. Does nothing when it was replaced already, or
     /// is new: many calls fail at the same time, and one unreachable store must not force all
     /// others to reconnect again and again.
-    fn replace(&self, number: u64, why: &str) {
+    fn replace(&self, generation: u64, why: &str) {
         let now = Instant::now();
         let mut current = self.current.lock();
-        if current.number != number {
+        if current.generation != generation {
             return;
         }
-        let worked = match current.connection.get() {
-            Some(Ok(connection)) if now < connection.since + RECONNECT_PAUSE_MIN => return,
-            Some(Ok(connection)) => connection.worked.load(Ordering::Relaxed),
+        let has_worked = match current.connection.get() {
+            Some(Ok(connection)) if now < connection.opened_at + RECONNECT_PAUSE_MIN => return,
+            Some(Ok(connection)) => connection.has_worked.load(Ordering::Relaxed),
             _ => false,
         };
-        if worked {
+        if has_worked {
             current.backoff.reset();
             current.not_before = now;
         } else {
             current.not_before = now + current.backoff.next_pause();
         }
-        current.number += 1;
-        why.clone_into(&mut current.why);
+        current.generation += 1;
+        why.clone_into(&mut current.replacement_reason);
         current.connection = Arc::default();
         tracing::info!(why, "reconnecting to TiKV");
     }
@@ -193,7 +203,8 @@ impl ConnectionManager {
     /// Drops the current connection.
     pub(crate) fn close(&self) {
         let mut current = self.current.lock();
-        (current.connection, current.proven) = Default::default();
+        current.connection = Arc::default();
+        current.last_proven = None;
         self.pd.disconnect();
     }
 

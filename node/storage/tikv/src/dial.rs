@@ -25,28 +25,34 @@ const SILENCE_MAX: Duration = Duration::from_secs(1);
 /// A PD of seven members works while three of them are silent.
 const SILENT_MEMBERS_MAX: usize = 3;
 
-/// Runs a constructor of the client. The client works until the returned runtime is dropped.
+/// A connected client, which works until its runtime is dropped.
+pub(crate) struct Dialed {
+    pub(crate) client: TransactionClient,
+    pub(crate) runtime: OwnedRuntime,
+}
+
+/// Runs a constructor of the client.
 pub(crate) async fn dial(
     connecting: impl Future<Output = tikv_client::Result<TransactionClient>>,
-) -> Result<(TransactionClient, OwnedRuntime), AttemptError> {
+) -> Result<Dialed, AttemptError> {
     let mut connecting = pin!(connecting);
     for _ in 0..=SILENT_MEMBERS_MAX {
         let runtime = OwnedRuntime::start("tikv-io").map_err(tikv_client::Error::from)?;
-        if let Some(connected) = until_silent(&runtime, connecting.as_mut()).await {
-            return Ok((connected?, runtime));
+        if let Some(connected) = poll_until_silent(&runtime, connecting.as_mut()).await {
+            return Ok(Dialed { client: connected?, runtime });
         }
     }
     Err(AttemptError::new(RetryAction::Later, "the members of PD do not answer"))
 }
 
 /// Polls a future in the context of a runtime, until it is ready or has not been woken for [`SILENCE_MAX`].
-async fn until_silent<F: Future>(
+async fn poll_until_silent<F: Future>(
     runtime: &OwnedRuntime,
     mut future: Pin<&mut F>,
 ) -> Option<F::Output> {
     let mut silence = pin!(sleep(SILENCE_MAX));
     poll_fn(|context| {
-        let _inside = runtime.handle().enter();
+        let _entered = runtime.handle().enter();
         if let Poll::Ready(output) = future.as_mut().poll(context) {
             return Poll::Ready(Some(output));
         }

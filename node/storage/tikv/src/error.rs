@@ -37,7 +37,8 @@ impl From<Error> for CallError {
     }
 }
 
-/// What to do after a failed attempt. Of several errors, that with the greatest value decides.
+/// What to do after a failed attempt. If an attempt has several errors, the greatest
+/// of their actions is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum RetryAction {
     /// Retry soon: another writer was faster.
@@ -64,7 +65,7 @@ pub(crate) struct AttemptError {
     /// The start timestamp of a transaction whose locks remain, although its primary key is not
     /// locked.
     pub(crate) orphaned_writer: Option<u64>,
-    /// Whether this is a timeout. Then the error of an earlier attempt may explain more.
+    /// Whether the attempt timed out. Then the error of an earlier attempt may explain more.
     pub(crate) is_timeout: bool,
     /// Whether PD knows no leader of a region.
     pub(crate) lacks_leader: bool,
@@ -81,11 +82,11 @@ impl AttemptError {
         }
     }
 
-    /// `within` is the time since the call began.
-    pub(crate) fn timeout(action: RetryAction, call: &str, within: Duration) -> Self {
+    /// `elapsed` is the time since the call began.
+    pub(crate) fn timeout(action: RetryAction, call: &str, elapsed: Duration) -> Self {
         Self {
             is_timeout: true,
-            ..Self::new(action, format!("{call}: no answer within {within:.1?}"))
+            ..Self::new(action, format!("{call}: no answer within {elapsed:.1?}"))
         }
     }
 
@@ -114,7 +115,7 @@ impl AttemptError {
 
 impl From<Error> for AttemptError {
     fn from(error: Error) -> Self {
-        let action = action(&error);
+        let action = retry_action(&error);
         let orphaned_writer = orphaned_writer(&error);
         let message = wording::sentence(&error);
         Self {
@@ -128,7 +129,7 @@ impl From<Error> for AttemptError {
 }
 
 /// There is no wildcard arm, so that every error of a new version of `tikv-client` is considered.
-fn action(error: &Error) -> RetryAction {
+fn retry_action(error: &Error) -> RetryAction {
     match error {
         Error::Unimplemented
         | Error::DuplicateKeyInsertion
@@ -164,13 +165,13 @@ fn action(error: &Error) -> RetryAction {
             tonic::Code::ResourceExhausted | tonic::Code::OutOfRange => RetryAction::Smaller,
             _ => RetryAction::Reconnect,
         },
-        Error::RegionError(error) => of_region(error),
-        Error::KeyError(error) => of_key(error),
+        Error::RegionError(error) => region_error_action(error),
+        Error::KeyError(error) => key_error_action(error),
         Error::UndeterminedError(inner) | Error::PessimisticLockError { inner, .. } => {
-            action(inner)
+            retry_action(inner)
         }
         Error::ExtractedErrors(errors) | Error::MultipleKeyErrors(errors) => {
-            errors.iter().map(action).max().unwrap_or(RetryAction::Later)
+            errors.iter().map(retry_action).max().unwrap_or(RetryAction::Later)
         }
     }
 }
@@ -198,19 +199,19 @@ fn orphaned_writer(error: &Error) -> Option<u64> {
     }
 }
 
-fn of_region(error: &ProtoRegionError) -> RetryAction {
+fn region_error_action(error: &ProtoRegionError) -> RetryAction {
     if error.raft_entry_too_large.is_some() {
         RetryAction::Never
     } else if error.mismatch_peer_id.is_some() || error.store_not_match.is_some() {
         RetryAction::Reconnect
     } else {
-        // No leader, busy, disk full, or moving. This passes, or an operator resolves it.
+        // No leader, busy, disk full, or moving. The state is transient, or an operator resolves it.
         RetryAction::Later
     }
 }
 
-fn of_key(error: &ProtoKeyError) -> RetryAction {
-    let others_were_faster = error.conflict.is_some()
+fn key_error_action(error: &ProtoKeyError) -> RetryAction {
+    let is_contention = error.conflict.is_some()
         || error.already_exist.is_some()
         || error.locked.is_some()
         || error.deadlock.is_some()
@@ -219,7 +220,7 @@ fn of_key(error: &ProtoKeyError) -> RetryAction {
         || error.commit_ts_too_large.is_some()
         || error.primary_mismatch.is_some()
         || !error.retryable.is_empty();
-    if others_were_faster {
+    if is_contention {
         RetryAction::Soon
     } else if wording::is_other_api_version(error) {
         RetryAction::Never
@@ -237,8 +238,8 @@ fn of_key(error: &ProtoKeyError) -> RetryAction {
 /// They must be released: when the keys lie in two regions and one refuses, the other region keeps
 /// its locks. Each further attempt would run into them and leave locks of its own.
 pub(crate) fn failed_before_commit(error: &Error) -> bool {
-    // Only errors of the first phase have these types. Those of the second phase are
-    // `ExtractedErrors`, and it never meets the locks of others.
+    // Only errors of the first phase have these types. Errors of the second phase are
+    // `ExtractedErrors`, and that phase never meets the locks of other writers.
     matches!(error, Error::OnePcFailure | Error::MultipleKeyErrors(_) | Error::ResolveLockError(_))
 }
 

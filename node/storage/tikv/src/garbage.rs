@@ -9,17 +9,21 @@ use std::{sync::Arc, time::Duration};
 use tikv_client::{Timestamp, TimestampExt, TransactionClient, transaction::ResolveLocksOptions};
 
 use crate::{
-    CallError, Client, Space, Write, call::CallKind, dial::dial, error::AttemptError,
-    orphaned_locks::has_expired, pd::Pd,
+    CallError, Client, Space, Write,
+    call::CallKind,
+    dial::{Dialed, dial},
+    error::AttemptError,
+    orphaned_locks::has_expired,
+    pd::Pd,
 };
 
 /// The time limit: garbage collection scans all regions for locks that were left behind.
-pub(crate) const WITHIN: Duration = Duration::from_secs(60);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The service under whose name PD keeps the safe point of the cluster's collector.
 const COLLECTOR: &[u8] = b"gc_worker";
-/// The logical part of the timestamps that Cairn registers as the collector. It tells them from
-/// those of TiDB, which uses the same name.
+/// The logical part of the timestamps that Cairn registers as the collector. It distinguishes them from
+/// the timestamps of TiDB, which uses the same name.
 const OWN_LOGICAL: i64 = 0x3_CA17;
 
 /// What a garbage collection may do.
@@ -53,84 +57,86 @@ impl Client {
     /// [`CallError::Unreachable`].
     pub async fn collect_garbage(
         &self,
-        collection: CollectionOptions,
+        options: CollectionOptions,
     ) -> Result<CollectionOutcome, CallError> {
-        let call = self.begin(CallKind::CollectGarbage, 0, None).await?;
-        let within = self.shared.settings.call_timeout;
-        if collection.older_than < within {
-            let why = format!("older_than is less than the time limit of calls ({within:?})");
+        let call = self.begin_call(CallKind::CollectGarbage, 0, None).await?;
+        let call_timeout = self.shared.settings.call_timeout;
+        if options.older_than < call_timeout {
+            let why = format!("older_than is less than the time limit of calls ({call_timeout:?})");
             return call.report(Err(CallError::Refused(why)));
         }
-        let collected = call.retry(|client| {
+        let collecting = call.retry(|client| {
             let pd = Arc::clone(&self.shared.pd);
             async move {
                 if pd.settings().keyspace.is_none() {
-                    return collect(&pd, &client, collection).await;
+                    return collect(&pd, &client, options).await;
                 }
-                // The safe point holds for all keyspaces, and that client sees the locks of only one.
+                // The safe point holds for all keyspaces, and `client` sees the locks of only one.
                 let leader = vec![pd.leader_url().await?];
                 let config = pd.settings().config();
-                let (client, _runtime) =
+                let Dialed { client, runtime: _runtime } =
                     dial(TransactionClient::new_with_config_api_v2_no_prefix(leader, config))
                         .await?;
-                collect(&pd, &client, collection).await
+                collect(&pd, &client, options).await
             }
         });
-        call.report(collected.await)
+        call.report(collecting.await)
     }
 
-    /// Collects garbage, or returns `None` if any client has done so within `every`.
+    /// Collects garbage, or returns `None` if any client has done so within `interval`.
     ///
     /// # Errors
     /// As [`Client::collect_garbage`].
     pub async fn collect_garbage_if_due(
         &self,
         space: &Space,
-        every: Duration,
-        collection: CollectionOptions,
+        interval: Duration,
+        options: CollectionOptions,
     ) -> Result<Option<CollectionOutcome>, CallError> {
         let key = space.key(b"gc");
-        let claim = Claim::at(&self.now().await?);
+        let claim = Claim::new(&self.now().await?);
         let claim_turn = {
             let key = key.clone();
             move |values: &[Option<Vec<u8>>]| {
-                if claim.succeeds(values[0].as_deref(), every) {
-                    Ok((vec![Write::Put(key.clone(), claim.bytes())], ()))
+                if claim.replaces(values[0].as_deref(), interval) {
+                    Ok((vec![Write::Put(key.clone(), claim.encode())], ()))
                 } else {
                     Err(())
                 }
             }
         };
-        if self.update(vec![key], claim_turn).await?.is_err() {
+        let claimed = self.update(vec![key], claim_turn).await?;
+        if claimed.is_err() {
             return Ok(None);
         }
-        self.collect_garbage(collection).await.map(Some)
+        self.collect_garbage(options).await.map(Some)
     }
 }
 
 async fn collect(
     pd: &Pd,
     client: &TransactionClient,
-    collection: CollectionOptions,
+    options: CollectionOptions,
 ) -> Result<CollectionOutcome, AttemptError> {
     let mut lowest = pd.lowest_safe_point().await?;
-    let is_own =
+    let is_own_registration =
         lowest.safe_point == 0 || Timestamp::from_version(lowest.safe_point).logical == OWN_LOGICAL;
-    if lowest.service == COLLECTOR && !is_own && !collection.takes_over {
+    let has_other_collector = lowest.service == COLLECTOR && !is_own_registration;
+    if has_other_collector && !options.takes_over {
         return Ok(CollectionOutcome::LeftToOther);
     }
 
     let now = client.current_timestamp().await?;
-    let age_ms = i64::try_from(collection.older_than.as_millis()).unwrap_or(i64::MAX);
-    let mut safe_point = just_before(now.physical - age_ms);
-    let mut collected = CollectionOutcome::All;
+    let age_ms = i64::try_from(options.older_than.as_millis()).unwrap_or(i64::MAX);
+    let mut safe_point = safe_point_before(now.physical - age_ms);
+    let mut outcome = CollectionOutcome::All;
     // A running transaction extends the time to live of its primary lock. The limit 0 returns all locks.
     let locks = client.scan_locks(&safe_point, .., 0).await?;
-    let running =
+    let running_starts =
         locks.iter().filter(|lock| !has_expired(lock, &now)).map(|lock| lock.lock_version);
-    if let Some(start) = running.min() {
-        safe_point = just_before(Timestamp::from_version(start).physical);
-        collected = CollectionOutcome::UpToTransaction;
+    if let Some(start) = running_starts.min() {
+        safe_point = safe_point_before(Timestamp::from_version(start).physical);
+        outcome = CollectionOutcome::UpToTransaction;
     }
 
     // PD refuses a new safe point below all registered ones, so no backup can begin below the result.
@@ -139,17 +145,17 @@ async fn collect(
     }
     if lowest.safe_point < safe_point.version() {
         safe_point = Timestamp::from_version(lowest.safe_point);
-        collected =
+        outcome =
             CollectionOutcome::UpToService(String::from_utf8_lossy(&lowest.service).into_owned());
     }
     // The record that decides an old lock may be among the dropped versions.
     client.cleanup_locks(.., &safe_point, ResolveLocksOptions::default()).await?;
     pd.advance_safe_point(safe_point.version()).await?;
-    Ok(collected)
+    Ok(outcome)
 }
 
 /// A safe point in the millisecond before a time.
-fn just_before(ms: i64) -> Timestamp {
+fn safe_point_before(ms: i64) -> Timestamp {
     Timestamp { physical: (ms - 1).max(0), logical: OWN_LOGICAL, ..Timestamp::default() }
 }
 
@@ -161,21 +167,22 @@ struct Claim {
 }
 
 impl Claim {
-    fn at(now: &Timestamp) -> Self {
+    fn new(now: &Timestamp) -> Self {
         Self { ms: now.physical, logical: now.logical }
     }
 
-    fn bytes(self) -> Vec<u8> {
+    fn encode(self) -> Vec<u8> {
         [self.ms.to_be_bytes(), self.logical.to_be_bytes()].concat()
     }
 
-    /// Whether this claim replaces the `stored` one. Only its first eight bytes are required.
-    fn succeeds(self, stored: Option<&[u8]>, every: Duration) -> bool {
-        let Some(last) = stored.and_then(<[u8]>::first_chunk) else { return true };
-        let every = i64::try_from(every.as_millis()).unwrap_or(i64::MAX);
+    /// Whether this claim replaces the `stored` claim, of which only the time is required.
+    fn replaces(self, stored: Option<&[u8]>, interval: Duration) -> bool {
+        let Some(stored_ms) = stored.and_then(<[u8]>::first_chunk) else { return true };
+        let interval_ms = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX);
         // After a lost answer, the repeated update finds its own claim.
-        stored == Some(&self.bytes()[..])
-            || i64::from_be_bytes(*last).saturating_add(every) <= self.ms
+        let is_own = stored == Some(&self.encode()[..]);
+        let is_due = i64::from_be_bytes(*stored_ms).saturating_add(interval_ms) <= self.ms;
+        is_own || is_due
     }
 }
 
@@ -187,12 +194,12 @@ mod tests {
     fn of_two_claims_in_one_millisecond_only_the_first_succeeds() {
         let first = Claim { ms: 5000, logical: 1 };
         let second = Claim { ms: 5000, logical: 2 };
-        let every = Duration::from_secs(1);
-        assert!(first.succeeds(None, every));
-        assert!(first.succeeds(Some(&first.bytes()), every), "repeated after a lost answer");
-        assert!(!second.succeeds(Some(&first.bytes()), every));
-        assert!(Claim { ms: 6000, logical: 0 }.succeeds(Some(&first.bytes()), every));
-        assert!(!second.succeeds(Some(&4001_u64.to_be_bytes()), every), "a time alone");
-        assert!(second.succeeds(Some(&4000_u64.to_be_bytes()), every));
+        let interval = Duration::from_secs(1);
+        assert!(first.replaces(None, interval));
+        assert!(first.replaces(Some(&first.encode()), interval), "repeated after a lost answer");
+        assert!(!second.replaces(Some(&first.encode()), interval));
+        assert!(Claim { ms: 6000, logical: 0 }.replaces(Some(&first.encode()), interval));
+        assert!(!second.replaces(Some(&4001_u64.to_be_bytes()), interval), "a time alone");
+        assert!(second.replaces(Some(&4000_u64.to_be_bytes()), interval));
     }
 }

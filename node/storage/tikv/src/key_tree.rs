@@ -19,19 +19,24 @@ const NODE_BYTES: usize = 8 + 1 + 1 + 32;
 
 /// A key for each number.
 #[derive(Clone)]
-pub struct KeyTree(BTreeMap<u64, TreeKey>);
+pub struct KeyTree {
+    /// The roots of disjoint subtrees, by their first number. They cover all numbers from the first on.
+    nodes: BTreeMap<u64, TreeKey>,
+}
 
 /// The key of one number. In the tree it stands for `2^level` numbers.
 #[derive(Clone, Copy)]
 pub struct TreeKey {
     level: u8,
-    kind: Kind,
+    kind: KeyKind,
     seed: [u8; 32],
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Kind {
+enum KeyKind {
+    /// The seed follows from the root's seed.
     Derived = 0,
+    /// The seed is random, and replaces a destroyed key.
     Replacement = 1,
     /// Another tree has these keys, and the seed means nothing.
     Moved = 2,
@@ -40,35 +45,44 @@ enum Kind {
 impl KeyTree {
     /// The keys that follow from random bytes.
     pub fn new(seed: [u8; 32]) -> Self {
-        Self([(0, TreeKey { level: 64, kind: Kind::Derived, seed })].into())
+        let root = TreeKey { level: 64, kind: KeyKind::Derived, seed };
+        Self { nodes: BTreeMap::from([(0, root)]) }
     }
 
     /// The least number that has a key.
     pub fn first(&self) -> u64 {
-        self.0.keys().next().copied().unwrap_or(0)
+        self.nodes.keys().next().copied().unwrap_or(0)
     }
 
     /// The key of a number; `None` below [`KeyTree::first`], and if it was moved out.
     pub fn key(&self, number: u64) -> Option<TreeKey> {
-        let (_, ancestor) =
-            self.0.range(..=number).next_back().filter(|_| !self.is_moved(number))?;
-        Some((0..ancestor.level).rev().fold(*ancestor, |node, bit| node.child(number >> bit & 1)))
+        let mut node = *self.covering_node(number)?;
+        if node.kind == KeyKind::Moved {
+            return None;
+        }
+        // The bits of the number are the path to its leaf.
+        for bit in (0..node.level).rev() {
+            node = node.child(number >> bit & 1);
+        }
+        Some(node)
     }
 
     /// Whether the key of a number was moved out.
     pub fn is_moved(&self, number: u64) -> bool {
-        self.0.range(..=number).next_back().is_some_and(|(_, node)| node.kind == Kind::Moved)
+        self.covering_node(number).is_some_and(|node| node.kind == KeyKind::Moved)
     }
 
     /// The first number of each node that stands for moved keys.
     pub fn moved(&self) -> impl Iterator<Item = u64> {
-        self.0.iter().filter(|(_, node)| node.kind == Kind::Moved).map(|(first, _)| *first)
+        self.nodes.iter().filter(|(_, node)| node.kind == KeyKind::Moved).map(|(first, _)| *first)
     }
 
-    /// The first number of each other node that stands for fewer than `2^level` numbers.
+    /// The first number of each node that was not moved and stands for fewer than `2^level` numbers.
     pub fn nodes_below(&self, level: u8) -> impl Iterator<Item = u64> {
-        let small = self.0.iter().filter(move |(_, it)| it.level < level && it.kind != Kind::Moved);
-        small.map(|(first, _)| *first)
+        self.nodes
+            .iter()
+            .filter(move |(_, node)| node.level < level && node.kind != KeyKind::Moved)
+            .map(|(first, _)| *first)
     }
 
     /// Moves the subtree of `2^level` numbers that contains `number` into the returned tree.
@@ -80,11 +94,12 @@ impl KeyTree {
         self.isolate(number, level);
         let start = number >> level << level;
         let numbers: Range<u64> = start..start + (1 << level);
-        let moved = Self(self.0.range(numbers).map(|(first, node)| (*first, *node)).collect());
-        for first in moved.0.keys() {
-            self.0.remove(first);
+        let nodes = self.nodes.range(numbers).map(|(first, node)| (*first, *node)).collect();
+        let moved = Self { nodes };
+        for first in moved.nodes.keys() {
+            self.nodes.remove(first);
         }
-        self.0.insert(start, TreeKey { level, kind: Kind::Moved, seed: [0; 32] });
+        self.nodes.insert(start, TreeKey { level, kind: KeyKind::Moved, seed: [0; 32] });
         if moved.first() > start {
             self.remove_below(moved.first());
         }
@@ -98,20 +113,20 @@ impl KeyTree {
     pub fn replace(&mut self, number: u64, key: TreeKey) {
         assert!(!self.is_moved(number), "a key is replaced in the tree that has it");
         self.isolate(number, 0);
-        self.0.entry(number).and_modify(|old| *old = key);
+        self.nodes.entry(number).and_modify(|old| *old = key);
     }
 
-    /// Destroys the keys below a number. The trees of moved keys need the same call.
+    /// Destroys the keys below a number. Each tree of moved keys needs this call too.
     pub fn remove_below(&mut self, number: u64) {
         self.isolate(number, 0);
-        self.0 = self.0.split_off(&number);
+        self.nodes = self.nodes.split_off(&number);
     }
 
     /// The bytes to store, with a checksum.
     pub fn encode(&self) -> Vec<u8> {
-        let mut bytes =
-            vec![if self.moved().next().is_some() { FORMAT_WITH_MOVED } else { FORMAT }];
-        for (first, node) in &self.0 {
+        let format = if self.moved().next().is_some() { FORMAT_WITH_MOVED } else { FORMAT };
+        let mut bytes = vec![format];
+        for (first, node) in &self.nodes {
             bytes.extend(first.to_be_bytes());
             bytes.extend([node.level, node.kind as u8]);
             bytes.extend(node.seed);
@@ -127,23 +142,30 @@ impl KeyTree {
         if blake3::hash(content) != *checksum {
             return None;
         }
-        let node = |bytes: &[u8]| {
-            let (first, rest) = bytes.split_first_chunk()?;
+        let mut tree = Self { nodes: BTreeMap::new() };
+        for node in nodes.chunks(NODE_BYTES) {
+            let (first, rest) = node.split_first_chunk()?;
             let (&[level, kind], seed) = rest.split_first_chunk()?;
-            let kind = *[Kind::Derived, Kind::Replacement, Kind::Moved].get(usize::from(kind))?;
+            let kinds = [KeyKind::Derived, KeyKind::Replacement, KeyKind::Moved];
+            let kind = *kinds.get(usize::from(kind))?;
             let key = TreeKey { level, kind, seed: seed.try_into().ok()? };
-            Some((u64::from_be_bytes(*first), key))
-        };
-        nodes.chunks(NODE_BYTES).map(node).collect::<Option<_>>().map(Self)
+            tree.nodes.insert(u64::from_be_bytes(*first), key);
+        }
+        Some(tree)
     }
 
-    /// Splits nodes until that of the number is not above a level.
+    /// The node whose subtree contains a number.
+    fn covering_node(&self, number: u64) -> Option<&TreeKey> {
+        self.nodes.range(..=number).next_back().map(|(_, node)| node)
+    }
+
+    /// Splits the node that covers `number` until its level is at most `level`.
     fn isolate(&mut self, number: u64, level: u8) {
-        while let Some((&first, &node)) = self.0.range(..=number).next_back()
+        while let Some((&first, &node)) = self.nodes.range(..=number).next_back()
             && node.level > level
         {
-            self.0.insert(first, node.child(0));
-            self.0.insert(first + (1 << (node.level - 1)), node.child(1));
+            self.nodes.insert(first, node.child(0));
+            self.nodes.insert(first + (1 << (node.level - 1)), node.child(1));
         }
     }
 }
@@ -151,18 +173,21 @@ impl KeyTree {
 impl TreeKey {
     /// A key of random bytes, for [`KeyTree::replace`].
     pub fn replacement(seed: [u8; 32]) -> Self {
-        Self { level: 0, kind: Kind::Replacement, seed }
+        Self { level: 0, kind: KeyKind::Replacement, seed }
     }
 
     /// The public name of a replacement; `None` for the first key of a number.
     pub fn version(&self) -> Option<[u8; 8]> {
-        self.derive(b"version").first_chunk().copied().filter(|_| self.kind == Kind::Replacement)
+        if self.kind != KeyKind::Replacement {
+            return None;
+        }
+        self.derive(b"version").first_chunk().copied()
     }
 
     /// AES-256-GCM. The nonce is a keyed hash of the value, so a repeated write has the same bytes.
     pub fn encrypt(&self, mut value: Vec<u8>) -> Vec<u8> {
         let hash = blake3::keyed_hash(&self.derive(b"nonce"), &value);
-        let nonce: [u8; NONCE_LEN] = std::array::from_fn(|at| hash.as_bytes()[at]);
+        let nonce: [u8; NONCE_LEN] = std::array::from_fn(|index| hash.as_bytes()[index]);
         self.cipher()
             .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::empty(), &mut value)
             .expect("a value is far below 64 GiB");
@@ -213,7 +238,7 @@ mod tests {
             let expected = (number >= 5 && number != 17).then(|| vec![7]);
             assert_eq!(tree.key(number).and_then(|key| key.decrypt(&value)), expected, "{number}");
         }
-        let covered: u128 = tree.0.values().map(|node| 1 << node.level).sum();
+        let covered: u128 = tree.nodes.values().map(|node| 1 << node.level).sum();
         assert_eq!((tree.first(), covered), (5, (1 << 64) - 5), "no ancestor is left");
         bytes[20] ^= 1;
         assert!(KeyTree::decode(&bytes).is_none());

@@ -14,14 +14,14 @@
 //! * [`Client::update`] reads keys, computes new values and writes them, as one transaction.
 //! * [`Client::replace`] does that for one key with a single writer, such as the tip of a store.
 //!
-//! Inserts, rows and replacements use one-phase commit, which TiKV offers for transactions that fit into one
-//! request. Async commit is never used,
-//! because the locks of a dead writer would remain.
+//! Inserts, rows and replacements use one-phase commit, which TiKV offers for transactions that fit
+//! into one request. Async commit is never used, because the locks of a dead writer would remain.
 //!
 //! `docs/internals/tikv.md` lists what this crate assumes of TiKV, PD and `tikv-client`.
 
 mod call;
 mod client;
+mod commit;
 mod compression;
 mod connection;
 mod dial;
@@ -31,6 +31,7 @@ mod key_tree;
 mod limits;
 mod orphaned_locks;
 mod pd;
+mod ranges;
 mod reachability;
 mod reads;
 mod regions;
@@ -58,10 +59,18 @@ pub type Pair = (Vec<u8>, Vec<u8>);
 /// A change of one key.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Write {
-    /// Sets the value, which must not be empty.
+    /// Sets the key (first) to the value (second), which must not be empty.
     Put(Vec<u8>, Vec<u8>),
     /// Deletes the key.
     Delete(Vec<u8>),
+}
+
+impl Write {
+    fn key(&self) -> &[u8] {
+        match self {
+            Self::Put(key, _) | Self::Delete(key) => key,
+        }
+    }
 }
 
 /// The result of an insert.

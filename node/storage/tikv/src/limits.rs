@@ -37,7 +37,7 @@ pub(crate) fn check_writes(writes: &[Write]) -> Result<(), CallError> {
             Write::Delete(key) => check_key(key)?,
         }
     }
-    let bytes = bytes_of(writes);
+    let bytes = total_bytes(writes);
     if bytes <= WRITE_BYTES_MAX {
         return Ok(());
     }
@@ -46,12 +46,12 @@ pub(crate) fn check_writes(writes: &[Write]) -> Result<(), CallError> {
     )))
 }
 
-pub(crate) fn bytes_of(writes: &[Write]) -> usize {
-    let bytes = |write: &Write| match write {
+pub(crate) fn total_bytes(writes: &[Write]) -> usize {
+    let write_bytes = |write: &Write| match write {
         Write::Put(key, value) => key.len() + value.len(),
         Write::Delete(key) => key.len(),
     };
-    writes.iter().map(bytes).sum()
+    writes.iter().map(write_bytes).sum()
 }
 
 #[cfg(test)]

@@ -7,38 +7,42 @@
 use std::ops::Range;
 
 use tikv_client::{
-    BoundRange, Key, ProtoLockInfo, Timestamp, TimestampExt, TransactionClient,
-    transaction::ResolveLocksOptions,
+    ProtoLockInfo, Timestamp, TimestampExt, TransactionClient, transaction::ResolveLocksOptions,
 };
 
-use crate::error::AttemptError;
+use crate::{
+    error::AttemptError,
+    ranges::{single_key_range, successor, to_bound_range},
+};
 
 /// Maximum number of locks per scan.
 const LOCKS_AT_ONCE: u32 = 1024;
 
-/// Releases a lock that the transaction `writer` holds in the range `among`, once its time to live
-/// is over. This also settles its other locks, because TiKV then has a record of the rollback.
+/// Releases one lock that a transaction holds in `key_range`, if its time to live is over. `writer`
+/// is the start timestamp of the transaction. TiKV records the rollback, so readers can then
+/// resolve the other locks of the transaction.
 pub(crate) async fn release(
     client: TransactionClient,
     mut key_range: Range<Vec<u8>>,
     writer: u64,
 ) -> Result<(), AttemptError> {
-    let began = Timestamp::from_version(writer);
+    let start_time = Timestamp::from_version(writer);
     while key_range.start < key_range.end {
-        let range = key_range.start.clone()..key_range.end.clone();
-        let locks = client.scan_locks(&began, bounds(range), LOCKS_AT_ONCE).await?;
-        let is_last = locks.len() < LOCKS_AT_ONCE as usize;
-        let Some(last) = locks.iter().map(|lock| &lock.key).max() else { return Ok(()) };
-        key_range.start = after(last);
+        let unscanned = to_bound_range(key_range.clone());
+        let locks = client.scan_locks(&start_time, unscanned, LOCKS_AT_ONCE).await?;
+        let is_last_page = locks.len() < LOCKS_AT_ONCE as usize;
+        let Some(last_key) = locks.iter().map(|lock| &lock.key).max() else { return Ok(()) };
+        key_range.start = successor(last_key);
         let Some(lock) = locks.into_iter().find(|lock| lock.lock_version == writer) else {
-            if is_last {
+            if is_last_page {
                 return Ok(());
             }
             continue;
         };
         if has_expired(&lock, &client.current_timestamp().await?) {
             tracing::info!(writer, "releasing the locks of a dead writer");
-            client.cleanup_locks(only(&lock.key), &began, ResolveLocksOptions::default()).await?;
+            let locked = to_bound_range(single_key_range(&lock.key));
+            client.cleanup_locks(locked, &start_time, ResolveLocksOptions::default()).await?;
         }
         return Ok(());
     }
@@ -47,27 +51,6 @@ pub(crate) async fn release(
 
 /// Whether the time to live of a lock is over.
 pub(crate) fn has_expired(lock: &ProtoLockInfo, now: &Timestamp) -> bool {
-    let began = Timestamp::from_version(lock.lock_version).physical;
-    now.physical > began.saturating_add_unsigned(lock.lock_ttl)
-}
-
-fn bounds(keys: Range<Vec<u8>>) -> BoundRange {
-    BoundRange::from(Key::from(keys.start)..Key::from(keys.end))
-}
-
-/// The range that contains only this key.
-pub(crate) fn only(key: &[u8]) -> BoundRange {
-    bounds(key.to_vec()..after(key))
-}
-
-/// The next possible key.
-pub(crate) fn after(key: &[u8]) -> Vec<u8> {
-    [key, &[0]].concat()
-}
-
-/// The smallest range that contains these keys.
-pub(crate) fn span<'k>(keys: impl Iterator<Item = &'k [u8]> + Clone) -> Range<Vec<u8>> {
-    let first = keys.clone().min().unwrap_or_default();
-    let last = keys.max().unwrap_or_default();
-    first.to_vec()..after(last)
+    let start_ms = Timestamp::from_version(lock.lock_version).physical;
+    now.physical > start_ms.saturating_add_unsigned(lock.lock_ttl)
 }

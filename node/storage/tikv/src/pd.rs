@@ -30,7 +30,7 @@ pub(crate) struct Pd {
 struct Member {
     url: String,
     channel: Channel,
-    cluster: u64,
+    cluster_id: u64,
     /// The URLs of the leader, according to this member.
     leader_urls: Vec<String>,
 }
@@ -52,7 +52,7 @@ impl Pd {
     /// Asks all endpoints at once, so that a silent one costs no time. The error has the cause for each.
     async fn find_leader(&self) -> Result<Member, AttemptError> {
         let settings = Arc::new(self.settings.clone());
-        let ask = |endpoint: &String| leader_through(endpoint.clone(), Arc::clone(&settings));
+        let ask = |endpoint: &String| connect_to_leader(endpoint.clone(), Arc::clone(&settings));
         let mut asking: JoinSet<_> = settings.pd.iter().map(ask).collect();
         let mut causes = vec![];
         while let Some(answer) = asking.join_next().await {
@@ -70,13 +70,13 @@ impl Pd {
         &self,
         request: impl FnOnce(RequestHeader) -> R,
     ) -> Result<R::Answer, AttemptError> {
-        let known = self.leader.lock().clone();
-        let leader = match known {
+        let cached_leader = self.leader.lock().clone();
+        let leader = match cached_leader {
             Some(leader) => leader,
             None => self.find_leader().await?,
         };
-        let answer = send(leader.channel, request(RequestHeader { cluster: leader.cluster }));
-        in_time(&leader.url, &self.settings, answer).await.inspect_err(|_| self.disconnect())
+        let answer = send(leader.channel, request(RequestHeader { cluster_id: leader.cluster_id }));
+        with_timeout(&leader.url, &self.settings, answer).await.inspect_err(|_| self.disconnect())
     }
 
     pub(crate) fn disconnect(&self) {
@@ -86,10 +86,8 @@ impl Pd {
     /// The keyspace of the settings.
     pub(crate) async fn keyspace(&self) -> Result<Keyspace, AttemptError> {
         let Some(name) = &self.settings.keyspace else { return Ok(Keyspace::Disable) };
-        let why = match self
-            .ask(|header| messages::LoadKeyspace { header, name: name.clone() })
-            .await
-        {
+        let request = |header| messages::LoadKeyspace { header, name: name.clone() };
+        let why = match self.ask(request).await {
             Ok(loaded) if loaded.keyspace.state == messages::ENABLED => {
                 return Ok(Keyspace::Enable { keyspace_id: loaded.keyspace.id });
             }
@@ -105,8 +103,9 @@ impl Pd {
     /// The first key of each region of a range. All keys are in PD's encoding.
     pub(crate) async fn region_starts(
         &self,
-        Range { start, end }: Range<Vec<u8>>,
+        range: Range<Vec<u8>>,
     ) -> Result<Vec<Vec<u8>>, AttemptError> {
+        let Range { start, end } = range;
         let answer = self.ask(|header| messages::ScanRegions { header, start, end }).await?;
         Ok(answer.regions.into_iter().map(|region| region.start).collect())
     }
@@ -117,7 +116,7 @@ impl Pd {
         self.register_safe_point(b"cairn-unregistered", 0, 0).await
     }
 
-    /// Registers the safe point of a service, unless it is below those of all services.
+    /// Registers the safe point of a service, unless it is below all registered safe points.
     pub(crate) async fn register_safe_point(
         &self,
         service: &[u8],
@@ -142,7 +141,10 @@ impl Pd {
 }
 
 /// Connects to the leader that an endpoint names.
-async fn leader_through(endpoint: String, settings: Arc<Settings>) -> Result<Member, AttemptError> {
+async fn connect_to_leader(
+    endpoint: String,
+    settings: Arc<Settings>,
+) -> Result<Member, AttemptError> {
     let mut failure =
         AttemptError::new(RetryAction::Later, format!("PD at {endpoint} has no leader"));
     for url in connect(endpoint, &settings).await?.leader_urls {
@@ -162,47 +164,54 @@ async fn connect(url: String, settings: &Settings) -> Result<Member, AttemptErro
             None => SecurityManager::default(),
         };
         let channel = security.connect(&url, |channel| channel).await?;
-        // A PD that rejects the client only closes the connection, after the client's handshake has ended.
-        let members = send(channel.clone(), messages::GetMembers {}).await.map_err(|mut failure| {
-            failure.message += match (failure.action, &settings.tls) {
-                (RetryAction::Reconnect, None) => " (if PD requires TLS, set [tikv.tls] or --ca-file)",
-                (RetryAction::Reconnect, Some(_)) => {
-                    " (if this lasts, check that PD trusts certificate_file, and that its cert-allowed-cn has that name)"
+        let members = match send(channel.clone(), messages::GetMembers {}).await {
+            Ok(members) => members,
+            Err(mut failure) => {
+                if failure.action == RetryAction::Reconnect {
+                    failure.message += tls_advice(settings);
                 }
-                _ => "",
-            };
-            failure
-        })?;
-        Ok((channel, members))
+                return Err(failure);
+            }
+        };
+        Ok(Member {
+            url: url.clone(),
+            channel,
+            cluster_id: members.header.cluster_id,
+            leader_urls: members.leader.client_urls,
+        })
     };
-    let (channel, members) = in_time(&url, settings, connecting).await?;
-    Ok(Member {
-        url,
-        channel,
-        cluster: members.header.cluster,
-        leader_urls: members.leader.client_urls,
-    })
+    with_timeout(&url, settings, connecting).await
+}
+
+/// A PD that rejects the client only closes the connection, after the client's handshake has ended.
+/// So the error does not name the cause.
+fn tls_advice(settings: &Settings) -> &'static str {
+    if settings.tls.is_some() {
+        " (if this lasts, check that PD trusts certificate_file, and that its cert-allowed-cn has that name)"
+    } else {
+        " (if PD requires TLS, set [tikv.tls] or --ca-file)"
+    }
 }
 
 /// Limits the time of a request to one member, and names that member in the error.
-async fn in_time<T>(
+async fn with_timeout<T>(
     url: &str,
     settings: &Settings,
     request: impl Future<Output = Result<T, AttemptError>>,
 ) -> Result<T, AttemptError> {
     let address = url.rsplit("://").next().unwrap_or(url);
-    let within = settings.request_within();
-    let (action, why) = match timeout(within, request).await {
-        Ok(Ok(answer)) => return Ok(answer),
+    let request_timeout = settings.request_timeout();
+    match timeout(request_timeout, request).await {
+        Ok(Ok(answer)) => Ok(answer),
         Ok(Err(failure)) => {
             let action = if failure.is_final() { failure.action } else { RetryAction::Later };
-            (action, format!("PD at {address}: {}", failure.message))
+            Err(AttemptError::new(action, format!("PD at {address}: {}", failure.message)))
         }
-        Err(_) => {
-            (RetryAction::Later, format!("PD at {address} does not answer within {within:?}"))
+        Err(_elapsed) => {
+            let why = format!("PD at {address} does not answer within {request_timeout:?}");
+            Err(AttemptError::new(RetryAction::Later, why))
         }
-    };
-    Err(AttemptError::new(action, why))
+    }
 }
 
 async fn send<R: Request>(channel: Channel, request: R) -> Result<R::Answer, AttemptError> {

@@ -14,12 +14,12 @@ const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
 pub struct Reachability {
     /// Why TiKV is unreachable; `None` while it is reachable.
     pub why: Option<String>,
-    /// The start of the current state.
+    /// When TiKV became reachable or unreachable.
     pub since: Instant,
 }
 
 impl Reachability {
-    /// Whether TiKV is reachable.
+    /// Whether no lasting failure is known.
     pub fn is_reachable(&self) -> bool {
         self.why.is_none()
     }
@@ -27,13 +27,13 @@ impl Reachability {
 
 pub(crate) struct ReachabilityTracker {
     state: watch::Sender<Reachability>,
-    failing: Mutex<FailureRecord>,
+    failures: Mutex<FailureRecord>,
 }
 
 struct FailureRecord {
     /// The start of the first failed attempt after the last success.
-    since: Option<Instant>,
-    worked: Instant,
+    first_failure: Option<Instant>,
+    last_success: Instant,
     /// The key of a failed attempt, which the client reads to check whether TiKV is back.
     key: Vec<u8>,
 }
@@ -43,8 +43,8 @@ impl ReachabilityTracker {
     pub(crate) fn new() -> Self {
         let now = Instant::now();
         let state = watch::Sender::new(Reachability { why: None, since: now });
-        let failing = FailureRecord { since: None, worked: now, key: vec![0] };
-        Self { state, failing: Mutex::new(failing) }
+        let failures = FailureRecord { first_failure: None, last_success: now, key: vec![0] };
+        Self { state, failures: Mutex::new(failures) }
     }
 
     pub(crate) fn watch(&self) -> watch::Receiver<Reachability> {
@@ -56,15 +56,15 @@ impl ReachabilityTracker {
     }
 
     pub(crate) fn probe_key(&self) -> Vec<u8> {
-        self.failing.lock().key.clone()
+        self.failures.lock().key.clone()
     }
 
     /// Records that a store has answered.
     pub(crate) fn record_success(&self) {
         let now = Instant::now();
-        let mut failing = self.failing.lock();
-        failing.since = None;
-        failing.worked = now;
+        let mut failures = self.failures.lock();
+        failures.first_failure = None;
+        failures.last_success = now;
         self.state.send_if_modified(|state| {
             let changed = !state.is_reachable();
             if changed {
@@ -74,14 +74,21 @@ impl ReachabilityTracker {
         });
     }
 
-    /// Records a failed attempt that started at `begun`. Returns whether TiKV has become
-    /// unreachable by it.
-    pub(crate) fn record_failure(&self, begun: Instant, key: Option<&[u8]>, why: &str) -> bool {
-        let mut failing = self.failing.lock();
-        let worked = failing.worked;
-        let since = *failing.since.get_or_insert(begun.max(worked));
-        if let Some(key) = key.filter(|key| !key.is_empty()) {
-            failing.key = key.to_vec();
+    /// Records a failed attempt that started at `attempt_started`. Returns whether this
+    /// failure makes TiKV count as unreachable.
+    pub(crate) fn record_failure(
+        &self,
+        attempt_started: Instant,
+        key: Option<&[u8]>,
+        why: &str,
+    ) -> bool {
+        let mut failures = self.failures.lock();
+        let last_success = failures.last_success;
+        let since = *failures.first_failure.get_or_insert(attempt_started.max(last_success));
+        if let Some(key) = key
+            && !key.is_empty()
+        {
+            failures.key = key.to_vec();
         }
         if since.elapsed() < UNREACHABLE_AFTER {
             return false;
@@ -107,8 +114,8 @@ mod tests {
         assert!(!reachability.record_failure(now, None, "a moment"));
         assert!(reachability.is_reachable());
         // An earlier success, and an attempt that has hung since then.
-        reachability.failing.lock().since = None;
-        reachability.failing.lock().worked = now - Duration::from_secs(60);
+        reachability.failures.lock().first_failure = None;
+        reachability.failures.lock().last_success = now - Duration::from_secs(60);
         let mut watch = reachability.watch();
         assert!(reachability.record_failure(now - Duration::from_secs(3), Some(b"k"), "no answer"));
         assert!(!reachability.record_failure(now, None, "still"), "it is unreachable already");

@@ -2,15 +2,15 @@
 
 use std::collections::HashMap;
 
-use tikv_client::Timestamp;
+use tikv_client::{KvPair, Timestamp};
 
 use crate::{
     CallError, Client, Pair,
     call::{Call, CallKind, RetryState},
-    client::{options, snapshot},
+    client::{read_latest, transaction_options},
     error::RetryAction,
     limits::check_key,
-    orphaned_locks::span,
+    ranges::{covering_range, single_key_range},
 };
 
 /// Maximum number of keys per request.
@@ -28,8 +28,8 @@ impl Client {
     }
 
     /// A timestamp of PD. No two calls get the same one.
-    pub(crate) async fn now(&self) -> Result<tikv_client::Timestamp, CallError> {
-        let call = self.begin(CallKind::Now, 0, None).await?;
+    pub(crate) async fn now(&self) -> Result<Timestamp, CallError> {
+        let call = self.begin_call(CallKind::Now, 0, None).await?;
         let now = call.timestamp().await;
         call.report(now)
     }
@@ -39,16 +39,12 @@ impl Client {
     /// # Errors
     /// [`CallError::Unreachable`].
     pub async fn get(&self, key: Vec<u8>) -> Result<Option<Vec<u8>>, CallError> {
-        let call = self.begin(CallKind::Get, 0, Some(span([&key[..]].into_iter()))).await?;
-        let got = async {
+        let call = self.begin_call(CallKind::Get, 0, Some(single_key_range(&key))).await?;
+        let reading = async {
             check_key(&key)?;
-            let get = |client| {
-                let key = key.clone();
-                async move { Ok(snapshot(&client).await?.get(key).await?) }
-            };
-            call.retry(get).await
+            call.retry(|client| read_latest(client, key.clone())).await
         };
-        call.report(got.await)
+        call.report(reading.await)
     }
 
     /// The values of many keys, from one snapshot. Keys without a value are missing in the result.
@@ -62,52 +58,66 @@ impl Client {
         if keys.is_empty() {
             return Ok(HashMap::new());
         }
-        let key_range = span(keys.iter().map(Vec::as_slice));
-        let call = self.begin(CallKind::GetMany, 0, Some(key_range)).await?;
-        let got = async {
+        let key_range = covering_range(keys.iter().map(Vec::as_slice));
+        let call = self.begin_call(CallKind::GetMany, 0, Some(key_range)).await?;
+        let reading = async {
             keys.iter().try_for_each(|key| check_key(key))?;
-            let at = call.timestamp().await?;
+            let timestamp = call.timestamp().await?;
             if keys.len() <= KEYS_AT_ONCE {
-                return Ok(get_chunk(call.clone(), at, keys).await?.into_iter().collect());
+                return Ok(get_chunk(call.clone(), timestamp, keys).await?.into_iter().collect());
             }
             let chunks: Vec<_> = keys.chunks(KEYS_AT_ONCE).map(<[Vec<u8>]>::to_vec).collect();
-            let ask = |call, keys| get_chunk(call, at.clone(), keys);
-            let got = call.run_all(REQUESTS_CONCURRENT_MAX, chunks, ask).await?;
-            Ok(got.into_iter().flatten().collect())
+            let read_chunk = |call, keys| get_chunk(call, timestamp.clone(), keys);
+            let answers = call.run_all(REQUESTS_CONCURRENT_MAX, chunks, read_chunk).await?;
+            Ok(answers.into_iter().flatten().collect())
         };
-        call.report(got.await)
+        call.report(reading.await)
     }
 }
 
 /// Reads up to [`KEYS_AT_ONCE`] keys. When the answer is too large or does not arrive, it requests
 /// half of the keys at a time.
-async fn get_chunk(call: Call, at: Timestamp, keys: Vec<Vec<u8>>) -> Result<Vec<Pair>, CallError> {
+async fn get_chunk(
+    call: Call,
+    timestamp: Timestamp,
+    keys: Vec<Vec<u8>>,
+) -> Result<Vec<Pair>, CallError> {
     let mut retries = RetryState::new();
-    let mut wanted = vec![keys];
-    let mut found = vec![];
-    while let Some(keys) = wanted.pop() {
-        let at = at.clone();
-        let asked = keys.clone();
-        let got = call.attempt(|client| async move {
-            let pairs = client.snapshot(at, options()).batch_get(asked).await?;
-            Ok(pairs.map(|pair| (pair.0.into(), pair.1)).collect::<Vec<_>>())
+    let mut pending = vec![keys];
+    let mut pairs = vec![];
+    while let Some(keys) = pending.pop() {
+        let timestamp = timestamp.clone();
+        let requested_keys = keys.clone();
+        let reading = call.attempt(|client| async move {
+            let mut snapshot = client.snapshot(timestamp, transaction_options());
+            let answer = snapshot.batch_get(requested_keys).await?;
+            Ok(answer.map(to_pair).collect::<Vec<_>>())
         });
-        match got.await {
-            Ok(pairs) => found.extend(pairs),
-            Err(failure) => {
-                let is_too_much = failure.action == RetryAction::Smaller && keys.len() > 1;
-                let middle =
-                    if is_too_much || failure.is_unavailable() { keys.len() / 2 } else { 0 };
-                if !is_too_much {
-                    call.pause(&mut retries, failure).await?;
-                }
-                let (front, back) = keys.split_at(middle);
-                wanted.push(back.to_vec());
-                if !front.is_empty() {
-                    wanted.push(front.to_vec());
-                }
+        let failure = match reading.await {
+            Ok(answer) => {
+                pairs.extend(answer);
+                continue;
             }
+            Err(failure) => failure,
+        };
+        let can_halve = keys.len() > 1;
+        let is_too_large = can_halve && failure.action == RetryAction::Smaller;
+        let should_halve = is_too_large || (can_halve && failure.is_unavailable());
+        if !is_too_large {
+            call.pause(&mut retries, failure).await?;
+        }
+        if should_halve {
+            let (front, back) = keys.split_at(keys.len() / 2);
+            pending.push(back.to_vec());
+            pending.push(front.to_vec());
+        } else {
+            pending.push(keys);
         }
     }
-    Ok(found)
+    Ok(pairs)
+}
+
+/// Converts a pair of `tikv-client`.
+pub(crate) fn to_pair(KvPair(key, value): KvPair) -> Pair {
+    (key.into(), value)
 }

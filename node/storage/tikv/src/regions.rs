@@ -26,18 +26,19 @@ pub(crate) struct BoundaryCache(Mutex<Option<Arc<Boundaries>>>);
 pub(crate) struct Boundaries {
     range: Range<Vec<u8>>,
     keys: Vec<Vec<u8>>,
-    loaded: Instant,
+    loaded_at: Instant,
 }
 
 impl BoundaryCache {
+    /// The cached boundaries, if they are fresh and cover the range.
     pub(crate) fn get(&self, range: &Range<Vec<u8>>) -> Option<Arc<Boundaries>> {
-        self.0.lock().clone().filter(|it| {
-            it.range.start <= range.start
-                && range.end <= it.range.end
-                && it.loaded.elapsed() < LIFETIME
-        })
+        let cached = self.0.lock().clone()?;
+        let covers_range = cached.range.start <= range.start && range.end <= cached.range.end;
+        let is_fresh = cached.loaded_at.elapsed() < LIFETIME;
+        (covers_range && is_fresh).then_some(cached)
     }
 
+    /// Asks PD for the boundaries in the whole prefix of the range, and caches them.
     pub(crate) async fn load(
         &self,
         pd: &Pd,
@@ -45,16 +46,18 @@ impl BoundaryCache {
     ) -> Result<Arc<Boundaries>, AttemptError> {
         if let Some(slash) = range.start.iter().position(|byte| *byte == b'/') {
             range.start.truncate(slash);
+            // `0` is the byte after the slash.
             range.end = range.end.max([&range.start[..], b"0"].concat());
         }
         let keyspace: Vec<u8> =
             Key::EMPTY.encode_keyspace(pd.keyspace().await?, KeyMode::Txn).into();
         let encode = |key: &[u8]| Vec::from(Key::from([&keyspace, key].concat()).to_encoded());
         let starts = pd.region_starts(encode(&range.start)..encode(&range.end)).await?;
-        let own_key = |start: &Vec<u8>| Some(decode(start)?.strip_prefix(&keyspace[..])?.to_vec());
-        let mut keys: Vec<_> = starts.iter().filter_map(own_key).collect();
+        let strip_keyspace =
+            |start: &Vec<u8>| Some(decode(start)?.strip_prefix(&keyspace[..])?.to_vec());
+        let mut keys: Vec<_> = starts.iter().filter_map(strip_keyspace).collect();
         keys.sort();
-        let boundaries = Arc::new(Boundaries { range, keys, loaded: Instant::now() });
+        let boundaries = Arc::new(Boundaries { range, keys, loaded_at: Instant::now() });
         Ok(Arc::clone(self.0.lock().insert(boundaries)))
     }
 }
@@ -67,23 +70,28 @@ impl Boundaries {
         regions: usize,
         backwards: bool,
     ) -> Range<Vec<u8>> {
-        let above = &self.keys[self.keys.partition_point(|key| *key <= range.start)..];
-        let mut within = above[..above.partition_point(|key| *key < range.end)].iter();
+        let first = self.keys.partition_point(|key| *key <= range.start);
+        let above_start = &self.keys[first..];
+        let count = above_start.partition_point(|key| *key < range.end);
+        let mut inside = above_start[..count].iter();
         if backwards {
-            within.nth_back(regions - 1).unwrap_or(&range.start).clone()..range.end.clone()
+            let start = inside.nth_back(regions - 1).unwrap_or(&range.start);
+            start.clone()..range.end.clone()
         } else {
-            range.start.clone()..within.nth(regions - 1).unwrap_or(&range.end).clone()
+            let end = inside.nth(regions - 1).unwrap_or(&range.end);
+            range.start.clone()..end.clone()
         }
     }
 }
 
-/// PD has keys in groups of eight bytes. After each group comes 255 less the number of its padding bytes.
+/// Decodes a key of PD, which consists of groups of eight bytes. A marker follows each group: 255
+/// minus the number of its padding bytes.
 fn decode(encoded: &[u8]) -> Option<Vec<u8>> {
     let mut key = vec![];
     for group in encoded.chunks_exact(9) {
-        let used = usize::from(group[8].checked_sub(255 - 8)?);
-        key.extend(&group[..used]);
-        if used < 8 {
+        let length = usize::from(group[8].checked_sub(255 - 8)?);
+        key.extend(&group[..length]);
+        if length < 8 {
             return Some(key);
         }
     }
@@ -106,7 +114,7 @@ mod tests {
     #[test]
     fn a_part_ends_at_a_boundary_inside_of_the_range() {
         let keys = [2, 4, 6, 8].map(|key| vec![key]).to_vec();
-        let boundaries = Boundaries { range: vec![0]..vec![9], keys, loaded: Instant::now() };
+        let boundaries = Boundaries { range: vec![0]..vec![9], keys, loaded_at: Instant::now() };
         for (range, regions, forwards, backwards) in [
             (2..8, 1, 2..4, 6..8),
             (2..8, 2, 2..6, 4..8),

@@ -13,21 +13,22 @@ use tokio::time::Instant;
 use crate::{
     CallError, Client, Write,
     call::CallKind,
+    commit::{CommitProof, Phases, begin_transaction, commit_transaction, read_back},
     error::AttemptError,
     limits::{check_key, check_pair},
-    orphaned_locks::span,
-    writes::{CommitProof, DecideFn, begin, commit_transaction, read_back, update},
+    ranges::single_key_range,
+    writes::{DecideFn, update_once},
 };
 
-/// An older transaction is not used. Garbage collection stays minutes behind that.
+/// An older transaction is not used. Garbage collection keeps versions for minutes longer.
 const PREPARED_AGE_MAX: Duration = Duration::from_secs(30);
 
 /// A transaction that has read and written nothing, so TiKV does not know it.
-pub(crate) struct Prepared {
+pub(crate) struct PreparedTransaction {
     transaction: Transaction,
-    since: Instant,
-    /// The number of the connection on which it was begun.
-    connection: u64,
+    begun_at: Instant,
+    /// The generation of the connection on which it was begun.
+    generation: u64,
 }
 
 impl Client {
@@ -41,45 +42,56 @@ impl Client {
         key: Vec<u8>,
         decide: impl Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>, E> + Send + Sync + 'static,
     ) -> Result<Result<(), E>, CallError> {
-        let call = self.begin(CallKind::Update, 0, Some(span([&key[..]].into_iter()))).await?;
+        let call = self.begin_call(CallKind::Update, 0, Some(single_key_range(&key))).await?;
         let decide = Arc::new(decide);
-        let replaced = async {
+        let replacing = async {
             check_key(&key)?;
-            let since = Instant::now();
-            let connection = self.shared.connection.number();
-            let prepared = self.take_prepared(connection);
+            let begun_at = Instant::now();
+            let generation = self.shared.connection.generation();
+            let prepared = self.take_prepared(generation);
             let decide_once = Arc::clone(&decide);
             let new_value = move |value: Option<&[u8]>| decide_once(value).ok().flatten();
-            let once = |client| replace_once(client, prepared, key.clone(), new_value);
-            if let Ok(Replaced::Yes(next)) = call.attempt(once).await {
-                let next = next.map(|it| Prepared { transaction: *it, since, connection });
+            let fast_path = |client| replace_once(client, prepared, key.clone(), new_value);
+            if let Ok(ReplaceOutcome::Written { next }) = call.attempt(fast_path).await {
+                let next = next.map(|transaction| PreparedTransaction {
+                    transaction: *transaction,
+                    begun_at,
+                    generation,
+                });
                 *self.shared.prepared.lock() = next;
                 return Ok(Ok(()));
             }
-            let written = key.clone();
+            let written_key = key.clone();
             let decide: Arc<DecideFn<(), E>> = Arc::new(move |values: &[Option<Vec<u8>>]| {
-                let value = decide(values.first().and_then(Option::as_deref))?;
-                Ok((Vec::from_iter(value.map(|value| Write::Put(written.clone(), value))), ()))
+                let writes = match decide(values.first().and_then(Option::as_deref))? {
+                    Some(value) => vec![Write::Put(written_key.clone(), value)],
+                    None => vec![],
+                };
+                Ok((writes, ()))
             });
-            call.retry(|client| update(client, vec![key.clone()], Arc::clone(&decide))).await
+            call.retry(|client| update_once(client, vec![key.clone()], Arc::clone(&decide))).await
         };
-        let replaced = replaced.await;
+        let replaced = replacing.await;
         call.report(replaced)
     }
 
-    fn take_prepared(&self, connection: u64) -> Option<Transaction> {
+    /// The prepared transaction, unless it is too old or belongs to an earlier connection.
+    fn take_prepared(&self, generation: u64) -> Option<Transaction> {
         let prepared = self.shared.prepared.lock().take()?;
         let is_usable =
-            prepared.connection == connection && prepared.since.elapsed() < PREPARED_AGE_MAX;
+            prepared.generation == generation && prepared.begun_at.elapsed() < PREPARED_AGE_MAX;
         is_usable.then_some(prepared.transaction)
     }
 }
 
-enum Replaced {
-    /// The value is written and was read back. Has the transaction for the next call, if PD gave one.
-    Yes(Option<Box<Transaction>>),
+enum ReplaceOutcome {
+    /// The value is written and was read back.
+    Written {
+        /// The transaction for the next call, if PD gave it a timestamp.
+        next: Option<Box<Transaction>>,
+    },
     /// Nothing was sent, so the value that was read is not proven to be the newest.
-    No,
+    NotAttempted,
 }
 
 async fn replace_once(
@@ -87,20 +99,25 @@ async fn replace_once(
     prepared: Option<Transaction>,
     key: Vec<u8>,
     new_value: impl FnOnce(Option<&[u8]>) -> Option<Vec<u8>>,
-) -> Result<Replaced, AttemptError> {
+) -> Result<ReplaceOutcome, AttemptError> {
     let mut transaction = match prepared {
         Some(transaction) => transaction,
-        None => begin(&client, true).await?,
+        None => begin_transaction(&client, Phases::One).await?,
     };
-    let old = transaction.get(key.clone()).await?;
-    let Some(value) = new_value(old.as_deref()).filter(|it| check_pair(&key, it).is_ok()) else {
-        return Ok(Replaced::No);
+    let old_value = transaction.get(key.clone()).await?;
+    let value = match new_value(old_value.as_deref()) {
+        Some(value) if check_pair(&key, &value).is_ok() => value,
+        _ => return Ok(ReplaceOutcome::NotAttempted),
     };
     transaction.put(key.clone(), value.clone()).await?;
-    let at = commit_transaction(&client, transaction, 1).await?;
-    let proof = CommitProof::All(vec![Write::Put(key, value)]);
-    let (proven, next) = tokio::join!(read_back(&client, at, proof), begin(&client, true));
-    proven.map(|()| Replaced::Yes(next.ok().map(Box::new)))
+    let commit_time = commit_transaction(&client, transaction, 1).await?;
+    let proof = CommitProof::AllValues(vec![Write::Put(key, value)]);
+    let (proven, next) = tokio::join!(
+        read_back(&client, commit_time, proof),
+        begin_transaction(&client, Phases::One)
+    );
+    proven?;
+    Ok(ReplaceOutcome::Written { next: next.ok().map(Box::new) })
 }
 
 #[cfg(test)]

@@ -21,18 +21,22 @@ impl OwnedRuntime {
     }
 
     /// A timer that works on any runtime, including one without timers.
-    pub(crate) fn sleep_until(&self, at: Instant) -> Sleep {
-        let _inside = self.handle().enter();
-        tokio::time::sleep_until(at)
+    pub(crate) fn sleep_until(&self, deadline: Instant) -> Sleep {
+        let _entered = self.handle().enter();
+        tokio::time::sleep_until(deadline)
     }
 
-    /// The output of `future`, or `None` when it is not ready at `at`.
-    pub(crate) async fn until<F: Future>(&self, at: Instant, future: F) -> Option<F::Output> {
-        let alarm = self.sleep_until(at);
+    /// The output of `future`, or `None` when it is not ready at `deadline`.
+    pub(crate) async fn timeout_at<F: Future>(
+        &self,
+        deadline: Instant,
+        future: F,
+    ) -> Option<F::Output> {
+        let timer = self.sleep_until(deadline);
         tokio::select! {
             biased;
             output = future => Some(output),
-            () = alarm => None,
+            () = timer => None,
         }
     }
 }
@@ -52,7 +56,7 @@ pub(crate) struct AbortOnDrop<T> {
 }
 
 impl<T> AbortOnDrop<T> {
-    pub(crate) fn of(handle: JoinHandle<T>) -> Self {
+    pub(crate) fn new(handle: JoinHandle<T>) -> Self {
         Self { abort: handle.abort_handle(), handle }
     }
 

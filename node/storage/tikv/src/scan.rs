@@ -2,20 +2,21 @@
 
 use std::{ops::Range, sync::Arc};
 
-use tikv_client::{BoundRange, Key, Snapshot};
+use tikv_client::Snapshot;
 
 use crate::{
     CallError, Client, Pair,
     call::{Call, CallKind, RetryState},
-    client::options,
+    client::transaction_options,
     error::{AttemptError, RetryAction},
-    orphaned_locks::after,
+    ranges::{successor, to_bound_range},
+    reads::to_pair,
     regions::Boundaries,
 };
 
 /// Number of pairs in the first page of a scan, when the size of the values is not known yet.
-const PAGE_FIRST: u32 = 256;
-const PAGE_MAX: u32 = 4096;
+const PAGE_LENGTH_FIRST: u32 = 256;
+const PAGE_LENGTH_MAX: u32 = 4096;
 /// The target size of a page, in bytes.
 const PAGE_BYTES: usize = 2 << 20;
 /// A page spans one region, and twice as many after each empty page, up to this number. Pruning
@@ -23,14 +24,14 @@ const PAGE_BYTES: usize = 2 << 20;
 const PAGE_REGIONS_MAX: usize = 16;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Mode {
+enum ScanMode {
     Forwards,
     Backwards,
     KeysOnly,
 }
 
 impl Client {
-    /// The first `most` pairs of a range, or the last ones in descending order when `backwards`.
+    /// The first `limit` pairs of a range, or the last pairs in descending order when `backwards`.
     /// All are from one snapshot. The result has fewer pairs only when the range has no more.
     ///
     /// # Errors
@@ -38,37 +39,38 @@ impl Client {
     pub async fn scan(
         &self,
         range: Range<Vec<u8>>,
-        most: u32,
+        limit: u32,
         backwards: bool,
     ) -> Result<Vec<Pair>, CallError> {
-        self.scan_in(if backwards { Mode::Backwards } else { Mode::Forwards }, range, most).await
+        let mode = if backwards { ScanMode::Backwards } else { ScanMode::Forwards };
+        self.scan_with_mode(mode, range, limit).await
     }
 
-    /// The first `most` keys of a range, without their values; fewer only when the range has no more.
+    /// The first `limit` keys of a range, without their values; fewer only when the range has no more.
     ///
     /// # Errors
     /// [`CallError::Unreachable`].
     pub async fn scan_keys(
         &self,
         range: Range<Vec<u8>>,
-        most: u32,
+        limit: u32,
     ) -> Result<Vec<Vec<u8>>, CallError> {
-        let pairs = self.scan_in(Mode::KeysOnly, range, most).await?;
+        let pairs = self.scan_with_mode(ScanMode::KeysOnly, range, limit).await?;
         Ok(pairs.into_iter().map(|(key, _)| key).collect())
     }
 
-    async fn scan_in(
+    async fn scan_with_mode(
         &self,
-        mode: Mode,
+        mode: ScanMode,
         range: Range<Vec<u8>>,
-        most: u32,
+        limit: u32,
     ) -> Result<Vec<Pair>, CallError> {
-        let call = self.begin(CallKind::Scan, 0, Some(range.clone())).await?;
-        let scanned = async {
+        let call = self.begin_call(CallKind::Scan, 0, Some(range.clone())).await?;
+        let scanning = async {
             let boundaries = self.boundaries(&call, &range).await?;
-            scan(&call, &boundaries, mode, range, most).await
+            scan(&call, &boundaries, mode, range, limit).await
         };
-        call.report(scanned.await)
+        call.report(scanning.await)
     }
 
     async fn boundaries(
@@ -76,8 +78,8 @@ impl Client {
         call: &Call,
         range: &Range<Vec<u8>>,
     ) -> Result<Arc<Boundaries>, CallError> {
-        if let Some(known) = self.shared.boundaries.get(range) {
-            return Ok(known);
+        if let Some(cached) = self.shared.boundaries.get(range) {
+            return Ok(cached);
         }
         call.retry_at_pd(|_| {
             let shared = Arc::clone(&self.shared);
@@ -92,73 +94,80 @@ impl Client {
 async fn scan(
     call: &Call,
     boundaries: &Boundaries,
-    mode: Mode,
-    mut rest: Range<Vec<u8>>,
-    most: u32,
+    mode: ScanMode,
+    mut unread: Range<Vec<u8>>,
+    limit: u32,
 ) -> Result<Vec<Pair>, CallError> {
-    let at = call.timestamp().await?;
+    let timestamp = call.timestamp().await?;
     let mut retries = RetryState::new();
-    let mut page = PAGE_FIRST;
+    let mut page_length = PAGE_LENGTH_FIRST;
     let mut regions = 1;
     let mut pairs: Vec<Pair> = vec![];
     loop {
-        let missing = most.saturating_sub(u32::try_from(pairs.len()).unwrap_or(u32::MAX));
-        if missing == 0 || rest.start >= rest.end {
+        let missing = limit.saturating_sub(u32::try_from(pairs.len()).unwrap_or(u32::MAX));
+        if missing == 0 || unread.start >= unread.end {
             return Ok(pairs);
         }
-        let wanted = page.min(missing);
-        let part = boundaries.first_part(&rest, regions, mode == Mode::Backwards);
+        let requested = page_length.min(missing);
+        let part = boundaries.first_part(&unread, regions, mode == ScanMode::Backwards);
         let read = call.attempt(|client| {
-            read_page(client.snapshot(at.clone(), options()), mode, part.clone(), wanted)
+            read_page(
+                client.snapshot(timestamp.clone(), transaction_options()),
+                mode,
+                part.clone(),
+                requested,
+            )
         });
-        let got = match read.await {
-            Ok(got) => got,
-            Err(AttemptError { action: RetryAction::Smaller, .. }) if wanted > 1 => {
-                page = wanted / 2;
+        let page = match read.await {
+            Ok(page) => page,
+            Err(AttemptError { action: RetryAction::Smaller, .. }) if requested > 1 => {
+                page_length = requested / 2;
                 continue;
             }
             Err(failure) => {
                 if failure.is_unavailable() {
-                    page = (wanted / 2).max(1);
+                    page_length = (requested / 2).max(1);
                 }
                 call.pause(&mut retries, failure).await?;
                 continue;
             }
         };
-        page = page_after(&got);
-        regions = if got.is_empty() { (2 * regions).min(PAGE_REGIONS_MAX) } else { 1 };
+        page_length = next_page_length(&page);
+        regions = if page.is_empty() { (2 * regions).min(PAGE_REGIONS_MAX) } else { 1 };
         // Only a full page leaves some of its part unread.
-        let last = got.get(wanted as usize - 1).map(|(key, _)| key);
-        if mode == Mode::Backwards {
-            rest.end = last.cloned().unwrap_or(part.start);
-        } else {
-            rest.start = last.map_or(part.end, |key| after(key));
+        let last_of_full_page = page.get(requested as usize - 1);
+        match (mode, last_of_full_page) {
+            (ScanMode::Backwards, Some((key, _))) => unread.end.clone_from(key),
+            (ScanMode::Backwards, None) => unread.end = part.start,
+            (_, Some((key, _))) => unread.start = successor(key),
+            (_, None) => unread.start = part.end,
         }
-        pairs.extend(got);
+        pairs.extend(page);
     }
 }
 
 async fn read_page(
     mut snapshot: Snapshot,
-    mode: Mode,
+    mode: ScanMode,
     range: Range<Vec<u8>>,
-    most: u32,
+    limit: u32,
 ) -> Result<Vec<Pair>, AttemptError> {
-    let range = BoundRange::from(Key::from(range.start)..Key::from(range.end));
-    let pair = |pair: tikv_client::KvPair| (pair.0.into(), pair.1);
+    let range = to_bound_range(range);
     Ok(match mode {
-        Mode::Forwards => snapshot.scan(range, most).await?.map(pair).collect(),
-        Mode::Backwards => snapshot.scan_reverse(range, most).await?.map(pair).collect(),
-        Mode::KeysOnly => {
-            snapshot.scan_keys(range, most).await?.map(|key| (key.into(), vec![])).collect()
+        ScanMode::Forwards => snapshot.scan(range, limit).await?.map(to_pair).collect(),
+        ScanMode::Backwards => snapshot.scan_reverse(range, limit).await?.map(to_pair).collect(),
+        ScanMode::KeysOnly => {
+            snapshot.scan_keys(range, limit).await?.map(|key| (key.into(), vec![])).collect()
         }
     })
 }
 
-fn page_after(pairs: &[Pair]) -> u32 {
+/// The number of pairs of this average size that fill [`PAGE_BYTES`].
+fn next_page_length(pairs: &[Pair]) -> u32 {
     let bytes: usize = pairs.iter().map(|(key, value)| key.len() + value.len()).sum();
-    let fits = (PAGE_BYTES * pairs.len()).checked_div(bytes).unwrap_or(PAGE_FIRST as usize);
-    u32::try_from(fits).unwrap_or(PAGE_MAX).clamp(1, PAGE_MAX)
+    let fitting =
+        (PAGE_BYTES * pairs.len()).checked_div(bytes).unwrap_or(PAGE_LENGTH_FIRST as usize);
+    u32::try_from(fitting).unwrap_or(PAGE_LENGTH_MAX).clamp(1, PAGE_LENGTH_MAX)
 }
 
 #[cfg(test)]
@@ -168,9 +177,9 @@ mod tests {
     #[test]
     fn page_length_depends_on_the_size_of_values() {
         let pairs = |count: usize, bytes| vec![(vec![1; 10], vec![1; bytes]); count];
-        assert_eq!(page_after(&[]), PAGE_FIRST);
-        assert_eq!(page_after(&pairs(100, 10)), PAGE_MAX);
-        assert_eq!(page_after(&pairs(3, (1 << 20) - 10)), 2);
-        assert_eq!(page_after(&pairs(1, 6 << 20)), 1);
+        assert_eq!(next_page_length(&[]), PAGE_LENGTH_FIRST);
+        assert_eq!(next_page_length(&pairs(100, 10)), PAGE_LENGTH_MAX);
+        assert_eq!(next_page_length(&pairs(3, (1 << 20) - 10)), 2);
+        assert_eq!(next_page_length(&pairs(1, 6 << 20)), 1);
     }
 }

@@ -1,6 +1,11 @@
 //! Settings: endpoints, TLS, time limits, and limits on concurrency.
 
-use std::{collections::BTreeSet, fs, path::PathBuf, time::Duration};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use tikv_client::Config;
 
@@ -9,8 +14,8 @@ use crate::CallError;
 /// Maximum number of concurrent calls. Further calls wait, within their time limit.
 pub(crate) const CALLS_MAX: usize = 64;
 /// Maximum size of all values that are being written, in KiB.
-pub(crate) const KIB_UNDER_WAY_MAX: usize = 64 << 10;
-/// Maximum size of an answer, in bytes. Requests are made for much smaller ones.
+pub(crate) const KIB_IN_FLIGHT_MAX: usize = 64 << 10;
+/// Maximum size of an answer, in bytes. Requests aim at much smaller answers.
 pub(crate) const ANSWER_BYTES_MAX: usize = 64 << 20;
 
 /// The files for mutual TLS with PD and TiKV, in PEM.
@@ -27,7 +32,7 @@ pub struct TlsFiles {
 /// Where PD is, and how long calls may take.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// PD's client endpoints, as host:port. Any that answers leads to the leader.
+    /// PD's client endpoints, as host:port. Any endpoint that answers leads to the leader.
     pub pd: Vec<String>,
     /// The files for TLS; without them connections are not encrypted.
     pub tls: Option<TlsFiles>,
@@ -52,7 +57,7 @@ impl Settings {
     }
 
     /// Validates the settings, and converts the endpoints to the form that `tikv-client` expects.
-    pub(crate) fn checked(mut self) -> Result<Self, CallError> {
+    pub(crate) fn validate(mut self) -> Result<Self, CallError> {
         if self.call_timeout.is_zero() || self.attempt_timeout.is_zero() {
             return Err(refused(
                 "a time limit is 0: use, for example, 10 s for a call and 3 s for an attempt",
@@ -60,7 +65,7 @@ impl Settings {
         }
         let mut endpoints = BTreeSet::new();
         for endpoint in &self.pd {
-            endpoints.insert(endpoint_of(endpoint)?);
+            endpoints.insert(normalize_endpoint(endpoint)?);
         }
         if endpoints.is_empty() {
             return Err(refused("no PD endpoint was given: use host:port, such as pd:2379"));
@@ -68,15 +73,7 @@ impl Settings {
         self.pd = endpoints.into_iter().collect();
         if let Some(tls) = &self.tls {
             for path in [&tls.authority, &tls.certificate, &tls.key] {
-                let held = fs::read(path).map_err(|error| {
-                    CallError::Refused(format!("the TLS file {}: {error}", path.display()))
-                })?;
-                if !held.windows(11).any(|window| window == b"-----BEGIN ") {
-                    let path = path.display();
-                    return Err(CallError::Refused(format!(
-                        "the TLS file {path} is not PEM: it has no line that begins with -----BEGIN"
-                    )));
-                }
+                check_pem_file(path)?;
             }
         }
         Ok(self)
@@ -84,14 +81,14 @@ impl Settings {
 
     /// Time limit of a single request or connection. It is shorter than that of an attempt, so that
     /// `tikv-client` can ask the next leader within the same attempt.
-    pub(crate) fn request_within(&self) -> Duration {
+    pub(crate) fn request_timeout(&self) -> Duration {
         self.attempt_timeout * 2 / 3
     }
 
     /// The configuration of `tikv-client`, without the keyspace.
     pub(crate) fn config(&self) -> Config {
         let config = Config::default()
-            .with_timeout(self.request_within())
+            .with_timeout(self.request_timeout())
             .with_grpc_max_decoding_message_size(ANSWER_BYTES_MAX);
         match &self.tls {
             Some(tls) => config.with_security(&tls.authority, &tls.certificate, &tls.key),
@@ -104,27 +101,42 @@ fn refused(why: &str) -> CallError {
     CallError::Refused(why.to_owned())
 }
 
-fn endpoint_of(given: &str) -> Result<String, CallError> {
-    let plain = given.trim();
-    let plain = ["http://", "https://"]
-        .iter()
-        .find_map(|scheme| plain.strip_prefix(scheme))
-        .unwrap_or(plain)
-        .trim_end_matches('/');
-    let sound = plain.rsplit_once(':').is_some_and(|(host, port)| {
-        let bracketed = host.starts_with('[') && host.ends_with(']');
-        let named = !host.is_empty() && (bracketed || !host.contains(':'));
-        named
-            && !host.contains(|letter: char| letter.is_whitespace() || "/@?#".contains(letter))
-            && port.parse::<u16>().is_ok_and(|port| port != 0)
-    });
-    if sound {
-        Ok(plain.to_owned())
-    } else {
-        Err(CallError::Refused(format!(
-            "the PD endpoint {given:?} must be host:port, such as pd:2379"
-        )))
+fn check_pem_file(path: &Path) -> Result<(), CallError> {
+    const PEM_BEGIN: &[u8] = b"-----BEGIN ";
+    let content = fs::read(path)
+        .map_err(|error| CallError::Refused(format!("the TLS file {}: {error}", path.display())))?;
+    if content.windows(PEM_BEGIN.len()).any(|window| window == PEM_BEGIN) {
+        return Ok(());
     }
+    let path = path.display();
+    Err(CallError::Refused(format!(
+        "the TLS file {path} is not PEM: it has no line that begins with -----BEGIN"
+    )))
+}
+
+/// Returns host:port, without a scheme and a final slash.
+fn normalize_endpoint(given: &str) -> Result<String, CallError> {
+    let url = given.trim();
+    let address = ["http://", "https://"]
+        .iter()
+        .find_map(|scheme| url.strip_prefix(scheme))
+        .unwrap_or(url)
+        .trim_end_matches('/');
+    if is_host_and_port(address) {
+        return Ok(address.to_owned());
+    }
+    Err(CallError::Refused(format!("the PD endpoint {given:?} must be host:port, such as pd:2379")))
+}
+
+fn is_host_and_port(address: &str) -> bool {
+    let Some((host, port)) = address.rsplit_once(':') else { return false };
+    // An IPv6 address needs brackets.
+    let is_bracketed = host.starts_with('[') && host.ends_with(']');
+    let is_ambiguous = host.contains(':') && !is_bracketed;
+    let has_delimiter =
+        host.contains(|letter: char| letter.is_whitespace() || "/@?#".contains(letter));
+    let is_port_valid = port.parse::<u16>().is_ok_and(|port| port != 0);
+    !host.is_empty() && !is_ambiguous && !has_delimiter && is_port_valid
 }
 
 #[cfg(test)]
@@ -148,7 +160,7 @@ mod tests {
             ("ftp://pd:2379",          None,                   "another protocol"),
         ];
         for (given, expected, why) in table {
-            let checked = Settings::new(vec![given.to_owned()]).checked();
+            let checked = Settings::new(vec![given.to_owned()]).validate();
             match expected {
                 Some(endpoint) => assert_eq!(checked.unwrap().pd, [endpoint], "{why}"),
                 None => assert!(matches!(checked, Err(CallError::Refused(_))), "{why}"),
@@ -159,8 +171,8 @@ mod tests {
     #[test]
     fn repeated_endpoints_count_once() {
         let twice = Settings::new(vec!["pd:2379".to_owned(), "http://pd:2379".to_owned()]);
-        assert_eq!(twice.checked().unwrap().pd, ["pd:2379"]);
-        assert!(matches!(Settings::new(vec![]).checked(), Err(CallError::Refused(_))));
+        assert_eq!(twice.validate().unwrap().pd, ["pd:2379"]);
+        assert!(matches!(Settings::new(vec![]).validate(), Err(CallError::Refused(_))));
     }
 
     #[test]
@@ -176,12 +188,12 @@ mod tests {
         for name in ["ca", "certificate"] {
             fs::write(path(name), "-----BEGIN CERTIFICATE-----\n").unwrap();
         }
-        let message = settings.clone().checked().unwrap_err().to_string();
+        let message = settings.clone().validate().unwrap_err().to_string();
         assert!(message.contains("key"), "{message}");
         fs::write(path("key"), "password").unwrap();
-        let message = settings.clone().checked().unwrap_err().to_string();
+        let message = settings.clone().validate().unwrap_err().to_string();
         assert!(message.contains("not PEM"), "{message}");
         fs::write(path("key"), "-----BEGIN PRIVATE KEY-----\n").unwrap();
-        settings.checked().unwrap();
+        settings.validate().unwrap();
     }
 }

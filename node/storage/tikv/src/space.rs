@@ -4,13 +4,13 @@
 
 use std::ops::Range;
 
-use crate::{CallError, Client, Inserted, Write, orphaned_locks::after};
+use crate::{CallError, Client, Inserted, Write, ranges::successor};
 
 /// The version of the format of all keys below a prefix. Raised when older programs would misread
 /// them.
 const FORMAT: u8 = 3;
 /// The key of the record with the format and the chain's id.
-const CLAIM: &[u8] = b"chain";
+const CLAIM_KEY: &[u8] = b"chain";
 /// The number of keys that one transaction deletes.
 const DELETED_AT_ONCE: u32 = 256;
 /// The number of keys that a search for prefixes looks at.
@@ -65,12 +65,12 @@ impl Space {
     /// # Errors
     /// [`ClaimError`].
     pub async fn claim(client: Client, name: &str, chain: [u8; 32]) -> Result<Self, ClaimError> {
-        let space = Self::named(client, name)?;
-        let ours = [&[FORMAT], &chain[..]].concat();
-        match space.client.insert(space.key(CLAIM), ours).await? {
+        let space = Self::without_claim(client, name)?;
+        let own_claim = [&[FORMAT], &chain[..]].concat();
+        match space.client.insert(space.key(CLAIM_KEY), own_claim).await? {
             Inserted::Written => Ok(space),
-            Inserted::Taken(there) => {
-                check_format(name, &there)?;
+            Inserted::Taken(other_claim) => {
+                check_format(name, &other_claim)?;
                 Err(ClaimError::Foreign(name.to_owned()))
             }
         }
@@ -84,11 +84,13 @@ impl Space {
         client: Client,
         name: &str,
     ) -> Result<Option<(Self, [u8; 32])>, ClaimError> {
-        let space = Self::named(client, name)?;
-        let Some(claim) = space.client.get(space.key(CLAIM)).await? else { return Ok(None) };
+        let space = Self::without_claim(client, name)?;
+        let Some(claim) = space.client.get(space.key(CLAIM_KEY)).await? else { return Ok(None) };
         check_format(name, &claim)?;
-        let chain = claim.get(1..).and_then(|chain| chain.try_into().ok());
-        Ok(Some((space, chain.ok_or_else(|| ClaimError::Foreign(name.to_owned()))?)))
+        match claim.get(1..).and_then(|chain| chain.try_into().ok()) {
+            Some(chain) => Ok(Some((space, chain))),
+            None => Err(ClaimError::Foreign(name.to_owned())),
+        }
     }
 
     /// The prefixes that chains have claimed.
@@ -98,25 +100,31 @@ impl Space {
     /// [`CallError::Unreachable`].
     pub async fn claimed_names(client: Client) -> Result<Vec<String>, CallError> {
         let mut names = vec![];
+        // `-` is the least byte of a name, and `{` follows the greatest.
         let mut from = b"-".to_vec();
         for _ in 0..SEARCH_STEPS_MAX {
             let Some(key) = client.scan_keys(from..b"{".to_vec(), 1).await?.pop() else {
                 return Ok(names);
             };
-            let (name, rest) = key.split_at(key.iter().take_while(|it| is_plain(**it)).count());
-            if rest.starts_with(b"/") && client.get([name, b"/", CLAIM].concat()).await?.is_some() {
+            let name_length = key.iter().take_while(|byte| is_name_byte(**byte)).count();
+            let (name, rest) = key.split_at(name_length);
+            if rest.starts_with(b"/")
+                && client.get([name, b"/", CLAIM_KEY].concat()).await?.is_some()
+            {
                 names.push(String::from_utf8_lossy(name).into_owned());
             }
             // No other prefix begins with this name and the byte after it.
-            let next = rest.first().and_then(|byte| byte.checked_add(1));
-            from = next.map_or_else(|| after(&key), |next| [name, &[next]].concat());
+            from = match rest.first().and_then(|byte| byte.checked_add(1)) {
+                Some(next_byte) => [name, &[next_byte]].concat(),
+                None => successor(&key),
+            };
         }
         Err(CallError::Refused(
             "other programs have too many keys to search for ledgers: name the prefix".to_owned(),
         ))
     }
 
-    fn named(client: Client, name: &str) -> Result<Self, ClaimError> {
+    fn without_claim(client: Client, name: &str) -> Result<Self, ClaimError> {
         check_name(name)?;
         Ok(Self { client, prefix: format!("{name}/").into_bytes() })
     }
@@ -126,19 +134,21 @@ impl Space {
     /// # Errors
     /// [`CallError::Unreachable`].
     pub async fn subspace_names(&self) -> Result<Vec<String>, CallError> {
-        let mut parts = vec![];
-        let mut rest = self.range();
-        while let Some(key) = self.client.scan_keys(rest.clone(), 1).await?.pop() {
-            let name = self.strip_prefix(&key).unwrap_or_default();
-            rest.start = match name.iter().position(|byte| *byte == b'/') {
+        let mut names = vec![];
+        let mut unread = self.range();
+        while let Some(key) = self.client.scan_keys(unread.clone(), 1).await?.pop() {
+            let suffix = self.strip_prefix(&key).unwrap_or_default();
+            unread.start = match suffix.iter().position(|byte| *byte == b'/') {
                 Some(slash) => {
-                    parts.push(String::from_utf8_lossy(&name[..slash]).into_owned());
-                    self.key(&[&name[..slash], b"0"].concat())
+                    let name = &suffix[..slash];
+                    names.push(String::from_utf8_lossy(name).into_owned());
+                    // `0` is the byte after the slash, so this skips the rest of the subspace.
+                    self.key(&[name, b"0"].concat())
                 }
-                None => after(&key),
+                None => successor(&key),
             };
         }
-        Ok(parts)
+        Ok(names)
     }
 
     /// Deletes all keys with this prefix, and returns their number. The claim goes last, so that no
@@ -148,13 +158,15 @@ impl Space {
     /// [`CallError::Unreachable`]. A repeated call continues.
     pub async fn delete_all(&self) -> Result<usize, CallError> {
         let all = self.range();
-        let claim = self.key(CLAIM);
+        let claim = self.key(CLAIM_KEY);
         let mut count = 0;
-        for mut rest in [after(&claim)..all.end, all.start..after(&claim)] {
+        let after_claim = successor(&claim)..all.end;
+        let up_to_claim = all.start..successor(&claim);
+        for mut remaining in [after_claim, up_to_claim] {
             loop {
-                let keys = self.client.scan_keys(rest.clone(), DELETED_AT_ONCE).await?;
+                let keys = self.client.scan_keys(remaining.clone(), DELETED_AT_ONCE).await?;
                 let Some(last) = keys.last() else { break };
-                rest.start = after(last);
+                remaining.start = successor(last);
                 count += keys.len();
                 self.client.write(keys.into_iter().map(Write::Delete).collect()).await?;
             }
@@ -162,17 +174,17 @@ impl Space {
         Ok(count)
     }
 
-    /// The keys below a longer prefix: this one, `part` and a slash.
+    /// The keys below a longer prefix: this prefix, `name` and a slash.
     #[must_use]
-    pub fn subspace(&self, part: &str) -> Self {
-        let mut prefix = self.key(part.as_bytes());
+    pub fn subspace(&self, name: &str) -> Self {
+        let mut prefix = self.key(name.as_bytes());
         prefix.push(b'/');
         Self { client: self.client.clone(), prefix }
     }
 
-    /// The key with this prefix and `rest`.
-    pub fn key(&self, rest: &[u8]) -> Vec<u8> {
-        [&self.prefix, rest].concat()
+    /// The key that consists of this prefix and `suffix`.
+    pub fn key(&self, suffix: &[u8]) -> Vec<u8> {
+        [&self.prefix, suffix].concat()
     }
 
     /// The part of a key after the prefix; `None` when it has another prefix.
@@ -204,12 +216,12 @@ fn check_format(name: &str, claim: &[u8]) -> Result<(), ClaimError> {
     }
 }
 
-fn is_plain(byte: u8) -> bool {
+fn is_name_byte(byte: u8) -> bool {
     byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-'
 }
 
 fn check_name(name: &str) -> Result<(), ClaimError> {
-    if (1..=63).contains(&name.len()) && name.bytes().all(is_plain) {
+    if (1..=63).contains(&name.len()) && name.bytes().all(is_name_byte) {
         Ok(())
     } else {
         Err(ClaimError::Name(name.to_owned()))

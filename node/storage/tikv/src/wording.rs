@@ -5,7 +5,9 @@ use tikv_client::{Error, ProtoKeyError, ProtoRegionError};
 
 /// The longest sentence, in characters. Some texts of TiKV contain whole requests.
 const LENGTH_MAX: usize = 300;
+const KEY_LOCKED: &str = "a key is locked by another writer";
 
+/// Describes an error in at most [`LENGTH_MAX`] characters and an ellipsis.
 pub(crate) fn sentence(error: &Error) -> String {
     let mut text = describe(error);
     if let Some((end, _)) = text.char_indices().nth(LENGTH_MAX) {
@@ -17,8 +19,8 @@ pub(crate) fn sentence(error: &Error) -> String {
 
 fn describe(error: &Error) -> String {
     match error {
-        Error::RegionError(error) => of_region(error),
-        Error::KeyError(error) => of_key(error),
+        Error::RegionError(error) => describe_region_error(error),
+        Error::KeyError(error) => describe_key_error(error),
         Error::Grpc(error) => root_cause(error),
         Error::GrpcAPI(status) => match std::error::Error::source(status) {
             Some(source) => root_cause(source),
@@ -33,7 +35,7 @@ fn describe(error: &Error) -> String {
             texts.dedup();
             texts.join("; ")
         }
-        Error::ResolveLockError(_) | Error::TxnNotFound(_) => LOCKED.to_owned(),
+        Error::ResolveLockError(_) | Error::TxnNotFound(_) => KEY_LOCKED.to_owned(),
         Error::RegionForKeyNotFound { .. } | Error::RegionForRangeNotFound { .. } => {
             "PD does not know the region of a key yet".to_owned()
         }
@@ -49,9 +51,7 @@ fn describe(error: &Error) -> String {
     }
 }
 
-const LOCKED: &str = "a key is locked by another writer";
-
-fn of_region(error: &ProtoRegionError) -> String {
+fn describe_region_error(error: &ProtoRegionError) -> String {
     if let Some(not_leader) = &error.not_leader {
         format!("region {} is electing a leader", not_leader.region_id)
     } else if let Some(full) = &error.disk_full {
@@ -70,18 +70,18 @@ fn of_region(error: &ProtoRegionError) -> String {
     }
 }
 
-fn of_key(error: &ProtoKeyError) -> String {
-    if is_other_api_version(error) {
+fn describe_key_error(error: &ProtoKeyError) -> String {
+    let text = if is_other_api_version(error) {
         "its API version differs: set tikv.keyspace if and only if TiKV has storage.api-version = 2; \
          with version 1, storage.enable-ttl must be false"
     } else if error.locked.is_some() || error.txn_not_found.is_some() {
-        LOCKED
+        KEY_LOCKED
     } else if error.abort.is_empty() {
         "a write conflicts with another transaction"
     } else {
         &error.abort
-    }
-    .to_owned()
+    };
+    text.to_owned()
 }
 
 /// TiKV has no field for this refusal. It sends the name of its own error as text.

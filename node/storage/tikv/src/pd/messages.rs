@@ -34,13 +34,13 @@ methods! {
 #[derive(Message)]
 pub(super) struct RequestHeader {
     #[prost(uint64, tag = "1")]
-    pub(super) cluster: u64,
+    pub(super) cluster_id: u64,
 }
 
 #[derive(Message)]
 pub(super) struct AnswerHeader {
     #[prost(uint64, tag = "1")]
-    pub(super) cluster: u64,
+    pub(super) cluster_id: u64,
     #[prost(message, optional, tag = "2")]
     pub(super) error: Option<Error>,
 }
@@ -64,11 +64,11 @@ pub(super) struct Members {
     #[prost(message, required, tag = "1")]
     pub(super) header: AnswerHeader,
     #[prost(message, required, tag = "3")]
-    pub(super) leader: Member,
+    pub(super) leader: MemberUrls,
 }
 
 #[derive(Message)]
-pub(super) struct Member {
+pub(super) struct MemberUrls {
     #[prost(string, repeated, tag = "4")]
     pub(super) client_urls: Vec<String>,
 }
