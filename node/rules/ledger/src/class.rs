@@ -11,11 +11,16 @@ mod schema;
 mod unique;
 
 pub use decimals::{AmountError, Decimals};
+#[doc(hidden)]
 pub use figures::Figures;
 pub use privacy::{ErasureRule, SealedField};
 pub use register::{Authority, Editors, Power, RegisterRules};
-pub use schema::{Number, Schema};
-pub use unique::{Comparison, UniqueField, unique_form};
+#[doc(hidden)]
+pub use schema::Number;
+pub use schema::Schema;
+pub use unique::Comparison;
+#[doc(hidden)]
+pub use unique::{UniqueField, unique_form};
 
 use crate::{
     erasure::Ground,
@@ -49,7 +54,7 @@ pub struct Class {
     pub data_schema: Option<Schema>,
     /// The shape of the metadata of every transaction of an asset, without `$cairn`.
     pub metadata_schema: Option<Schema>,
-    /// The fields of `asset.data` in each of which no two assets have the same value, sorted. See [`UniqueField`].
+    /// The fields of `asset.data` in each of which no two assets have the same value, sorted. See `UniqueField`.
     pub unique: Vec<String>,
     /// With unique fields: the only chain that creates its assets; by default the one that has declared it.
     pub home: Option<ChainId>,
@@ -68,6 +73,7 @@ impl Class {
     ///
     /// # Errors
     /// Which field is invalid.
+    #[doc(hidden)]
     pub fn parse(text: &[u8]) -> Result<Self, Refusal> {
         Ok(Self::parse_by(text, Protocol::NEWEST)?.0)
     }
@@ -76,6 +82,7 @@ impl Class {
     ///
     /// # Errors
     /// Which field is invalid.
+    #[doc(hidden)]
     pub fn parse_by(text: &[u8], rules: Protocol) -> Result<(Self, RegisterRules), Refusal> {
         let data = json::parse(text, Strictness::Strict).map_err(Refusal::Json)?;
         let data = Field::root(&data, "asset.data");
@@ -206,6 +213,7 @@ impl Class {
 }
 
 /// Whether a class can have this name. One case and one alphabet keep names from looking alike.
+#[doc(hidden)]
 pub fn is_name(name: &str) -> bool {
     name.len() <= NAME_BYTES_MAX
         && name.starts_with(|first: char| first.is_ascii_lowercase())
@@ -213,6 +221,7 @@ pub fn is_name(name: &str) -> bool {
 }
 
 /// The greatest size of a declaration's `asset.data`.
+#[doc(hidden)]
 pub fn bytes_max(rules: Protocol) -> usize {
     if rules.has_full_schemas() { CLASS_BYTES_MAX } else { DECLARATION_BYTES_MAX }
 }

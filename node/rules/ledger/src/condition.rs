@@ -2,7 +2,7 @@
 //!
 //! The module implements the subset of draft-thomas-crypto-conditions-02 that BigchainDB 2.x uses:
 //! the types ed25519 and threshold, encoded as DER in base64url without padding. A [`Condition`]
-//! says who may spend, a [`Fulfillment`] carries the signatures. They match when they have the same
+//! says who may spend, a `Fulfillment` carries the signatures. They match when they have the same
 //! [`Fingerprint`].
 
 mod der;
@@ -17,7 +17,9 @@ use crate::{
     limits::{CONDITION_DEPTH_MAX, CONDITION_KEYS_MAX},
 };
 
+#[doc(hidden)]
 pub use der::{from_base64url, to_base64url};
+#[doc(hidden)]
 pub use fulfillment::{Fulfillment, FulfillmentError};
 
 /// The `cost` of an ed25519 condition.
@@ -137,6 +139,7 @@ impl Condition {
     }
 
     /// Checks that no key occurs twice.
+    #[doc(hidden)]
     pub fn check_keys_once(&self) -> Result<(), ConditionError> {
         let mut keys = self.keys();
         keys.sort_unstable();
@@ -173,6 +176,7 @@ pub struct Fingerprint {
 
 impl Fingerprint {
     /// The fingerprint of the condition that `key` signs.
+    #[doc(hidden)]
     pub fn of_key(key: &PublicKey) -> Self {
         let mut contents = [0; 36];
         contents[..4].copy_from_slice(&[der::SEQUENCE, 34, der::PRIMITIVE_0, 32]);
@@ -227,6 +231,7 @@ impl Fingerprint {
 }
 
 /// Whether `uri` is the [`Fingerprint::uri`] of the condition that `key` signs.
+#[doc(hidden)]
 pub fn is_uri_of_key(uri: &str, key: &PublicKey) -> bool {
     uri.strip_prefix("ni:///sha-256;")
         .and_then(|rest| rest.strip_suffix("?fpt=ed25519-sha-256&cost=131072"))

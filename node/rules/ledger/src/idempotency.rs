@@ -1,6 +1,6 @@
 //! Idempotency keys: the ledger commits at most one transaction for each payer and key.
 //!
-//! The [registry](crate::registry) keeps the keys that were used.
+//! The registry keeps the keys that were used.
 
 use sha2::{Digest, Sha256};
 
@@ -29,6 +29,7 @@ impl IdempotencyKey {
     }
 
     /// The row of the state whose spender is the transaction that used the key.
+    #[doc(hidden)]
     pub fn row(&self) -> OutputReference {
         let hash = Sha256::new_with_prefix(ROW_TAG).chain_update(self.payer.0);
         let transaction = TransactionId(hash.chain_update(self.hash.0).finalize().into());
@@ -36,12 +37,14 @@ impl IdempotencyKey {
     }
 
     /// Adds the key to metadata: JSON text that is `null` or an object with members.
+    #[doc(hidden)]
     pub fn add_to(&self, metadata: &str) -> String {
         self.add_with(None, metadata)
     }
 
     /// The same with the hash of a request, by which a client can recognise its own payment. The rules do
     /// not compare it.
+    #[doc(hidden)]
     pub fn add_with(&self, request: Option<&str>, metadata: &str) -> String {
         let Self { payer, hash } = self;
         let request =

@@ -94,18 +94,20 @@ fn read_hash(text: &str) -> Option<[u8; 32]> {
 }
 
 /// The base58 form of 32 bytes, as in keys.
+#[doc(hidden)]
 pub fn base58(bytes: &[u8; 32]) -> String {
     let mut text = [0; 44];
     let length = five8::encode_32(bytes, &mut text);
     text[..usize::from(length)].iter().copied().map(char::from).collect()
 }
 
-/// An ed25519 public key. It may be any 32 bytes: [`crate::signature::is_sound`] checks that they
+/// An ed25519 public key. It may be any 32 bytes: `signature::is_sound` checks that they
 /// encode a usable point.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct PublicKey(pub [u8; 32]);
 
 /// Minimum length of a public key in a transaction, in base58 characters (BigchainDB 2.x).
+#[doc(hidden)]
 pub const KEY_CHARACTERS_MIN: usize = 43;
 
 impl PublicKey {
@@ -200,6 +202,7 @@ pub struct OutputReference {
 }
 
 /// The index of a validator among those that vote. Guests have greater ones.
+#[doc(hidden)]
 pub type Peer = u16;
 
 #[cfg(test)]

@@ -38,13 +38,15 @@ pub const SCHEMA_STEPS_BASE: usize = 10_000;
 /// The further steps for each byte of the value.
 pub const SCHEMA_STEPS_PER_BYTE: usize = 50;
 
-/// Maximum [steps](crate::work) of one check against a schema. A value of the maximum size has 45 for each byte.
+/// Maximum steps of one check against a schema. A value of the maximum size has 45 for each byte.
 pub const SCHEMA_STEPS_MAX: usize = 3_000_000;
 
 /// Maximum steps of a batch, and so of a transaction or a group. Beside one check it has room for reading its class.
+#[doc(hidden)]
 pub const BATCH_STEPS_MAX: usize = 4_000_000;
 
 /// Maximum steps of a block. They take about as long as parsing, verifying and executing a full block of plain transfers.
+#[doc(hidden)]
 pub const BLOCK_STEPS_MAX: usize = 3 * BATCH_STEPS_MAX;
 
 /// Maximum number of schemas that apply within each other. The check is recursive.
@@ -72,12 +74,15 @@ pub const ERASURE_TARGETS_MAX: usize = 512;
 pub const ERASURE_PARTS_MAX: usize = 64;
 
 /// Maximum number of bytes by which an erased form is longer than its transaction.
+#[doc(hidden)]
 pub const ERASED_EXCESS_MAX: usize = 960;
 
 /// Maximum size of a transaction in a stored block, where it may be erased.
+#[doc(hidden)]
 pub const STORED_TRANSACTION_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + ERASED_EXCESS_MAX;
 
 /// Maximum size of a stored block's transactions together.
+#[doc(hidden)]
 pub const STORED_BLOCK_BYTES_MAX: usize =
     BLOCK_BYTES_MAX + BLOCK_TRANSACTIONS_MAX * ERASED_EXCESS_MAX;
 
@@ -117,6 +122,7 @@ pub const BLOCK_BYTES_MAX: usize = 4 * BATCH_BYTES_MAX;
 
 /// Maximum size of a message between validators, in bytes: a full block with its certificate and
 /// outcomes.
+#[doc(hidden)]
 pub const FRAME_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Maximum number of validators of a chain. The size of a certificate grows with it.

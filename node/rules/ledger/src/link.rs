@@ -1,14 +1,14 @@
 //! Links to other ledgers, and the moves of shares over them.
 //!
-//! | step | on | transaction | states the [`Notice`] |
+//! | step | on | transaction | states the `Notice` |
 //! |---|---|---|---|
 //! | lock | the source | a TRANSFER with a [`MoveTerm`] takes an output out of circulation | `Locked` |
 //! | arrival | the destination | before the deadline, a CREATE with a [`Payout`] pays the receiver | `Arrived` |
 //! | or expiry | the destination | from the deadline on, a declaration says that nothing has arrived | `Expired` |
-//! | settlement | the source | the [`Delivery`] of `Arrived` | |
+//! | settlement | the source | the `Delivery` of `Arrived` | |
 //! | or refund | the source | a CREATE with a [`Payout`] gives the shares back | |
 //!
-//! The leaf of a committed transaction covers its notices. So a [`Delivery`] proves many of them to the other
+//! The leaf of a committed transaction covers its notices. So a `Delivery` proves many of them to the other
 //! ledger by one certificate, of the validators that the [`Link`] names. Each step is an entry of the registry,
 //! and so happens once. The times of blocks only grow, so a move cannot both arrive and expire.
 //!
@@ -38,20 +38,30 @@ use crate::{
     refusal::Refusal,
 };
 
+#[doc(hidden)]
 pub use crate::{
     condition::to_base64url as to_text,
     limits::{MOVE_MS_MAX, NOTICES_MAX},
 };
+#[doc(hidden)]
 pub use delivery::Delivery;
+#[doc(hidden)]
 pub use entries::{MoveState, first_arrival_key, link_key};
 pub(crate) use entries::{Slot, frozen_by_key, proven_key};
+#[doc(hidden)]
 pub use evidence::{Certified, Evidence, ProvenNotice};
+#[doc(hidden)]
 pub use notice::Notice;
 pub(crate) use notice::kept_with_notices;
+#[doc(hidden)]
 pub use proof::LinkProof;
-pub use record::{Move, MoveTerm, Payout, voucher_id};
+#[doc(hidden)]
+pub use record::voucher_id;
+pub use record::{Move, MoveTerm, Payout};
+#[doc(hidden)]
+pub use tally::Direction;
 pub(crate) use tally::{Count, total_in};
-pub use tally::{Direction, Tallies, Tally};
+pub use tally::{Tallies, Tally};
 
 /// A version of what this ledger knows and accepts of another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,9 +74,9 @@ pub struct Link {
     pub number: u32,
     /// The addresses of its API. The rules do not use them.
     pub urls: Vec<String>,
-    /// The [`Lineage::voters`] of the blocks that count.
+    /// The `Lineage::voters` of the blocks that count.
     pub validators: Hash,
-    /// Their [`Lineage::recoveries`].
+    /// Their `Lineage::recoveries`.
     pub recoveries: Hash,
     /// Only blocks above this height count, so an old change cannot be replayed when a set of validators recurs.
     pub height: Height,
@@ -124,6 +134,7 @@ impl Link {
     }
 
     /// Whether a block of the other ledger counts, if its voters have signed it and the link is open.
+    #[doc(hidden)]
     pub fn accepts(&self, header: &Header) -> bool {
         let expected = Lineage { voters: self.validators, recoveries: self.recoveries };
         header.chain == self.chain
@@ -161,6 +172,7 @@ impl Link {
 }
 
 /// Reverses [`to_text`].
+#[doc(hidden)]
 pub fn from_text(text: &str) -> Option<Vec<u8>> {
     crate::condition::from_base64url(text.as_bytes(), true)
 }

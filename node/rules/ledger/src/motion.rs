@@ -88,16 +88,19 @@ impl Motion {
     }
 
     /// The key of a member's vote in the registry.
+    #[doc(hidden)]
     pub fn vote_key(&self, member: &PublicKey) -> OutputReference {
         registry::hashed(&[b"cairn/motion-vote/1", self.to_json().as_bytes(), &member.0])
     }
 
     /// The key whose value is the declaration that has carried it out.
+    #[doc(hidden)]
     pub fn result_key(&self) -> OutputReference {
         registry::hashed(&[b"cairn/motion/1", self.to_json().as_bytes()])
     }
 
     /// Builds and signs the vote of a member.
+    #[doc(hidden)]
     pub fn vote(&self, chain: ChainId, member: &dyn Sign) -> Result<Vec<u8>, BuildError> {
         let about = Some(Subject::Key(member.public()));
         let data = serde_json::json!({ "title": format!("Vote to {self}") }).to_string();
@@ -105,6 +108,7 @@ impl Motion {
     }
 
     /// Builds and signs the declaration that carries it out. `version` is the JSON of the class or of the link.
+    #[doc(hidden)]
     pub fn declaration(
         &self,
         chain: ChainId,

@@ -56,11 +56,13 @@ impl Policy {
     }
 
     /// Builds and signs the vote of a member.
+    #[doc(hidden)]
     pub fn vote(&self, chain: ChainId, member: &dyn Sign) -> Result<Vec<u8>, BuildError> {
         self.signed(Declares::PolicyVote, chain, member)
     }
 
     /// Builds and signs the declaration that puts it in force.
+    #[doc(hidden)]
     pub fn declaration(&self, chain: ChainId, signer: &dyn Sign) -> Result<Vec<u8>, BuildError> {
         self.signed(Declares::Policy, chain, signer)
     }

@@ -49,7 +49,11 @@ impl Protocol {
     pub fn includes(self, other: Self) -> bool {
         self >= other
     }
+}
 
+// The capabilities.
+#[doc(hidden)]
+impl Protocol {
     /// Elections and registrations change the validators, headers name them, and members can recover
     /// the chain.
     pub fn changes_validators(self) -> bool {

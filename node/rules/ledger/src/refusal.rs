@@ -2,7 +2,9 @@
 
 mod rule;
 
-pub use rule::{RegisterRule, Rule};
+#[doc(hidden)]
+pub use rule::RegisterRule;
+pub use rule::Rule;
 
 use crate::{
     ids::{ChainId, Height, PublicKey, TransactionId},
@@ -33,7 +35,7 @@ pub enum SchemaFault {
 
 /// Why a transaction is refused.
 ///
-/// `Display` gives the text of BigchainDB 2.x where it has one. [`Refusal::class`] is the class
+/// `Display` gives the text of BigchainDB 2.x where it has one. `Refusal::class` is the class
 /// name that API v1 puts before the text, [`Refusal::code`] the stable code of API v2.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -253,7 +255,7 @@ pub enum Refusal {
         why: String,
     },
     /// A refusal by its number and its text: that of a certified block, where the data from which it followed is
-    /// erased, or that of a [`RegisterRule`], for which this released type has no variant.
+    /// erased, or that of a `RegisterRule`, for which this released type has no variant.
     #[error("{}", .0.text)]
     Certified(RecordedRefusal),
 }
@@ -382,12 +384,14 @@ fn code_of(number: u16) -> &'static str {
 }
 
 /// The stable codes of all refusals. Some refusals share a code.
+#[doc(hidden)]
 pub fn codes() -> impl Iterator<Item = &'static str> {
     CODES.iter().map(|(_, code)| *code)
 }
 
 impl Refusal {
     /// The exception class of BigchainDB, as in `Invalid transaction (DoubleSpend): …`.
+    #[doc(hidden)]
     pub fn class(&self) -> &'static str {
         match self {
             Self::Schema { .. } => "SchemaValidationError",
@@ -537,6 +541,7 @@ impl Refusal {
 
     /// The form that a block records: the number, and the text cut to
     /// [`crate::limits::REFUSAL_BYTES_MAX`] at a character boundary.
+    #[doc(hidden)]
     pub fn record(&self) -> RecordedRefusal {
         let text = format!("{}: {self}", self.class());
         RecordedRefusal {
@@ -547,6 +552,7 @@ impl Refusal {
 
     /// The same by a protocol. The text is part of the leaf and can never be erased, so from protocol 3 on it
     /// quotes neither values nor names from the transaction.
+    #[doc(hidden)]
     pub fn record_in(&self, rules: Protocol) -> RecordedRefusal {
         if !rules.has_erasure() {
             return self.record();
@@ -583,6 +589,7 @@ pub struct RecordedRefusal {
 
 /// The former name of [`RecordedRefusal`].
 #[deprecated(since = "0.1.0", note = "use `RecordedRefusal`")]
+#[doc(hidden)]
 pub type Recorded = RecordedRefusal;
 
 impl RecordedRefusal {

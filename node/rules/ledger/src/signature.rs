@@ -37,6 +37,7 @@ const SIMD_BATCH_MIN: usize = 8;
 
 /// A signature to verify: the claim that `key` signed `message`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Claim<'a> {
     /// The key that is said to have signed.
     pub key: PublicKey,
@@ -87,12 +88,14 @@ impl Equation {
 }
 
 /// Whether the signature is valid by ZIP-215.
+#[doc(hidden)]
 pub fn holds(claim: &Claim<'_>) -> bool {
     Equation::of(claim).is_some_and(|equation| equation.holds())
 }
 
 /// Verifies many signatures; each result equals that of [`holds`]. Takes less than half the time
 /// when all are valid. A batch can only accept: each rejection comes from the single check.
+#[doc(hidden)]
 pub fn all_hold(claims: &[Claim<'_>]) -> Vec<bool> {
     let mut answers = vec![false; claims.len()];
     let equations: Vec<(usize, Equation)> = claims
@@ -167,12 +170,14 @@ fn coefficients(equations: &[(usize, Equation)]) -> Vec<Scalar> {
 
 /// Whether a key is the canonical encoding of a point that is not of small order, as every key
 /// generator makes it.
+#[doc(hidden)]
 pub fn is_sound(key: &PublicKey) -> bool {
     has_canonical_y(key) && decode_key(key).is_some_and(|key| !key.is_small_order)
 }
 
 /// Whether a key is the canonical encoding of a point on the curve. The point may be of small
 /// order.
+#[doc(hidden)]
 pub fn is_point(key: &PublicKey) -> bool {
     CompressedEdwardsY(key.0).decompress().is_some_and(|point| point.compress().0 == key.0)
 }

@@ -1,5 +1,5 @@
 //! The terms of a transaction: what its `metadata.$cairn` asks of the rules. `transaction::reserved` reads
-//! them, and [`crate::rules`] enforces them.
+//! them, and `rules` enforces them.
 
 use std::borrow::Cow;
 
@@ -68,7 +68,7 @@ pub struct Terms {
 /// The position of a transaction in its group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct GroupMember {
-    /// The [hash of the group](crate::transaction::group).
+    /// The hash of the group.
     pub hash: Hash,
     /// Its index, from 0.
     pub index: usize,
@@ -89,6 +89,7 @@ pub struct ClassReference {
     pub unique: Vec<String>,
 }
 
+#[doc(hidden)]
 impl ClassReference {
     /// The key of the version in the registry.
     pub fn key(&self) -> OutputReference {
@@ -148,9 +149,9 @@ pub enum Declares {
     PolicyVote,
     /// That a policy has the votes, and is in force.
     Policy,
-    /// A member's [`crate::federation::ObserverChange`].
+    /// A member's `federation::ObserverChange`.
     Observer,
-    /// An [`crate::erasure::Erasure`].
+    /// An `erasure::Erasure`.
     Erasure,
     /// The vote of a member for erasures.
     ErasureVote,
@@ -158,11 +159,11 @@ pub enum Declares {
     LinkVote,
     /// That a version of a link has the votes, and is in force.
     Link,
-    /// A [`crate::link::LinkProof`], and the version of the link after it.
+    /// A `link::LinkProof`, and the version of the link after it.
     LinkProof,
-    /// That some [`crate::link::Notice`]s are true.
+    /// That some `link::Notice`s are true.
     Notices,
-    /// A [`crate::link::Delivery`].
+    /// A `link::Delivery`.
     Delivery,
 }
 
@@ -177,6 +178,7 @@ pub struct File {
     pub sha256: Hash,
 }
 
+#[doc(hidden)]
 impl Terms {
     /// The terms of a declaration.
     pub fn declaring(kind: Declares, chain: ChainId) -> Self {
@@ -215,6 +217,7 @@ impl Terms {
 ///
 /// # Errors
 /// When the metadata is not JSON.
+#[doc(hidden)]
 pub fn add_salt(metadata: &str, salt: [u8; 32]) -> Result<String, BuildError> {
     add_members(metadata, &format!(r#"{{"salt":"{}"}}"#, Hash(salt)))
 }

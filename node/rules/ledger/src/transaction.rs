@@ -1,12 +1,14 @@
-//! Stateless validation: bytes become [`Parsed`], then [`Admitted`].
+//! Stateless validation: bytes become [`Parsed`], then `Admitted`.
 //!
-//! [`parse_all`] checks everything but signatures. [`admit`] verifies the signatures of many
-//! transactions in one batch. [`crate::rules`] has the checks that need the ledger's state.
+//! `parse_all` checks everything but signatures. `admit` verifies the signatures of many
+//! transactions in one batch. `rules` has the checks that need the ledger's state.
 
 mod body;
+#[doc(hidden)]
 pub mod build;
 mod canonical;
 mod free_form;
+#[doc(hidden)]
 pub mod group;
 mod operation;
 pub mod prepared;
@@ -24,13 +26,18 @@ use std::sync::{Arc, OnceLock};
 
 use canonical::{Canonical, SigningHash};
 pub use operation::Operation;
+#[doc(hidden)]
 pub use proposal::Proposal;
 pub(crate) use proposal::Registration;
 pub(crate) use protocol_1::refusal_in_protocol_1;
+#[doc(hidden)]
 pub use reserved::Declaration;
+#[doc(hidden)]
 pub use reserved::RESERVED;
 pub(crate) use reserved::{Reserved, is_only_salt, refusal_without_reserved_name};
+#[doc(hidden)]
 pub use spelling::{RespelledNumber, respelled_number, written_output_index};
+#[doc(hidden)]
 pub use stored::{parse_all_stored, parse_stored};
 
 use crate::{
@@ -86,7 +93,7 @@ pub struct Output {
 }
 
 /// A transaction whose id, shape and conditions are valid. Its signatures are not verified. Only
-/// [`parse`], [`parse_stored`] and their plurals create it.
+/// `parse`, `parse_stored` and their plurals create it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parsed {
     bytes: Arc<[u8]>,
@@ -109,7 +116,7 @@ pub struct Parsed {
     /// Whether `asset.data` has a member that only registrations and upgrades need. Most transactions have none, and
     /// are not read again.
     pub(crate) may_govern: bool,
-    /// Whether [`refusal_in_protocol_1`] refuses it.
+    /// Whether `refusal_in_protocol_1` refuses it.
     needs_protocol_2: bool,
 }
 
@@ -121,6 +128,69 @@ struct OwnedClaim {
     signature: [u8; 64],
 }
 
+impl Parsed {
+    /// The bytes as received: JSON text of at most [`crate::limits::TRANSACTION_BYTES_MAX`].
+    pub fn bytes(&self) -> &Arc<[u8]> {
+        &self.bytes
+    }
+    /// The id.
+    pub fn id(&self) -> TransactionId {
+        self.id
+    }
+    /// The operation.
+    pub fn operation(&self) -> Operation {
+        self.operation
+    }
+    /// The id of the asset. CREATE and elections create an asset with their own id, except a CREATE that
+    /// issues more of another, an arrival and a refund.
+    pub fn asset(&self) -> TransactionId {
+        self.asset
+    }
+    /// The inputs, at least one.
+    pub fn inputs(&self) -> &[Input] {
+        &self.inputs
+    }
+    /// The outputs.
+    pub fn outputs(&self) -> &[Output] {
+        &self.outputs
+    }
+    /// The idempotency key in its metadata.
+    pub fn idempotency_key(&self) -> Option<&IdempotencyKey> {
+        self.reserved()?.idempotency_key.as_ref()
+    }
+    /// The terms in its metadata; `None` without `$cairn`, or if that has only salt.
+    pub fn terms(&self) -> Option<&Terms> {
+        Some(&self.reserved()?.terms)
+    }
+    /// When the asset that it creates expires, in milliseconds since 1970.
+    pub fn expires_ms(&self) -> Option<u64> {
+        crate::class::Figures::decode(self.reserved()?.figures?).expires_ms
+    }
+    /// Whether it has salt. An erased transaction has none.
+    pub fn is_salted(&self) -> bool {
+        self.is_salted
+    }
+    /// Its position in a group.
+    pub fn group(&self) -> Option<GroupMember> {
+        self.terms()?.group
+    }
+    /// The SHA3-256 of its text with id and fulfillments null, if the ledger commits that only once: it has a
+    /// deadline, or is a CREATE with terms.
+    pub fn body_hash(&self) -> Option<Hash> {
+        self.reserved()?.body_hash
+    }
+    /// The output that it retires, and so spends itself.
+    pub fn retired(&self) -> Option<OutputReference> {
+        Some(OutputReference { transaction: self.id, index: self.terms()?.retire? })
+    }
+    /// The keys that signed an input.
+    pub fn signers(&self, input: usize) -> impl Iterator<Item = &PublicKey> {
+        self.claims.iter().filter(move |claim| claim.input == input).map(|claim| &claim.key)
+    }
+}
+
+// The methods that only the node needs.
+#[doc(hidden)]
 impl Parsed {
     #[inline]
     fn of(
@@ -153,50 +223,9 @@ impl Parsed {
         self.asset = reserved.terms.paid_asset().unwrap_or(self.asset);
         self.reserved = Some(Box::new(reserved));
     }
-    /// The bytes as received: JSON text of at most [`crate::limits::TRANSACTION_BYTES_MAX`].
-    pub fn bytes(&self) -> &Arc<[u8]> {
-        &self.bytes
-    }
-    /// The id.
-    pub fn id(&self) -> TransactionId {
-        self.id
-    }
-    /// The operation.
-    pub fn operation(&self) -> Operation {
-        self.operation
-    }
-    /// The id of the asset. CREATE and elections create an asset with their own id, except a CREATE that
-    /// issues more of another, an arrival and a refund.
-    pub fn asset(&self) -> TransactionId {
-        self.asset
-    }
-    /// The inputs, at least one.
-    pub fn inputs(&self) -> &[Input] {
-        &self.inputs
-    }
-    /// The outputs.
-    pub fn outputs(&self) -> &[Output] {
-        &self.outputs
-    }
     /// The voting power that a validator election proposes, capped at `u64::MAX`.
     pub fn proposed_power(&self) -> Option<u64> {
         self.proposed_power
-    }
-    /// The idempotency key in its metadata.
-    pub fn idempotency_key(&self) -> Option<&IdempotencyKey> {
-        self.reserved()?.idempotency_key.as_ref()
-    }
-    /// The terms in its metadata; `None` without `$cairn`, or if that has only salt.
-    pub fn terms(&self) -> Option<&Terms> {
-        Some(&self.reserved()?.terms)
-    }
-    /// When the asset that it creates expires, in milliseconds since 1970.
-    pub fn expires_ms(&self) -> Option<u64> {
-        crate::class::Figures::decode(self.reserved()?.figures?).expires_ms
-    }
-    /// Whether it has salt. An erased transaction has none.
-    pub fn is_salted(&self) -> bool {
-        self.is_salted
     }
     /// Its mark, if its data is erased.
     pub fn mark(&self) -> Option<Mark> {
@@ -240,10 +269,6 @@ impl Parsed {
     pub(crate) fn kept_hash(&self) -> Option<Hash> {
         self.reserved().and_then(|it| it.kept_hashes().hash_with(&it.kept_metadata))
     }
-    /// Its position in a group.
-    pub fn group(&self) -> Option<GroupMember> {
-        self.terms()?.group
-    }
     /// What it adds to the hash of its [`group`].
     pub fn member_hash(&self) -> Option<Hash> {
         self.reserved()?.member_hash
@@ -251,15 +276,6 @@ impl Parsed {
     /// What it declares.
     pub fn declaration(&self) -> Option<&Declaration> {
         self.reserved()?.declaration.as_deref()
-    }
-    /// The SHA3-256 of its text with id and fulfillments null, if the ledger commits that only once: it has a
-    /// deadline, or is a CREATE with terms.
-    pub fn body_hash(&self) -> Option<Hash> {
-        self.reserved()?.body_hash
-    }
-    /// The output that it retires, and so spends itself.
-    pub fn retired(&self) -> Option<OutputReference> {
-        Some(OutputReference { transaction: self.id, index: self.terms()?.retire? })
     }
     /// The output that it moves to another ledger, and so spends itself.
     pub fn locked(&self) -> Option<OutputReference> {
@@ -305,10 +321,6 @@ impl Parsed {
     pub fn signatures(&self) -> usize {
         self.claims.len()
     }
-    /// The keys that signed an input.
-    pub fn signers(&self, input: usize) -> impl Iterator<Item = &PublicKey> {
-        self.claims.iter().filter(move |claim| claim.input == input).map(|claim| &claim.key)
-    }
     /// The signatures of an input, with their keys. Whoever passes a transaction on can rearrange its
     /// fulfillments, and so change its id, but not these.
     pub fn signatures_of(&self, input: usize) -> impl Iterator<Item = (&PublicKey, &[u8; 64])> {
@@ -334,6 +346,7 @@ impl Parsed {
 /// A transaction whose signatures are valid. Only [`admit`] creates it, so the type proves the
 /// verification. In the [replay](crate::execution::replayed) of an erased one, the certificate stands for that.
 #[derive(Clone, Debug)]
+#[doc(hidden)]
 pub struct Admitted(Parsed, PartHashes, OnceLock<StepCount>);
 
 impl Admitted {
@@ -365,12 +378,14 @@ impl std::ops::Deref for Admitted {
 /// JSON, id, schema, key names, fulfillments. The strict rules add their checks at the end.
 ///
 /// These are the rules of the newest protocol: [`crate::rules`] adds those of earlier ones.
+#[doc(hidden)]
 pub fn parse(bytes: Arc<[u8]>, strictness: Strictness) -> Result<Parsed, Refusal> {
     parse_all(&[bytes], strictness).pop().expect("parse_all returns one result per transaction")
 }
 
 /// Does the same as [`parse`] for many transactions, in less time per transaction. The results are
 /// in the order of `many`.
+#[doc(hidden)]
 pub fn parse_all(many: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, Refusal>> {
     let mut parsed = Vec::with_capacity(many.len());
     let mut scratch = Vec::new();
@@ -541,6 +556,7 @@ fn check_id(value: &Value<'_>, computed: TransactionId) -> Result<(), Refusal> {
     clippy::result_large_err,
     reason = "both sides are the same transaction, moved and not copied"
 )]
+#[doc(hidden)]
 pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
     let claims: Vec<Claim<'_>> = parsed
         .iter()
@@ -580,6 +596,7 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
 }
 
 /// The operation of a stored transaction. Nothing else of it is checked.
+#[doc(hidden)]
 pub fn operation_of(bytes: &[u8]) -> Option<Operation> {
     let value = json::parse(bytes, Strictness::Lenient).ok()?;
     let name = value.get("operation")?.as_str()?;
@@ -588,6 +605,7 @@ pub fn operation_of(bytes: &[u8]) -> Option<Operation> {
 
 /// The `id` that bytes claim to have, if it can be read. The bytes need not be a valid transaction;
 /// the id identifies them to their submitter.
+#[doc(hidden)]
 pub fn claimed_id(bytes: &[u8]) -> Option<TransactionId> {
     if bytes.len() > STORED_TRANSACTION_BYTES_MAX {
         return None;

@@ -74,6 +74,7 @@ pub enum VerifyError {
 
 /// The former name of [`VerifyError`].
 #[deprecated(since = "0.1.0", note = "use `VerifyError`")]
+#[doc(hidden)]
 pub type Invalid = VerifyError;
 
 impl VerifyError {

@@ -149,6 +149,7 @@ impl NodeStatus {
     }
 }
 
+#[doc(hidden)]
 impl Status {
     /// What needs a person at this node, the most severe first. This form of the status does not show
     /// [`Cause::UnprovenMarks`]: `/api/v2/erasures/unproven` lists them.

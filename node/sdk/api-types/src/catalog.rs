@@ -67,6 +67,7 @@ impl AssetKind {
     }
 
     /// The kind that a CREATE with these terms makes.
+    #[doc(hidden)]
     pub fn of(terms: &Terms) -> Self {
         match terms.declares {
             Some(Declares::Class) => Self::Class,
@@ -117,6 +118,7 @@ pub enum Action {
     Other,
 }
 
+#[doc(hidden)]
 impl Action {
     /// The first action that the terms ask for.
     pub fn of(terms: &Terms) -> Option<Self> {
@@ -141,6 +143,7 @@ pub struct AssetClass {
     pub version: u32,
 }
 
+#[doc(hidden)]
 impl AssetClass {
     /// The class of the asset that a CREATE makes, or of the voucher that an arrival begins.
     pub fn of(terms: &Terms) -> Option<Self> {
@@ -165,6 +168,7 @@ pub struct AssetHome {
     pub asset_id: TransactionId,
 }
 
+#[doc(hidden)]
 impl AssetHome {
     /// The home of the voucher that an arrival begins. That first arrival takes the place of a CREATE.
     pub fn of(terms: &Terms) -> Option<Self> {
@@ -344,6 +348,7 @@ pub struct VoteCount<'a>(&'a [PolicyVoter]);
 
 impl<'a> VoteCount<'a> {
     /// `members` includes those that have not voted.
+    #[doc(hidden)]
     pub fn of(members: &'a [PolicyVoter]) -> Self {
         Self(members)
     }

@@ -119,6 +119,7 @@ pub struct ErasureConfirmation {
 
 /// What a validator is asked to confirm.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct ConfirmationRequest {
     /// The chain.
     pub chain: ChainId,
@@ -164,6 +165,7 @@ impl ConfirmationRequest {
 
 /// How far a node is with the erasures of its chain.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct ErasureProgress {
     /// The last block that it has searched for erasures and copies.
     pub scanned: Height,

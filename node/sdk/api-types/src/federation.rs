@@ -43,6 +43,7 @@ pub struct ValidatorFields {
     pub power: u64,
 }
 
+#[doc(hidden)]
 impl ValidatorFields {
     /// The fields of a validator of the ledger.
     pub fn of(validator: &Validator) -> Self {

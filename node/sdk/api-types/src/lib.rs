@@ -11,6 +11,7 @@ pub mod accounts;
 pub mod address;
 mod admin;
 mod assets;
+#[doc(hidden)]
 pub mod attention;
 mod blocks;
 mod catalog;
@@ -18,29 +19,35 @@ pub mod codes;
 pub mod erasures;
 mod events;
 mod federation;
+#[doc(hidden)]
 pub mod feed;
 pub mod links;
+#[doc(hidden)]
 pub mod lookup;
 mod motions;
 mod observer_status;
 pub mod observers;
 mod operation;
+#[doc(hidden)]
 pub mod outline;
 mod page;
 mod problem;
 mod pruning;
 mod receipts;
 pub mod registers;
+#[doc(hidden)]
 pub mod schema;
 mod search;
 mod sinks;
 pub mod status;
+#[doc(hidden)]
 pub mod time;
 mod transactions;
 
 #[cfg(test)]
 mod tests;
 
+#[doc(hidden)]
 pub use admin::{ApprovalRequest, NodeIdentity, Recovered, RecoveryRequest, RecoveryStatus};
 pub use assets::{
     Asset, AssetNow, DecisionTime, Holder, LastTransaction, Output, Raw, Reference, Step,
@@ -53,24 +60,30 @@ pub use blocks::{
 pub use catalog::{
     Action, AssetClass, AssetHome, AssetKind, AssetOrigin, AttachedFile, Attestation, ClassVersion,
     Count, OutputEscrow, PolicyFields, PolicyInForce, PolicyVoter, PolicyVotes, Revocation,
-    UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues, VoteCount,
+    VoteCount,
 };
+#[doc(hidden)]
+pub use catalog::{UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues};
 pub use codes::ErrorCode;
 pub use events::{
     BlockEvent, Event, EventId, EventKind, EventTransaction, InvalidEventId, ProgressEvent,
-    RegisterChange, TransactionEvent, WholeTransactionEvent,
+    TransactionEvent,
 };
+#[doc(hidden)]
+pub use events::{RegisterChange, WholeTransactionEvent};
 pub use federation::{ElectionFields, Elections, Links, ValidatorFields, Validators};
 pub use motions::MotionVotes;
 pub use observer_status::{ObserverState, ObserverStatus, SourceState, SourceStatus};
-pub use operation::{OperationName, operation_named};
+pub use operation::OperationName;
+#[doc(hidden)]
+pub use operation::operation_named;
 pub use page::{Explain, Page};
 pub use problem::Problem;
 pub use pruning::{HistoryHolders, PruningStatus};
 pub use receipts::{Fault, Proof, Recovery, Refusal, Verdict};
 pub use search::SearchOff;
 pub use sinks::{SinkState, SinkStatus};
-pub use status::{
-    Link, MemberEntry, NodeStatus, OpenElection, PeerConnection, Phase, Status, Versions,
-};
+pub use status::{Link, PeerConnection, Status, Versions};
+#[doc(hidden)]
+pub use status::{MemberEntry, NodeStatus, OpenElection, Phase};
 pub use transactions::{Reason, Report, TransactionStatus};

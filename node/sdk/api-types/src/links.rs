@@ -11,6 +11,7 @@ use cairn_ledger::{
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+#[doc(hidden)]
 pub use self::notices::{KnownClasses, NoticePage, NoticeRequest};
 use crate::{PolicyVoter, schema};
 

@@ -30,6 +30,7 @@ pub struct MotionVotes {
     pub as_of: Height,
 }
 
+#[doc(hidden)]
 impl MotionVotes {
     /// Counts the votes.
     pub fn new(

@@ -41,6 +41,7 @@ pub struct ObserverFields {
     pub member_left: bool,
 }
 
+#[doc(hidden)]
 impl Observers {
     /// The observers of the record after the block at `height`.
     pub fn of(record: &Federation, height: Height) -> Self {

@@ -59,6 +59,7 @@ pub struct Standing {
 
 impl Standing {
     /// The version of the class that gives the powers over the asset; 0 without a class.
+    #[doc(hidden)]
     pub fn version_of_powers(&self) -> u32 {
         self.class.as_ref().map_or(0, |it| it.version).max(self.accepted_version)
     }
@@ -129,6 +130,7 @@ pub struct FrozenParent {
     pub frozen_by: TransactionId,
 }
 
+#[doc(hidden)]
 impl FrozenParent {
     /// An asset with its freeze.
     pub fn new(asset_id: TransactionId, frozen_by: TransactionId) -> Self {
@@ -191,6 +193,7 @@ pub struct Record {
     pub erased: Option<Erased>,
 }
 
+#[doc(hidden)]
 impl Record {
     /// A revision without data and signers.
     pub fn new(
@@ -218,6 +221,7 @@ impl Record {
 /// The unique values that a record is about to get.
 #[derive(Clone, Debug, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[doc(hidden)]
 pub struct WantedValues {
     /// The name of a class of records.
     pub class: String,
@@ -233,6 +237,7 @@ pub struct WantedValues {
 /// The numbers under which a record takes its unique values.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[non_exhaustive]
+#[doc(hidden)]
 pub struct Claims {
     /// The term `claims`: a number for each unique field, in their order. It does not say that the values are free.
     pub claims: Vec<u32>,

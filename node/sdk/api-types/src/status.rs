@@ -1,4 +1,4 @@
-//! The status of a validator: [`NodeStatus`] on the admin port, and [`Status`] in API v2.
+//! The status of a validator: `NodeStatus` on the admin port, and [`Status`] in API v2.
 //!
 //! A field has a default only if a released version lacks it. `released/` has the responses of those
 //! versions.
@@ -19,6 +19,7 @@ use crate::schema;
 /// Whether the validator's chain is founded.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
+#[doc(hidden)]
 pub enum Phase {
     /// The validator has generated its keys and waits for the genesis file that contains them.
     #[default]
@@ -38,6 +39,7 @@ impl fmt::Display for Phase {
 
 /// The keys and the address of a validator, as the chain or an election has them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct MemberEntry {
     /// The key that signs its votes.
     pub consensus_key: PublicKey,
@@ -61,6 +63,7 @@ impl MemberEntry {
 
 /// An election that can still conclude.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct OpenElection {
     /// The name of the validator that it would change.
     pub validator: String,
@@ -111,6 +114,7 @@ impl PeerConnection {
 
 /// The status of a validator: the response of `/status` on the admin port.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[doc(hidden)]
 pub struct NodeStatus {
     /// Whether the chain is founded.
     pub phase: Phase,

@@ -48,6 +48,7 @@ pub struct Reason {
     pub field: Option<String>,
 }
 
+#[doc(hidden)]
 impl Reason {
     /// The reason that a block recorded.
     pub fn of(why: &RecordedRefusal) -> Self {
@@ -100,6 +101,7 @@ pub struct Report {
     pub erased: Option<crate::erasures::Erased>,
 }
 
+#[doc(hidden)]
 impl Report {
     /// A report without a block and without a reason.
     pub fn new(id: Option<TransactionId>, status: TransactionStatus, as_of: Height) -> Self {

@@ -27,6 +27,7 @@ pub trait Ballot {
 impl Client {
     /// Commits the member's vote unless the ledger has it, and the result if the votes are a quorum. Returns the
     /// votes of an election that is still open.
+    #[doc(hidden)]
     pub fn cast<B: Ballot>(&self, ballot: &B, member: &dyn Sign) -> Result<Option<B::Votes>> {
         self.member_name(member.public())?;
         if B::count(&ballot.read_votes(self)?).has_voted(member.public()) {

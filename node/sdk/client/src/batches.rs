@@ -27,6 +27,7 @@ impl Client {
     }
 
     /// The same for one of the [`batches`], with reports of any type.
+    #[doc(hidden)]
     pub fn send_batch<R: DeserializeOwned>(
         &self,
         batch: &[impl AsRef<[u8]>],

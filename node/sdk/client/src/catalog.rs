@@ -128,6 +128,7 @@ impl Client {
     ///
     /// # Errors
     /// The code `PARAM_UNKNOWN` from a validator of an earlier release.
+    #[doc(hidden)]
     pub fn former_records(
         &self,
         class: &str,
@@ -192,6 +193,7 @@ impl Client {
     }
 
     /// The id and the block of the transaction that has committed a [body](crate::Parsed::body_hash).
+    #[doc(hidden)]
     pub fn committed_body(&self, hash: &Hash) -> Result<Option<Report>> {
         let answer = self.read_found(&format!("/api/v2/bodies/{hash}"), Height(0))?;
         answer.map(|answer| answer.json()).transpose()

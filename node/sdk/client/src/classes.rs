@@ -182,6 +182,7 @@ impl Client {
     ///
     /// # Errors
     /// [`crate::Transient::Unconfirmed`] unless two of several validators agree. One is enough before protocol 4.
+    #[doc(hidden)]
     pub fn rules_before(&self, name: &str, version: u32) -> Result<RegisterRules> {
         if version < 2 {
             return Ok(RegisterRules::default());
@@ -312,6 +313,7 @@ impl Client {
     }
 
     /// A version of a class, by default the current one, and its declaration or the delivery that brought it to this shard.
+    #[doc(hidden)]
     pub fn class_definition(
         &self,
         name: &str,
@@ -356,6 +358,7 @@ impl Client {
     }
 
     /// The version of its class that an asset has, as the word of one validator.
+    #[doc(hidden)]
     pub fn class_of_asset(&self, asset: &TransactionId) -> Result<Option<Class>> {
         let declared = self.origin(asset).and_then(|origin| {
             origin.class.map(|it| Ok(self.declared(&it.name, Some(it.version))?.0)).transpose()

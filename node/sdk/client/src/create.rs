@@ -227,6 +227,7 @@ impl Client {
     }
 
     /// The same with the private key, from which a [deterministic](Create::deterministic) asset derives its salt.
+    #[doc(hidden)]
     pub fn prepare_own_create(&self, asset: &Create, issuer: &SigningKey) -> Result<Prepared> {
         self.unsent(asset, issuer.public(), Some(issuer))?.prepare_new(self)
     }

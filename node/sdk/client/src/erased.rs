@@ -16,6 +16,7 @@ use crate::{
     http::{Request, Response},
 };
 
+#[doc(hidden)]
 impl Error {
     /// Whether only one of several validators shows an erased transaction.
     pub fn is_unconfirmed_erasure(&self) -> bool {

@@ -78,6 +78,7 @@ impl Client {
     }
 
     /// Whether two of several validators list this erasure at its height. No confirmation signs that height.
+    #[doc(hidden)]
     pub fn has_erasure(&self, erasure: &ErasureEntry) -> Result<bool> {
         self.agreed("the block of the erasure", |node| {
             let is_there =
@@ -89,6 +90,7 @@ impl Client {
     }
 
     /// Whether two of several validators have a committed transaction with its data.
+    #[doc(hidden)]
     pub fn has_data(&self, id: &TransactionId) -> Result<bool> {
         self.agreed("the erased transaction", |node| match node.transaction(id) {
             Err(Error::NotFound(_)) => Ok(false),

@@ -3,6 +3,7 @@
 mod accounts;
 mod attest;
 mod authority;
+#[doc(hidden)]
 pub mod ballot;
 mod batches;
 mod blank;
@@ -65,14 +66,12 @@ pub use cairn_verifier::{Outcome, Proven, Trust, VerifyError, digest, read};
 
 pub use self::{
     authority::{AuthorityAct, FreezeTarget},
-    batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
     builder::Builder,
     certified::CertifiedRead,
     classes::{ClassDefinition, ErasureDefinition, SealedDefinition, schema},
     client::Client,
     create::Create,
     digests::DigestProof,
-    erasures::planned_erasures,
     error::{
         AuthoritiesFault, ConnectionError, Difference, Error, ErrorAnswer, Fault, InvalidAnswer,
         MoveError, NotFound, PaymentError, Result, SealingError, SettingsError, ShardError,
@@ -81,7 +80,6 @@ pub use self::{
     escrow::{EscrowEnd, Escrowed},
     exchange::{Group, GroupState, Party, Review, Split, Swap},
     files::AttachedBy,
-    groups::signed_unit,
     moves::{Move, Moved},
     names::{AssetName, InvalidAssetName, Origin},
     notice::Notice,
@@ -90,14 +88,23 @@ pub use self::{
     receipts::Receipt,
     records::{RecordTransaction, Update},
     reversal::Reversal,
-    sealing::{Protection, PublishedKey, Repeatable, Seals},
+    sealing::{PublishedKey, Seals},
     search::{Searched, TextMatch, TextMatches},
     sending::{Sent, Signed, Wait},
     shards::{OnShard, ShardEntry, ShardList, ShardedBalance, Shards},
     stream::{RawEvent, Stream, Subscription},
-    terms::{attachment, terms_in},
+    terms::attachment,
     transfer::Transfer,
-    unspent::{Unspent, condition_of, output_condition},
+    unspent::Unspent,
+};
+#[doc(hidden)]
+pub use self::{
+    batches::{BATCH_BYTES_MAX, BATCH_MAX, batches, group_member},
+    erasures::planned_erasures,
+    groups::signed_unit,
+    sealing::{Protection, Repeatable},
+    terms::terms_in,
+    unspent::{condition_of, output_condition},
 };
 
 /// Addresses, private keys, and the key files of the `cairn` command.

@@ -64,6 +64,7 @@ impl Client {
 
     /// The current version of a link, as two of several validators have it. One alone could send a move to another
     /// ledger, or put its own keys into the version for which a member votes.
+    #[doc(hidden)]
     pub fn confirmed_link(&self, name: &str) -> Result<Link> {
         self.agreed("the link", |it| Ok(it.link(name, None)?.link))
     }
@@ -91,18 +92,21 @@ impl Client {
     }
 
     /// This ledger's notices for another one. Their certificates are not verified.
+    #[doc(hidden)]
     pub fn notices(&self, request: &NoticeRequest) -> Result<NoticePage> {
         let answer = self.ask_for_notices(request)?;
         NoticePage::decode(&answer.body).map_err(|_| answer.invalid(Fault::Notices))
     }
 
     /// Brings notices of another ledger to this one, which verifies them. Repeating the call adds nothing.
+    #[doc(hidden)]
     pub fn carry_from(&self, other: &Self, request: &NoticeRequest) -> Result<Carried> {
         let path = format!("{LINKS}/{}/deliveries", other.chain_for_terms()?);
         self.post(&path, BodyKind::Binary, &other.ask_for_notices(request)?.body)?.success()?.json()
     }
 
     /// The same for a page of [`Client::notices`] of another ledger, or a part of its notices.
+    #[doc(hidden)]
     pub fn deliver(&self, page: &NoticePage) -> Result<Carried> {
         let path = format!("{LINKS}/{}/deliveries", page.chain);
         self.post(&path, BodyKind::Binary, &page.encode())?.success()?.json()

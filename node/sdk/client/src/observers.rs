@@ -49,6 +49,7 @@ impl Client {
     ///
     /// # Errors
     /// [`TermsError::NoMember`].
+    #[doc(hidden)]
     pub fn member_name(&self, key: PublicKey) -> Result<String> {
         let found = self.validators()?.validators.into_iter().find(|it| it.member_key == key);
         Ok(found.ok_or(TermsError::NoMember(key))?.name)

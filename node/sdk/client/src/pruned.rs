@@ -19,6 +19,7 @@ impl Error {
     }
 
     /// Whether the state may answer in place of the blocks: the nodes have pruned, or too few validators certify.
+    #[doc(hidden)]
     pub fn needs_blocks(&self) -> bool {
         self.is_pruned() || self.code() == Some(&crate::ErrorCode::NotCertified)
     }

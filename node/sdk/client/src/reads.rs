@@ -89,7 +89,7 @@ impl Client {
     }
 
     /// A committed transaction, whose bytes are checked against the id. If its data was erased, it has a
-    /// [`Parsed::mark`], and two of several validators must show the same.
+    /// `Parsed::mark`, and two of several validators must show the same.
     ///
     /// # Errors
     /// [`NotFound::Transaction`] if it is not committed.
@@ -139,6 +139,7 @@ impl Client {
     }
 
     /// Checks that there is an asset with this id, and does not read its holders.
+    #[doc(hidden)]
     pub fn check_asset(&self, id: &TransactionId) -> Result<()> {
         let path = format!("/api/v2/assets/{id}/history");
         let found = match self.read(&path, Query::new().page_size(1), Height(0)) {

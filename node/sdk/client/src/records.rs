@@ -327,6 +327,7 @@ impl Client {
     }
 
     /// The term `claims` for this data. Only its unique fields are sent, because others may have to be sealed.
+    #[doc(hidden)]
     pub fn claims(
         &self,
         (class, rules): (&ClassReference, &RegisterRules),

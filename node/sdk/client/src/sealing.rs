@@ -105,6 +105,7 @@ impl Seals {
     ///
     /// # Errors
     /// [`SealingError::NoField`] if none has one of them. A mistyped name would leave a value in clear.
+    #[doc(hidden)]
     pub fn paths_in(&self, contents: &[Vec<u8>]) -> Result<Audiences> {
         let mut found = Audiences::new();
         for (name, readers) in &self.0 {
@@ -221,6 +222,7 @@ impl Protection {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     /// Finds the protocol and the reader keys for many writes at once, such as an import. `contents` are results of
     /// [`free_form`]. The fields and readers that the class demands are added.

@@ -53,6 +53,7 @@ impl Shown {
 impl Client {
     /// Whether the chain has protocol 4, and so the rules of registers. A node that lags first catches up, because it may not
     /// know of the upgrade. One without a quorum answers with what it has, so that reads go on.
+    #[doc(hidden)]
     pub fn has_registers(&self) -> Result<bool> {
         if self.recent_status().is_some_and(|it| it.rules().has_registers()) {
             return Ok(true);
@@ -75,6 +76,7 @@ impl Client {
     }
 
     /// Whether the chain is known to have protocol 5. What protocol 4 takes stays valid, so an outdated answer is safe.
+    #[doc(hidden)]
     pub fn has_living_registers(&self) -> Result<bool> {
         Ok(self.status_with_protocol()?.rules().has_living_registers())
     }

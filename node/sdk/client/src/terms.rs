@@ -49,6 +49,7 @@ pub fn terms_in(metadata: &str) -> Option<Terms> {
     Some(serde_json::from_str::<Option<Metadata>>(metadata).ok()?.unwrap_or_default().terms)
 }
 
+#[doc(hidden)]
 impl Client {
     /// The id of the chain, which every transaction with terms names.
     ///

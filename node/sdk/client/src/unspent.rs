@@ -81,6 +81,7 @@ impl Client {
     }
 
     /// The amount that a transfer by these keys can spend.
+    #[doc(hidden)]
     pub fn spendable(&self, keys: &[PublicKey], asset: &TransactionId) -> Result<u64> {
         Ok(sum(&self.spendable_outputs(keys, asset)?))
     }

@@ -17,11 +17,18 @@ mod tree;
 mod writing;
 
 pub use self::{
-    envelope::{Reader, is_envelope, sealed_bytes_max},
+    envelope::Reader,
     keys::{ReaderFileError, ReaderKey, ReaderKeys},
-    opening::{Field, Grant, OpenError, Sealed, in_clear, may_be_sealed},
+    opening::{Field, Grant, OpenError, Sealed},
+    salt::Derived,
+    writing::{Fields, SealError, protect},
+};
+#[doc(hidden)]
+pub use self::{
+    envelope::{is_envelope, sealed_bytes_max},
+    opening::{in_clear, may_be_sealed},
     publication::Publication,
-    salt::{Derived, has_data, has_salt},
+    salt::{has_data, has_salt},
     tree::{folded, free_form, has_field, obstacle, similar_fields},
-    writing::{Fields, SealError, protect, with_terms},
+    writing::with_terms,
 };

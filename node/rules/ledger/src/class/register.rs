@@ -44,7 +44,7 @@ pub struct RegisterRules {
     /// Whether an asset can have a custodian apart from its owner.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub custody: bool,
-    /// How unique values are compared; it also gives `unique` the syntax of [`UniqueField`]. It never changes.
+    /// How unique values are compared; it also gives `unique` the syntax of `UniqueField`. It never changes.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub compare: Option<Comparison>,
     /// The path of the field of the data that says when an asset expires.
@@ -147,6 +147,7 @@ impl fmt::Display for Power {
 
 impl Authority {
     /// An authority with all powers, for which all of these keys sign.
+    #[doc(hidden)]
     pub fn of(keys: impl IntoIterator<Item = PublicKey>) -> Self {
         Self { keys: keys.into_iter().collect(), may: Power::ALL.into(), ..Self::default() }
     }
@@ -157,6 +158,7 @@ impl Authority {
     }
 
     /// Whether the same keys sign for both, with the same threshold.
+    #[doc(hidden)]
     pub fn has_signers_of(&self, other: &Self) -> bool {
         self.needed() == other.needed()
             && self.keys.len() == other.keys.len()
@@ -164,6 +166,7 @@ impl Authority {
     }
 
     /// Lists in `dropped` the powers that it loses against the authority of the version before.
+    #[doc(hidden)]
     pub fn follow(&mut self, former: &Self) {
         let is_dropped = |it: &Power| {
             former.dropped.contains(it) || former.may.contains(it) && !self.may.contains(it)
@@ -205,18 +208,21 @@ impl RegisterRules {
     }
 
     /// Whether each asset has exactly one share, which several rules imply.
+    #[doc(hidden)]
     pub fn has_one_share(&self) -> bool {
         self.one_share || self.records || self.custody || self.conserved_field.is_some()
     }
 
     /// Whether its assets never leave the ledger that created them, because only that one knows their revisions, expiry
     /// or custodian.
+    #[doc(hidden)]
     pub fn stays_at_home(&self) -> bool {
         self.records || self.custody || self.expires_field.is_some()
     }
 
     /// The term `register`: the rules that say what the registry keeps of an asset's data. A transaction repeats them,
     /// so that a store can replay it without the class. `None` if there are none.
+    #[doc(hidden)]
     pub fn repeated(&self) -> Option<Self> {
         let Self { records, compare, expires_field, conserved_field, .. } = self.clone();
         Some(Self { records, compare, expires_field, conserved_field, ..Self::default() })

@@ -167,6 +167,7 @@ impl Bound {
     }
 }
 
+#[doc(hidden)]
 impl Schema {
     /// Reads the JSON of a schema, by the newest protocol.
     ///

@@ -86,6 +86,7 @@ fn index_key(index: u32) -> OutputReference {
     hashed(&[b"cairn/link-index/1", &index.to_be_bytes()])
 }
 
+#[doc(hidden)]
 impl Link {
     /// The key whose value is its declaration. A closed link has that of the number 0, so that the other ledger
     /// cannot void the votes for it by changing its validators.

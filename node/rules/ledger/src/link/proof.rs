@@ -73,6 +73,7 @@ impl LinkProof {
     }
 }
 
+#[doc(hidden)]
 impl Link {
     /// The version after a proof that [holds](LinkProof::holds); `None` if the proof does not change this one.
     pub fn after(&self, proof: &LinkProof) -> Option<Self> {

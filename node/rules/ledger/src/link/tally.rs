@@ -56,6 +56,7 @@ pub struct Tallies {
     pub r#in: [Tally; 2],
 }
 
+#[doc(hidden)]
 impl Tallies {
     /// The sum of both series.
     pub fn total(&self, direction: Direction) -> u128 {

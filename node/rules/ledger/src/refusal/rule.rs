@@ -116,6 +116,7 @@ pub enum Rule {
     ClassShard = 103,
 }
 
+#[doc(hidden)]
 impl Rule {
     /// The refusal of a field. `why` continues a sentence that begins with the field.
     pub fn at(self, field: impl Display, why: impl Display) -> Refusal {

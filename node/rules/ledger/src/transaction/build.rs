@@ -52,6 +52,7 @@ impl Share {
     }
 
     /// Votes for an election. Nobody can spend the output.
+    #[doc(hidden)]
     pub fn vote_for(election: TransactionId, amount: u64) -> Self {
         Self::to(PublicKey(election.0), amount)
     }

@@ -68,6 +68,7 @@ impl Registration {
     }
 }
 
+#[doc(hidden)]
 impl Parsed {
     /// The content of a validator election.
     ///

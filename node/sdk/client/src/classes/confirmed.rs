@@ -38,6 +38,7 @@ pub(crate) struct ConfirmedClasses {
     rules: BTreeMap<String, (u32, RegisterRules)>,
 }
 
+#[doc(hidden)]
 impl Client {
     /// The version of a class under which to create assets with data. `listed` is the current version as one
     /// validator has named it, which is the result with one URL or with certified reads. Otherwise the result is

@@ -78,6 +78,7 @@ impl Protection {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     /// The id and the block of each write that the ledger has, also if its data was erased. It sees every block
     /// that was decided before the call.

@@ -105,6 +105,7 @@ impl Shards {
     }
 
     /// The shard that creates all assets of a class with unique fields.
+    #[doc(hidden)]
     pub fn home_of_class(&self, class: &Class) -> Result<&Client> {
         class.home.map_or(Ok(self.first()), |chain| self.of_chain(chain))
     }

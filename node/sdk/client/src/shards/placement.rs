@@ -199,6 +199,7 @@ impl Transfer {
     }
 }
 
+#[doc(hidden)]
 impl Client {
     /// The current version of a class. A later shard waits until it has that of the first, unless the first is down.
     pub fn newest_class(&self, name: &str) -> Result<Class> {

@@ -189,6 +189,7 @@ impl Reserved {
     }
 }
 
+#[doc(hidden)]
 impl Parsed {
     /// The keys of the entries which say that it is a revision of its record, and which unique values it has.
     pub fn revision_keys(&self) -> Vec<OutputReference> {
