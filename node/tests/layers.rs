@@ -95,8 +95,14 @@ fn rules_and_votes_have_no_clock_no_randomness_and_no_runtime() {
 /// An auditor of the verifier need not read any other crate of Cairn.
 #[test]
 fn the_verifier_stands_alone() {
-    let crates = crates();
-    let used = &find(&crates, "verifier").dependencies;
+    let text =
+        fs::read_to_string(node().join("rules/verifier/Cargo.toml")).expect("it is readable");
+    let manifest: toml::Table = text.parse().expect("the manifest is TOML");
+    let features = manifest["features"].as_table().expect("features are a table");
+    assert!(features.keys().eq(["testing"]), "only tests may enable an optional dependency");
+    let table = manifest["dependencies"].as_table().expect("dependencies are a table");
+    let required = table.iter().filter(|(_, entry)| entry.get("optional").is_none());
+    let used: Vec<&String> = required.map(|(name, _)| name).collect();
     assert!(used.len() <= 7 && !used.iter().any(|name| name.starts_with("cairn")), "{used:?}");
 }
 

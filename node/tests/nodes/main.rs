@@ -24,7 +24,8 @@
 
 use std::{collections::BTreeMap, env, ops::Range, thread, time::Duration};
 
-use cairn_base::{clock::Stopwatch, planted};
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::planted::{self, Bug};
 use cairn_simulator::{Report, Simulation};
 use parking_lot::Mutex;
 
@@ -48,8 +49,8 @@ mod story;
 mod threats;
 mod world;
 
-fn run(seed: u64, bug: Option<&str>) -> Report {
-    run_with(seed, Vec::from_iter(bug.map(|it| (planted::VARIABLE.to_owned(), it.to_owned()))))
+fn run(seed: u64, bug: Option<Bug>) -> Report {
+    run_with(seed, Vec::from_iter(bug.map(|bug| (planted::VARIABLE.to_owned(), bug.name()))))
 }
 
 fn run_with(seed: u64, variables: Vec<(String, String)>) -> Report {
@@ -86,7 +87,7 @@ fn every_seed_keeps_the_promises() {
         return;
     }
     let seeds = chosen_seeds();
-    let bug = env::var(planted::VARIABLE).ok();
+    let bug = planted::current();
     let is_single = seeds.end - seeds.start == 1;
     let covering = pairs::covering(seeds.clone());
     let first = covering.clone().unwrap_or_default();
@@ -100,7 +101,7 @@ fn every_seed_keeps_the_promises() {
         for _ in 0..thread::available_parallelism().unwrap().get() {
             scope.spawn(|| {
                 while let Some(seed) = next() {
-                    let report = run(seed, bug.as_deref());
+                    let report = run(seed, bug);
                     if !report.has_passed() || is_single {
                         eprintln!("---- seed {seed}: {:?} ----\n{}", report.result, report.output);
                     }

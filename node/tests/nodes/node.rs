@@ -8,8 +8,8 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::planted;
 use cairn_client::api::NodeStatus;
+use cairn_ledger::planted::{self, Bug};
 use cairn_simulator::MACHINE;
 use rustix::process::{Pid, Signal, kill_process};
 use toml::{Table, Value};
@@ -125,8 +125,8 @@ impl Node {
         self.start_with_bug(None);
     }
 
-    /// The same for a liar, whose program has a planted bug of its own.
-    pub(crate) fn start_with_bug(&mut self, bug: Option<&str>) {
+    /// Starts the node. With a bug it is a liar: no other process gets that bug.
+    pub(crate) fn start_with_bug(&mut self, bug: Option<Bug>) {
         if self.child.is_none() {
             let log = File::options()
                 .create(true)
@@ -135,7 +135,9 @@ impl Node {
                 .unwrap();
             let mut command = cairn(&self.name);
             command.args(["node", "--config", "cairn.toml"]).current_dir(&self.directory);
-            command.env(cairn_store::SMALL_INDEX, "1").envs(bug.map(|it| (planted::VARIABLE, it)));
+            command
+                .env(cairn_store::SMALL_INDEX, "1")
+                .envs(bug.map(|bug| (planted::VARIABLE, bug.name())));
             self.child =
                 Some(command.stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap());
         }

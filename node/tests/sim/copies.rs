@@ -10,7 +10,7 @@ use std::{
     collections::BTreeMap,
 };
 
-use cairn_ledger::ids::Position;
+use cairn_ledger::{ids::Position, planted};
 use cairn_mesh::Peer;
 use cairn_order::{
     Batch, Ordered,
@@ -18,10 +18,7 @@ use cairn_order::{
 };
 use cairn_testing::Random;
 
-use crate::{
-    log::{LogBackend, between},
-    plants::Planted,
-};
+use crate::log::{LogBackend, between};
 
 /// A term and the candidate that received the vote.
 type Vote = (u64, u64);
@@ -87,18 +84,17 @@ struct State {
     committed: Vec<Entry>,
     batches: Vec<Ordered>,
     random: Random,
-    planted: Planted,
 }
 
 /// The copy of each validator.
 pub(crate) struct Copies(RefCell<State>);
 
 impl Copies {
-    pub(crate) fn new(seed: u64, validators: u8, planted: Planted) -> Self {
+    pub(crate) fn new(seed: u64, validators: u8) -> Self {
         let members = (0..validators).map(|_| Member::default()).collect();
         let (committed, batches) = Default::default();
         let random = Random::new(!seed);
-        Self(RefCell::new(State { members, leader: None, committed, batches, random, planted }))
+        Self(RefCell::new(State { members, leader: None, committed, batches, random }))
     }
 
     fn state(&self) -> RefMut<'_, State> {
@@ -163,8 +159,8 @@ impl State {
     fn votes(&self, voter: Peer, vote: Vote, last: Option<Entry>) -> bool {
         let member = &self.members[usize::from(voter)];
         let permits = |recovery: &Recovery<Entry>| recovery.permits(last);
-        let permitted = self.planted.votes_without_lost_entries()
-            || member.recovery.as_ref().is_none_or(permits);
+        let permitted =
+            planted!(VotesWithoutLostEntries) || member.recovery.as_ref().is_none_or(permits);
         permitted && vote > member.vote && last >= member.last()
     }
 
@@ -302,7 +298,7 @@ impl LogBackend for Copies {
         // One fault at a time: the others have lost nothing.
         if others.all(|(_, it)| it.knows_its_log() && it.newest == it.last()) {
             let runs = state.of(who).runs;
-            let is_outside = !state.planted.reuses_raft_id();
+            let is_outside = !planted!(RaftIdReused);
             *state.of(who) = Member { runs, is_outside, ..Member::default() };
             state.leader = None;
             state.elect();

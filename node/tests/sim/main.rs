@@ -6,9 +6,8 @@
 //! From 5,000,000 on, two shards keep registers.
 //!
 //! A seed always gives the same run. `CAIRN_SIM_SEED=17 cargo test --test sim` repeats a run,
-//! `CAIRN_SIM_SEEDS=1000` sets their number. With `--features planted-bugs` rules are broken on
-//! purpose, and each must be found. Some seeds run once more with their
-//! stores in TiKV's test servers, and must give the same result.
+//! `CAIRN_SIM_SEEDS=1000` sets their number. The ignored tests plant bugs, and must find each.
+//! Some seeds run once more with their stores in TiKV's test servers, and must give the same result.
 
 #![expect(clippy::unwrap_used, reason = "a failed unwrap fails the test")]
 
@@ -26,7 +25,7 @@ mod moves;
 mod network;
 mod node;
 mod observers;
-mod plants;
+mod planted_bugs;
 mod proposals;
 mod recovery;
 mod registers;
@@ -37,7 +36,7 @@ mod tikv;
 mod volume;
 mod world;
 
-/// What `cairn_node` exports too. Without that crate, planted bugs do not compile the whole program again.
+/// The crates under test, by the names that `cairn_node` gives them.
 mod under_test {
     pub(crate) use cairn_history as history;
     pub(crate) use cairn_telemetry::{metrics, traces};
@@ -55,7 +54,6 @@ use std::{
 
 use links::DIRECT;
 use network::CHANGING;
-use plants::Planted;
 use terms::TERMS;
 
 /// Runs seeds in several threads until one fails or all are done. Reports which one failed, and
@@ -99,18 +97,18 @@ fn every_seed_is_safe_and_finally_live() {
         match seed {
             registers::REGISTERS.. => println!("{:?}", registers::run(seed)),
             moves::MOVES.. => println!("{:?}", moves::run(seed)),
-            _ => println!("{:?}", world::run(seed, Planted::Nothing)),
+            _ => println!("{:?}", world::run(seed)),
         }
         return;
     }
-    run_seeds(0, 200, &|seed| _ = world::run(seed, Planted::Nothing));
+    run_seeds(0, 200, &|seed| _ = world::run(seed));
 }
 
 #[test]
 fn changes_of_the_federation_are_safe_and_finally_live() {
     let made = parking_lot::Mutex::new(std::collections::BTreeMap::<_, u32>::new());
     run_seeds(CHANGING, 200, &|seed| {
-        for kind in world::run(seed, Planted::Nothing).changes {
+        for kind in world::run(seed).changes {
             *made.lock().entry(kind).or_default() += 1;
         }
     });
@@ -134,7 +132,7 @@ fn changes_of_the_federation_are_safe_and_finally_live() {
 
 #[test]
 fn lying_leaders_cut_links_and_floods_are_safe_and_finally_live() {
-    run_seeds(DIRECT, 200, &|seed| _ = world::run(seed, Planted::Nothing));
+    run_seeds(DIRECT, 200, &|seed| _ = world::run(seed));
 }
 
 fn run_seeds(first: u64, by_default: u64, run: &(dyn Fn(u64) + Sync)) {
@@ -150,8 +148,8 @@ fn run_seeds(first: u64, by_default: u64, run: &(dyn Fn(u64) + Sync)) {
 fn one_seed_is_one_run() {
     for seed in [3, 5, CHANGING, DIRECT, TERMS] {
         let run = || {
-            let log = world::log_of(seed, Planted::Nothing);
-            world::run_on(seed, Planted::Nothing, &mut volume::InMemory::volume, log)
+            let log = world::log_of(seed);
+            world::run_on(seed, &mut volume::InMemory::volume, log)
         };
         let first = run();
         assert_eq!(run(), first, "seed {seed}");
@@ -162,30 +160,6 @@ fn one_seed_is_one_run() {
 /// The runs must contain faults.
 #[test]
 fn double_signing_is_detected() {
-    let evidence: usize = (0..20).map(|seed| world::run(seed, Planted::Nothing).evidence).sum();
+    let evidence: usize = (0..20).map(|seed| world::run(seed).evidence).sum();
     assert!(evidence > 0);
-}
-
-#[cfg(feature = "planted-bugs")]
-#[test]
-fn each_planted_bug_is_found() {
-    let in_changes = Planted::IN_CHANGES.map(|it| (it, CHANGING));
-    let later = in_changes.into_iter().chain(Planted::IN_DIRECT.map(|it| (it, DIRECT)));
-    find_each(Planted::ALL.map(|it| (it, 0)).into_iter().chain(later));
-}
-
-#[cfg(feature = "planted-bugs")]
-#[test]
-fn each_planted_bug_is_found_in_terms() {
-    find_each(Planted::IN_TERMS.map(|it| (Planted::Federation(it), TERMS)));
-}
-
-/// Each bug comes with the first seed of its family.
-#[cfg(feature = "planted-bugs")]
-fn find_each(bugs: impl IntoIterator<Item = (Planted, u64)>) {
-    for (planted, first) in bugs {
-        let found = first_failure(2, first..first + 400, &|seed| _ = world::run(seed, planted));
-        let (seed, why) = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
-        println!("{planted:?}: seed {seed}: {why}");
-    }
 }

@@ -12,6 +12,7 @@ mod world;
 
 use std::collections::BTreeMap;
 
+use cairn_ledger::planted::{Bug, with_bug};
 pub(crate) use world::run;
 
 /// The first of these seeds.
@@ -36,21 +37,19 @@ fn two_ledgers_conserve_shares_and_leave_none_locked() {
     assert_eq!(run(MOVES), run(MOVES), "one seed is one run");
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn each_planted_bug_makes_shares_from_nothing() {
-    use cairn_ledger::federation::plants::{Plant, plant};
     for bug in [
-        Plant::ExpiryAfterArrival,
-        Plant::RefundOnAnyRefusal,
-        Plant::RefundByOwnClock,
-        Plant::ArrivalAfterDeadline,
-        Plant::FormerValidatorsCount,
-        Plant::PathIgnored,
+        Bug::ExpiryAfterArrival,
+        Bug::RefundOnAnyRefusal,
+        Bug::RefundByOwnClock,
+        Bug::ArrivalAfterDeadline,
+        Bug::FormerValidatorsCount,
+        Bug::PathIgnored,
     ] {
         let found = crate::first_failure(2, MOVES..MOVES + 400, &|seed| {
-            plant(Some(bug));
-            run(seed);
+            with_bug(bug, || run(seed));
         });
         let (seed, why) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
         println!("{bug:?}: seed {seed}: {why}");
@@ -63,18 +62,16 @@ fn no_other_party_holds_up_a_motion() {
     (0..8).for_each(motions::run);
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn each_planted_bug_of_motions_is_found() {
-    use cairn_ledger::federation::plants::{Plant, plant};
     for (bug, promise) in [
-        (Plant::MotionWithoutQuorum, "needs a quorum"),
-        (Plant::MotionTwice, "written once"),
-        (Plant::MotionStopsNothing, "is carried out"),
+        (Bug::MotionWithoutQuorum, "needs a quorum"),
+        (Bug::MotionTwice, "written once"),
+        (Bug::MotionStopsNothing, "is carried out"),
     ] {
         let found = crate::first_failure(2, 0..8, &|seed| {
-            plant(Some(bug));
-            motions::run(seed);
+            with_bug(bug, || motions::run(seed));
         });
         let (_, why) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
         assert!(why.contains(promise), "{bug:?} fails otherwise: {why}");

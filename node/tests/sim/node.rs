@@ -19,7 +19,9 @@ use cairn_ledger::{
     genesis::Validator,
     ids::{BlockId, Height, PublicKey},
     limits::CLOCK_DRIFT_MS_MAX,
+    planted,
     signature::SigningKey,
+    validator_set::ValidatorSet,
 };
 use cairn_mesh::{Peer, PeerEvent};
 use cairn_store::{Store, retrying::RetryingStore};
@@ -33,7 +35,6 @@ use crate::{
     invariants::Invariants,
     links::Link,
     network::{Event, Network, Silence},
-    plants::Planted,
     roster::Roster,
     under_test::{
         chain::{
@@ -72,7 +73,6 @@ pub(crate) struct Scene<'a> {
     pub(crate) log: &'a Log,
     pub(crate) network: &'a mut Network,
     pub(crate) invariants: &'a mut Invariants,
-    pub(crate) planted: Planted,
 }
 
 /// A validator with its disks, and its process while it runs.
@@ -187,10 +187,10 @@ impl Node {
             History::read(store, &scene.federation.genesis, Path::new("/dev/null")).unwrap();
         let consensus_key = self.keys.last().unwrap().public();
         let own = Validator { consensus_key, ..validator(self.me) };
-        let set = scene.planted.voters(&history, self.stored, &own);
+        let set = voters(&history, self.stored, &own);
         self.roster = Roster::new(set, scene.network.faults.validators);
         let key = self.key().map_or(self.journal_key, SigningKey::public);
-        if key != self.journal_key || scene.planted.is_state_file_reset() {
+        if key != self.journal_key || planted!(StateFileReset) {
             (self.journal_key, self.disk) = (key, new_journal(scene.federation, key));
         }
         history
@@ -286,7 +286,6 @@ impl Node {
         let me = self.index();
         let batches = direct::Batches::new(scene.network);
         let mut chain = self.open_chain(&store, &history, (&clock, batches.has_log), scene);
-        scene.planted.plant_in_chain(&mut chain);
         let replayed = chain.replay().iter().filter_map(|record| record.signed_by(me));
         self.durable.extend(replayed.map(|signed| signed.signature));
         let set = Arc::clone(&self.roster.set);
@@ -349,8 +348,7 @@ impl Node {
         let store = Arc::clone(store);
         let volume = Arc::clone(&self.volume);
         let store = Arc::new(PoweredStore { store, volume, power: Arc::clone(&power) });
-        let mut executor = Executor::new(store, history.tip());
-        scene.planted.plant_in_executor(&mut executor);
+        let executor = Executor::new(store, history.tip());
         let key = self.key().filter(|_| !self.is(Silence::NoKey, scene));
         let role = match (ValidatorIndex::of_peer(&self.roster.set, me), key) {
             (Some(index), Some(key)) => {
@@ -421,8 +419,7 @@ impl Node {
             scene.invariants.forgets(self.me, &seen);
         }
         // The journal of a malicious validator does not contain all its signatures.
-        if scene.invariants.byzantine == Some(self.me) || scene.planted.signs_with_an_old_journal()
-        {
+        if scene.invariants.byzantine == Some(self.me) || planted!(RolledBackJournalSigns) {
             seen.clear();
         }
         if !self.was_put_back {
@@ -464,7 +461,7 @@ impl Node {
     /// Whether this validator uses only its own clock to judge blocks, like version 0.1.0. It
     /// learns no other clock, and proposals that are ahead of its own do not reach it.
     pub(crate) fn has_earlier_rule(&self, scene: &Scene<'_>) -> bool {
-        scene.planted.is_own_clock_alone() || scene.network.faults.clocks.is_released(self.me)
+        planted!(OwnClockAlone) || scene.network.faults.clocks.is_released(self.me)
     }
 
     /// Asks all peers for a report, now and periodically.
@@ -519,7 +516,7 @@ impl Node {
     pub(crate) fn sees_voting(&self, scene: &Scene<'_>) -> Vec<Peer> {
         let Some(process) = &self.process else { return Vec::new() };
         let votes = |peer: &Peer| match self.report(scene) {
-            _ if scene.planted.counts_reachable() => true,
+            _ if planted!(ReachableVotes) => true,
             Some(ReportResponse::Report(own)) if *peer == self.me => own.votes,
             _ => *peer == self.me || process.chain.reports().peer_votes(*peer),
         };
@@ -615,7 +612,11 @@ impl Node {
         self.write_diary("in", &messages, scene);
         self.handle(ChainEvent::Messages(messages), scene);
         if let (Some(claimed), Some(process)) = (claimed, &self.process) {
-            let believed = scene.planted.believed_height(process.chain.status().best_peer, claimed);
+            let believed = if planted!(OnePeerSetsHeight) {
+                claimed
+            } else {
+                process.chain.status().best_peer
+            };
             // A validator may have crashed between storing a block and showing it to the invariants.
             let decided = scene.invariants.height().next();
             assert!(believed <= decided, "validator {} believes in block {believed}", self.me);
@@ -627,4 +628,20 @@ fn new_journal(federation: &Federation, key: PublicKey) -> SimulatedDisk {
     let disk = SimulatedDisk::default();
     Journal::create_on(Box::new(disk.clone()), federation.genesis.chain(), key).unwrap();
     disk
+}
+
+/// The validators of the block after `tip`, unless a planted bug changes them. `own` is this validator with its
+/// newest key.
+fn voters(history: &History, tip: Height, own: &Validator) -> Arc<ValidatorSet> {
+    let set = history.at(if planted!(OldSetVotesTooLong) { tip } else { tip.next() });
+    let mut voters = set.validators().to_vec();
+    if planted!(RemovedVoteCounts) {
+        voters.extend(history.tip().record().left().map(|member| member.validator.clone()));
+    }
+    if planted!(KeyCountsEarly)
+        && let Some(voter) = voters.iter_mut().find(|voter| voter.name == own.name)
+    {
+        voter.consensus_key = own.consensus_key;
+    }
+    if voters == set.validators() { Arc::clone(set) } else { Arc::new(set.with(voters).unwrap()) }
 }

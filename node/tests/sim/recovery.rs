@@ -9,6 +9,7 @@ use cairn_ledger::{
     block::Body,
     genesis::Validator,
     ids::BlockId,
+    planted,
     recovery::{Document, Promise, Terms, next_round},
     vote::is_quorum,
 };
@@ -75,7 +76,7 @@ pub(crate) fn recover_beside_a_liar(nodes: &mut [Node], scene: &mut Scene<'_>) -
         }
     }
     let [first, _] = drafts;
-    let mut document = recovery.next_document(first, scene);
+    let mut document = recovery.next_document(first);
     recovery.offer(&mut document, (1000, 1000), nodes, scene);
     assert!(document.is_certified(), "the honest members cannot continue the chain");
     Some(document)
@@ -115,7 +116,7 @@ impl Recovery {
             if scene.network.random.permille(approving)
                 && signer.promise.approve(round, block, proven).is_ok()
             {
-                if !signer.is_replacement && !scene.planted.votes_after_approval() {
+                if !signer.is_replacement && !planted!(VotesAfterApproval) {
                     nodes[usize::from(*node)].abstain(scene);
                 }
                 document.approve(&member_key(*node)).unwrap();
@@ -137,12 +138,12 @@ impl Recovery {
     }
 
     /// The document that an honest validator makes. The liar reports the last round.
-    fn next_document(&self, draft: Document, scene: &Scene<'_>) -> Document {
+    fn next_document(&self, draft: Document) -> Document {
         let rounds = self.signers.values().map(|signer| signer.promise.round());
         let round = next_round(rounds.chain([Some(u32::MAX)]));
         let locks = self.signers.values().filter_map(|signer| signer.lock.clone());
         let newest = locks.max_by_key(Document::proven_round);
-        let newest = newest.filter(|_| !scene.planted.carries_nothing_forward());
+        let newest = newest.filter(|_| !planted!(NothingCarriedForward));
         newest.unwrap_or(draft).on_terms(self.terms(round))
     }
 }

@@ -13,6 +13,7 @@ mod world;
 
 use std::collections::BTreeMap;
 
+use cairn_ledger::planted::{Bug, with_bug};
 pub(crate) use world::run;
 
 /// The first of these seeds.
@@ -60,34 +61,32 @@ fn registers_hold_under_stale_clients_liars_moves_and_erasure() {
     assert_eq!(run(REGISTERS), run(REGISTERS), "one seed is one run");
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn each_planted_bug_of_registers_is_found() {
-    use cairn_ledger::federation::plants::{Plant, plant};
-    let bugs: [(Plant, &[&str]); 8] = [
-        (Plant::AnybodyIsAuthority, &["NotAuthority"]),
-        (Plant::PowerOverOldAssets, &["OldAsset"]),
-        (Plant::FrozenMoves, &["Frozen"]),
-        (Plant::ExpiredMoves, &["Expired"]),
-        (Plant::NumberTwice, &["written once", "Number", "StaleRevision", "ChangedRead"]),
-        (Plant::ChangedReadCounts, &["ChangedRead"]),
-        (Plant::SplitGains, &["Gain"]),
-        (Plant::UniqueTwice, &["ValueHeld"]),
+    let bugs: [(Bug, &[&str]); 8] = [
+        (Bug::AnybodyIsAuthority, &["NotAuthority"]),
+        (Bug::PowerOverOldAssets, &["OldAsset"]),
+        (Bug::FrozenMoves, &["Frozen"]),
+        (Bug::ExpiredMoves, &["Expired"]),
+        (Bug::NumberTwice, &["written once", "Number", "StaleRevision", "ChangedRead"]),
+        (Bug::ChangedReadCounts, &["ChangedRead"]),
+        (Bug::SplitGains, &["Gain"]),
+        (Bug::UniqueTwice, &["ValueHeld"]),
     ];
-    let later_bugs: [(Plant, &[&str]); 5] = [
-        (Plant::DismissedEdits, &["Dismissed"]),
-        (Plant::EditorsOverOldRecords, &["NoEditors"]),
-        (Plant::LaterSealIgnored, &["Published"]),
-        (Plant::AuthorityWithoutConsent, &["NoConsent"]),
-        (Plant::FrozenIssues, &["FrozenIssuer"]),
+    let later_bugs: [(Bug, &[&str]); 5] = [
+        (Bug::DismissedEdits, &["Dismissed"]),
+        (Bug::EditorsOverOldRecords, &["NoEditors"]),
+        (Bug::LaterSealIgnored, &["Published"]),
+        (Bug::AuthorityWithoutConsent, &["NoConsent"]),
+        (Bug::FrozenIssues, &["FrozenIssuer"]),
     ];
     let earlier = bugs.into_iter().map(|it| (REGISTERS, it));
     let later = later_bugs.map(|it| (OF_PROTOCOL_5, it));
-    let twice: (Plant, &[&str]) = (Plant::ReversedTwice, &["Reversed", "written once"]);
+    let twice: (Bug, &[&str]) = (Bug::ReversedTwice, &["Reversed", "written once"]);
     for (first, (bug, signs)) in earlier.chain(later).chain([(WITH_REVERSALS, twice)]) {
         let found = crate::first_failure(2, first..REGISTERS + SEEDS, &|seed| {
-            plant(Some(bug));
-            run(seed);
+            with_bug(bug, || run(seed));
         });
         let (seed, why) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
         println!("{bug:?}: seed {seed}: {why}");

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 pub(crate) use market::Market;
 pub(crate) use model::Model;
 
-use crate::{plants::Planted, run_seeds, world};
+use crate::{run_seeds, world};
 
 /// The first of these seeds.
 pub(crate) const TERMS: u64 = 3_000_000;
@@ -62,7 +62,7 @@ const REFUSALS: &str =
 fn terms_hold_under_conflicts_wrong_clocks_and_lies() {
     let counts = parking_lot::Mutex::new(BTreeMap::<_, u32>::new());
     run_seeds(TERMS, 24, &|seed| {
-        for event in world::run(seed, Planted::Nothing).terms {
+        for event in world::run(seed).terms {
             *counts.lock().entry(event).or_default() += 1;
         }
     });

@@ -30,7 +30,6 @@ use cairn_tikv::{Client, Settings, Space, Write};
 use crate::{
     asked, first_failure,
     log::LogBackend,
-    plants::Planted,
     slots::Slots,
     volume::{Death, InMemory, Volume},
     world,
@@ -82,19 +81,19 @@ impl Cluster {
             Box::new(InTikv { space, directory, genesis: Arc::clone(genesis), me, luck })
         };
         if seed.is_multiple_of(2) {
-            let log = world::log_of(seed, Planted::Nothing);
-            let here = world::run_on(seed, Planted::Nothing, &mut volume, log);
-            let log = world::log_of(seed, Planted::Nothing);
-            let again = world::run_on(seed, Planted::Nothing, &mut InMemory::volume, log);
+            let log = world::log_of(seed);
+            let here = world::run_on(seed, &mut volume, log);
+            let log = world::log_of(seed);
+            let again = world::run_on(seed, &mut InMemory::volume, log);
             assert_eq!(here, again, "in TiKV, and on memory");
             return;
         }
         // The log is there too, and the run in memory reads what was written.
         let slots = Rc::new(self.slots(seed, run));
         let log = Rc::clone(&slots) as Rc<dyn LogBackend>;
-        let here = world::run_on(seed, Planted::Nothing, &mut volume, log);
+        let here = world::run_on(seed, &mut volume, log);
         let log = Rc::new(slots.recorded());
-        let again = world::run_on(seed, Planted::Nothing, &mut InMemory::volume, log);
+        let again = world::run_on(seed, &mut InMemory::volume, log);
         assert_eq!(here, again, "with its log in TiKV, and the same log on memory");
     }
 

@@ -12,7 +12,10 @@ mod work;
 
 use std::{collections::BTreeMap, rc::Rc};
 
-use cairn_ledger::ids::{ChainId, Height};
+use cairn_ledger::{
+    ids::{ChainId, Height},
+    planted,
+};
 use cairn_mesh::Peer;
 use cairn_order::{Batch, Ordered};
 
@@ -26,7 +29,6 @@ use crate::{
     log::LogBackend,
     network::{Event, Faults, Network},
     node::{Node, Scene},
-    plants::Planted,
     recovery,
     terms::{Market, Model},
     volume::{InMemory, Volumes},
@@ -87,7 +89,6 @@ pub(crate) struct World {
     invariants: Invariants,
     changes: Changes,
     market: Market,
-    planted: Planted,
     healed: bool,
 }
 
@@ -105,40 +106,29 @@ pub(crate) struct Report {
 ///
 /// # Panics
 /// When an invariant is violated.
-pub(crate) fn run(seed: u64, planted: Planted) -> Report {
+pub(crate) fn run(seed: u64) -> Report {
     let mut network = Network::new(seed);
     network.trace = None;
-    run_in(network, planted, &mut InMemory::volume, log_of(seed, planted))
+    run_in(network, &mut InMemory::volume, log_of(seed))
 }
 
 /// The log of a seed, as Raft stores it.
-pub(crate) fn log_of(seed: u64, planted: Planted) -> Rc<dyn LogBackend> {
+pub(crate) fn log_of(seed: u64) -> Rc<dyn LogBackend> {
     let validators = Network::new(seed).faults.validators;
-    Rc::new(Copies::new(seed, validators, planted))
+    Rc::new(Copies::new(seed, validators))
 }
 
 /// Runs a seed with a transcript. Other storage or another log must not change the result.
 ///
 /// # Panics
 /// When an invariant is violated.
-pub(crate) fn run_on(
-    seed: u64,
-    planted: Planted,
-    volumes: &mut Volumes<'_>,
-    backend: Rc<dyn LogBackend>,
-) -> Report {
-    run_in(Network::new(seed), planted, volumes, backend)
+pub(crate) fn run_on(seed: u64, volumes: &mut Volumes<'_>, backend: Rc<dyn LogBackend>) -> Report {
+    run_in(Network::new(seed), volumes, backend)
 }
 
-fn run_in(
-    network: Network,
-    planted: Planted,
-    volumes: &mut Volumes<'_>,
-    backend: Rc<dyn LogBackend>,
-) -> Report {
-    planted.plant_in_ledger();
+fn run_in(network: Network, volumes: &mut Volumes<'_>, backend: Rc<dyn LogBackend>) -> Report {
     let federation = federation(&network.faults);
-    let mut world = World::new(federation, network, planted, volumes, backend);
+    let mut world = World::new(federation, network, volumes, backend);
     world.prepare();
     world.run_for(FAULTS_MS);
     world.heal();
@@ -166,7 +156,6 @@ impl World {
     fn new(
         federation: &'static Federation,
         network: Network,
-        planted: Planted,
         volumes: &mut Volumes<'_>,
         backend: Rc<dyn LogBackend>,
     ) -> Self {
@@ -176,7 +165,7 @@ impl World {
         invariants.terms = network
             .faults
             .has_terms
-            .then(|| Model::new(&federation.genesis, planted == Planted::Nothing));
+            .then(|| Model::new(&federation.genesis, planted::current().is_none()));
         let log = Log { backend, lies: BTreeMap::new() };
         let changes = Changes::new(federation);
         Self {
@@ -188,7 +177,6 @@ impl World {
             invariants,
             changes,
             market: Market::default(),
-            planted,
             healed: false,
         }
     }
@@ -211,9 +199,8 @@ impl World {
     }
 
     fn change(&mut self) {
-        let Self { federation, nodes, log, network, invariants, planted, changes, healed, .. } =
-            self;
-        let mut scene = Scene { federation, log, network, invariants, planted: *planted };
+        let Self { federation, nodes, log, network, invariants, changes, healed, .. } = self;
+        let mut scene = Scene { federation, log, network, invariants };
         let transactions = changes.next(!*healed, nodes, &mut scene);
         let lies = if *healed { Vec::new() } else { changes.lies(&mut scene) };
         for transactions in [transactions, lies].into_iter().filter(|it| !it.is_empty()) {
@@ -235,8 +222,8 @@ impl World {
         if self.invariants.byzantine.is_some() || self.network.random.permille(300) {
             return self.recover_beside_a_liar();
         }
-        let Self { federation, nodes, log, network, invariants, planted, changes, .. } = self;
-        let mut scene = Scene { federation, log, network, invariants, planted: *planted };
+        let Self { federation, nodes, log, network, invariants, changes, .. } = self;
+        let mut scene = Scene { federation, log, network, invariants };
         let block = changes.recover(nodes, &mut scene);
         let height = block.header.height;
         let survivor = nodes.iter_mut().find(|it| it.is_up() && it.is_validator()).unwrap();
@@ -388,8 +375,8 @@ impl World {
     }
 
     fn scene(&mut self) -> (&mut Vec<Node>, Scene<'_>) {
-        let Self { federation, nodes, log, network, invariants, planted, .. } = self;
-        (nodes, Scene { federation, log, network, invariants, planted: *planted })
+        let Self { federation, nodes, log, network, invariants, .. } = self;
+        (nodes, Scene { federation, log, network, invariants })
     }
 
     /// While there are transactions, all validators learn which ones vote.
@@ -542,12 +529,12 @@ impl World {
         if self.healed {
             return;
         }
-        let Self { federation, nodes, log, network, invariants, planted, .. } = self;
+        let Self { federation, nodes, log, network, invariants, .. } = self;
         let mean = network.faults.crash_ms;
         let victim = network.random.below(nodes.len() as u64);
         // Sometimes all processes crash at the same time.
         let all = network.random.permille(150);
-        let mut scene = Scene { federation, log, network, invariants, planted: *planted };
+        let mut scene = Scene { federation, log, network, invariants };
         for node in nodes.iter_mut().filter(|node| all || u64::from(node.me) == victim) {
             if node.is_up() {
                 node.crash(&mut scene);
@@ -563,8 +550,8 @@ impl World {
 
     /// Restores the store, the journal or both of a validator.
     fn put_back(&mut self, whose: Peer) {
-        let Self { federation, nodes, log, network, invariants, planted, .. } = self;
-        let mut scene = Scene { federation, log, network, invariants, planted: *planted };
+        let Self { federation, nodes, log, network, invariants, .. } = self;
+        let mut scene = Scene { federation, log, network, invariants };
         let node = &mut nodes[usize::from(whose)];
         if node.is_up() {
             node.crash_and_come_back(&mut scene);

@@ -3,7 +3,7 @@
 //! [`clock`] is the only source of time and random numbers, and [`backoff`] computes the pauses between retries.
 //! [`files`] makes changes to directories durable, and [`pace`] and [`priority`] slow background work down.
 //! `http` has the settings of HTTP clients. [`text`] and [`toml_text`] read files that people write, and [`exit`]
-//! defines the exit codes. [`planted`] lets a test break the program on purpose.
+//! defines the exit codes.
 
 pub mod backoff;
 pub mod clock;
@@ -12,7 +12,6 @@ pub mod files;
 #[cfg(feature = "http")]
 pub mod http;
 pub mod pace;
-pub mod planted;
 pub mod priority;
 pub mod terminal;
 pub mod text;

@@ -2,7 +2,7 @@
 
 use cairn_api_types::{NodeStatus, SinkStatus, Status, attention::Attention};
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_base::planted::is_planted;
+use cairn_ledger::planted;
 use cairn_tables::json::Json;
 use clap::Args;
 use serde_json::{Value, json};
@@ -77,14 +77,12 @@ pub(super) fn run(arguments: &Arguments, context: &Context) -> Result<Printed, F
             break;
         }
     }
-    let code = match (
-        not_ready.is_empty(),
-        in_need.is_empty() || is_planted("status-counts-only-readiness"),
-    ) {
-        (true, true) => return Ok(Printed::nothing()),
-        (true, false) => ExitCode::NeedsAttention,
-        (false, _) => ExitCode::Failed,
-    };
+    let code =
+        match (not_ready.is_empty(), in_need.is_empty() || planted!(StatusCountsOnlyReadiness)) {
+            (true, true) => return Ok(Printed::nothing()),
+            (true, false) => ExitCode::NeedsAttention,
+            (false, _) => ExitCode::Failed,
+        };
     Err(Failure::new(code, [not_ready, in_need].concat().join("\ncairn: ")))
 }
 

@@ -22,6 +22,7 @@ use cairn_ledger::{
     federation::{FederationTip, is_named},
     ids::{BlockId, Height, Position, TransactionId},
     limits::{BLOCK_BYTES_MAX, BLOCK_STEPS_MAX, BLOCK_TRANSACTIONS_MAX},
+    planted,
     recovery::is_recovery,
     state::Changes,
     transaction::Admitted,
@@ -228,22 +229,6 @@ pub struct Executor {
     stored: VecDeque<Arc<[Candidate]>>,
     /// It is empty outside of [`Executor::commit_run`].
     unstored: Unstored,
-    #[cfg(feature = "planted-bugs")]
-    plant: Option<ExecutorPlant>,
-}
-
-/// A rule that a test can break, to show that the simulation detects it.
-#[cfg(feature = "planted-bugs")]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum ExecutorPlant {
-    /// Accepts headers with any state root.
-    StateRootAfterVote,
-    /// Does not compare the outcomes of the transactions with the header.
-    TrustOutcomes,
-    /// Accepts a recovery although the validators that keep their keys are a quorum.
-    RecoveryWithQuorum,
-    /// Votes for a block with any number of steps.
-    AnySteps,
 }
 
 impl std::fmt::Debug for Executor {
@@ -268,15 +253,7 @@ impl Executor {
             fetched: VecDeque::new(),
             stored: VecDeque::new(),
             unstored: Unstored::default(),
-            #[cfg(feature = "planted-bugs")]
-            plant: None,
         }
-    }
-
-    /// Breaks a rule.
-    #[cfg(feature = "planted-bugs")]
-    pub fn plant(&mut self, plant: ExecutorPlant) {
-        self.plant = Some(plant);
     }
 
     /// Adds the next entries of the log. Entries that are already here or in a block are ignored.
@@ -411,11 +388,6 @@ impl Executor {
     pub fn examine(&mut self, header: &Header, now_ms: u64) -> Result<Verdict, StoreError> {
         let id = header.id();
         let tip = self.store.tip();
-        #[cfg(feature = "planted-bugs")]
-        let tip = match self.plant {
-            Some(ExecutorPlant::StateRootAfterVote) => Tip { state_root: header.state_root, ..tip },
-            _ => tip,
-        };
         if let Err(fault) = block::follows(&tip, header, header.time_ms) {
             return Ok(Verdict::Invalid(fault.to_string()));
         }
@@ -473,9 +445,7 @@ impl Executor {
         candidates: Arc<[Candidate]>,
         header: &Header,
     ) -> Result<Result<Executed, String>, StoreError> {
-        let is_bounded = self.federation.rules().bounds_work();
-        #[cfg(feature = "planted-bugs")]
-        let is_bounded = is_bounded && self.plant != Some(ExecutorPlant::AnySteps);
+        let is_bounded = self.federation.rules().bounds_work() && !planted!(AnySteps);
         let meter = if is_bounded { Meter::up_to(BLOCK_STEPS_MAX) } else { Meter::unlimited() };
         let Ok(executed) = self.execute_within(candidates, Subject::Given(header), meter)? else {
             return Ok(Err(format!("the block takes more than {BLOCK_STEPS_MAX} steps")));
@@ -484,8 +454,7 @@ impl Executor {
     }
 
     fn check(&self, header: &Header, executed: &Executed) -> Result<(), HeaderFault> {
-        #[cfg(feature = "planted-bugs")]
-        if self.plant == Some(ExecutorPlant::TrustOutcomes) {
+        if planted!(TrustOutcomes) {
             return Ok(());
         }
         executed.matches(header)

@@ -570,8 +570,6 @@ pub struct Chain<H> {
     times: BlockTimes,
     /// Whether other validators vote on the next block. Then nothing more is done here.
     is_over: bool,
-    #[cfg(feature = "planted-bugs")]
-    plant: Option<cairn_consensus::machine::Plant>,
 }
 
 /// Times for metrics and traces. Nothing is decided by them.
@@ -642,8 +640,6 @@ impl<H: Host> Chain<H> {
             metrics,
             times: BlockTimes::default(),
             is_over: false,
-            #[cfg(feature = "planted-bugs")]
-            plant: None,
         }
     }
 
@@ -706,14 +702,5 @@ impl<H: Host> Chain<H> {
             ordered_batches: self.direct.as_ref().map_or(0, DirectPath::ordered_batches),
             tip,
         }
-    }
-
-    /// Breaks a rule here or in the machine, to show that the simulation detects it.
-    #[cfg(feature = "planted-bugs")]
-    pub fn plant(&mut self, plant: cairn_consensus::machine::Plant) {
-        self.plant = Some(plant);
-        self.machine.plant(plant);
-        self.verifier.verified().plant(plant);
-        self.direct.iter_mut().for_each(|direct| direct.plant(plant));
     }
 }

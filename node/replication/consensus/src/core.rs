@@ -7,8 +7,6 @@
 
 mod context;
 mod convert;
-#[cfg(feature = "planted-bugs")]
-mod plant;
 #[cfg(test)]
 mod tests;
 
@@ -16,7 +14,7 @@ use std::sync::Arc;
 
 use cairn_ledger::{
     block::Header,
-    ids,
+    ids, planted,
     signature::SigningKey,
     validator_set,
     vote::{Certificate, proposal_sign_bytes, vote_sign_bytes},
@@ -114,8 +112,8 @@ pub(crate) struct Core {
     verified: VerifiedVotes,
     set: ValidatorSet,
     poisoned: bool,
-    #[cfg(feature = "planted-bugs")]
-    bug: plant::Bug,
+    /// The round and the block with which the planted bug `NoLock` replaces the own prevote.
+    forced_prevote: Option<(u32, ids::BlockId)>,
 }
 
 impl Core {
@@ -136,9 +134,15 @@ impl Core {
             }
             _ => (Address::NOBODY, None),
         };
+        let mut threshold_params = ThresholdParams::default();
+        if planted!(QuorumMinusOne) {
+            let total = set.total_voting_power();
+            let more_than = (total * 2 / 3).saturating_sub(1);
+            threshold_params.quorum = types::ThresholdParam::new(more_than, total);
+        }
         let params = Params {
             address,
-            threshold_params: ThresholdParams::default(),
+            threshold_params,
             // Not `ProposalOnly`, which treats every proposal as valid. With this setting, a
             // prevote waits for `RulesInput::Examined`.
             value_payload: ValuePayload::ProposalAndParts,
@@ -155,8 +159,7 @@ impl Core {
             validators,
             set,
             poisoned: false,
-            #[cfg(feature = "planted-bugs")]
-            bug: plant::Bug::default(),
+            forced_prevote: None,
         }
     }
 
@@ -169,6 +172,11 @@ impl Core {
     /// Sets the proposers for the next [`RulesInput::StartHeight`], round by round.
     pub(crate) fn set_proposers(&mut self, proposers: Arc<[u16]>) {
         self.set.proposers = Some(proposers);
+    }
+
+    /// Makes the own prevote of a round one for this block, whatever the rules say. Only a planted bug calls it.
+    pub(crate) fn force_prevote(&mut self, round: u32, block: ids::BlockId) {
+        self.forced_prevote = Some((round, block));
     }
 
     /// The current round.
@@ -258,8 +266,7 @@ impl Core {
             signer: self.signer.as_ref(),
             validators: &self.validators,
             verified: &self.verified,
-            #[cfg(feature = "planted-bugs")]
-            bug: self.bug,
+            forced_prevote: self.forced_prevote,
         };
         let done: Result<(), library::Error<Context>> = library::process!(
             input: input,
@@ -280,8 +287,7 @@ struct Answerer<'a> {
     signer: Option<&'a SigningKey>,
     validators: &'a validator_set::ValidatorSet,
     verified: &'a VerifiedVotes,
-    #[cfg(feature = "planted-bugs")]
-    bug: plant::Bug,
+    forced_prevote: Option<(u32, ids::BlockId)>,
 }
 
 impl Answerer<'_> {
@@ -315,10 +321,15 @@ impl Answerer<'_> {
         }
     }
 
-    fn sign_vote(&self, vote: context::Vote) -> types::SignedVote<Context> {
+    fn sign_vote(&self, mut vote: context::Vote) -> types::SignedVote<Context> {
         let signer = self.signer.expect("without a key no signature is requested");
-        #[cfg(feature = "planted-bugs")]
-        let vote = self.bug.fall(vote);
+        if planted!(NoLock)
+            && let Some((round, block)) = self.forced_prevote
+            && vote.kind == types::VoteType::Prevote
+            && vote.round == Round::new(round)
+        {
+            vote.value = types::NilOrVal::Val(block);
+        }
         let bytes = vote_sign_bytes(
             &self.validators.chain(),
             convert::kind_back(vote.kind),
@@ -347,8 +358,8 @@ impl Answerer<'_> {
         &self,
         certificate: &types::CommitCertificate<Context>,
     ) -> Result<(), CertificateError<Context>> {
-        #[cfg(feature = "planted-bugs")]
-        if self.bug.believes() {
+        // These bugs make invalid certificates, at which the library would panic before a test sees the harm.
+        if planted!(QuorumMinusOne) || planted!(CountNil) {
             return Ok(());
         }
         let certificate = convert::certificate_back(certificate);

@@ -122,8 +122,6 @@ pub mod core;
 pub mod direct;
 pub mod machine;
 pub mod message;
-#[cfg(feature = "planted-bugs")]
-mod plant;
 pub mod record;
 pub mod reports;
 pub mod turns;

@@ -10,8 +10,6 @@
 mod catch_up;
 mod height;
 mod height_messages;
-#[cfg(feature = "planted-bugs")]
-mod plant;
 mod proposed_blocks;
 mod proposers;
 mod repair;
@@ -24,10 +22,10 @@ use std::{
     sync::Arc,
 };
 
-use cairn_ledger::{block::Tip, ids::Height, signature::SigningKey, validator_set::ValidatorSet};
+use cairn_ledger::{
+    block::Tip, ids::Height, planted, signature::SigningKey, validator_set::ValidatorSet,
+};
 pub use height::votes_of;
-#[cfg(feature = "planted-bugs")]
-pub use plant::Plant;
 pub use types::{Effect, Input, Timeouts, Timer, Verdict};
 
 use self::{
@@ -99,8 +97,6 @@ pub struct Machine {
     accused: BTreeSet<(SignedKind, Height, u32, Peer)>,
     /// Peers that claimed another block at the height of the tip. One claim per peer is logged.
     reported: BTreeSet<Peer>,
-    #[cfg(feature = "planted-bugs")]
-    plant: Option<Plant>,
 }
 
 impl Machine {
@@ -143,8 +139,6 @@ impl Machine {
             reported: BTreeSet::new(),
             set,
             tip,
-            #[cfg(feature = "planted-bugs")]
-            plant: None,
         };
         machine.with_turns(None)
     }
@@ -173,8 +167,9 @@ impl Machine {
         let stores =
             |effect: &Effect| matches!(effect, Effect::Commit { .. } | Effect::CommitSynced { .. });
         effects.sort_by_key(stores);
-        #[cfg(feature = "planted-bugs")]
-        self.plant_order(&mut effects);
+        if planted!(SendBeforeFsync) {
+            effects.sort_by_key(|effect| matches!(effect, Effect::Journal(_)));
+        }
         effects
     }
 
@@ -232,13 +227,6 @@ impl Machine {
     /// The round of the height in progress; `None` while the chain is idle.
     pub fn round(&self) -> Option<u32> {
         (self.phase == Phase::Deciding).then(|| self.core.round())
-    }
-
-    /// Breaks a rule, to show that the simulation detects it.
-    #[cfg(feature = "planted-bugs")]
-    pub fn plant(&mut self, plant: Plant) {
-        self.plant = Some(plant);
-        self.core.plant(plant);
     }
 
     fn is_me(&self, validator: Peer) -> bool {

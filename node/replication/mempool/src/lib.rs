@@ -17,11 +17,11 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cairn_base::planted::is_planted;
 use cairn_base::{backoff::Backoff, clock::Stopwatch};
 use cairn_ledger::{
     block::{Block, Place},
     ids::{OutputReference, Position, TransactionId},
+    planted,
     refusal::RecordedRefusal,
     transaction::Admitted,
 };
@@ -224,7 +224,7 @@ impl Mempool {
         trace: Option<Arc<TransactionTrace>>,
     ) -> Result<Vec<oneshot::Receiver<SubmitOutcome>>, Busy> {
         let outcomes = self.submit_as(Priority::Normal(client), transactions, trace)?;
-        if is_planted("mempool-answers-before-the-block") {
+        if planted!(MempoolAnswersBeforeTheBlock) {
             let committed = |_| {
                 let (sender, receiver) = oneshot::channel();
                 drop(sender.send(SubmitOutcome::Committed(Place {

@@ -14,6 +14,7 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use cairn_ledger::planted;
 use parking_lot::Mutex;
 
 use super::{
@@ -89,7 +90,7 @@ impl AddressBook {
                 reporters.entry(line).or_default().push(*peer);
             }
         }
-        reporters.retain(|_, peers| are_enough(peers));
+        reporters.retain(|_, peers| are_enough(peers) || planted!(OnePeerConfirmsAddress));
         let lines = reporters.into_keys().map(|(name, address)| (name.clone(), address.clone()));
         let confirmed: Addresses = lines.collect();
         changing.confirmed = confirmed;
@@ -220,6 +221,15 @@ mod tests {
             assert_eq!(book.known(2), ["carol:1"], "{why}");
             assert_eq!(book.update(&Addresses::new(), &Addresses::new()), None, "{why}");
         }
+    }
+
+    #[test]
+    #[should_panic(expected = "one peer's word")]
+    fn the_planted_trust_in_one_peer_is_found() {
+        planted::with_bug(
+            planted::Bug::OnePeerConfirmsAddress,
+            a_report_has_one_valid_address_for_each_peer_and_is_not_passed_on,
+        );
     }
 
     #[test]

@@ -13,12 +13,11 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::planted::is_planted;
 use cairn_base::{
     backoff::{Backoff, jitter},
     clock::Stopwatch,
 };
-use cairn_ledger::ids::PublicKey;
+use cairn_ledger::{ids::PublicKey, planted};
 use parking_lot::Mutex;
 use tokio::{
     io::{AsyncBufReadExt, AsyncRead, AsyncWrite, BufReader},
@@ -498,7 +497,7 @@ async fn dial(connections: Arc<Connections>, peer: Peer, connector: TlsConnector
     let mut backoff = DIAL_BACKOFF;
     let mut has_dialled = false;
     loop {
-        if std::mem::replace(&mut has_dialled, true) && is_planted("mesh-dials-once") {
+        if std::mem::replace(&mut has_dialled, true) && planted!(MeshDialsOnce) {
             return;
         }
         let mut is_refused = false;
@@ -562,7 +561,7 @@ async fn dial(connections: Arc<Connections>, peer: Peer, connector: TlsConnector
 async fn offer(connections: Arc<Connections>, peer: Peer, connector: TlsConnector) {
     let mut addresses = Rotation::default();
     let mut backoff = OFFER_BACKOFF;
-    while !is_planted("mesh-dials-once") {
+    while !planted!(MeshDialsOnce) {
         if let Some(connection) = connections.to(peer) {
             connection.closed().await;
             backoff.reset();

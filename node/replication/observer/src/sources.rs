@@ -18,10 +18,10 @@ use std::{
 
 use cairn_api_types::SourceState;
 use cairn_base::backoff::Backoff;
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     genesis::Validator,
     ids::{BlockId, Height, PublicKey},
+    planted,
     quorum::{includes_correct, is_quorum},
     validator_set::ValidatorSet,
 };
@@ -144,8 +144,6 @@ pub(crate) struct Sources {
     pub(crate) all: BTreeMap<String, Source>,
     /// The validators of the next block.
     pub(crate) set: Arc<ValidatorSet>,
-    /// The power by which the observer is current. Tests plant a smaller one.
-    pub(crate) confirms: fn(u64, u64) -> bool,
     recent: Recent,
     current_at: Option<Duration>,
 }
@@ -153,7 +151,7 @@ pub(crate) struct Sources {
 impl Sources {
     pub(crate) fn new((height, block): (Height, BlockId), set: Arc<ValidatorSet>) -> Self {
         let recent = Recent([(height, (block, Duration::ZERO))].into());
-        Self { all: BTreeMap::new(), set, confirms: is_quorum, recent, current_at: None }
+        Self { all: BTreeMap::new(), set, recent, current_at: None }
     }
 
     pub(crate) fn connected(&mut self, address: &str, key: PublicKey) {
@@ -201,8 +199,8 @@ impl Sources {
 
     fn settle(&mut self, now: Duration) {
         self.all.values_mut().for_each(|source| source.settle(&self.recent, now));
-        let confirmed =
-            self.greatest(self.confirms, |it| it.confirmed.filter(|_| self.has_key(it)));
+        let is_enough = if planted!(AThirdConfirms) { includes_correct } else { is_quorum };
+        let confirmed = self.greatest(is_enough, |it| it.confirmed.filter(|_| self.has_key(it)));
         self.current_at = self.current_at.max(confirmed);
     }
 
@@ -261,7 +259,7 @@ impl Sources {
     pub(crate) fn has_key(&self, source: &Source) -> bool {
         self.validator(source).is_some_and(|it| {
             Some(it.consensus_key) == source.consensus_key
-                || is_planted("observer-counts-replaced-machines")
+                || planted!(ObserverCountsReplacedMachines)
         })
     }
 

@@ -6,7 +6,7 @@ use cairn_api_types::SourceState;
 use cairn_ledger::{
     federation::Observer,
     ids::{BlockId, Height, PublicKey},
-    quorum::includes_correct,
+    planted,
     signature::SigningKey,
 };
 use cairn_store::testing::Federation;
@@ -41,15 +41,8 @@ enum Conduct {
 
 use Conduct::*;
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-enum Plant {
-    AThirdConfirms,
-    ReportsCountFromArrival,
-}
-
 struct World {
     conducts: [Conduct; 4],
-    plant: Option<Plant>,
     random: u64,
     /// The height of the chain at each step.
     chain: Vec<u64>,
@@ -99,11 +92,10 @@ fn connected() -> Sources {
 
 impl World {
     /// The observer begins empty. With an odd seed the chain has blocks already.
-    fn run(seed: u64, mut conducts: [Conduct; 4], plant: Option<Plant>) -> Self {
+    fn run(seed: u64, mut conducts: [Conduct; 4]) -> Self {
         conducts.rotate_right(seed as usize / 2 % 4);
         let mut world = Self {
             conducts,
-            plant,
             random: seed,
             chain: vec![seed % 2 * 400],
             sources: connected(),
@@ -114,9 +106,6 @@ impl World {
             was_falsely_current: false,
             worst_delay: 0,
         };
-        if plant == Some(Plant::AThirdConfirms) {
-            world.sources.confirms = includes_correct;
-        }
         for now in (1..END / STEP).map(|step| step * STEP) {
             let grown = world.height_at(now - STEP) + u64::from(world.below(8) == 0);
             world.chain.push(grown);
@@ -142,7 +131,7 @@ impl World {
 
     fn report(&mut self, at: usize, now: u64) {
         if let Some((_, mut claim)) = self.reports[at].take_if(|it| it.0 <= now) {
-            if self.plant == Some(Plant::ReportsCountFromArrival) {
+            if planted!(ReportsCountFromArrival) {
                 claim.asked = ms(now);
             }
             self.sources.reported(&at.to_string(), claim, ms(now));
@@ -204,7 +193,7 @@ impl World {
 #[test]
 fn correct_validators_send_equal_shares() {
     for seed in 0..8 {
-        let World { sources, named, .. } = World::run(seed, [Correct; 4], None);
+        let World { sources, named, .. } = World::run(seed, [Correct; 4]);
         let most = sources.all.values().map(|it| it.blocks).max().unwrap();
         assert!(100 * most <= 28 * sources.height().0, "seed {seed}: {most} blocks");
         assert!(named.is_empty(), "seed {seed}: {named:?}");
@@ -224,7 +213,7 @@ fn a_faulty_source_is_named_and_keeps_no_observer_behind() {
     ];
     for (conduct, state) in table {
         for seed in 0..8 {
-            let world = World::run(seed, [conduct, Correct, Correct, Correct], None);
+            let world = World::run(seed, [conduct, Correct, Correct, Correct]);
             let faulty = world.conducts.iter().position(|it| *it == conduct).unwrap();
             let case = format!("{conduct:?}, seed {seed}");
             assert_eq!(world.named, state.map(|it| (faulty, it)).into_iter().collect(), "{case}");
@@ -239,13 +228,12 @@ fn a_faulty_source_is_named_and_keeps_no_observer_behind() {
 fn only_a_planted_bug_lets_an_observer_seem_current() {
     #[rustfmt::skip]
     let table = [
-        ([Stands, Stands, Silent, Silent],    Plant::AThirdConfirms),
-        ([Stands, Delayed, Delayed, Delayed], Plant::ReportsCountFromArrival),
+        ([Stands, Stands, Silent, Silent],    planted::Bug::AThirdConfirms),
+        ([Stands, Delayed, Delayed, Delayed], planted::Bug::ReportsCountFromArrival),
     ];
-    for (conducts, plant) in table {
-        let fails =
-            |plant| (0..8).any(|seed| World::run(seed, conducts, plant).was_falsely_current);
-        assert_eq!([fails(None), fails(Some(plant))], [false, true], "{plant:?}");
+    for (conducts, bug) in table {
+        let fails = || (0..8).any(|seed| World::run(seed, conducts).was_falsely_current);
+        assert_eq!([fails(), planted::with_bug(bug, fails)], [false, true], "{bug:?}");
     }
 }
 

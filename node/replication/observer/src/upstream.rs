@@ -4,7 +4,6 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_api_types::SourceState;
-use cairn_base::planted::is_planted;
 use cairn_base::{backoff::Backoff, clock::Stopwatch, terminal::harmless};
 use cairn_chain::{
     fetch::{BlockSource, Fetch, MANY_BLOCKS},
@@ -14,6 +13,7 @@ use cairn_ledger::{
     encoding::Reader,
     genesis::Validator,
     ids::{Height, PublicKey},
+    planted,
 };
 use cairn_mesh::{
     AskError, Decline, DialError, ObserverRefusal, Peer, SharedCredential, SourceConnection,
@@ -124,7 +124,7 @@ impl Upstream {
     /// Whether the observer was current at most `age` ago, and has every block that it knows of. Waits
     /// shortly for that. With no age it has every block that was reported as committed before the call.
     pub async fn confirm_current(&self, age: Duration) -> bool {
-        if is_planted("observer-never-catches-up") {
+        if planted!(ObserverNeverCatchesUp) {
             return true;
         }
         if age.is_zero() {
@@ -302,7 +302,7 @@ impl Upstream {
     fn address_of_voter(&self, validator: &Validator) -> Option<String> {
         let address = self.address_of(validator.member_key)?;
         let shown = self.sources.lock().all.get(&address)?.consensus_key;
-        (shown == Some(validator.consensus_key) || is_planted("observer-counts-replaced-machines"))
+        (shown == Some(validator.consensus_key) || planted!(ObserverCountsReplacedMachines))
             .then_some(address)
     }
 

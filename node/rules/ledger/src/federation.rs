@@ -20,8 +20,6 @@
 mod change;
 mod elections;
 mod observers;
-#[cfg(feature = "planted-bugs")]
-pub mod plants;
 mod registration;
 mod tip;
 

@@ -50,16 +50,10 @@
 // A match must list every variant, so that a new one fails to compile until each rule handles it.
 #![warn(clippy::wildcard_enum_match_arm)]
 
-/// Whether the simulation has broken this rule on purpose; always false in a program.
-macro_rules! planted {
-    ($plant:ident) => {{
-        #[cfg(feature = "planted-bugs")]
-        let is_planted = crate::federation::plants::Plant::$plant.is_planted();
-        #[cfg(not(feature = "planted-bugs"))]
-        let is_planted = false;
-        is_planted
-    }};
-}
+// First, so that the other modules see its macro.
+#[doc(hidden)]
+#[macro_use]
+pub mod planted;
 
 pub mod class;
 pub mod condition;

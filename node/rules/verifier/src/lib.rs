@@ -23,6 +23,17 @@
 //! receipt. The signatures *inside* the transaction are not verified here. The certificate
 //! proves that validators with more than two thirds of the voting power have verified them.
 
+/// Whether a test has planted this bug. Only a build for tests depends on `cairn-ledger`, which lists the bugs.
+macro_rules! planted {
+    ($bug:ident) => {{
+        #[cfg(feature = "testing")]
+        let is_planted = cairn_ledger::planted!($bug);
+        #[cfg(not(feature = "testing"))]
+        let is_planted = false;
+        is_planted
+    }};
+}
+
 mod certificate;
 mod changes;
 pub mod digest;
@@ -40,8 +51,6 @@ mod verdict;
 pub use genesis::Genesis;
 pub use parts::without_data;
 pub use receipt::Outcome;
-#[cfg(feature = "planted-bugs")]
-pub use recoveries::Plant;
 pub use trust::{BlockReference, Trust};
 pub use verdict::{Proven, verdict};
 

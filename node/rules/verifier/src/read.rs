@@ -62,21 +62,22 @@ impl Trust {
 
         // 4. More than two thirds had no later block at the time.
         let sign_bytes = |it: &Confirmation| it.sign_bytes(&claim.chain_id);
-        let checks = [
-            check_signed(("read.confirmations", confirmations), &validators, 2, sign_bytes)
-                .map(drop),
-            check_covered(&file),
-            // 5. The trust file names the recoveries on the way.
-            self.check_recoveries(&file),
-            // 6. The question, the height and the age are as required.
-            expected.check(claim),
-        ];
-        #[cfg(feature = "planted-bugs")]
-        let checks = {
-            use crate::Plant::*;
-            self.unplanted([TimeUnconfirmed, AnyConfirmation, ReadOfAnyBranch, AnyRead], checks)
-        };
-        checks.into_iter().collect::<Result<(), _>>()?;
+        if !planted!(TimeUnconfirmed) {
+            check_signed(("read.confirmations", confirmations), &validators, 2, sign_bytes)?;
+        }
+        if !planted!(AnyConfirmation) {
+            check_covered(&file)?;
+        }
+
+        // 5. The trust file names the recoveries on the way.
+        if !planted!(ReadOfAnyBranch) {
+            self.check_recoveries(&file)?;
+        }
+
+        // 6. The question, the height and the age are as required.
+        if !planted!(AnyRead) {
+            expected.check(claim)?;
+        }
         Ok(ProvenRead {
             chain: self.genesis.name().to_owned(),
             next_cursor: claim.result.as_deref().map_or(Ok(None), next_cursor)?,

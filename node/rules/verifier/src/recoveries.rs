@@ -10,44 +10,6 @@ const TAG: &[u8] = b"cairn/recoveries/1";
 
 const FIELD: &str = "trust.recoveries";
 
-/// A check that a test can leave out, to show that it notices.
-#[cfg(feature = "planted-bugs")]
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Plant {
-    /// A recovery counts although the trust file does not name it.
-    MemberKeysSuffice,
-    /// The recoveries of a receipt are not compared with its header.
-    RecoveryHidden,
-    /// A receipt may go past a recovery that the trust file names.
-    AbandonedBranchCounts,
-    /// The time of a read needs no quorum.
-    TimeUnconfirmed,
-    /// A confirmation counts for any height and time.
-    AnyConfirmation,
-    /// The recoveries of a read are not checked.
-    ReadOfAnyBranch,
-    /// Question, height and age of a read are not compared with the required ones.
-    AnyRead,
-}
-
-#[cfg(feature = "planted-bugs")]
-impl Trust {
-    /// Leaves a check out.
-    pub fn plant(&mut self, plant: Plant) {
-        self.plant = Some(plant);
-    }
-
-    /// The checks, without the one whose plant is set.
-    pub(crate) fn unplanted<T, const N: usize>(
-        &self,
-        plants: [Plant; N],
-        checks: [T; N],
-    ) -> Vec<T> {
-        let checks = plants.into_iter().zip(checks);
-        checks.filter_map(|(plant, check)| (self.plant != Some(plant)).then_some(check)).collect()
-    }
-}
-
 /// The recoveries up to the block of a file, oldest first. `made` are the headers of its changes.
 /// Errors have the name of the `file`, and of its `list` of changes.
 ///
@@ -68,17 +30,15 @@ pub(crate) fn confirmed(
     passed.sort_unstable();
     passed.dedup();
 
-    let checks = [
-        are_passed(&named, &passed, file),
-        are_all(&passed, header, (file, list)),
-        are_named(&passed, &named, file),
-    ];
-    #[cfg(feature = "planted-bugs")]
-    let checks = trust.unplanted(
-        [Plant::AbandonedBranchCounts, Plant::RecoveryHidden, Plant::MemberKeysSuffice],
-        checks,
-    );
-    checks.into_iter().collect::<Result<(), _>>()?;
+    if !planted!(AbandonedBranchCounts) {
+        are_passed(&named, &passed, file)?;
+    }
+    if !planted!(RecoveryHidden) {
+        are_all(&passed, header, (file, list))?;
+    }
+    if !planted!(MemberKeysSuffice) {
+        are_named(&passed, &named, file)?;
+    }
     Ok(passed)
 }
 

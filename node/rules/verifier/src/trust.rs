@@ -20,8 +20,6 @@ pub struct Trust {
     pub(crate) recoveries: Vec<BlockReference>,
     /// A block, and the validators after it.
     checkpoint: Option<(BlockReference, Validators)>,
-    #[cfg(feature = "planted-bugs")]
-    pub(crate) plant: Option<crate::Plant>,
 }
 
 /// A block by its height and id. As text it is `HEIGHT:ID`.
@@ -41,13 +39,7 @@ impl fmt::Display for BlockReference {
 
 impl From<Genesis> for Trust {
     fn from(genesis: Genesis) -> Self {
-        Self {
-            genesis,
-            recoveries: Vec::new(),
-            checkpoint: None,
-            #[cfg(feature = "planted-bugs")]
-            plant: None,
-        }
+        Self { genesis, recoveries: Vec::new(), checkpoint: None }
     }
 }
 

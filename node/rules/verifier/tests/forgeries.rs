@@ -5,7 +5,10 @@
 
 mod common;
 
-use cairn_ledger::protocol::Protocol;
+use cairn_ledger::{
+    planted::{Bug, with_bug},
+    protocol::Protocol,
+};
 use cairn_verifier::{Proven, Trust, read::Expected};
 use common::{changing::Changing, reads};
 use serde_json::Value;
@@ -92,31 +95,26 @@ fn only_the_chain_with_the_confirmed_recoveries_has_valid_receipts() {
     }
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn every_planted_bug_of_the_verifier_is_found() {
-    use cairn_verifier::Plant;
-    for (plant, promise) in [
-        (Plant::MemberKeysSuffice, "member keys alone prove nothing"),
-        (Plant::AbandonedBranchCounts, "an abandoned branch proves nothing"),
-        (Plant::RecoveryHidden, "no recovery can be hidden"),
+    for (bug, promise) in [
+        (Bug::MemberKeysSuffice, "member keys alone prove nothing"),
+        (Bug::AbandonedBranchCounts, "an abandoned branch proves nothing"),
+        (Bug::RecoveryHidden, "no recovery can be hidden"),
     ] {
-        let verify: Verify<'_> = &|receipt, trust| {
-            let mut trust = read(trust);
-            trust.plant(plant);
-            trust.verify(receipt.as_bytes()).ok()
-        };
+        let verify: Verify<'_> =
+            &|receipt, trust| with_bug(bug, || read(trust).verify(receipt.as_bytes()).ok());
         assert_eq!((0..SEEDS).find_map(|seed| broken_promise(seed, verify)), Some(promise));
     }
 }
 
 /// The name of the first certified read whose verdict is not that of its vector.
-fn misjudged_read(prepare: impl Fn(&mut Trust)) -> Option<String> {
+fn misjudged_read() -> Option<String> {
     let vectors = reads::vectors();
     let misjudged = vectors["reads"].as_array().unwrap().iter().find(|case| {
         let [read, trust, expected] = reads::files(case, &vectors["trust"]);
-        let mut trust = Trust::read(&trust).unwrap();
-        prepare(&mut trust);
+        let trust = Trust::read(&trust).unwrap();
         let error = trust.verify_read(&read, &Expected::read(&expected).unwrap()).err();
         error.map(|it| it.to_json()).unwrap_or_default()["field"] != case["field"]
     });
@@ -125,19 +123,18 @@ fn misjudged_read(prepare: impl Fn(&mut Trust)) -> Option<String> {
 
 #[test]
 fn true_reads_are_valid_and_forged_ones_fail_at_the_named_field() {
-    assert_eq!(misjudged_read(|_| {}), None);
+    assert_eq!(misjudged_read(), None);
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn every_planted_bug_of_certified_reads_is_found() {
-    use cairn_verifier::Plant;
-    for (plant, forgery) in [
-        (Plant::TimeUnconfirmed, "a cut-off validator and a liar"),
-        (Plant::AnyConfirmation, "an old block with a new time"),
-        (Plant::ReadOfAnyBranch, "a recovery that is not named"),
-        (Plant::AnyRead, "another question"),
+    for (bug, forgery) in [
+        (Bug::TimeUnconfirmed, "a cut-off validator and a liar"),
+        (Bug::AnyConfirmation, "an old block with a new time"),
+        (Bug::ReadOfAnyBranch, "a recovery that is not named"),
+        (Bug::AnyRead, "another question"),
     ] {
-        assert_eq!(misjudged_read(|trust| trust.plant(plant)).as_deref(), Some(forgery));
+        assert_eq!(with_bug(bug, misjudged_read).as_deref(), Some(forgery));
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use cairn_base::clock::unix_ms;
-use cairn_base::planted::is_planted;
+use cairn_ledger::planted;
 use cairn_verifier::read::{Expected, MaxAge, ProvenRead, Question};
 
 use crate::{
@@ -80,11 +80,8 @@ impl Client {
             let answer = if answer.status == 404 { answer } else { answer.success()? };
             let question = Some(question.clone());
             let max_age = Some(MaxAge { ms, now_ms: unix_ms() });
-            let (min_height, max_age) = if is_planted("client-takes-old-proofs") {
-                (0, None)
-            } else {
-                (min_height, max_age)
-            };
+            let (min_height, max_age) =
+                if planted!(ClientTakesOldProofs) { (0, None) } else { (min_height, max_age) };
             let expected = Expected { question, min_height, max_age, allows_past: true };
             let proven = trust.verify_read(&answer.body, &expected);
             Ok((proven.map_err(|error| answer.invalid(Fault::Read(error)))?, answer))

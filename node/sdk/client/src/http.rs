@@ -5,9 +5,9 @@ mod response;
 mod root;
 pub mod tls;
 
-use cairn_base::planted::is_planted;
 use std::{io, thread, time::Duration};
 
+use cairn_ledger::planted;
 use ureq::{RequestBuilder, Timeout, http::header};
 
 pub use self::response::Response;
@@ -95,7 +95,7 @@ impl Client {
             *is_lost |= answer.hides_outcome();
             let is_unserved = request.body.is_none() && answer.is_unavailable()
                 || answer.status == crate::pruned::GONE
-                || answer.status == STORAGE_FULL && !is_planted("full-disk-stops-writes");
+                || answer.status == STORAGE_FULL && !planted!(FullDiskStopsWrites);
             if let Some(error) = is_unserved.then(|| answer.error_answer())
                 && error.code == Some(ErrorCode::IndexBehind)
             {

@@ -6,10 +6,10 @@ use cairn_api_types::{
     AssetHome, Page,
     links::{Carried, LedgerLink, LedgerLinks, LinkVotes, MoveReport, NoticePage, NoticeRequest},
 };
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     ids::Hash,
     link::{Link, LinkState, voucher_id},
+    planted,
 };
 use serde::Deserialize;
 
@@ -128,7 +128,7 @@ impl Client {
         id: &TransactionId,
         owners: &[PublicKey],
     ) -> Result<Option<AssetHome>> {
-        if owners.is_empty() || is_planted("voucher-needs-its-block") {
+        if owners.is_empty() || planted!(VoucherNeedsItsBlock) {
             return Ok(None);
         }
         let height = self.current_height()?;

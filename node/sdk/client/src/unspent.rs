@@ -3,8 +3,7 @@
 use std::collections::BTreeMap;
 
 use cairn_api_types::{Output, Page};
-use cairn_base::planted::is_planted;
-use cairn_ledger::transaction::build::Spend;
+use cairn_ledger::{planted, transaction::build::Spend};
 use serde_json::Value;
 
 use crate::{
@@ -124,7 +123,7 @@ impl Client {
             for listed in page?.items {
                 let output = unspent(&listed).ok_or_else(invalid)?;
                 let has_condition = !listed.pruned
-                    || is_planted("payer-chooses-pruned-gifts")
+                    || planted!(PayerChoosesPrunedGifts)
                     || serde_json::from_str(listed.condition.get())
                         .is_ok_and(|it: Value| !it["details"].is_null());
                 // A payment compares its outputs with their transactions before it signs.

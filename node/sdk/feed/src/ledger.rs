@@ -10,12 +10,12 @@ use std::{
 
 use cairn_api_types::feed::PAGE_BYTES_MAX;
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_base::planted::is_planted;
 use cairn_client::http::BodyKind;
 use cairn_ledger::{
     block::BlockReference,
     genesis::Genesis,
     ids::{ChainId, Height},
+    planted,
     trust::Trust,
 };
 use tokio::{
@@ -278,7 +278,7 @@ impl Ledger {
         let counts = |it: &&BlockReference| {
             self.recoveries == Recoveries::Signed
                 || self.trust.blocks().any(|named| named == **it)
-                || is_planted("sink-leaves-its-checkpoint")
+                || planted!(SinkLeavesItsCheckpoint)
                     && self.trust.blocks().any(|named| it.height <= named.height)
         };
         let Some(recovery) = position.membership.recoveries.iter().find(|it| !counts(it)) else {

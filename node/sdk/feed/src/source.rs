@@ -3,11 +3,11 @@
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use cairn_api_types::feed::{FeedPage, HEAD_BYTES_MAX, PAGE_BYTES_MAX};
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::{self, Header},
     federation::FederationTip,
     ids::{Hash, Height},
+    planted,
     trust::Trust,
 };
 use parking_lot::Mutex;
@@ -50,7 +50,7 @@ impl Source {
     pub(crate) async fn tip(&self, beyond: Option<Height>) -> Result<Position, Fault> {
         let (from, wait) = beyond.map_or((Height(1), Duration::ZERO), |it| (it.next(), WAIT));
         let tip = self.head(format!("from={from}"), wait).await?;
-        if is_planted("sink-leaves-its-checkpoint") {
+        if planted!(SinkLeavesItsCheckpoint) {
             return Ok(tip);
         }
         match self.trust.checkpoint().map(|it| it.block.height) {
@@ -63,7 +63,7 @@ impl Source {
     /// validators and the recoveries of its later headers are compared with the trust file.
     pub(crate) async fn check_checkpoint(&self) -> Result<(), Fault> {
         let Some(checkpoint) = self.trust.checkpoint() else { return Ok(()) };
-        if is_planted("sink-leaves-its-checkpoint") {
+        if planted!(SinkLeavesItsCheckpoint) {
             return Ok(());
         }
         match self.position_at(checkpoint.block.height).await {

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::{self, Header},
     chain::{Ancestry, parse_committed},
@@ -11,6 +10,7 @@ use cairn_ledger::{
     execution::Outcome,
     federation::FederationTip,
     ids::TransactionId,
+    planted,
     refusal::RecordedRefusal,
     transaction::Parsed,
     trust::Trust,
@@ -82,7 +82,7 @@ impl Voters {
         let Membership { changed, recoveries, .. } = &*self.membership;
         let ancestry = Ancestry::with_voters(trust, &self.set, *changed, recoveries);
         ancestry.check(header, certificate).map_err(|why| Fault::in_block(height, why))?;
-        if is_planted("sink-leaves-its-checkpoint") {
+        if planted!(SinkLeavesItsCheckpoint) {
             return Ok(());
         }
         ancestry.check_early_recoveries(header).map_err(|why| Fault::in_block(height, why))

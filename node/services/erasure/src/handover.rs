@@ -7,8 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use cairn_base::planted::is_planted;
-use cairn_ledger::{erasure::Target, ids::Height, registry::Registry};
+use cairn_ledger::{erasure::Target, ids::Height, planted, registry::Registry};
 use cairn_store::StoreError;
 use serde::{Deserialize, Serialize};
 
@@ -51,7 +50,7 @@ impl Eraser {
     pub fn lacks_expiring_to(&self) -> Option<Height> {
         let (pruned_to, scan) = (self.store.pruned_to(), self.scan.lock());
         let skipped = if scan.notes.scanned < pruned_to { pruned_to } else { scan.notes.skipped };
-        (skipped > scan.notes.handed_over_to && !is_planted("new-volume-forgets-what-expires"))
+        (skipped > scan.notes.handed_over_to && !planted!(NewVolumeForgetsWhatExpires))
             .then_some(skipped)
     }
 

@@ -10,12 +10,12 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Block,
     erasure::{Erasable, Mark, refused_names},
     execution::Outcome,
     ids::Height,
+    planted,
     refusal::Refusal,
     transaction::{Parsed, claimed_id},
 };
@@ -163,7 +163,7 @@ impl Eraser {
         let asset = Some(transaction.asset()).filter(|it| *it != transaction.id());
         let copy = Erasable::Refused { names: names.clone(), asset };
         matches!(self.catalog.cover(&names, &copy), Ok(Some(_)))
-            && !is_planted("erased-bytes-hold-up-erasures")
+            && !planted!(ErasedBytesHoldUpErasures)
     }
 
     fn replace(&self, blocks: &[Block]) -> Result<(), StoreError> {

@@ -17,11 +17,11 @@ use std::{
 };
 
 use cairn_base::clock::Stopwatch;
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Block,
     erasure::{Erasable, Erasure, Ground, Target},
     ids::{Height, TransactionId},
+    planted,
     register::{Series, deletion_key},
     registry::Registry,
     rules::View,
@@ -81,7 +81,7 @@ impl Eraser {
     /// Saves the ids of what expires, because observers and backups have the data longer than a node that prunes.
     /// Returns the last block up to `to` that may be dropped now.
     pub(crate) fn keep_expiring(&self, mut to: Height) -> Height {
-        if is_planted("pruned-data-never-expires") {
+        if planted!(PrunedDataNeverExpires) {
             return to;
         }
         let kept_before = self.scan.lock().notes.kept_to.clone();

@@ -7,11 +7,11 @@ use std::{
 };
 
 use cairn_base::clock::{Stopwatch, unix_ms};
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Place,
     erasure::CommittedErasure,
     ids::{Height, TransactionId},
+    planted,
 };
 use cairn_store::StoreError;
 
@@ -55,7 +55,7 @@ impl Undone {
 
     fn add(&mut self, erasure: Slot, copy: Option<Height>) {
         let late = copy.filter(|copy| erasure != FIRST && *copy > erasure.height);
-        let late = late.filter(|_| !is_planted("erased-bytes-hold-up-erasures"));
+        let late = late.filter(|_| !planted!(ErasedBytesHoldUpErasures));
         self.from = self.from.min(late.map_or(erasure, |height| Slot { height, index: 0 }));
         if let Some(copy) = late {
             self.late.entry(erasure).and_modify(|it| *it = copy.min(*it)).or_insert(copy);

@@ -15,7 +15,6 @@ use std::{
 };
 
 use cairn_api_types::links::{Carried, KnownClasses, NoticeRequest};
-use cairn_base::planted::is_planted;
 use cairn_base::{
     backoff::Backoff,
     clock::{Stopwatch, random, unix_ms},
@@ -23,6 +22,7 @@ use cairn_base::{
 use cairn_ledger::{
     ids::{Hash, Height},
     link::{Link, LinkState, Move, NOTICES_MAX, Notice},
+    planted,
 };
 use cairn_moves::Author;
 use tokio::{
@@ -153,7 +153,7 @@ impl Carrier {
                 }
                 None => {}
             }
-            if !is_planted("carrier-keeps-its-source") {
+            if !planted!(CarrierKeepsItsSource) {
                 source = (source + 1) % self.sources.len();
             }
             let mut following = self.following.subscribe();

@@ -10,12 +10,12 @@ use std::{
 
 use cairn_api_types::links::{Carried, NoticePage};
 use cairn_base::clock::{random, unix_ms};
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     class::Class,
     execution::{Candidate, candidates},
     ids::{ChainId, Height, OutputReference, TransactionId},
     link::{Evidence, Link, Notice},
+    planted,
     registry::Registry,
     rules::{OutputState, Reads},
     signature::SigningKey,
@@ -221,7 +221,7 @@ impl Linker {
         evidence
             .iter_mut()
             .for_each(|it| it.notices.retain(|it| !self.is_known_expired(&it.notice, now_ms)));
-        if is_planted("carrier-never-settles") {
+        if planted!(CarrierNeverSettles) {
             evidence
                 .iter_mut()
                 .for_each(|it| it.notices.retain(|it| !matches!(it.notice, Notice::Arrived(_))));

@@ -18,10 +18,12 @@ use std::{sync::Arc, time::Duration};
 use cairn_api_types::{HistoryHolders, PruningStatus};
 use cairn_archive::backup::unreadable_by;
 use cairn_base::clock::{self, Stopwatch};
-use cairn_base::planted::is_planted;
 use cairn_chain::shell::StoredRange;
 use cairn_history::History;
-use cairn_ledger::ids::{BlockId, ChainId, Height, Peer};
+use cairn_ledger::{
+    ids::{BlockId, ChainId, Height, Peer},
+    planted,
+};
 use cairn_store::{Store, StoreError};
 use cairn_telemetry::metrics::{Metrics, value_of};
 use parking_lot::Mutex;
@@ -279,14 +281,14 @@ impl Pruner {
         let droppable = progress.droppable(copies);
         let Some(retention) = &self.retention else {
             if unavailable_to > Height(0)
-                && (!facts.is_observer || is_planted("observer-needs-no-history"))
+                && (!facts.is_observer || planted!(ObserverNeedsNoHistory))
             {
                 self.store.prune(unavailable_to)?;
             }
             return Ok(None);
         };
         let wanted = joined_after.map_or_else(|| self.wanted(retention), Ok)?;
-        let is_careless = is_planted("joining-relies-on-pruners") && joined_after.is_some();
+        let is_careless = planted!(JoiningReliesOnPruners) && joined_after.is_some();
         let droppable = if is_careless { copies.existing().max(droppable) } else { droppable };
         let (backed_up, lag) = copies.in_backup();
         let readable = (backed_up.max(unavailable_to), lag);

@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     audit::Audit,
     block::{Block, BlockReference, Header, Place},
@@ -11,6 +10,7 @@ use cairn_ledger::{
     federation::FederationTip,
     genesis::Genesis,
     ids::Height,
+    planted,
     recovery::is_recovery,
     trust::Trust,
 };
@@ -65,7 +65,7 @@ impl Trusted {
 
     /// The chain of a trust file, with no other recoveries than it confirms.
     pub fn strictly(trust: Trust) -> Self {
-        let is_strict = !is_planted("restore-ignores-the-trust-file");
+        let is_strict = !planted!(RestoreIgnoresTheTrustFile);
         let trust = if is_strict { trust } else { Trust::of(Arc::clone(trust.genesis())) };
         Self { trust, is_strict, accepts_unproven: false, ahead: Arc::default() }
     }

@@ -17,10 +17,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::{files::open_uncached, planted::is_planted};
+use cairn_base::files::open_uncached;
 use cairn_ledger::{
     digest::{self, Frontier, Subtree, subtrees},
     ids::{BlockId, Hash, Height},
+    planted,
 };
 use parking_lot::Mutex;
 
@@ -203,9 +204,8 @@ impl Nodes {
         let before = frontier.size();
         let mut nodes = Vec::new();
         for id in ids {
-            let is_wrong = is_planted("block-tree-has-wrong-leaves")
-                && ids.len() > 8
-                && Some(id) != ids.last();
+            let is_wrong =
+                planted!(BlockTreeHasWrongLeaves) && ids.len() > 8 && Some(id) != ids.last();
             nodes.push(if is_wrong { [0; 32] } else { id.0 });
             nodes.extend(frontier.push(*id).iter().map(|it| it.0));
         }

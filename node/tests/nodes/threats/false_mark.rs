@@ -4,7 +4,7 @@ use std::{fs, sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
 use cairn_client::{Client, Query, TransactionId};
-use cairn_ledger::{erasure::Mark, ids::Height};
+use cairn_ledger::{erasure::Mark, ids::Height, planted::Bug};
 use cairn_store::{DamagedBlocks, Maintenance, Store, embedded::Embedded};
 
 use super::await_block;
@@ -45,7 +45,7 @@ impl World {
         let height = self.edit_disk(liar, asset);
 
         self.cut_off(&names);
-        self.north.nodes[liar].start_with_bug(Some("signer-believes-marks"));
+        self.north.nodes[liar].start_with_bug(Some(Bug::SignerBelievesMarks));
         await_block(&self.north.nodes[liar], height);
         self.restore_refuses_false_mark(&self.north.nodes[liar]);
         self.restart_ended();

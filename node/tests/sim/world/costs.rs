@@ -21,7 +21,6 @@ pub(super) fn calm(
     seed: u64,
     (validators, protocol): (u8, u16),
     delay_ms: u64,
-    planted: Planted,
     orders: Orders,
 ) -> World {
     let mut network = Network::new(seed);
@@ -48,8 +47,8 @@ pub(super) fn calm(
         lasting: LastingFaults { orders, ..LastingFaults::default() },
     };
     let federation = Box::leak(Box::new(Federation::new(protocol, validators)));
-    let log = Rc::new(Copies::new(seed, validators, Planted::Nothing));
-    let mut world = World::new(federation, network, planted, &mut InMemory::volume, log);
+    let log = Rc::new(Copies::new(seed, validators));
+    let mut world = World::new(federation, network, &mut InMemory::volume, log);
     (0..validators.into()).for_each(|node| world.restart(node));
     world.run_for(3000);
     world
@@ -57,7 +56,7 @@ pub(super) fn calm(
 
 /// Decides one transaction after the other.
 fn costs(validators: u8, delay_ms: u64) -> Costs {
-    let mut world = calm(DIRECT, (validators, 3), delay_ms, Planted::Nothing, Orders::Log);
+    let mut world = calm(DIRECT, (validators, 3), delay_ms, Orders::Log);
     let syncs = |world: &World| world.nodes.iter().map(Node::syncs).sum::<u64>();
     let syncs_before = syncs(&world);
     for number in 1..=BLOCKS {

@@ -12,6 +12,7 @@ use cairn_ledger::{
     cores::OneCore,
     execution::{self, candidates},
     federation::FederationTip,
+    planted::{Bug, with_bug},
     transaction::build::{self, Share},
     vote::proposal_sign_bytes,
     work::Meter,
@@ -122,8 +123,8 @@ impl World {
     }
 }
 
-fn run(seed: u64, planted: Planted) {
-    let mut world = costs::calm(DIRECT + seed, (4, 5), 2 + 5 * seed, planted, Orders::Direct);
+fn run(seed: u64) {
+    let mut world = costs::calm(DIRECT + seed, (4, 5), 2 + 5 * seed, Orders::Direct);
     let check = json!({"allOf": vec![json!({"$ref": "#/$defs/decimal"}); 650]});
     let class = json!({
         "name": "slow", "version": 1, "administrators": [], "issuers": [member_key(0).public()],
@@ -159,18 +160,15 @@ fn run(seed: u64, planted: Planted) {
 
 #[test]
 fn no_block_takes_too_many_steps_and_cheap_transactions_pass_expensive_ones() {
-    (0..2).for_each(|seed| run(seed, Planted::Nothing));
+    (0..2).for_each(run);
 }
 
-#[cfg(feature = "planted-bugs")]
 #[test]
+#[ignore = "`make test-planted` runs it"]
 fn each_planted_bug_is_found_in_the_work_of_blocks() {
-    use crate::under_test::chain::{executor::ExecutorPlant, machine::Plant};
-    for planted in
-        [Planted::Executor(ExecutorPlant::AnySteps), Planted::Chain(Plant::ExpensiveFirst)]
-    {
-        let found = crate::first_failure(1, 0..2, &|seed| run(seed, planted));
-        let (seed, why) = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
-        println!("{planted:?}: seed {seed}: {why}");
+    for bug in [Bug::AnySteps, Bug::ExpensiveFirst] {
+        let found = crate::first_failure(1, 0..2, &|seed| with_bug(bug, || run(seed)));
+        let (seed, why) = found.unwrap_or_else(|| panic!("{bug:?} was not found"));
+        println!("{bug:?}: seed {seed}: {why}");
     }
 }

@@ -7,11 +7,11 @@ use std::sync::Arc;
 
 use axum::{Json, http::Uri, response::Response};
 use cairn_api_types::{AssetKind, Output, Page};
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Place,
     encoding::Reader,
     ids::{Height, TransactionId},
+    planted,
 };
 use cairn_query::{
     At, OutputPlace, Query, StoreError, UnspentList, UnspentOutput, UnspentRange, pruned::details,
@@ -43,7 +43,7 @@ pub(super) async fn page(
     parameters: &QueryParameters,
 ) -> Result<Option<Response>, ApiError> {
     let is_only_state = parameters.word("source", &[("state", ())])?.is_some()
-        && !is_planted("certified-outputs-need-blocks");
+        && !planted!(CertifiedOutputsNeedBlocks);
     let pinned = certified::pinned();
     if !is_only_state && (api.query.dropped_to() == Height(0) || pinned.is_some()) {
         return Ok(None);

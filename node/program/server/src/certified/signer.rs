@@ -6,10 +6,9 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use cairn_api::certified::{ReadResults, Uncertified};
 use cairn_base::clock::unix_ms;
-use cairn_base::planted::is_planted;
 use cairn_chain::shell::ChainStatus;
 use cairn_erasure::Eraser;
-use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, signature::SigningKey};
+use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, planted, signature::SigningKey};
 use cairn_mesh::{Decline, Peer, Service};
 use cairn_query::{At, Query, StoreError};
 use cairn_telemetry::metrics::Metrics;
@@ -141,7 +140,7 @@ impl ReadSigner {
         let has_data = read.question.parameter("source") != Some("state")
             && read.question.path() != "/api/v2/validators";
         let proven_marks = move || async move {
-            if has_data && !is_planted("signer-believes-marks") {
+            if has_data && !planted!(SignerBelievesMarks) {
                 self.eraser.proven_marks(latest, MARKS_WITHIN).await.map(Some)
             } else {
                 Ok(None)

@@ -2,13 +2,12 @@
 
 use std::{path::Path, sync::Arc};
 
-use cairn_base::planted::is_planted;
 use cairn_base::{clock, exit::Failure};
 use cairn_chain::{role::Role, shell::guests};
 use cairn_history::History;
 use cairn_keys as keys;
 use cairn_keys::member::MemberKey;
-use cairn_ledger::{federation::Member, genesis::Genesis, validator_set::ValidatorSet};
+use cairn_ledger::{federation::Member, genesis::Genesis, planted, validator_set::ValidatorSet};
 use cairn_mesh::{ConsensusKeys, Contact, Mesh, MeshConfig, Peer};
 use tokio::{net::TcpListener, task::block_in_place};
 
@@ -47,7 +46,7 @@ impl Peers {
         let is_elected = |it: Member| it.validator.name == config.name && !it.address.is_empty();
         let contact = |Member { validator, address }| {
             let configured = config.peers.get(&validator.name).cloned().unwrap_or_default();
-            if is_planted("elected-address-only")
+            if planted!(ElectedAddressOnly)
                 && (!address.is_empty() || record.members().any(is_elected))
             {
                 return Contact::new(validator, address);

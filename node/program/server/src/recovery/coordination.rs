@@ -4,11 +4,11 @@
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use cairn_base::clock::Stopwatch;
-use cairn_base::planted::is_planted;
 use cairn_ledger::{
     block::Body,
     ids::Height,
     json::Strictness,
+    planted,
     recovery::{Document, Terms, next_round},
     transaction,
     vote::is_quorum,
@@ -119,9 +119,7 @@ impl ChainRecovery {
             if since.elapsed() > CAUGHT_UP_WITHIN {
                 // The missing validators may have been removed in blocks that this one lacks.
                 ruled_out.map_err(|why| format!("{own}: {why}"))?;
-                missing.extend(
-                    pruning_advice(&stored).filter(|_| !is_planted("recovery-hides-pruning")),
-                );
+                missing.extend(pruning_advice(&stored).filter(|_| !planted!(RecoveryHidesPruning)));
                 return Err(format!("{}. {LEAVE_OUT}", missing.join("; ")));
             }
             tokio::time::sleep(ASK_AGAIN_AFTER).await;

@@ -1,8 +1,7 @@
 //! Reads the trust file of a validator (`join.trust`).
 
-use cairn_base::planted::is_planted;
 use cairn_base::{files::advise, text};
-use cairn_ledger::trust::Trust;
+use cairn_ledger::{planted, trust::Trust};
 use cairn_store::Store;
 
 use crate::config::Config;
@@ -19,7 +18,7 @@ pub(super) fn apply(
     store: &dyn Store,
 ) -> Result<History, Failure> {
     let Some(path) = &config.trust else { return Ok(history) };
-    if is_planted("join-ignores-the-trust-file") {
+    if planted!(JoinIgnoresTheTrustFile) {
         return Ok(history);
     }
     let invalid = |why: String| {

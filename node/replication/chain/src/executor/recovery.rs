@@ -10,6 +10,7 @@ use cairn_ledger::{
     execution::{Outcome, candidates, committed},
     federation::FederationTip,
     ids::Height,
+    planted,
     recovery::{RecoveryError, is_recovery},
     vote::Certificate,
 };
@@ -118,8 +119,7 @@ impl Executor {
             self.run(&candidates, 0, super::Meter::unlimited())?.expect(super::UNLIMITED);
         let height = self.store.tip().height.next();
         let committed = committed(&candidates, &decisions.outcomes);
-        #[cfg(feature = "planted-bugs")]
-        if self.plant == Some(super::ExecutorPlant::RecoveryWithQuorum) {
+        if planted!(RecoveryWithQuorum) {
             let (federation, link) = self.federation.after(height, committed);
             let extension = cairn_ledger::recovery::MARK;
             let link = link.map(|link| block::FederationLink { extension, ..link });

@@ -1,7 +1,7 @@
 //! A turn of the chain: takes an event, passes the resulting inputs to the machine, and runs their
 //! effects in order. Syncs the journal before a message follows an own signature.
 
-use cairn_ledger::{recovery::is_recovery, vote::VoteKind};
+use cairn_ledger::{planted, recovery::is_recovery, vote::VoteKind};
 
 use super::*;
 use crate::executor::{CommitError, Stored};
@@ -208,16 +208,9 @@ impl<H: Host> Chain<H> {
     /// A signature leaves only when its record is durable. A status or a repeated vote needs no sync of its own.
     fn sync_before_sending(&mut self) -> Result<(), Fatal> {
         let must_sync = self.signing.journal.as_ref().is_some_and(Journal::must_sync);
-        #[cfg(feature = "planted-bugs")]
-        let must_sync = must_sync && !self.skips_sync();
-        if must_sync { self.sync() } else { Ok(()) }
-    }
-
-    #[cfg(feature = "planted-bugs")]
-    fn skips_sync(&self) -> bool {
-        use cairn_consensus::machine::Plant;
-        self.plant == Some(Plant::NoSyncBeforeSend)
-            || self.plant == Some(Plant::NoSyncForPrecommit) && !self.precommitted().is_empty()
+        let skips_sync = planted!(NoSyncBeforeSend)
+            || planted!(NoSyncForPrecommit) && !self.precommitted().is_empty();
+        if must_sync && !skips_sync { self.sync() } else { Ok(()) }
     }
 
     pub(super) fn sync(&mut self) -> Result<(), Fatal> {
@@ -257,10 +250,8 @@ impl<H: Host> Chain<H> {
     fn examined(&mut self, header: &Header) -> Result<(), Fatal> {
         let id = header.id();
         let Some(body) = self.executor.body_of(&id)? else { return Ok(()) };
-        let is_in_log = self.direct.is_none() && self.host.is_log_durable();
-        #[cfg(feature = "planted-bugs")]
         let is_in_log =
-            is_in_log || self.plant == Some(cairn_consensus::machine::Plant::BatchesNotInJournal);
+            self.direct.is_none() && self.host.is_log_durable() || planted!(BatchesNotInJournal);
         if (self.proposals.take_fetched(&id) || !is_in_log)
             && let Some(journal) = &mut self.signing.journal
         {

@@ -252,10 +252,6 @@ impl<H: Host> Chain<H> {
         self.machine = Machine::new(self.set.clone(), self.me, signer, tip, Timeouts::default())
             .with_turns(self.machine.turns().cloned())
             .with_verified(self.verifier.verified().clone());
-        #[cfg(feature = "planted-bugs")]
-        if let Some(plant) = self.plant {
-            self.machine.plant(plant);
-        }
         self.timers.cancel_rounds();
         self.inputs.clear();
         let journal = self.signing.take_replay();

@@ -6,6 +6,7 @@ use cairn_ledger::{
     block::{Block, Body, Header},
     execution::{Candidate, Overrun},
     ids::{BlockId, Height, Peer},
+    planted,
     transaction::Admitted,
     validator_set::ValidatorSet,
 };
@@ -124,21 +125,6 @@ impl DirectPath {
         }
     }
 
-    /// Breaks a rule, to show that the simulation detects it.
-    #[cfg(feature = "planted-bugs")]
-    pub fn plant(&mut self, plant: crate::machine::Plant) {
-        self.pool.plant = Some(plant);
-    }
-
-    /// Whether this validator gives its peers batches of other origins.
-    fn passes_on(&self) -> bool {
-        #[cfg(feature = "planted-bugs")]
-        if self.pool.plant == Some(crate::machine::Plant::BatchesOnlyFromOrigin) {
-            return false;
-        }
-        true
-    }
-
     /// The actions since the last call.
     pub fn take_actions(&mut self) -> Vec<Action> {
         std::mem::take(&mut self.actions)
@@ -249,7 +235,7 @@ impl DirectPath {
         if !is_new {
             return;
         }
-        if self.passes_on() {
+        if !planted!(BatchesOnlyFromOrigin) {
             let peers = self.relays.for_batches(batch.origin().validator).filter(|it| *it != from);
             self.actions.extend(peers.map(|peer| Action::Batch(peer, Arc::clone(batch))));
         }
@@ -288,7 +274,7 @@ impl DirectPath {
                 batches.retain(|id| self.pool.knows(id) && self.wanted.insert((from, *id)));
                 // The last of them is queued first, so that the first is sent first.
                 let held = batches.iter().rev().filter_map(|id| self.pool.get(id));
-                let passes_on = self.passes_on();
+                let passes_on = !planted!(BatchesOnlyFromOrigin);
                 let held = held.filter(|batch| passes_on || batch.origin().validator == self.me);
                 self.actions.extend(held.map(|batch| Action::WantedBatch(from, Arc::clone(batch))));
             }

@@ -11,6 +11,7 @@ use cairn_ledger::{
     execution::Candidate,
     ids::{Height, Peer},
     limits::BLOCK_BYTES_MAX,
+    planted,
     transaction::Admitted,
 };
 
@@ -135,8 +136,6 @@ pub(crate) struct Pool {
     /// The places in the log of batches that have not arrived.
     references: RecentBatches<u64>,
     ordered: u64,
-    #[cfg(feature = "planted-bugs")]
-    pub(crate) plant: Option<crate::machine::Plant>,
 }
 
 impl Pool {
@@ -155,8 +154,6 @@ impl Pool {
             served: VecDeque::new(),
             references: RecentBatches::default(),
             ordered: 0,
-            #[cfg(feature = "planted-bugs")]
-            plant: None,
         }
     }
 
@@ -323,8 +320,7 @@ impl Pool {
 
     /// When a batch has waited long enough, for the log and for the batch before it.
     fn due_at(&self, queue: &Queue, held: &Held) -> Duration {
-        #[cfg(feature = "planted-bugs")]
-        if self.plant == Some(crate::machine::Plant::WaitForLog) && held.ordered.is_none() {
+        if planted!(WaitForLog) && held.ordered.is_none() {
             return held.arrived + Duration::from_secs(3600);
         }
         if held.batch.origin().previous.is_some_and(|previous| !self.knows(&previous)) {
@@ -366,9 +362,11 @@ impl Pool {
         let due: Vec<_> = self.queues.iter().map(|queue| self.due(queue, now)).collect();
         let loads = due.iter().map(|due| due.iter().map(|held| held.batch.load()).collect());
         let first = usize::try_from(self.tip.0 % due.len() as u64).unwrap_or(0);
-        let counts = quotas::divide(&loads.collect::<Vec<_>>(), first);
-        #[cfg(feature = "planted-bugs")]
-        let counts = self.plant_no_quotas(&due, counts);
+        let counts = if planted!(NoQuotas) {
+            Self::divide_by_arrival(&due)
+        } else {
+            quotas::divide(&loads.collect::<Vec<_>>(), first)
+        };
         let mut chosen = Vec::new();
         for (due, count) in due.iter().zip(counts) {
             let mut place = (u64::MAX, Duration::MAX);
@@ -394,9 +392,7 @@ impl Pool {
             Selected { id: *id, origin: batch.origin().validator, transactions }
         };
         let batches = Vec::from_iter(failed.batches.iter().map(selected));
-        let first = (!failed.is_reduced).then_some(self.me);
-        #[cfg(feature = "planted-bugs")]
-        let first = first.filter(|_| self.plant != Some(crate::machine::Plant::ExpensiveFirst));
+        let first = (!failed.is_reduced && !planted!(ExpensiveFirst)).then_some(self.me);
         let reduced = overrun::reduce(&batches, steps, first);
         if let Some(Selected { id, origin, .. }) = reduced.oversized {
             self.remove(&id);
@@ -406,11 +402,8 @@ impl Pool {
         (Selection { is_reduced: true, ..selection }, reduced.oversized)
     }
 
-    #[cfg(feature = "planted-bugs")]
-    fn plant_no_quotas(&self, due: &[Vec<&Held>], fair: Vec<usize>) -> Vec<usize> {
-        if self.plant != Some(crate::machine::Plant::NoQuotas) {
-            return fair;
-        }
+    /// The planted bug `NoQuotas`: the batches that have arrived first fill the block.
+    fn divide_by_arrival(due: &[Vec<&Held>]) -> Vec<usize> {
         let mut all: Vec<_> = due.iter().flatten().collect();
         all.sort_by_key(|held| held.arrived);
         let mut counts = vec![0; due.len()];

@@ -5,8 +5,9 @@ use cairn_ledger::{
     block::{Header, HeaderFault, follows},
     chain::{ChainFault, check_decided},
     ids::{Height, Peer},
+    planted,
     recovery::is_recovery,
-    vote::Certificate,
+    vote::{Certificate, CertificateError},
 };
 
 use super::{Effect, Machine, Phase, Timer};
@@ -149,9 +150,11 @@ impl Machine {
 
     fn verify(&self, header: &Header, certificate: &Certificate) -> Result<(), ChainFault> {
         let verdict = check_decided(header, certificate, &self.set);
-        #[cfg(feature = "planted-bugs")]
-        if let Err(ChainFault::Certificate(error)) = verdict {
-            return Ok(self.plant_skip_last(certificate, Err(error))?);
+        if planted!(SkipLastSignature)
+            && let Err(ChainFault::Certificate(CertificateError::Signature(signer))) = &verdict
+            && certificate.signatures.last().is_some_and(|(last, _)| last == signer)
+        {
+            return Ok(());
         }
         verdict
     }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use cairn_ledger::{
     block::{Header, Tip, follows},
     ids::{BlockId, Height},
+    planted,
     quorum::exceeds_thirds,
     vote::{Certificate, VoteKind},
 };
@@ -258,17 +259,21 @@ impl Machine {
         if self.phase != Phase::Deciding {
             return;
         }
-        #[cfg(feature = "planted-bugs")]
-        self.plant_temptation(proposal.round, proposal.header.id());
+        if planted!(NoLock) {
+            self.prevote_despite_lock(proposal.round, proposal.header.id());
+        }
         self.feed(RulesInput::Proposal(proposal.clone()), effects);
         if self.phase == Phase::Deciding {
             self.examine(&proposal, effects);
         }
     }
 
-    fn feed_vote(&mut self, vote: SignedVote, effects: &mut Vec<Effect>) {
-        #[cfg(feature = "planted-bugs")]
-        let vote = self.plant_count_nil(vote);
+    fn feed_vote(&mut self, mut vote: SignedVote, effects: &mut Vec<Effect>) {
+        if planted!(CountNil) && vote.block.is_none() {
+            let messages = self.current.rounds().get(&vote.round);
+            let proposal = messages.and_then(|messages| messages.proposals.first());
+            vote.block = proposal.map(|proposal| proposal.header.id());
+        }
         self.feed(RulesInput::Vote(vote), effects);
     }
 

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use cairn_ledger::{
     block::{Header, follows},
     ids::BlockId,
+    planted,
 };
 
 use super::{Effect, Machine, Phase, Timer, Verdict, height_messages::bits};
@@ -60,8 +61,7 @@ impl ProposedBlocks {
         valid.map(|proposed| &proposed.header)
     }
 
-    #[cfg(feature = "planted-bugs")]
-    pub(super) fn is_valid(&self, block: &BlockId) -> bool {
+    fn is_valid(&self, block: &BlockId) -> bool {
         self.0.get(block).is_some_and(|proposed| proposed.stage == Examination::Valid)
     }
 
@@ -119,8 +119,9 @@ impl Machine {
             Ok(()) => {
                 proposed.stage = Examination::Examining;
                 effects.push(Effect::Examine { header: header.clone(), timely: false });
-                #[cfg(feature = "planted-bugs")]
-                self.plant_vote_before_body(block, effects);
+                if planted!(VoteBeforeBody) {
+                    self.examined(block, Verdict::Valid, effects);
+                }
             }
             Err(why) => self.examined(block, Verdict::Invalid(why), effects),
         }
@@ -135,10 +136,9 @@ impl Machine {
         if proposed.stage == Examination::Valid {
             return;
         }
-        #[cfg(feature = "planted-bugs")]
-        let verdict = match (verdict, self.plant) {
-            (Verdict::Mismatch(why), Some(super::Plant::TrustBody)) => Verdict::Invalid(why),
-            (verdict, _) => verdict,
+        let verdict = match verdict {
+            Verdict::Mismatch(why) if planted!(TrustBody) => Verdict::Invalid(why),
+            verdict => verdict,
         };
         let lacks_body = matches!(verdict, Verdict::Missing | Verdict::Mismatch(_));
         if matches!(proposed.stage, Examination::Fetching(_)) && !lacks_body {
@@ -170,10 +170,18 @@ impl Machine {
         if self.examine_prevoted(block, effects) {
             return;
         }
-        #[cfg(feature = "planted-bugs")]
-        self.plant_temptation(round, block);
+        if planted!(NoLock) {
+            self.prevote_despite_lock(round, block);
+        }
         let valid = stage == Examination::Valid;
         self.feed(RulesInput::Examined { round, header, proposer, valid }, effects);
+    }
+
+    /// The planted bug `NoLock`: a valid block gets the prevote of a round, even if another block is locked.
+    pub(super) fn prevote_despite_lock(&mut self, round: u32, block: BlockId) {
+        if self.proposed_blocks.is_valid(&block) {
+            self.core.force_prevote(round, block);
+        }
     }
 
     /// If a block was refused because of its time, and more than two thirds of the voting power

@@ -3,6 +3,7 @@
 use cairn_ledger::{
     block::Header,
     ids::{Height, Peer},
+    planted,
 };
 
 use super::{Effect, Machine};
@@ -56,8 +57,7 @@ impl Machine {
 
     /// Checks the scores in a header that follows the tip.
     pub(super) fn check_turns(&self, header: &Header) -> Result<(), String> {
-        #[cfg(feature = "planted-bugs")]
-        if self.plant == Some(super::Plant::TrustScores) {
+        if planted!(TrustScores) {
             return Ok(());
         }
         let stated = header.federation.as_ref().map(|link| link.extension);

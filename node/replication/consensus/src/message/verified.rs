@@ -11,13 +11,12 @@ use std::{
 
 use cairn_ledger::{
     ids::Peer,
+    planted,
     validator_set::ValidatorSet,
     vote::{Certificate, VoteKind},
 };
 
 use super::{Message, SignedVote, validation};
-#[cfg(feature = "planted-bugs")]
-use crate::plant::Plant;
 
 /// The number of votes that are remembered of each validator: those of three rounds or heights.
 const VOTES_EACH_MAX: usize = 6;
@@ -34,8 +33,6 @@ struct Memory {
     /// The votes of each validator with the latest steps, in their order.
     votes: Vec<VecDeque<SignedVote>>,
     checks: CheckCounts,
-    #[cfg(feature = "planted-bugs")]
-    plant: Option<Plant>,
 }
 
 /// The work that votes have cost.
@@ -78,13 +75,11 @@ impl VerifiedVotes {
             return verdicts;
         }
         let unknown: Vec<SignedVote> = places.iter().map(|at| votes[*at].clone()).collect();
-        let checked = validation::verify_each(&self.set, &unknown);
+        let mut checked = validation::verify_each(&self.set, &unknown);
+        if planted!(OneVoteProvesItsBatch) && checked.contains(&true) {
+            checked.fill(true);
+        }
         let mut memory = self.memory();
-        #[cfg(feature = "planted-bugs")]
-        let checked = match memory.plant {
-            Some(Plant::OneVoteProvesItsBatch) => vec![checked.contains(&true); checked.len()],
-            _ => checked,
-        };
         memory.checks.signatures += unknown.len();
         memory.checks.batches += 1;
         for ((at, vote), is_valid) in places.into_iter().zip(unknown).zip(checked) {
@@ -125,12 +120,6 @@ impl VerifiedVotes {
         self.memory().checks
     }
 
-    /// Breaks a rule, to show that the simulation detects it.
-    #[cfg(feature = "planted-bugs")]
-    pub fn plant(&self, plant: Plant) {
-        self.memory().plant = Some(plant);
-    }
-
     fn memory(&self) -> MutexGuard<'_, Memory> {
         // It has only verified votes, also after a panic.
         self.memory.lock().unwrap_or_else(PoisonError::into_inner)
@@ -140,8 +129,7 @@ impl VerifiedVotes {
 impl Memory {
     fn has(&self, vote: &SignedVote) -> bool {
         let Some(votes) = self.votes.get(usize::from(vote.validator)) else { return false };
-        #[cfg(feature = "planted-bugs")]
-        if self.plant == Some(Plant::RememberedVoteCoversOthers) {
+        if planted!(RememberedVoteCoversOthers) {
             let slot = |it: &SignedVote| (it.height, it.round, it.kind);
             return votes.iter().any(|known| slot(known) == slot(vote));
         }

@@ -139,9 +139,7 @@ impl Federation {
         let proposer = self.set.validators()[proposer].member_key;
         if self.protocol.limits_proposals() {
             let is_early = height < self.proposes_from(&proposer);
-            #[cfg(feature = "planted-bugs")]
-            let is_early = is_early && !super::plants::Plant::ProposalsWithoutRate.is_planted();
-            if is_early {
+            if is_early && !planted!(ProposalsWithoutRate) {
                 return;
             }
             let restored = self.proposals_restored.entry(proposer).or_default();

@@ -83,9 +83,8 @@ impl Federation {
         let Some((at, registration)) = self.own_registration(transaction) else { return };
         let key = registration.key;
         let old = self.set.validators()[at].consensus_key;
-        let is_bound = registration.chain == Some(self.set.chain());
-        #[cfg(feature = "planted-bugs")]
-        let is_bound = is_bound || super::plants::Plant::RegistrationOfAnyChain.is_planted();
+        let is_bound =
+            registration.chain == Some(self.set.chain()) || planted!(RegistrationOfAnyChain);
         let is_valid = if rules.binds_governance_to_chain() {
             registration.is_bound_in_data && is_bound && registration.replaces == Some(old)
         } else {
