@@ -14,7 +14,7 @@ use cairn_ledger::{ids::Position, planted};
 use cairn_mesh::Peer;
 use cairn_order::{
     Batch, Ordered,
-    raft::recovery::{Answer, Recovery},
+    raft::recovery::{Recovery, RecoveryAnswer, VoteId},
 };
 use cairn_testing::Random;
 
@@ -67,13 +67,15 @@ impl Member {
         self.newest = lost.or(self.last());
     }
 
-    fn knows_of(&self, other: Peer) -> Answer<Entry> {
+    fn knows_of(&self, other: Peer) -> RecoveryAnswer<Entry> {
         let written = |entry: &&Entry| entry.0.1 == u64::from(other);
         let written = self.entries.iter().rev().find(written).copied();
         let had = written.max(self.acknowledged.get(&other).copied());
         let last = self.last();
-        let lost = self.recovery.as_ref().and_then(Recovery::had).filter(|it| Some(*it) > last);
-        Answer { last, lost, had, vote: self.vote }
+        let lost =
+            self.recovery.as_ref().and_then(Recovery::newest_had).filter(|it| Some(*it) > last);
+        let (term, candidate) = self.vote;
+        RecoveryAnswer { last, lost, asker_had: had, vote: VoteId { term, candidate } }
     }
 }
 
@@ -138,19 +140,20 @@ impl State {
             let is_old = member.is_forgetful;
             let Some(recovery) = &mut member.recovery else { continue };
             for (other, answer) in answers {
-                recovery.answered(other, Some(answer));
+                recovery.record_answer(other, Some(answer));
             }
             if waits && !is_old {
-                recovery.waited();
+                recovery.end_wait_for_all();
             }
             if recovery.may_follow() {
-                member.vote = member.vote.max(recovery.newest_vote());
+                let VoteId { term, candidate } = recovery.newest_vote();
+                member.vote = member.vote.max((term, candidate));
             }
-            let have_all_answered = recovery.answered_by().len() + 1 == count;
+            let have_all_answered = recovery.responders().len() + 1 == count;
             if (are_answers_exact || have_all_answered) && recovery.give_up_lost().is_some() {
-                member.newest = last.max(recovery.had());
+                member.newest = last.max(recovery.newest_had());
             }
-            if recovery.is_over(last) {
+            if recovery.is_complete(last) {
                 (member.recovery, member.is_forgetful) = (None, false);
             }
         }
@@ -251,7 +254,7 @@ impl State {
             (member.newest, member.is_forgetful) = (member.last(), true);
         }
         let had = had.filter(|_| record == Record::Exact);
-        member.recovery = Some(Recovery::begin(validators, record != Record::Lost, had));
+        member.recovery = Some(Recovery::new(validators, record != Record::Lost, had));
     }
 }
 

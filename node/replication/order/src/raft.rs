@@ -15,7 +15,7 @@
 //!   next entries, or in a message of its own if there are none.
 //!
 //! A validator that lost its disk must not return as a member, because it could elect a leader that
-//! lacks entries which it had acknowledged. It runs with `member: false`, appends through the
+//! lacks entries which it had acknowledged. It runs with `is_member: false`, appends through the
 //! others, and follows the chain by fetching blocks.
 
 use std::{
@@ -104,11 +104,11 @@ pub struct RaftConfig {
     pub validators: u16,
     /// False on a node that lost its disk: it appends through the others, and reads only
     /// blocks.
-    pub member: bool,
+    pub is_member: bool,
     /// Whether this node was a member before, so that its log should be there.
-    pub expected: bool,
+    pub was_member: bool,
     /// The last position that is in this node's blocks. `None` if the log is independent of blocks.
-    pub blocks: Option<Position>,
+    pub in_blocks: Option<Position>,
     /// The connections to the other members.
     pub transport: Arc<dyn Transport>,
     /// Counts the starts at which this node's log had lost entries.
@@ -246,7 +246,7 @@ pub fn repair(directory: &Path, chain: ChainId) -> Result<Option<String>, OrderO
 }
 
 impl Raft {
-    /// Opens the log, and joins the group unless `member` is false. The returned service handles
+    /// Opens the log, and joins the group unless `is_member` is false. The returned service handles
     /// the mesh's [`cairn_mesh::Channel::Order`], and must be registered before the mesh starts.
     pub async fn open(config: RaftConfig) -> Result<(Arc<Self>, Arc<dyn Service>), OrderOpenError> {
         let (raft, receiver) = Self::open_tuned(config, Tuning::default()).await?;
@@ -268,11 +268,11 @@ impl Raft {
         let RaftConfig { chain, me, validators, .. } = *config;
         let transport = Arc::clone(&config.transport);
         let mut forwarder = Forwarder { chain, me, validators, transport };
-        let (member, supervised, tasks) = if config.member {
+        let (member, supervised, tasks) = if config.is_member {
             let (supervisor, trials) = Supervisor::new(forwarder.clone());
             let attempt = || join(&config, tuning, Arc::clone(&supervisor));
             let (member, mut tasks) = match attempt().await {
-                Err(OrderOpenError::Raft(why)) if config.blocks.is_none() => {
+                Err(OrderOpenError::Raft(why)) if config.in_blocks.is_none() => {
                     report_discarded(&why);
                     let directory = config.directory.clone();
                     log::blocking(move || directory::discard(&directory)).await;
@@ -309,16 +309,16 @@ impl Raft {
     }
 
     /// Observes the duration of each sync of the log in a histogram, in seconds.
-    pub fn count_syncs(&self, syncs: Histogram) {
+    pub fn observe_syncs(&self, syncs: Histogram) {
         if let Some(member) = &self.member {
-            member.log.count_syncs(syncs);
+            member.log.observe_syncs(syncs);
         }
     }
 
     /// Reads all files of the log once in each period. Returns when one is damaged or missing, and
     /// says which. Opening the log again repairs it, from the other members if necessary. Never
     /// returns on a node that is not a member.
-    pub async fn damaged(&self, period: Duration) -> String {
+    pub async fn wait_for_damage(&self, period: Duration) -> String {
         while let Some(member) = &self.member {
             tokio::time::sleep(period).await;
             let look = || {
@@ -338,7 +338,7 @@ impl Raft {
 
     /// Waits until an independent log must be discarded, because the leader has another one.
     /// [`Order::stop`] then removes its files.
-    pub async fn diverged(&self) {
+    pub async fn wait_for_divergence(&self) {
         match self.member.as_ref().and_then(|member| member.divergence.as_ref()) {
             Some(divergence) => divergence.due().await,
             None => std::future::pending().await,
@@ -349,8 +349,8 @@ impl Raft {
     /// log is damaged and can be opened again. A failed write is never retried: the process must
     /// end. Never returns after [`Order::stop`], or on a node that is not a member.
     ///
-    /// An independent log fails only by its disk. Any other cause may be a lie, and ends [`Raft::diverged`].
-    pub async fn failed(&self) -> io::Error {
+    /// An independent log fails only by its disk. Any other cause may be a lie, and ends [`Raft::wait_for_divergence`].
+    pub async fn wait_for_failure(&self) -> io::Error {
         if let Some(member) = &self.member
             && let Some(why) = member.stopped_because().await
         {
@@ -400,8 +400,8 @@ async fn join(
     let opening = Arc::clone(config);
     let opened = log::blocking(move || directory::open(&opening, tuning.sizes)).await?;
     let Opened { log, machine, has_record, had, loss } = opened;
-    machine.release(config.blocks.unwrap_or_default().0);
-    let is_independent = config.blocks.is_none();
+    machine.release(config.in_blocks.unwrap_or_default().0);
+    let is_independent = config.in_blocks.is_none();
     let is_empty = log.last().is_none_or(|last| last.index == 0);
     let committed = log.slots().committed().min(log.last());
     if let Some(why) = &loss {
@@ -428,7 +428,7 @@ async fn join(
         log,
         machine,
         leader_contact: LeaderContact::new(),
-        participation: Participation::new(Recovery::begin(validators, has_record, had)),
+        participation: Participation::new(Recovery::new(validators, has_record, had)),
         acknowledged,
         supervisor,
         divergence: is_independent.then(|| Divergence::new(is_empty)),

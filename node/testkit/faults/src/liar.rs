@@ -95,9 +95,9 @@ impl Liar {
             chain,
             me,
             validators: u16::try_from(validators.len())?,
-            member: true,
-            expected: false,
-            blocks: (!genesis.rules().has_direct_path()).then_some(Position(0)),
+            is_member: true,
+            was_member: false,
+            in_blocks: (!genesis.rules().has_direct_path()).then_some(Position(0)),
             transport: Arc::new(MeshTransport {
                 mesh: Arc::clone(&mesh),
                 set: Arc::clone(genesis.set()),

@@ -200,9 +200,9 @@ impl LogOpener<'_> {
             me: self.me,
             validators: u16::try_from(set.validators().len())
                 .expect("a chain has at most 128 validators"),
-            member,
-            expected,
-            blocks,
+            is_member: member,
+            was_member: expected,
+            in_blocks: blocks,
             transport: Arc::new(MeshTransport {
                 mesh: Arc::clone(self.mesh),
                 set: Arc::clone(set),
@@ -215,16 +215,16 @@ impl LogOpener<'_> {
             }
             OrderOpenError::Raft(_) => Failure::new(ExitCode::StorageFailed, &error),
         })?;
-        raft.count_syncs(self.node.metrics.fsync.with_label_values(&["raft"]));
+        raft.observe_syncs(self.node.metrics.fsync.with_label_values(&["raft"]));
         self.mesh.serve(Channel::Order, service);
         let (ended, has_ended) = watch::channel(None);
         let watched = Arc::clone(&raft);
         let period = self.node.config.scrub_every;
         tokio::spawn(async move {
             let end = tokio::select! {
-                damage = watched.damaged(period) => LogEnd::Damaged(damage),
-                () = watched.diverged() => LogEnd::Damaged("the leader has another log, or raft has stopped".to_owned()),
-                error = watched.failed() => match error.kind() {
+                damage = watched.wait_for_damage(period) => LogEnd::Damaged(damage),
+                () = watched.wait_for_divergence() => LogEnd::Damaged("the leader has another log, or raft has stopped".to_owned()),
+                error = watched.wait_for_failure() => match error.kind() {
                     ErrorKind::InvalidData => LogEnd::Damaged(error.to_string()),
                     _ => LogEnd::Failed(Failure::new(ExitCode::StorageFailed.or_full(&error), error)),
                 },

@@ -43,7 +43,7 @@ pub(super) fn open(config: &RaftConfig, sizes: Sizes) -> Result<Opened, OrderOpe
     let directory = &config.directory;
     let failed = |error| OrderOpenError::Io(in_file(directory)(error));
     let recorded = high_water::read(&high_water::path(directory), &config.chain);
-    let was_member = config.expected || recorded.is_some() || is_there(&directory.join(MARKER));
+    let was_member = config.was_member || recorded.is_some() || is_there(&directory.join(MARKER));
     let is_missing = was_member && !may_be_there(&directory.join("vote"));
     let ((log, machine), why) = match open_files(directory, config.chain, sizes) {
         Ok(opened) => (opened, None),
@@ -61,13 +61,14 @@ pub(super) fn open(config: &RaftConfig, sizes: Sizes) -> Result<Opened, OrderOpe
     let last = log.last().max(machine.pointed());
     let had = recorded.and_then(|newest| newest.entry).max(log.slots().committed());
     let had = had.filter(|had| Some(*had) > last);
-    let reaches_blocks = last.map_or(0, |last| last.index) >= config.blocks.unwrap_or_default().0;
+    let reaches_blocks =
+        last.map_or(0, |last| last.index) >= config.in_blocks.unwrap_or_default().0;
     let is_whole = why.is_none() && !is_missing && had.is_none() && reaches_blocks;
     let loss = why
         .or_else(|| is_missing.then(|| missing(directory)))
-        .or_else(|| had.map(|had| gone_back(had, last)));
+        .or_else(|| had.map(|had| describe_lost_entries(had, last)));
     prepare(config, &log, recorded, had).map_err(failed)?;
-    let has_record = recorded.is_some() || !was_member || is_whole || config.blocks.is_none();
+    let has_record = recorded.is_some() || !was_member || is_whole || config.in_blocks.is_none();
     Ok(Opened { log, machine, has_record, had, loss })
 }
 
@@ -99,7 +100,7 @@ pub(super) fn damage(directory: &Path, log: &Log) -> Option<String> {
     let is_pointer_lost = || slots::read_pointer(directory, log.chain()).is_err();
     let name = match log.slots().damaged(directory) {
         Some(name) => Some(name),
-        None if !log.newest().is_intact(&high_water::path(directory)) => Some("newest"),
+        None if !log.high_water().is_intact(&high_water::path(directory)) => Some("newest"),
         None if !is_there(&directory.join(MARKER)) => Some(MARKER),
         None => is_pointer_lost().then_some("pointer"),
     };
@@ -109,7 +110,7 @@ pub(super) fn damage(directory: &Path, log: &Log) -> Option<String> {
 }
 
 /// Describes a log that had entries after its end.
-pub(super) fn gone_back(had: LogId, last: Option<LogId>) -> String {
+pub(super) fn describe_lost_entries(had: LogId, last: Option<LogId>) -> String {
     let last = last.map_or(0, |last| last.index);
     format!("the log ends at entry {last} and had entry {}", had.index)
 }
@@ -178,10 +179,10 @@ fn prepare(
     if newest != vote {
         log.write_vote(&newest)?;
     } else {
-        log.newest().set_vote(vote)?;
+        log.high_water().set_vote(vote)?;
     }
-    log.newest().set_lost(had)?;
-    log.newest().set_entry(log.last())?;
+    log.high_water().set_lost(had)?;
+    log.high_water().set_entry(log.last())?;
     if log.last().is_none() {
         log.write(vec![first_entry(config.validators)])?;
     }

@@ -280,7 +280,7 @@ impl Log {
     }
 
     /// Observes the duration of each sync in a histogram, in seconds.
-    pub(crate) fn count_syncs(&self, syncs: Histogram) {
+    pub(crate) fn observe_syncs(&self, syncs: Histogram) {
         drop(self.0.syncs.set(syncs));
     }
 
@@ -430,7 +430,7 @@ impl Log {
     }
 
     /// The record of the newest entry and vote.
-    pub(crate) fn newest(&self) -> &HighWaterMark {
+    pub(crate) fn high_water(&self) -> &HighWaterMark {
         &self.0.newest
     }
 

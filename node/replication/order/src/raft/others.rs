@@ -11,7 +11,7 @@ use super::network::Request;
 use crate::forward::Transport;
 
 /// The time limit of a request. Members answer from memory, but may be on another continent.
-const ANSWER_WITHIN: Duration = Duration::from_millis(500);
+const REQUEST_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The connections to the other members.
 #[derive(Clone)]
@@ -22,27 +22,24 @@ pub(super) struct Others {
     pub(super) validators: u16,
 }
 
-/// A member and its answer.
-pub(super) type Answered = (Peer, Result<Bytes, AskError>);
+/// The outcome of a request to one member.
+pub(super) struct Reply {
+    pub(super) peer: Peer,
+    pub(super) answer: Result<Bytes, AskError>,
+}
 
 impl Others {
-    pub(super) fn peers(&self) -> impl Iterator<Item = Peer> + use<> {
-        let me = self.me;
-        (0..self.validators).filter(move |peer| *peer != me)
-    }
-
-    /// Sends one request to some members. The answers arrive in any order.
-    pub(super) fn ask(
-        &self,
-        request: &Request,
-        peers: impl Iterator<Item = Peer>,
-    ) -> JoinSet<Answered> {
+    /// Sends one request to all other members. The answers arrive in any order.
+    pub(super) fn ask_all(&self, request: &Request) -> JoinSet<Reply> {
         let request = request.encode(&self.chain);
         let mut asking = JoinSet::new();
-        for peer in peers {
+        for peer in (0..self.validators).filter(|peer| *peer != self.me) {
             let transport = Arc::clone(&self.transport);
             let request = request.clone();
-            asking.spawn(async move { (peer, transport.ask(peer, request, ANSWER_WITHIN).await) });
+            asking.spawn(async move {
+                let answer = transport.ask(peer, request, REQUEST_TIMEOUT).await;
+                Reply { peer, answer }
+            });
         }
         asking
     }

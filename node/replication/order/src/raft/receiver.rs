@@ -35,7 +35,7 @@ use super::{
     Member, after_blocks, divergence,
     network::{Request, encode_append_answer, encode_vote_answer},
     node_of, plausible,
-    recovery::Answer,
+    recovery::{RecoveryAnswer, VoteId},
     restart,
     succession::{self, LeaderContact},
     types::{LogId, Vote, write_vote},
@@ -96,15 +96,15 @@ async fn vote(
 }
 
 /// The entries of another member that this one knows.
-fn knows(member: &Member, of: Peer) -> Answer<LogId> {
+fn knows(member: &Member, of: Peer) -> RecoveryAnswer<LogId> {
     let vote = member.raft.server_metrics().borrow().vote.leader_id;
     let written = member.log.last_of(node_of(of));
     let last = member.log.last();
-    Answer {
+    RecoveryAnswer {
         last,
-        lost: member.participation.had().filter(|had| Some(*had) > last),
-        had: written.max(member.acknowledged.by(of)),
-        vote: (vote.term, vote.node_id),
+        lost: member.participation.newest_had().filter(|had| Some(*had) > last),
+        asker_had: written.max(member.acknowledged.by(of)),
+        vote: VoteId { term: vote.term, candidate: vote.node_id },
     }
 }
 
@@ -126,7 +126,7 @@ impl Service for Receiver {
             return match request {
                 Request::Forward(_) => Ok(Forwarded::NotLeader(None).encode()),
                 // A node that is not a member has no log.
-                Request::Recover => Ok(restart::encode(&Answer::default()).into()),
+                Request::Recover => Ok(restart::encode_answer(&RecoveryAnswer::default()).into()),
                 Request::Append(request) if request.vote.leader_id.node_id == node_of(from) => {
                     self.leader_contact.record(from);
                     Err(RequestError::NotMember.into())
@@ -173,7 +173,7 @@ impl Service for Receiver {
             }
             Request::Forward(batch) => Ok(member.append(batch, self.forward_within).await.encode()),
             Request::WouldVote(last) => Ok(succession::answer(member, from, last)),
-            Request::Recover => Ok(restart::encode(&knows(member, from)).into()),
+            Request::Recover => Ok(restart::encode_answer(&knows(member, from)).into()),
         }
     }
 }

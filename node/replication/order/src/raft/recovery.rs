@@ -20,68 +20,80 @@
 //!    of the `n` members be a majority. An entry that was committed with this member's help is on
 //!    at least `m - 1` of the `n - 1` others. Of `k` others that answered, at least `k - (n - m)`
 //!    have it, or know that they lost it. So if the last entries that they had are sorted, newest
-//!    first, the one at that place is not older. While an entry is on its way to the others, only
+//!    first, the entry at that rank is not older. While an entry is on its way to the others, only
 //!    the leader knows of it: so a member without a record first waits for all others.
 //!
-//! A vote is lost like an entry. Any `n - m + 1` others include one that took part in each election
+//! A vote is lost like an entry. Any `n - m + 1` others include a member that took part in each election
 //! that this member took part in, so their newest vote is at least as new as the lost one. The
 //! member adopts it before it handles any message of Raft.
 //!
 //! No member waits for more members than the chain itself needs: `n - m + 1` others and this member
 //! are at most the quorum of a federation with equal votes. With unequal votes fewer may be enough
-//! for the chain, so a member that has its record continues with a majority after [`WAIT`].
+//! for the chain, so a member that has its record continues with a majority after [`WAIT_FOR_ALL`].
 //!
 //! An entry that no member has any more is lost: once all others have answered and none has it, the
-//! newest entry that is left takes its place. After [`WAIT`] it is enough that those who may have had
+//! newest entry that is left takes its place. After [`WAIT_FOR_ALL`] it is enough that the members that may have had
 //! the entry are no majority: then it was not committed.
 //!
 //! Another member may lose entries after it has answered. So the requests are repeated until the
 //! log is complete, and all answers are collected again when a log has become shorter.
 
-use std::{collections::BTreeMap, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
 use cairn_mesh::Peer;
 
-/// After this time since the start, fewer answers are enough.
-pub const WAIT: Duration = Duration::from_secs(5);
+/// A member that has started waits this long for all answers. Then fewer answers are enough.
+pub const WAIT_FOR_ALL: Duration = Duration::from_secs(5);
+
+/// Identifies a vote of Raft. A newer vote is greater.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct VoteId {
+    /// The term of the election.
+    pub term: u64,
+    /// The id in the Raft group of the member that received the vote.
+    pub candidate: u64,
+}
 
 /// The answer of another member to a member that has started. `E` is the id of an entry; a newer
 /// entry is greater.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Answer<E> {
-    /// The last entry of its own log.
+pub struct RecoveryAnswer<E> {
+    /// The last entry of the responder's log.
     pub last: Option<E>,
-    /// The newest entry that it lost itself and has not received again yet.
+    /// The newest entry that the responder has lost and has not received again yet.
     pub lost: Option<E>,
-    /// The newest entry that this member had, as far as the other one knows.
-    pub had: Option<E>,
-    /// Its newest vote: the term and the candidate.
-    pub vote: (u64, u64),
+    /// The newest entry that the asking member had, as far as the responder knows.
+    pub asker_had: Option<E>,
+    /// The responder's newest vote.
+    pub vote: VoteId,
 }
 
 /// The state of a member from its start until its log is known to be complete.
 #[derive(Clone, Debug)]
 pub struct Recovery<E> {
+    /// The number of other members: `n - 1`.
     others: usize,
+    /// The size of a majority: `m`.
     majority: usize,
     has_record: bool,
+    /// Whether [`WAIT_FOR_ALL`] has passed.
     has_waited: bool,
-    had: Option<E>,
+    newest_had: Option<E>,
     /// `None` from a member with an older version, which does not know this request.
-    answers: BTreeMap<Peer, Option<Answer<E>>>,
+    answers: BTreeMap<Peer, Option<RecoveryAnswer<E>>>,
 }
 
 impl<E: Copy + Ord> Recovery<E> {
     /// The state at the start of one of `members`. `has_record` is whether the member has its own
-    /// record, and `had` the newest entry in it.
-    pub fn begin(members: u16, has_record: bool, had: Option<E>) -> Self {
+    /// record, and `newest_had` the newest entry in that record.
+    pub fn new(members: u16, has_record: bool, newest_had: Option<E>) -> Self {
         let members = usize::from(members);
         Self {
             others: members.saturating_sub(1),
             majority: members / 2 + 1,
             has_record,
             has_waited: false,
-            had,
+            newest_had,
             answers: BTreeMap::new(),
         }
     }
@@ -90,51 +102,37 @@ impl<E: Copy + Ord> Recovery<E> {
     ///
     /// The first answer of a member stays while its log does not become shorter: later entries were
     /// not committed with this member's earlier help.
-    pub fn answered(&mut self, by: Peer, answer: Option<Answer<E>>) {
-        if let Some(Some(first)) = self.answers.get(&by) {
-            if answer.is_none_or(|answer| answer.last >= first.last) {
+    pub fn record_answer(&mut self, responder: Peer, answer: Option<RecoveryAnswer<E>>) {
+        if let Some(Some(first)) = self.answers.get(&responder) {
+            let has_shrunk = answer.is_some_and(|answer| answer.last < first.last);
+            if !has_shrunk {
                 return;
             }
             // The other answers are outdated too: a member may have received the lost entries since.
             self.answers.clear();
         }
-        self.had = self.had.max(answer.and_then(|answer| answer.had));
-        self.answers.insert(by, answer);
+        self.newest_had = self.newest_had.max(answer.and_then(|answer| answer.asker_had));
+        self.answers.insert(responder, answer);
     }
 
-    /// Notes that [`WAIT`] has passed since the start.
-    pub fn waited(&mut self) {
+    /// Records that [`WAIT_FOR_ALL`] has passed since the start.
+    pub fn end_wait_for_all(&mut self) {
         self.has_waited = true;
     }
 
     /// The newest entry that this member is known to have had, and may have lost.
-    pub fn had(&self) -> Option<E> {
-        self.had
-    }
-
-    /// Whether the answer of a member is known.
-    pub fn knows_of(&self, peer: Peer) -> bool {
-        self.answers.get(&peer).is_some_and(Option::is_some)
+    pub fn newest_had(&self) -> Option<E> {
+        self.newest_had
     }
 
     /// The members that have answered, whether they know the request or not.
-    pub fn answered_by(&self) -> Vec<Peer> {
+    pub fn responders(&self) -> Vec<Peer> {
         self.answers.keys().copied().collect()
-    }
-
-    /// The number of other members of which at least one, besides this member, was part of every
-    /// majority that this member was part of.
-    fn overlap(&self) -> usize {
-        (self.others + 2 - self.majority).min(self.others)
-    }
-
-    fn known(&self) -> impl Iterator<Item = &Answer<E>> {
-        self.answers.values().flatten()
     }
 
     /// Whether this member may handle a leader's messages: its newest vote is known.
     pub fn may_follow(&self) -> bool {
-        self.has_record || self.known().count() >= self.overlap()
+        self.has_record || self.reports().count() >= self.overlap()
     }
 
     /// Whether enough others have answered to vote at all.
@@ -142,69 +140,92 @@ impl<E: Copy + Ord> Recovery<E> {
         match (self.has_record, self.has_waited) {
             (true, false) => self.answers.len() >= self.overlap(),
             (true, true) => self.answers.len() + 1 >= self.majority,
-            (false, false) => self.known().count() >= self.others,
-            (false, true) => self.known().count() >= self.overlap(),
+            (false, false) => self.reports().count() >= self.others,
+            (false, true) => self.reports().count() >= self.overlap(),
         }
     }
 
-    /// The newest entry that another member has, if all have answered.
-    fn newest_left(&self) -> Option<Option<E>> {
-        let all_known = self.known().count() == self.others;
-        all_known.then(|| self.known().map(|answer| answer.last).max().flatten())
-    }
-
-    /// The newest entry of those that answered, if no majority can have had a newer one.
-    fn newest_committed(&self) -> Option<Option<E>> {
-        let newest = self.known().map(|answer| answer.last).max().flatten();
-        let never_had = self.known().filter(|answer| answer.lost <= newest).count();
-        let may_have_had = self.others + 1 - never_had;
-        (self.has_waited && may_have_had < self.majority).then_some(newest)
-    }
-
-    /// The end of another member's log before it lost entries, as far as any member still has them.
-    fn end_before_losses(&self, answer: &Answer<E>) -> Option<E> {
-        let lost = self.newest_left().map_or(answer.lost, |newest| newest.min(answer.lost));
-        answer.last.max(lost)
-    }
-
     /// The newest vote of all other members.
-    pub fn newest_vote(&self) -> (u64, u64) {
-        self.known().map(|answer| answer.vote).max().unwrap_or_default()
+    pub fn newest_vote(&self) -> VoteId {
+        self.reports().map(|report| report.vote).max().unwrap_or_default()
     }
 
     /// The oldest last entry that a candidate may have. The rule of Raft applies as well, which
     /// compares with the last entry of this member's log.
     pub fn required(&self) -> Option<E> {
         if self.has_record && self.has_waited {
-            return self.had;
+            return self.newest_had;
         }
-        let mut ends: Vec<_> = self.known().map(|answer| self.end_before_losses(answer)).collect();
-        ends.sort_unstable_by(|a, b| b.cmp(a));
-        let without = self.others + 1 - self.majority;
-        let committed = ends.len().checked_sub(without + 1).and_then(|place| ends[place]);
-        self.had.max(committed)
+        let mut ends: Vec<_> =
+            self.reports().map(|report| self.end_before_losses(report)).collect();
+        ends.sort_unstable_by_key(|end| Reverse(*end));
+        // At most `n - m` members lack a committed entry.
+        let may_lack = self.others + 1 - self.majority;
+        let maybe_committed = ends.len().checked_sub(may_lack + 1).and_then(|rank| ends[rank]);
+        self.newest_had.max(maybe_committed)
     }
 
-    /// Whether this member may vote for a candidate whose log ends at this entry. Also applies to
-    /// itself.
-    pub fn permits(&self, candidate: Option<E>) -> bool {
-        self.may_vote() && candidate >= self.required()
+    /// Whether this member may vote for a candidate whose log ends at this entry. The candidate may
+    /// be this member itself.
+    pub fn permits(&self, candidate_last: Option<E>) -> bool {
+        self.may_vote() && candidate_last >= self.required()
     }
 
     /// Whether a log that ends at this entry has everything again that this member had.
-    pub fn is_over(&self, last: Option<E>) -> bool {
-        let all_known = self.known().count() == self.others;
-        (all_known || self.has_waited) && self.permits(last)
+    pub fn is_complete(&self, last: Option<E>) -> bool {
+        (self.have_all_reported() || self.has_waited) && self.permits(last)
     }
 
     /// Gives up the newest entry that this member had, if no member has it any more. The newest
-    /// entry that is left takes its place, because this member may have had that one as well.
+    /// remaining entry takes its place, because this member may have had that entry as well.
     /// Returns the entry that was given up.
     pub fn give_up_lost(&mut self) -> Option<E> {
-        let newest = self.newest_left().or_else(|| self.newest_committed())?;
-        let lost = self.had.filter(|_| newest < self.had)?;
-        self.had = newest;
-        Some(lost)
+        let newest_remaining = self.newest_remaining();
+        let may_give_up = self.have_all_reported()
+            || (self.has_waited && !self.may_be_committed_after(newest_remaining));
+        if !may_give_up || newest_remaining >= self.newest_had {
+            return None;
+        }
+        let given_up = self.newest_had;
+        self.newest_had = newest_remaining;
+        given_up
+    }
+
+    /// The answers of the members that know the request.
+    fn reports(&self) -> impl Iterator<Item = &RecoveryAnswer<E>> {
+        self.answers.values().flatten()
+    }
+
+    fn have_all_reported(&self) -> bool {
+        self.reports().count() == self.others
+    }
+
+    /// `n - m + 1`: so many other members include a member of each majority that this member was
+    /// part of.
+    fn overlap(&self) -> usize {
+        (self.others + 2 - self.majority).min(self.others)
+    }
+
+    /// The newest entry that a responder still has.
+    fn newest_remaining(&self) -> Option<E> {
+        self.reports().map(|report| report.last).max().flatten()
+    }
+
+    /// Whether a majority may have had a newer entry than the newest remaining entry.
+    fn may_be_committed_after(&self, newest_remaining: Option<E>) -> bool {
+        let never_had = self.reports().filter(|report| report.lost <= newest_remaining).count();
+        let may_have_had = self.others + 1 - never_had;
+        may_have_had >= self.majority
+    }
+
+    /// The end of another member's log before it lost entries, as far as any member still has them.
+    fn end_before_losses(&self, report: &RecoveryAnswer<E>) -> Option<E> {
+        let lost = if self.have_all_reported() {
+            report.lost.min(self.newest_remaining())
+        } else {
+            report.lost
+        };
+        report.last.max(lost)
     }
 }
 
@@ -216,18 +237,18 @@ mod tests {
     type Answers<'a> = &'a [(u64, u64)];
 
     fn recovery(members: u16, record: Option<u64>, answers: Answers<'_>) -> Recovery<u64> {
-        let mut recovery =
-            Recovery::begin(members, record.is_some(), record.filter(|had| *had > 0));
+        let mut recovery = Recovery::new(members, record.is_some(), record.filter(|had| *had > 0));
         for (peer, (last, had)) in (1..).zip(answers) {
             let had = Some(*had).filter(|had| *had > 0);
-            let answer = Answer { last: Some(*last), lost: None, had, vote: (*last, 1) };
-            recovery.answered(peer, Some(answer));
+            let vote = VoteId { term: *last, candidate: 1 };
+            let answer = RecoveryAnswer { last: Some(*last), lost: None, asker_had: had, vote };
+            recovery.record_answer(peer, Some(answer));
         }
         recovery
     }
 
     /// The number of members, the record, the answers, the last entry of the oldest log that it
-    /// votes for (at once, and after [`WAIT`]), and a description.
+    /// votes for (at once, and after [`WAIT_FOR_ALL`]), and a description.
     type Row = (u16, Option<u64>, Answers<'static>, [Option<u64>; 2], &'static str);
 
     #[test]
@@ -265,7 +286,7 @@ mod tests {
                     oldest.map_or(vec![], |oldest| (oldest..12).collect()),
                     "{why}"
                 );
-                recovery.waited();
+                recovery.end_wait_for_all();
             }
         }
     }
@@ -274,23 +295,29 @@ mod tests {
     fn an_entry_that_another_member_lost_as_well_may_be_committed() {
         // Four of seven had entry 9: this one, which has no record, the second, which lost it too, and the last two.
         let mut recovery = recovery(7, None, &[(5, 0), (5, 0), (5, 0)]);
-        recovery.answered(4, Some(Answer { last: Some(6), lost: Some(9), ..Answer::default() }));
-        recovery.waited();
+        recovery.record_answer(
+            4,
+            Some(RecoveryAnswer { last: Some(6), lost: Some(9), ..RecoveryAnswer::default() }),
+        );
+        recovery.end_wait_for_all();
         assert!(recovery.permits(Some(9)) && !recovery.permits(Some(6)));
         for peer in 5..7 {
-            recovery.answered(peer, Some(Answer { last: Some(5), ..Answer::default() }));
+            recovery.record_answer(
+                peer,
+                Some(RecoveryAnswer { last: Some(5), ..RecoveryAnswer::default() }),
+            );
         }
         assert!(recovery.permits(Some(5)), "no member has it any more");
     }
 
     #[test]
     fn an_entry_is_given_up_when_its_last_copy_is_lost_after_the_answer() {
-        let ends_at = |last| Some(Answer { last: Some(last), ..Answer::default() });
+        let ends_at = |last| Some(RecoveryAnswer { last: Some(last), ..RecoveryAnswer::default() });
         for (second, given_up) in [(7, Some(9)), (9, None)] {
             let mut recovery = recovery(3, Some(9), &[(9, 0), (7, 0)]);
-            recovery.answered(1, ends_at(7));
+            recovery.record_answer(1, ends_at(7));
             assert_eq!(recovery.give_up_lost(), None, "the second may have received it since");
-            recovery.answered(2, ends_at(second));
+            recovery.record_answer(2, ends_at(second));
             assert_eq!(recovery.give_up_lost(), given_up);
         }
     }
@@ -298,19 +325,22 @@ mod tests {
     #[test]
     fn later_answers_of_growing_logs_require_nothing_more() {
         let mut recovery = recovery(3, Some(0), &[(7, 0), (7, 0)]);
-        recovery.answered(1, Some(Answer { last: Some(9), had: Some(8), ..Answer::default() }));
-        recovery.answered(2, None);
-        assert!(recovery.is_over(Some(7)));
+        recovery.record_answer(
+            1,
+            Some(RecoveryAnswer { last: Some(9), asker_had: Some(8), ..RecoveryAnswer::default() }),
+        );
+        recovery.record_answer(2, None);
+        assert!(recovery.is_complete(Some(7)));
     }
 
     #[test]
     fn an_older_program_answers_without_knowledge() {
         let mut recovery = recovery(4, Some(3), &[(9, 0)]);
-        recovery.answered(2, None);
+        recovery.record_answer(2, None);
         assert!(recovery.permits(Some(3)) && !recovery.permits(Some(2)));
         let mut recovery = self::recovery(4, None, &[(9, 0)]);
-        (2..4).for_each(|peer| recovery.answered(peer, None));
-        recovery.waited();
+        (2..4).for_each(|peer| recovery.record_answer(peer, None));
+        recovery.end_wait_for_all();
         assert!(
             !recovery.may_follow() && !recovery.permits(Some(9)),
             "it lost what nobody can say"
@@ -321,9 +351,10 @@ mod tests {
     fn a_lost_vote_is_at_most_the_newest_of_enough_others() {
         let mut recovery = recovery(4, None, &[(7, 0)]);
         assert!(!recovery.may_follow());
-        recovery.answered(2, Some(Answer { vote: (8, 2), ..Answer::default() }));
+        let vote = VoteId { term: 8, candidate: 2 };
+        recovery.record_answer(2, Some(RecoveryAnswer { vote, ..RecoveryAnswer::default() }));
         assert!(recovery.may_follow() && !recovery.may_vote());
-        assert_eq!(recovery.newest_vote(), (8, 2));
+        assert_eq!(recovery.newest_vote(), vote);
         assert!(self::recovery(4, Some(1), &[]).may_follow(), "its record has its vote");
     }
 
@@ -331,24 +362,28 @@ mod tests {
     fn an_entry_that_no_majority_can_have_had_is_not_waited_for() {
         let mut two = recovery(4, Some(9), &[(7, 0), (8, 0)]);
         assert_eq!(two.give_up_lost(), None, "the fourth member may answer soon");
-        two.waited();
-        assert_eq!((two.give_up_lost(), two.is_over(Some(8))), (Some(9), true));
+        two.end_wait_for_all();
+        assert_eq!((two.give_up_lost(), two.is_complete(Some(8))), (Some(9), true));
         let mut three = recovery(4, Some(9), &[(7, 0)]);
-        three.answered(2, Some(Answer { last: Some(8), lost: Some(9), ..Answer::default() }));
-        three.waited();
+        three.record_answer(
+            2,
+            Some(RecoveryAnswer { last: Some(8), lost: Some(9), ..RecoveryAnswer::default() }),
+        );
+        three.end_wait_for_all();
         assert_eq!(three.give_up_lost(), None, "two lost it, and the fourth may have it");
     }
 
     #[test]
     fn an_entry_that_nobody_has_is_waited_for_until_all_have_said_so() {
         let mut recovery = recovery(4, Some(9), &[(7, 0), (8, 0)]);
-        assert_eq!((recovery.give_up_lost(), recovery.is_over(Some(8))), (None, false));
-        recovery.answered(3, Some(Answer { last: Some(6), ..Answer::default() }));
-        assert_eq!((recovery.give_up_lost(), recovery.is_over(Some(8))), (Some(9), true));
+        assert_eq!((recovery.give_up_lost(), recovery.is_complete(Some(8))), (None, false));
+        recovery
+            .record_answer(3, Some(RecoveryAnswer { last: Some(6), ..RecoveryAnswer::default() }));
+        assert_eq!((recovery.give_up_lost(), recovery.is_complete(Some(8))), (Some(9), true));
         assert!(!recovery.permits(Some(7)), "it may have had the newest that is left");
         let mut found = self::recovery(4, Some(9), &[(7, 0), (8, 0), (9, 0)]);
         assert_eq!(
-            (found.give_up_lost(), found.is_over(Some(8)), found.is_over(Some(9))),
+            (found.give_up_lost(), found.is_complete(Some(8)), found.is_complete(Some(9))),
             (None, false, true)
         );
         assert_eq!(

@@ -8,45 +8,47 @@ use cairn_ledger::encoding::{DecodeError, Reader, Writer};
 use cairn_mesh::{AskError, Peer};
 use cairn_metrics::Counter;
 use openraft::raft::VoteRequest;
-use parking_lot::Mutex;
+use parking_lot::{MappedMutexGuard, Mutex, MutexGuard};
 use tokio::time::{Instant, sleep};
 
 use super::{
     Member,
-    directory::gone_back,
+    directory::describe_lost_entries,
     network::Request,
-    others::Others,
+    others::{Others, Reply},
     receiver::TERM_JUMP_MAX,
-    recovery::{Answer, Recovery, WAIT},
+    recovery::{Recovery, RecoveryAnswer, VoteId, WAIT_FOR_ALL},
     types::{
-        LogId, NUMBER_MAX, Vote, log_id, read_optional, read_vote, write_optional, write_vote,
+        LogId, NUMBER_MAX, Vote, log_id, missing_entry, read_optional, read_vote, write_optional,
+        write_vote,
     },
 };
 
-/// The pauses between requests to the others: at first, and once this member only waits for some
-/// that are unreachable.
+/// The pause between requests to the others, until [`WAIT_FOR_ALL`] has passed.
 const PAUSE: Duration = Duration::from_millis(50);
+/// The pause afterwards, when this member only waits for unreachable members.
 const LONG_PAUSE: Duration = Duration::from_secs(1);
 
 /// What a member may do in Raft until its log is complete.
-pub(super) struct Participation(Mutex<State>);
+pub(super) struct Participation(Mutex<ParticipationState>);
 
-struct State {
+struct ParticipationState {
     /// `None` once the log is complete.
     recovery: Option<Recovery<LogId>>,
-    /// Whether the newest known vote was adopted, so that a leader's messages may be handled; and
-    /// whether enough others had answered by then to vote.
+    /// Whether the newest known vote was adopted, so that a leader's messages may be handled.
     may_follow: bool,
+    /// Whether enough others had answered when that vote was adopted.
     may_vote: bool,
     /// The members whose answers were compared with the log.
     compared: BTreeSet<Peer>,
+    /// Whether [`WAIT_FOR_ALL`] has passed.
     has_waited: bool,
 }
 
 impl Participation {
     pub(super) fn new(recovery: Recovery<LogId>) -> Self {
         let may_follow = recovery.may_follow();
-        Self(Mutex::new(State {
+        Self(Mutex::new(ParticipationState {
             recovery: Some(recovery),
             may_follow,
             may_vote: false,
@@ -63,17 +65,19 @@ impl Participation {
         state.may_follow && (state.recovery.is_none() || is_compared)
     }
 
-    /// Whether it may vote for a candidate whose log ends at this entry. openraft also compares the
-    /// entry with the end of this member's log.
-    pub(super) fn permits(&self, candidate: Option<LogId>) -> bool {
+    /// Whether this member may vote for a candidate whose log ends at this entry. openraft also
+    /// compares the entry with the end of this member's log.
+    pub(super) fn permits(&self, candidate_last: Option<LogId>) -> bool {
         let state = self.0.lock();
-        let permits = |recovery: &Recovery<LogId>| state.may_vote && recovery.permits(candidate);
-        state.recovery.as_ref().is_none_or(permits)
+        match &state.recovery {
+            Some(recovery) => state.may_vote && recovery.permits(candidate_last),
+            None => true,
+        }
     }
 
     /// The newest entry that this member may have lost.
-    pub(super) fn had(&self) -> Option<LogId> {
-        self.0.lock().recovery.as_ref()?.had()
+    pub(super) fn newest_had(&self) -> Option<LogId> {
+        self.0.lock().recovery.as_ref()?.newest_had()
     }
 
     /// Describes why this member does not vote now. `last` is the last entry of its log.
@@ -83,29 +87,29 @@ impl Participation {
         if !recovery.may_vote() {
             return Some("elects no leader before more validators answer".to_owned());
         }
-        let lacks = recovery.required().filter(|required| Some(*required) > last)?;
-        Some(format!("elects no leader before it has entry {} again", lacks.index))
+        let missing = missing_entry(recovery.required(), last)?;
+        Some(format!("elects no leader before it has entry {} again", missing.index))
     }
 }
 
-pub(super) fn encode(answer: &Answer<LogId>) -> Vec<u8> {
+pub(super) fn encode_answer(answer: &RecoveryAnswer<LogId>) -> Vec<u8> {
     let mut writer = Writer::default();
-    write_vote(&mut writer, &Vote::new(answer.vote.0, answer.vote.1));
-    for entry in [&answer.last, &answer.lost, &answer.had] {
+    write_vote(&mut writer, &Vote::new(answer.vote.term, answer.vote.candidate));
+    for entry in [&answer.last, &answer.lost, &answer.asker_had] {
         write_optional(&mut writer, entry.as_ref());
     }
     writer.finish()
 }
 
-fn decode(bytes: &[u8]) -> Result<Answer<LogId>, DecodeError> {
+fn decode_answer(bytes: &[u8]) -> Result<RecoveryAnswer<LogId>, DecodeError> {
     let mut reader = Reader::new("raft answer", bytes);
-    let vote = read_vote(&mut reader)?.leader_id;
-    let mut entry = || read_optional(&mut reader);
-    let last = entry()?;
-    let lost = entry()?;
-    let had = entry()?;
+    let leader_id = read_vote(&mut reader)?.leader_id;
+    let vote = VoteId { term: leader_id.term, candidate: leader_id.node_id };
+    let last = read_optional(&mut reader)?;
+    let lost = read_optional(&mut reader)?;
+    let asker_had = read_optional(&mut reader)?;
     reader.finish()?;
-    Ok(Answer { last, lost, had, vote: (vote.term, vote.node_id) })
+    Ok(RecoveryAnswer { last, lost, asker_had, vote })
 }
 
 /// Sends requests to the others until this member's log is complete.
@@ -122,75 +126,83 @@ pub(super) struct Inquiry {
 
 impl Inquiry {
     pub(super) async fn run(mut self) {
-        let begun = Instant::now();
+        let started = Instant::now();
         loop {
-            self.ask().await;
-            let has_waited = begun.elapsed() >= WAIT;
-            let compared = self.with(|recovery| recovery.answered_by()).unwrap_or_default();
-            self.look(has_waited);
-            self.adopt_newest_vote(has_waited, compared).await;
-            if self.is_over(has_waited) {
+            self.ask_all().await;
+            let has_waited = started.elapsed() >= WAIT_FOR_ALL;
+            let responders = self.recovery().map(|recovery| recovery.responders());
+            self.compare_with_log(has_waited);
+            self.adopt_newest_vote(has_waited, responders.unwrap_or_default()).await;
+            if self.finish_if_complete(has_waited) {
                 return;
             }
             sleep(if has_waited { LONG_PAUSE } else { PAUSE }).await;
         }
     }
 
-    fn with<T>(&self, look: impl FnOnce(&mut Recovery<LogId>) -> T) -> Option<T> {
-        self.member.participation.0.lock().recovery.as_mut().map(look)
+    /// Locks the state of the recovery; `None` once the log is complete.
+    fn recovery(&self) -> Option<MappedMutexGuard<'_, Recovery<LogId>>> {
+        let state = self.member.participation.0.lock();
+        MutexGuard::try_map(state, |state| state.recovery.as_mut()).ok()
     }
 
-    /// Sends a request to all other members. One that has answered may have lost entries since.
-    async fn ask(&self) {
-        let mut asking = self.others.ask(&Request::Recover, self.others.peers());
-        while let Some(answered) = asking.join_next().await {
-            match answered {
-                Ok((peer, Ok(answer))) => {
-                    if let Some(answer) = decode(&answer).ok().filter(|it| self.is_credible(it)) {
-                        self.with(|recovery| recovery.answered(peer, Some(answer)));
-                    }
+    /// Sends a request to all other members. A member that has answered may have lost entries since.
+    async fn ask_all(&self) {
+        let mut asking = self.others.ask_all(&Request::Recover);
+        while let Some(joined) = asking.join_next().await {
+            let Ok(Reply { peer, answer }) = joined else { continue };
+            let answer = match answer {
+                Ok(bytes) => match decode_answer(&bytes) {
+                    Ok(answer) if self.is_credible(&answer) => Some(answer),
+                    _ => continue,
+                },
+                // Beside an independent log, a validator that declines uses another order.
+                Err(AskError::Declined { .. }) if self.member.is_independent() => {
+                    Some(RecoveryAnswer::default())
                 }
-                Ok((peer, Err(AskError::Declined { .. }))) => {
-                    // Beside an independent log, a validator that declines uses another order.
-                    let answer = self.member.is_independent().then(Answer::default);
-                    self.with(|recovery| recovery.answered(peer, answer));
-                }
-                Ok((_, Err(AskError::Disconnected(_) | AskError::Silent(_)))) | Err(_) => {}
+                Err(AskError::Declined { .. }) => None,
+                Err(AskError::Disconnected(_) | AskError::Silent(_)) => continue,
+            };
+            if let Some(mut recovery) = self.recovery() {
+                recovery.record_answer(peer, answer);
             }
         }
     }
 
-    /// Rejects terms that are too high, as for any message. After accepting one, no further
+    /// Rejects terms that are too high, as for any message. After accepting such a term, no further
     /// election would be possible.
-    fn is_credible(&self, answer: &Answer<LogId>) -> bool {
-        let most = self.member.raft.metrics().borrow().current_term.saturating_add(TERM_JUMP_MAX);
-        let ids = [answer.last, answer.lost, answer.had].into_iter().flatten();
-        answer.vote.0 <= most && ids.into_iter().all(|id| id.leader_id.term <= most)
+    fn is_credible(&self, answer: &RecoveryAnswer<LogId>) -> bool {
+        let current_term = self.member.raft.metrics().borrow().current_term;
+        let term_max = current_term.saturating_add(TERM_JUMP_MAX);
+        let mut ids = [answer.last, answer.lost, answer.asker_had].into_iter().flatten();
+        answer.vote.term <= term_max && ids.all(|id| id.leader_id.term <= term_max)
     }
 
-    /// Compares the answers with the log.
-    fn look(&mut self, has_waited: bool) {
+    /// Reports the entries that the log has lost, and gives up those that no member has.
+    fn compare_with_log(&mut self, has_waited: bool) {
         let last = self.member.log.last();
-        let (had, lost, left) = self
-            .with(|recovery| {
-                if has_waited {
-                    recovery.waited();
-                }
-                (recovery.had(), recovery.give_up_lost(), recovery.had())
-            })
-            .unwrap_or_default();
+        let Some(mut recovery) = self.recovery() else { return };
+        if has_waited {
+            recovery.end_wait_for_all();
+        }
+        let newest_had = recovery.newest_had();
+        let given_up = recovery.give_up_lost();
+        let still_expected = recovery.newest_had();
+        drop(recovery);
         if self.is_new {
             return;
         }
-        if let Some(had) = had.filter(|had| Some(*had) > last && !self.is_counted) {
+        if !self.is_counted
+            && let Some(lost) = missing_entry(newest_had, last)
+        {
             self.is_counted = true;
-            report_loss(&self.recoveries, &gone_back(had, last));
+            report_loss(&self.recoveries, &describe_lost_entries(lost, last));
         }
-        if let Some(lost) = lost.filter(|lost| Some(*lost) > last) {
+        if let Some(given_up) = missing_entry(given_up, last) {
             // An error can be ignored: it also affects the log, and that ends the process.
-            drop(self.member.log.newest().set_lost(left.filter(|left| Some(*left) > last)));
+            drop(self.member.log.high_water().set_lost(missing_entry(still_expected, last)));
             tracing::warn!(
-                target: "cairn_node::order::raft", entry = lost.index,
+                target: "cairn_node::order::raft", entry = given_up.index,
                 "no validator has the last entries of the ordered log any more: goes on without them"
             );
         }
@@ -198,43 +210,43 @@ impl Inquiry {
 
     /// Adopts the newest vote of the others, because this member may have lost its own.
     async fn adopt_newest_vote(&self, has_waited: bool, compared: Vec<Peer>) {
-        let Some((may_follow, may_vote, (term, candidate))) =
-            self.with(|it| (it.may_follow(), it.may_vote(), it.newest_vote()))
-        else {
-            return;
-        };
+        // A copy, because the lock must not be held during the vote.
+        let Some(recovery) = self.recovery().map(|recovery| recovery.clone()) else { return };
+        let VoteId { term, candidate } = recovery.newest_vote();
         let newest = Vote::new(term, candidate);
-        let own = self.member.raft.server_metrics().borrow().vote.leader_id;
-        if may_follow && newest.leader_id > own {
+        let own = self.member.raft.server_metrics().borrow().vote;
+        if recovery.may_follow() && newest.leader_id > own.leader_id {
             // This vote changes nothing for the candidate, because its election is over.
-            let any_log = log_id(NUMBER_MAX, 0, NUMBER_MAX);
-            let adopted = self.member.raft.vote(VoteRequest::new(newest, Some(any_log))).await;
-            if !adopted.is_ok_and(|answer| answer.vote_granted) {
+            let longest_log = log_id(NUMBER_MAX, 0, NUMBER_MAX);
+            let answer = self.member.raft.vote(VoteRequest::new(newest, Some(longest_log))).await;
+            if !answer.is_ok_and(|answer| answer.vote_granted) {
                 return;
             }
         }
         let mut state = self.member.participation.0.lock();
-        state.may_follow |= may_follow;
-        state.may_vote |= may_vote;
+        state.may_follow |= recovery.may_follow();
+        state.may_vote |= recovery.may_vote();
         state.has_waited |= has_waited;
         state.compared.extend(compared);
     }
 
-    fn is_over(&self, has_waited: bool) -> bool {
+    /// Ends the recovery if the log is complete, and returns whether it is.
+    fn finish_if_complete(&self, has_waited: bool) -> bool {
         let last = self.member.log.last();
         // No block needs the entries of an independent log, so they are not worth a longer wait.
         let gives_up = has_waited && self.member.is_independent();
         let mut state = self.member.participation.0.lock();
-        let is_over =
-            state.may_vote && state.recovery.as_ref().is_none_or(|it| gives_up || it.is_over(last));
-        if is_over {
-            state.recovery = None;
+        let needs_nothing = |recovery: &Recovery<LogId>| gives_up || recovery.is_complete(last);
+        let is_complete = state.may_vote && state.recovery.as_ref().is_none_or(needs_nothing);
+        if !is_complete {
+            return false;
         }
+        state.recovery = None;
         drop(state);
-        if is_over && self.is_counted {
+        if self.is_counted {
             tracing::info!(target: "cairn_node::order::raft", "the ordered log is complete again");
         }
-        is_over
+        true
     }
 }
 

@@ -18,7 +18,7 @@ use super::{
     Member, after_blocks,
     network::Request,
     node_of,
-    others::Others,
+    others::{Others, Reply},
     peer_of,
     types::{LogId, Types},
 };
@@ -179,7 +179,7 @@ impl Candidate {
         if !participation.permits(last) || supervisor.is_deposed(self.others.me) {
             return false;
         }
-        let mut asking = self.others.ask(&Request::WouldVote(last), self.others.peers());
+        let mut asking = self.others.ask_all(&Request::WouldVote(last));
         let mut free = leader.is_none_or(|it| it == self.others.me || supervisor.is_deposed(it))
             || leader_contact.elapsed() >= timeout;
         let mut agree = 1;
@@ -188,11 +188,14 @@ impl Candidate {
                 return true;
             }
             match asking.join_next().await {
-                Some(Ok((peer, Ok(answer)))) if *answer != *IS_LED => {
+                Some(Ok(Reply { peer, answer: Ok(answer) })) if *answer != *IS_LED => {
                     agree += u16::from(*answer == *YES);
                     free |= Some(peer) == leader;
                 }
-                Some(Ok((peer, Err(AskError::Disconnected(_) | AskError::Declined { .. })))) => {
+                Some(Ok(Reply {
+                    peer,
+                    answer: Err(AskError::Disconnected(_) | AskError::Declined { .. }),
+                })) => {
                     free |= Some(peer) == leader;
                 }
                 Some(_) => {}

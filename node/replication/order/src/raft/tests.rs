@@ -160,9 +160,9 @@ impl Cluster {
             chain: CHAIN,
             me,
             validators: u16::try_from(self.directories.len()).unwrap(),
-            member: true,
-            expected,
-            blocks: self.blocks,
+            is_member: true,
+            was_member: expected,
+            in_blocks: self.blocks,
             recoveries: self.recoveries[usize::from(me)].clone(),
             transport: Arc::new(Line { router: Arc::clone(&self.router), me }),
         }
@@ -323,7 +323,7 @@ async fn a_node_that_is_no_member_appends_through_the_others_and_hears_their_lea
     append(&cluster.view(0), &batch(1, 1, 1)).await;
     cluster.kill(2).await;
     fs::remove_dir_all(cluster.directories[2].0.join("raft")).unwrap();
-    let config = RaftConfig { member: false, ..cluster.config(2, true) };
+    let config = RaftConfig { is_member: false, ..cluster.config(2, true) };
     let (guest, receiver) = Raft::open_tuned(config, SMALL).await.unwrap();
     let guest: Arc<dyn Order> = guest;
     let position = append_surely(&guest, &batch(2, 1, 1)).await;

@@ -118,6 +118,11 @@ pub(crate) fn log_id(term: u64, node: u64, index: u64) -> LogId {
     LogId::new(CommittedLeaderId::new(term, node), index)
 }
 
+/// `entry`, if a log that ends at `last` lacks it.
+pub(crate) fn missing_entry(entry: Option<LogId>, last: Option<LogId>) -> Option<LogId> {
+    if entry > last { entry } else { None }
+}
+
 pub(crate) fn write_log_id(writer: &mut Writer, id: &LogId) {
     writer.u64(id.leader_id.term).u64(id.leader_id.node_id).u64(id.index);
 }

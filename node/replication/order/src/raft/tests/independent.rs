@@ -90,7 +90,9 @@ async fn a_member_that_missed_the_change_discards_its_old_log() {
     cluster.works(&[0, 1], 20).await;
     cluster.start(2, false).await;
     let old = cluster.nodes[2].clone().unwrap();
-    tokio::time::timeout(TIMEOUT, old.diverged()).await.expect("the leader has another log");
+    tokio::time::timeout(TIMEOUT, old.wait_for_divergence())
+        .await
+        .expect("the leader has another log");
     cluster.kill(2).await;
     cluster.start(2, false).await;
     cluster.works(&[2, 0, 1], 21).await;

@@ -69,8 +69,8 @@ async fn a_lie_that_stops_openraft_costs_only_the_log() {
             cluster.kill(1).await;
             cluster.kill(2).await;
             tokio::select! {
-                error = victim.failed() => panic!("the process would end: {error}"),
-                () = victim.diverged() => {}
+                error = victim.wait_for_failure() => panic!("the process would end: {error}"),
+                () = victim.wait_for_divergence() => {}
             }
             cluster.start(1, false).await;
         }

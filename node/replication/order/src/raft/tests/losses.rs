@@ -134,7 +134,7 @@ async fn nobody_leads_without_an_entry_that_a_voter_lost() {
         cluster.router.cut.lock().clear();
         cluster.start(victim, true).await;
         // Enough time for several elections.
-        tokio::time::sleep(recovery::WAIT + 2 * succession::LEASE).await;
+        tokio::time::sleep(recovery::WAIT_FOR_ALL + 2 * succession::LEASE).await;
         assert!(cluster.view(victim).describe().contains("elects no leader"));
         cluster.start(leader, true).await;
         let last = append_surely(&cluster.view(third), &batch(8, 1, 100)).await;
@@ -163,7 +163,7 @@ async fn a_member_stops_waiting_for_an_entry_whose_last_copy_is_lost() {
     cluster.start(victim, true).await;
     cluster.start(leader, true).await;
     // Long enough for the answer, and too short for an election by two.
-    tokio::time::sleep(recovery::WAIT / 2).await;
+    tokio::time::sleep(recovery::WAIT_FOR_ALL / 2).await;
     assert!(cluster.view(victim).describe().contains("elects no leader"));
 
     cluster.kill(leader).await;
