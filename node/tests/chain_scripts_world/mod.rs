@@ -51,7 +51,8 @@ impl World {
 
     pub(crate) fn restart(&mut self) -> String {
         let signer = (!self.observer).then(|| key(self.me));
-        let me = ValidatorIndex::of_peer(self.genesis().set(), self.me).filter(|_| !self.observer);
+        let me =
+            ValidatorIndex::from_peer(self.genesis().set(), self.me).filter(|_| !self.observer);
         let genesis = Arc::clone(self.genesis());
         let tip = self.tip().clone();
         self.machine =

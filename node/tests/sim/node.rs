@@ -289,7 +289,7 @@ impl Node {
         let replayed = chain.replay().iter().filter_map(|record| record.signed_by(me));
         self.durable.extend(replayed.map(|signed| signed.signature));
         let set = Arc::clone(&self.roster.set);
-        let asking = ValidatorIndex::of_peer(&set, me).filter(|_| chain.awaits_signatures());
+        let asking = ValidatorIndex::from_peer(&set, me).filter(|_| chain.awaits_signatures());
         self.process = Some(Process {
             check: asking.map(|me| SignatureCheck::new(set, me)),
             bodies: chain.host().bodies.clone(),
@@ -350,7 +350,7 @@ impl Node {
         let store = Arc::new(PoweredStore { store, volume, power: Arc::clone(&power) });
         let executor = Executor::new(store, history.tip());
         let key = self.key().filter(|_| !self.is(Silence::NoKey, scene));
-        let role = match (ValidatorIndex::of_peer(&self.roster.set, me), key) {
+        let role = match (ValidatorIndex::from_peer(&self.roster.set, me), key) {
             (Some(index), Some(key)) => {
                 let key = SigningKey::from_seed(key.seed());
                 let from = recovered.may_sign_from;

@@ -115,7 +115,7 @@ mod tests {
 
     #[test]
     fn a_node_has_caught_up_only_when_enough_peers_say_so() {
-        let me = ValidatorIndex::of_peer(Federation::new(4).genesis.set(), 0).unwrap();
+        let me = ValidatorIndex::from_peer(Federation::new(4).genesis.set(), 0).unwrap();
         let lost = Role::WithoutKey(me);
         let voter = Role::Voter(me, ());
         #[rustfmt::skip]

@@ -51,7 +51,7 @@ impl Role {
     pub fn of(federation: &Federation, member_key: &PublicKey) -> Self {
         let was_removed =
             federation.left().is_some_and(|it| it.validator.member_key == *member_key);
-        match ValidatorIndex::of_member_key(federation.set(), member_key) {
+        match ValidatorIndex::from_member_key(federation.set(), member_key) {
             Some(index) => Self::WithoutKey(index),
             None if was_removed => Self::Removed,
             None => Self::Guest,

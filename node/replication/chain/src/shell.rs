@@ -585,7 +585,7 @@ struct BlockTimes {
 fn first_turns(history: &History, tip: Height, executor: &Executor) -> Option<Turns> {
     history.rules().passes_over_proposers().then(|| {
         let last = (tip > history.epoch().made).then(|| executor.last_header().ok().flatten());
-        last.flatten().map(|header| Turns::of(&header)).unwrap_or_default()
+        last.flatten().map(|header| Turns::from_header(&header)).unwrap_or_default()
     })
 }
 
@@ -599,7 +599,7 @@ impl<H: Host> Chain<H> {
             let set = set.clone();
             let me = me.peer();
             let epoch = history.epoch().made;
-            DirectPath::new(&cairn_consensus::direct::Start {
+            DirectPath::new(&cairn_consensus::direct::PathStart {
                 set,
                 me,
                 epoch,

@@ -30,7 +30,7 @@
 //! |---|---|
 //! | its own batches | Its quota of each block, and what the others leave unused. Twice its window of memory, and its turns at the checks. With too many steps, two needless executions of each block by its proposer. If it sends one to some validators only, the others get it from them, which delays that block by 25 ms and up to two round trips. |
 //! | batches of others | None: it cannot change them, and one that is in a block is dropped. |
-//! | an entry of the log | A batch comes earlier or later within a block, and by at most [`Start::log_wait`] later into one. |
+//! | an entry of the log | A batch comes earlier or later within a block, and by at most [`PathStart::log_wait`] later into one. |
 //! | `Contents` | One needless execution or wait, and then the body is fetched. The proposer's own note has precedence. |
 //! | `Holds` | One request to itself. |
 //! | `Wants`, `Relay` | One copy of each batch for a tick or block, as far as its line takes them. |
@@ -52,5 +52,5 @@ mod tests;
 
 pub use batch::{BatchError, BatchId, Limits, Origin, SignedBatch};
 pub use note::Note;
-pub use path::{Action, DirectPath, Situation, Start};
+pub use path::{Action, DirectPath, PathStart, VotingState};
 pub use pool::{Ended, Ending, LIFETIME, LOG_WAIT_DEFAULT, LOG_WAIT_MAX, Selection};

@@ -36,7 +36,7 @@ pub struct Turns(BTreeMap<Peer, u8>);
 
 impl Turns {
     /// The scores after a block of the same validators.
-    pub fn of(header: &Header) -> Self {
+    pub fn from_header(header: &Header) -> Self {
         let link = header.federation.as_ref().filter(|_| !is_recovery(header));
         let pairs = link.into_iter().flat_map(|link| link.extension.as_chunks::<2>().0);
         let scores = pairs.filter(|[_, score]| (1..=SCORE_MAX).contains(score));

@@ -16,17 +16,17 @@ pub struct ValidatorIndex(Peer);
 impl ValidatorIndex {
     /// The index of a peer; `None` for a guest. Validators come first in the mesh, in the order of
     /// their set.
-    pub fn of_peer(set: &ValidatorSet, peer: Peer) -> Option<Self> {
+    pub fn from_peer(set: &ValidatorSet, peer: Peer) -> Option<Self> {
         (usize::from(peer) < set.validators().len()).then_some(Self(peer))
     }
 
     /// The index of the validator with this consensus key.
-    pub fn of_consensus_key(set: &ValidatorSet, key: &PublicKey) -> Option<Self> {
+    pub fn from_consensus_key(set: &ValidatorSet, key: &PublicKey) -> Option<Self> {
         set.index_of(key).map(Self)
     }
 
     /// The index of the validator with this member key.
-    pub fn of_member_key(set: &ValidatorSet, key: &PublicKey) -> Option<Self> {
+    pub fn from_member_key(set: &ValidatorSet, key: &PublicKey) -> Option<Self> {
         let found = (0..).zip(set.validators()).find(|(_, it)| it.member_key == *key);
         found.map(|(peer, _)| Self(peer))
     }
@@ -56,13 +56,13 @@ mod tests {
         let federation = Federation::new(4);
         let set = federation.genesis.set();
         let last = &set.validators()[3];
-        let index = ValidatorIndex::of_peer(set, 3).unwrap();
+        let index = ValidatorIndex::from_peer(set, 3).unwrap();
         assert_eq!((index.peer(), index.validator(set)), (3, last));
-        assert_eq!(ValidatorIndex::of_consensus_key(set, &last.consensus_key), Some(index));
-        assert_eq!(ValidatorIndex::of_member_key(set, &last.member_key), Some(index));
+        assert_eq!(ValidatorIndex::from_consensus_key(set, &last.consensus_key), Some(index));
+        assert_eq!(ValidatorIndex::from_member_key(set, &last.member_key), Some(index));
 
-        assert_eq!(ValidatorIndex::of_peer(set, 4), None);
-        assert_eq!(ValidatorIndex::of_consensus_key(set, &last.member_key), None);
-        assert_eq!(ValidatorIndex::of_member_key(set, &last.consensus_key), None);
+        assert_eq!(ValidatorIndex::from_peer(set, 4), None);
+        assert_eq!(ValidatorIndex::from_consensus_key(set, &last.member_key), None);
+        assert_eq!(ValidatorIndex::from_member_key(set, &last.consensus_key), None);
     }
 }

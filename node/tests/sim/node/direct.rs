@@ -115,7 +115,7 @@ impl Node {
             let after = std::mem::replace(&mut batches.read, self.log_end);
             let entries = scene.log.read(self.me, after, self.log_end);
             let all = entries.iter().flat_map(|entry| &entry.batch.transactions);
-            let references = all.filter_map(|bytes| BatchId::of_reference(bytes)).collect();
+            let references = all.filter_map(|bytes| BatchId::from_reference(bytes)).collect();
             self.handle_direct(DirectEvent::Ordered(references), scene);
         }
     }

@@ -77,7 +77,7 @@ impl World {
     fn flood(&mut self, flooder: Peer) {
         let (nodes, mut scene) = self.scene();
         let count =
-            cairn_consensus::direct::Limits::of(scene.federation.genesis.set()).transactions();
+            cairn_consensus::direct::Limits::for_set(scene.federation.genesis.set()).transactions();
         for number in 0..FLOOD_BATCHES * nodes.len() / 4 {
             let junk = (0..count).map(|at| format!("{number} {at}").as_bytes().into()).collect();
             let batch = nodes[usize::from(flooder)].sign(junk, &mut scene);

@@ -80,7 +80,7 @@ impl World {
         let first = self.nodes[0].blocks_from(Height(1), 1).remove(0);
         let mut executor = Executor::new(store.clone(), FederationTip::founded(&genesis));
         let federation = executor.commit_synced(&first).unwrap().federation;
-        let turns = Turns::of(&first.header);
+        let turns = Turns::from_header(&first.header);
         let height = Height(2);
         let liar = turns.proposers(genesis.set(), height)[0];
         let (nodes, mut scene) = self.scene();

@@ -67,7 +67,7 @@ fn set_aside_taken_key(
     if epoch.made == Height(0) || !path.exists() || !keys::is_unused(&path)? {
         return Ok(());
     }
-    let holder = ValidatorIndex::of_consensus_key(&epoch.set, &keys::read(&path)?.public());
+    let holder = ValidatorIndex::from_consensus_key(&epoch.set, &keys::read(&path)?.public());
     if holder.is_none() || holder == role.index() {
         return Ok(());
     }

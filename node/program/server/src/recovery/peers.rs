@@ -137,7 +137,7 @@ impl Service for ChainRecovery {
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
         let epoch = self.epoch().map_err(RequestError::Recovery)?;
-        if ValidatorIndex::of_peer(&epoch.set, from).is_none() {
+        if ValidatorIndex::from_peer(&epoch.set, from).is_none() {
             return Err(RequestError::NotValidator.into());
         }
         let request = serde_json::from_slice(&request).map_err(|_| RequestError::UnknownRequest)?;

@@ -57,5 +57,5 @@ pub(super) fn find_me(
             ),
         ));
     }
-    Ok(ValidatorIndex::of_member_key(genesis.set(), &named).expect("the genesis names the key"))
+    Ok(ValidatorIndex::from_member_key(genesis.set(), &named).expect("the genesis names the key"))
 }

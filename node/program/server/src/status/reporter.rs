@@ -637,7 +637,7 @@ mod tests {
     use super::*;
 
     fn first() -> ValidatorIndex {
-        ValidatorIndex::of_peer(Federation::new(4).genesis.set(), 0).unwrap()
+        ValidatorIndex::from_peer(Federation::new(4).genesis.set(), 0).unwrap()
     }
 
     fn empty(role: Role) -> StartFacts {

@@ -18,7 +18,7 @@ fn executor(federation: &Federation) -> Executor {
 }
 
 fn proposer(federation: &Federation) -> ValidatorIndex {
-    ValidatorIndex::of_peer(federation.genesis.set(), 0).unwrap()
+    ValidatorIndex::from_peer(federation.genesis.set(), 0).unwrap()
 }
 
 fn asset(note: &str) -> Signed {

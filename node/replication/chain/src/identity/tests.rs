@@ -30,7 +30,7 @@ fn genesis(powers: &[u64]) -> Arc<ValidatorSet> {
 }
 
 fn check_by_the_first(set: Arc<ValidatorSet>) -> SignatureCheck {
-    let me = ValidatorIndex::of_peer(&set, 0).unwrap();
+    let me = ValidatorIndex::from_peer(&set, 0).unwrap();
     SignatureCheck::new(set, me)
 }
 

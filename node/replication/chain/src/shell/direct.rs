@@ -13,7 +13,7 @@ mod references;
 mod sender;
 pub(super) mod tasks;
 
-use cairn_consensus::direct::{BatchId, DirectPath, Ending, Note, SignedBatch, Situation};
+use cairn_consensus::direct::{BatchId, DirectPath, Ending, Note, SignedBatch, VotingState};
 use cairn_ledger::execution::Candidate;
 use tokio::sync::OwnedSemaphorePermit;
 
@@ -45,13 +45,15 @@ impl<H: Host> Chain<H> {
     pub(super) fn take_direct(&mut self, event: DirectEvent) {
         let (Some(direct), now) = (&mut self.direct, self.timers.now()) else { return };
         match event {
-            DirectEvent::Own(batch, candidates) => direct.own(&batch, candidates, now),
-            DirectEvent::Batch(from, batch) => direct.received(from, &batch, now),
+            DirectEvent::Own(batch, candidates) => direct.add_own_batch(&batch, candidates, now),
+            DirectEvent::Batch(from, batch) => direct.receive_batch(from, &batch, now),
             DirectEvent::Checked(batches) => {
-                batches.into_iter().for_each(|(id, candidates)| direct.checked(&id, candidates));
+                batches
+                    .into_iter()
+                    .for_each(|(id, candidates)| direct.finish_check(&id, candidates));
             }
-            DirectEvent::Ordered(batches) => direct.ordered(&batches, now),
-            DirectEvent::Note(from, note) => direct.note(from, note),
+            DirectEvent::Ordered(batches) => direct.receive_references(&batches, now),
+            DirectEvent::Note(from, note) => direct.receive_note(from, note),
         }
         self.run_direct_actions();
     }
@@ -80,7 +82,7 @@ impl<H: Host> Chain<H> {
         if self.direct.is_none() {
             return Ok(());
         }
-        let situation = Situation {
+        let situation = VotingState {
             proposer: self.machine.round().map(|round| self.machine.proposer(round)),
             is_voting: self.signing.is_active() && self.best_height() <= self.machine.tip().height,
         };
@@ -111,7 +113,7 @@ impl<H: Host> Chain<H> {
                 Err(overrun) => selection = direct.reduce(&selection, &overrun, self.timers.now()),
             }
         };
-        direct.proposes(header.id(), &selection.batches);
+        direct.announce_contents(header.id(), &selection.batches);
         self.run_direct_actions();
         Ok(Some(header))
     }
@@ -126,7 +128,7 @@ impl<H: Host> Chain<H> {
     pub(super) fn batches_decided(&mut self, block: &Block) {
         let Some(direct) = &mut self.direct else { return };
         let body = direct.as_proposed(block);
-        for ending in direct.decided(block.header.height, &body, self.timers.now()) {
+        for ending in direct.apply_block(block.header.height, &body, self.timers.now()) {
             match ending {
                 Ending::Ordered => self.metrics.batches.with_label_values(&["log"]).inc(),
                 Ending::Direct => self.metrics.batches.with_label_values(&["direct"]).inc(),

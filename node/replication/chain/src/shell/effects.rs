@@ -178,7 +178,7 @@ impl<H: Host> Chain<H> {
         self.verifier.voted(vote);
         self.reports.voted(*height);
         if block.is_some() {
-            self.missed.voted(*height);
+            self.missed.record_vote(*height);
             let left = match kind {
                 VoteKind::Prevote => &mut self.times.decision.prevoted,
                 VoteKind::Precommit => {
@@ -364,9 +364,9 @@ impl<H: Host> Chain<H> {
     /// Tells the machine whether there are transactions for a block, and how long to wait for its peers.
     pub(super) fn queue_work(&mut self) {
         let round_trips = self.reports.round_trips();
-        self.machine.set_timeouts(Timeouts::at(round_trips.to_quorum()));
+        self.machine.set_timeouts(Timeouts::for_round_trip(round_trips.to_quorum()));
         if let Some(direct) = &mut self.direct {
-            direct.measured(round_trips);
+            direct.set_round_trips(round_trips);
         }
         self.announced_work = self.has_work();
         let end = self.executor.end();
@@ -376,7 +376,7 @@ impl<H: Host> Chain<H> {
 
     /// The number of transactions that wait for a block.
     fn waiting(&self) -> usize {
-        let due = |direct: &DirectPath| direct.waiting(self.timers.now());
+        let due = |direct: &DirectPath| direct.due_transactions(self.timers.now());
         self.direct.as_ref().map_or_else(|| self.executor.waiting(), due)
     }
 
@@ -430,7 +430,7 @@ impl<H: Host> Chain<H> {
         let signers = stored.block.certificate.signatures.iter().map(|(signer, _)| *signer);
         self.reports.signed(height, signers);
         let is_caught_up = self.best_height() <= height;
-        self.missed.stored(height, decided_here, is_caught_up, self.timers.now());
+        self.missed.record_block(height, decided_here, is_caught_up, self.timers.now());
         if let Some(journal) = &mut self.signing.journal {
             journal.reset(height.next())?;
         }
@@ -499,12 +499,12 @@ impl<H: Host> Chain<H> {
         match event {
             PeerEvent::Connected(peer) => {
                 self.connected.insert(peer);
-                self.direct.iter_mut().for_each(|direct| direct.connected(peer));
+                self.direct.iter_mut().for_each(|direct| direct.add_peer(peer));
                 self.queue_input(Input::PeerConnected(peer));
             }
             PeerEvent::Disconnected(peer) => {
                 self.connected.remove(&peer);
-                self.direct.iter_mut().for_each(|direct| direct.disconnected(peer));
+                self.direct.iter_mut().for_each(|direct| direct.remove_peer(peer));
                 self.reports.disconnected(peer);
                 self.queue_input(Input::PeerDisconnected(peer));
             }

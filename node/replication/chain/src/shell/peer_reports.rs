@@ -95,7 +95,7 @@ impl PeerReports {
 
     /// See [`ReportedPeers::votes`].
     pub fn peer_votes(&self, peer: Peer) -> bool {
-        self.peers.lock().votes(peer)
+        self.peers.lock().is_voting(peer)
     }
 
     /// The validators whose votes others have relayed within this time.
@@ -130,12 +130,12 @@ impl PeerReports {
 
     /// See [`ReportedPeers::claimed`].
     pub(super) fn claimed(&self, peer: Peer, height: Height) {
-        self.peers.lock().claimed(peer, height);
+        self.peers.lock().record_height(peer, height);
     }
 
     /// See [`ReportedPeers::disconnected`].
     pub(super) fn disconnected(&self, peer: Peer) {
-        self.peers.lock().disconnected(peer);
+        self.peers.lock().record_disconnection(peer);
     }
 
     /// Sets whether this validator votes, for later reports.
@@ -150,12 +150,12 @@ impl PeerReports {
 
     /// See [`ReportedPeers::received`].
     pub(super) fn received(&self, message: &Message) {
-        self.peers.lock().received(message);
+        self.peers.lock().record_message(message);
     }
 
     /// See [`ReportedPeers::signed`].
     pub(super) fn signed(&self, height: Height, validators: impl Iterator<Item = Peer>) {
-        self.peers.lock().signed(height, validators);
+        self.peers.lock().record_signers(height, validators);
     }
 
     /// The report of this validator.
@@ -174,10 +174,10 @@ impl PeerReports {
         &self,
         peer: Peer,
         answer: ReportResponse,
-        times: (Duration, Duration),
+        (asked, answered): (Duration, Duration),
         tip: Height,
     ) {
-        self.peers.lock().answered(peer, answer, times, tip);
+        self.peers.lock().record_response(peer, answer, asked, answered, tip);
     }
 
     /// Requests reports until the process ends. `events` has the connections and disconnections.
@@ -202,7 +202,7 @@ impl PeerReports {
                 }
                 event = events.recv() => match event {
                     Ok(PeerEvent::Connected(peer)) => {
-                        self.peers.lock().connected(peer);
+                        self.peers.lock().record_connection(peer);
                         vec![peer]
                     }
                     Ok(PeerEvent::Disconnected(_)) => continue,

@@ -51,7 +51,7 @@ impl MessageVerifier {
     /// Takes a message of a peer. Returns the valid messages that the chain needs now: this one, unless it is a vote that
     /// [waits](WaitingVotes), and votes that have waited.
     pub fn receive(&self, from: Peer, message: Message) -> Vec<Received> {
-        let is_validator = ValidatorIndex::of_peer(self.verified.set(), from).is_some();
+        let is_validator = ValidatorIndex::from_peer(self.verified.set(), from).is_some();
         let mut valid = Vec::new();
         match message {
             Message::Vote(vote) if is_validator && vote.validator == from => {
@@ -104,7 +104,7 @@ impl MessageVerifier {
 
     /// See [`WaitingVotes::voted`].
     pub(super) fn voted(&self, vote: &SignedVote) {
-        self.waiting.lock().voted(vote);
+        self.waiting.lock().record_own_vote(vote);
     }
 
     /// See [`WaitingVotes::begin_wait`].

@@ -10,7 +10,7 @@ use super::*;
 
 fn core() -> Core {
     let genesis = genesis(&[1; 4]);
-    let me = ValidatorIndex::of_peer(genesis.set(), 0);
+    let me = ValidatorIndex::from_peer(genesis.set(), 0);
     Core::new(Arc::clone(genesis.set()), me, Some(key(0)), Height(1))
 }
 

@@ -36,7 +36,7 @@ impl BatchId {
     }
 
     /// The batch that an entry of the log names, if it names one.
-    pub fn of_reference(bytes: &[u8]) -> Option<Self> {
+    pub fn from_reference(bytes: &[u8]) -> Option<Self> {
         Some(Self(Hash(bytes.strip_prefix(TAG)?.try_into().ok()?)))
     }
 
@@ -62,7 +62,7 @@ impl Limits {
     pub const LOAD_MIN: usize = BLOCK_BYTES_MAX / BLOCK_BATCHES_MAX;
 
     /// The limits among these validators.
-    pub fn of(set: &ValidatorSet) -> Self {
+    pub fn for_set(set: &ValidatorSet) -> Self {
         let quota = BLOCK_BYTES_MAX / set.validators().len();
         Self {
             batch: quota.clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX),
@@ -200,7 +200,7 @@ impl SignedBatch {
             return Err(BatchError::Signature);
         }
         let batch = Self::new(id, origin, transactions, bytes);
-        if batch.load > Limits::of(set).batch { Err(BatchError::TooLarge) } else { Ok(batch) }
+        if batch.load > Limits::for_set(set).batch { Err(BatchError::TooLarge) } else { Ok(batch) }
     }
 
     /// Its hash.
@@ -229,7 +229,7 @@ impl SignedBatch {
     }
 
     /// Where each transaction is in [`Self::bytes`].
-    pub fn places(&self) -> impl Iterator<Item = Range<usize>> {
+    pub fn transaction_ranges(&self) -> impl Iterator<Item = Range<usize>> {
         // Validator, height, sequence, the previous batch behind its count, and the count of transactions.
         let mut end = 2 + 8 + 8 + 4 + self.origin.previous.map_or(0, |it| it.0.0.len()) + 4;
         self.transactions.iter().map(move |transaction| {

@@ -35,7 +35,7 @@ const SOME_PEERS: usize = 2;
 
 /// What the direct path begins with.
 #[derive(Clone, Debug)]
-pub struct Start {
+pub struct PathStart {
     /// The validators.
     pub set: Arc<ValidatorSet>,
     /// The index of this one.
@@ -50,7 +50,7 @@ pub struct Start {
 
 /// The state of the votes.
 #[derive(Clone, Copy, Debug)]
-pub struct Situation {
+pub struct VotingState {
     /// The proposer of the round in progress; `None` while the chain is idle.
     pub proposer: Option<Peer>,
     /// Whether this validator signs, and knows of no later block.
@@ -66,7 +66,7 @@ pub enum Action {
     Batch(Peer, Arc<SignedBatch>),
     /// The same before other batches, because the peer has asked for it.
     WantedBatch(Peer, Arc<SignedBatch>),
-    /// Check the transactions of a batch, and answer with [`DirectPath::checked`].
+    /// Check the transactions of a batch, and answer with [`DirectPath::finish_check`].
     Check(Arc<SignedBatch>),
     /// Check this batch before the others that wait for it, because a vote does.
     CheckFirst(BatchId),
@@ -105,8 +105,8 @@ pub struct DirectPath {
 
 impl DirectPath {
     /// A path without batches or peers.
-    pub fn new(start: &Start) -> Self {
-        let limits = Limits::of(&start.set);
+    pub fn new(start: &PathStart) -> Self {
+        let limits = Limits::for_set(&start.set);
         Self {
             limits,
             window: limits.window,
@@ -140,13 +140,13 @@ impl DirectPath {
     }
 
     /// Takes the round trips that were measured last.
-    pub fn measured(&mut self, round_trips: RoundTrips) {
+    pub fn set_round_trips(&mut self, round_trips: RoundTrips) {
         self.round_trip = round_trips.to_quorum();
         self.round_trips = round_trips;
     }
 
     /// A peer was connected. It may have missed this validator's batches.
-    pub fn connected(&mut self, peer: Peer) {
+    pub fn add_peer(&mut self, peer: Peer) {
         if self.is_other(peer) {
             self.relays.heard(peer);
             self.ask_relays();
@@ -156,7 +156,7 @@ impl DirectPath {
     }
 
     /// A peer was disconnected.
-    pub fn disconnected(&mut self, peer: Peer) {
+    pub fn remove_peer(&mut self, peer: Peer) {
         if self.is_other(peer) {
             self.relays.disconnected(peer);
             self.ask_relays();
@@ -205,7 +205,12 @@ impl DirectPath {
     }
 
     /// Takes a batch of this validator, with its checked transactions, and sends it.
-    pub fn own(&mut self, batch: &Arc<SignedBatch>, candidates: Vec<Candidate>, now: Duration) {
+    pub fn add_own_batch(
+        &mut self,
+        batch: &Arc<SignedBatch>,
+        candidates: Vec<Candidate>,
+        now: Duration,
+    ) {
         if self.pool.offer(batch, true, now) != Offered::New {
             return self.actions.push(Action::Ended(batch.id()));
         }
@@ -214,7 +219,7 @@ impl DirectPath {
     }
 
     /// Takes a batch from a peer, which need not be its origin.
-    pub fn received(&mut self, from: Peer, batch: &Arc<SignedBatch>, now: Duration) {
+    pub fn receive_batch(&mut self, from: Peer, batch: &Arc<SignedBatch>, now: Duration) {
         let origin = batch.origin();
         let is_proposed = self.contents.awaits(&batch.id());
         // Only its origin can say that a batch from before this validator's start is in no block.
@@ -243,17 +248,17 @@ impl DirectPath {
     }
 
     /// The answer to [`Action::Check`].
-    pub fn checked(&mut self, id: &BatchId, candidates: Vec<Candidate>) {
+    pub fn finish_check(&mut self, id: &BatchId, candidates: Vec<Candidate>) {
         self.pool.checked(id, candidates);
     }
 
     /// Takes the next references of the log.
-    pub fn ordered(&mut self, batches: &[BatchId], now: Duration) {
+    pub fn receive_references(&mut self, batches: &[BatchId], now: Duration) {
         batches.iter().for_each(|id| self.pool.ordered(*id, now));
     }
 
     /// Handles the note of a peer.
-    pub fn note(&mut self, from: Peer, note: Note) {
+    pub fn receive_note(&mut self, from: Peer, note: Note) {
         if !self.is_other(from) {
             return;
         }
@@ -288,7 +293,7 @@ impl DirectPath {
     }
 
     /// The number of transactions that are due for a block.
-    pub fn waiting(&self, now: Duration) -> usize {
+    pub fn due_transactions(&self, now: Duration) -> usize {
         self.pool.waiting(now)
     }
 
@@ -312,7 +317,7 @@ impl DirectPath {
     }
 
     /// Tells the others the batches of a block that this validator is about to propose.
-    pub fn proposes(&mut self, block: BlockId, batches: &[BatchId]) {
+    pub fn announce_contents(&mut self, block: BlockId, batches: &[BatchId]) {
         let note = |peer| Action::Note(peer, Note::Contents(block, batches.to_vec()));
         self.actions.extend(self.others().map(note));
         self.proposed = Some((block, batches.to_vec()));
@@ -344,7 +349,7 @@ impl DirectPath {
     }
 
     /// Handles a stored block. Returns the batches that have left the pool.
-    pub fn decided(&mut self, height: Height, body: &Body, now: Duration) -> Vec<Ending> {
+    pub fn apply_block(&mut self, height: Height, body: &Body, now: Duration) -> Vec<Ending> {
         self.contents.stop_waiting();
         self.relays.decided(height);
         self.wanted.clear();
@@ -362,7 +367,7 @@ impl DirectPath {
         ended.into_iter().map(|Ended { ending, .. }| ending).collect()
     }
 
-    /// The body that [`DirectPath::decided`] needs: with the held transactions in place of their erased forms.
+    /// The body that [`DirectPath::apply_block`] needs: with the held transactions in place of their erased forms.
     pub fn as_proposed<'b>(&self, block: &'b Block) -> Cow<'b, Body> {
         crate::direct::erased::as_proposed(
             block,
@@ -384,12 +389,12 @@ impl DirectPath {
 
     /// Does what is due. Call it after each event. Returns the proposed blocks whose batches have come, or
     /// will not.
-    pub fn advance(&mut self, situation: Situation, now: Duration) -> Vec<Header> {
+    pub fn advance(&mut self, voting: VotingState, now: Duration) -> Vec<Header> {
         if self.next_tick.take_if(|at| *at <= now).is_some() {
-            self.tick(situation, now);
+            self.tick(voting, now);
         }
         if self.next_tick.is_none()
-            && (situation.proposer.is_some() || self.pool.first_due().is_some())
+            && (voting.proposer.is_some() || self.pool.first_due().is_some())
         {
             self.next_tick = Some(now + TICK);
         }
@@ -412,7 +417,7 @@ impl DirectPath {
         self.relays.near(&self.round_trips).into_iter().take(SOME_PEERS).collect()
     }
 
-    fn tick(&mut self, situation: Situation, now: Duration) {
+    fn tick(&mut self, voting: VotingState, now: Duration) {
         self.relays.tick();
         self.wanted.clear();
         self.ask_relays();
@@ -420,16 +425,15 @@ impl DirectPath {
         let old = self.pool.held_since(now.saturating_sub(TICK + self.round_trip));
         let some = self.some_peers();
         for peer in self.others() {
-            let hears_all = some.contains(&peer) || situation.proposer == Some(peer);
+            let hears_all = some.contains(&peer) || voting.proposer == Some(peer);
             let mut held = old.clone();
             held.retain(|(origin, _)| *origin == self.me || hears_all);
             if !held.is_empty() {
                 self.actions.push(Action::Note(peer, Note::Holds(held)));
             }
         }
-        let is_empty =
-            situation.proposer.is_some() && self.pool.of_origin(self.me).next().is_none();
-        self.empty_ticks = if is_empty && situation.is_voting { self.empty_ticks + 1 } else { 0 };
+        let is_empty = voting.proposer.is_some() && self.pool.of_origin(self.me).next().is_none();
+        self.empty_ticks = if is_empty && voting.is_voting { self.empty_ticks + 1 } else { 0 };
         if self.empty_ticks == EMPTY_TICKS {
             self.empty_ticks = 0;
             self.actions.push(Action::EmptyBatch);

@@ -16,7 +16,7 @@ use cairn_ledger::{
 };
 
 use crate::direct::{
-    Start,
+    PathStart,
     batch::{BLOCK_BATCHES_MAX, BatchId, Limits, Origin, SignedBatch, fingerprint},
     overrun::{self, Selected},
     quotas,
@@ -139,10 +139,10 @@ pub(crate) struct Pool {
 }
 
 impl Pool {
-    pub(crate) fn new(start: &Start) -> Self {
+    pub(crate) fn new(start: &PathStart) -> Self {
         Self {
             me: start.me,
-            limits: Limits::of(&start.set),
+            limits: Limits::for_set(&start.set),
             log_wait: start.log_wait,
             tip: start.tip,
             first_tip: start.tip,

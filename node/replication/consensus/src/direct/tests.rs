@@ -13,7 +13,7 @@ use cairn_store::{memory::MemoryStore, testing::Federation};
 use super::*;
 use crate::message::{Message, SignedVote};
 
-const IDLE: Situation = Situation { proposer: None, is_voting: true };
+const IDLE: VotingState = VotingState { proposer: None, is_voting: true };
 
 fn ms(ms: u64) -> Duration {
     Duration::from_millis(ms)
@@ -37,9 +37,9 @@ impl Validator {
     fn waiting(log_wait: Duration) -> Self {
         let federation = Federation::newest(4);
         let set = Arc::clone(federation.genesis.set());
-        let start = Start { set, me: 0, epoch: Height(5), tip: Height(10), log_wait };
+        let start = PathStart { set, me: 0, epoch: Height(5), tip: Height(10), log_wait };
         let mut path = DirectPath::new(&start);
-        (1..4).for_each(|peer| path.connected(peer));
+        (1..4).for_each(|peer| path.add_peer(peer));
         path.take_actions();
         Self { federation, path }
     }
@@ -55,8 +55,8 @@ impl Validator {
 
     /// Returns whether the pool has taken it.
     fn receive(&mut self, batch: &Arc<SignedBatch>, at_ms: u64) -> bool {
-        self.path.received(batch.origin().validator, batch, ms(at_ms));
-        self.path.checked(&batch.id(), candidates(batch.transactions(), |_| None));
+        self.path.receive_batch(batch.origin().validator, batch, ms(at_ms));
+        self.path.finish_check(&batch.id(), candidates(batch.transactions(), |_| None));
         self.path.take_actions().iter().any(|action| matches!(action, Action::Check(_)))
     }
 
@@ -66,7 +66,7 @@ impl Validator {
         let header = self.federation.decide(&store, &body(&["x"])).0.header.clone();
         let header = Header { proposer: 2, ..header };
         let batches = batches.iter().map(|batch| batch.id()).collect();
-        self.path.note(2, Note::Contents(header.id(), batches));
+        self.path.receive_note(2, Note::Contents(header.id(), batches));
         self.path.wait_for(header, ms(0));
     }
 
@@ -118,11 +118,11 @@ fn the_log_gives_the_order_and_an_origin_keeps_its_own() {
     let mut validator = Validator::new(true);
     let [first, second, other, unordered] =
         [(1, 1), (1, 2), (2, 1), (3, 1)].map(|(origin, at)| validator.batch(origin, at, &["x"]));
-    validator.path.ordered(&[other.id()], ms(0));
+    validator.path.receive_references(&[other.id()], ms(0));
     for batch in [&unordered, &first, &second, &other] {
         validator.receive(batch, 0);
     }
-    validator.path.ordered(&[second.id()], ms(1));
+    validator.path.receive_references(&[second.id()], ms(1));
     assert_eq!(validator.selected(49), [other.id(), first.id(), second.id()]);
     assert_eq!(validator.selected(50), [other.id(), first.id(), second.id(), unordered.id()]);
 }
@@ -133,11 +133,11 @@ fn a_proposer_waits_for_the_log_only_while_it_is_in_time() {
     let batches = [1, 2, 3].map(|at| validator.batch(1, at, &[&at.to_string()]));
     validator.receive(&batches[0], 0);
     assert_eq!(validator.path.deadline(false), Some(ms(50)));
-    assert_eq!(validator.path.decided(Height(11), &body(&["1"]), ms(60)), [Ending::Direct]);
+    assert_eq!(validator.path.apply_block(Height(11), &body(&["1"]), ms(60)), [Ending::Direct]);
     validator.receive(&batches[1], 100);
     assert!(validator.path.has_work(ms(100)), "the log was late");
-    validator.path.decided(Height(12), &body(&["2"]), ms(105));
-    validator.path.ordered(&[batches[1].id()], ms(110));
+    validator.path.apply_block(Height(12), &body(&["2"]), ms(105));
+    validator.path.receive_references(&[batches[1].id()], ms(110));
     validator.receive(&batches[2], 200);
     assert!(!validator.path.has_work(ms(200)), "the log was in time again");
 
@@ -152,8 +152,8 @@ fn a_longer_wait_lets_a_slow_log_order() {
     let batches = [1, 2].map(|at| validator.batch(1, at, &[&at.to_string()]));
     validator.receive(&batches[0], 0);
     assert!(!validator.path.has_work(ms(199)));
-    validator.path.ordered(&[batches[0].id()], ms(200));
-    assert_eq!(validator.path.decided(Height(11), &body(&["1"]), ms(210)), [Ending::Ordered]);
+    validator.path.receive_references(&[batches[0].id()], ms(200));
+    assert_eq!(validator.path.apply_block(Height(11), &body(&["1"]), ms(210)), [Ending::Ordered]);
     validator.receive(&batches[1], 1000);
     assert_eq!(validator.path.deadline(false), Some(ms(1300)), "the log was in time");
 }
@@ -173,7 +173,7 @@ fn a_batch_waits_a_moment_for_the_one_before_it() {
 #[test]
 fn a_batch_is_for_one_block_within_its_lifetime() {
     let mut validator = Validator::new(false);
-    validator.path.decided(Height(11), &body(&["a", "b", "c"]), ms(0));
+    validator.path.apply_block(Height(11), &body(&["a", "b", "c"]), ms(0));
     #[rustfmt::skip]
     let table = [
         (10, &["a", "b"][..], false, "it has come after its block"),
@@ -186,7 +186,7 @@ fn a_batch_is_for_one_block_within_its_lifetime() {
         let batch = validator.sign(origin, body(texts));
         assert_eq!(validator.receive(&batch, 0), is_taken, "{why}");
     }
-    let mut expiry = |height| validator.path.decided(Height(height), &body(&["z"]), ms(0));
+    let mut expiry = |height| validator.path.apply_block(Height(height), &body(&["z"]), ms(0));
     assert!((12..138).all(|height| expiry(height).is_empty()));
     assert_eq!((expiry(138), expiry(139)), (vec![Ending::Expired], vec![Ending::Expired]));
 }
@@ -207,10 +207,12 @@ fn a_member_that_floods_fills_only_its_own_room() {
 #[test]
 fn a_peer_that_is_not_heard_is_asked_for_through_others() {
     let mut validator = Validator::new(false);
-    let busy = Situation { proposer: Some(1), ..IDLE };
+    let busy = VotingState { proposer: Some(1), ..IDLE };
     let mut asked = Vec::new();
     for tick in 0..5 {
-        [1, 2].into_iter().for_each(|peer| validator.path.note(peer, Note::Wants(Vec::new())));
+        [1, 2]
+            .into_iter()
+            .for_each(|peer| validator.path.receive_note(peer, Note::Wants(Vec::new())));
         validator.path.advance(busy, ms(250 * tick));
         let relayed = validator.path.take_actions().into_iter().filter_map(|action| match action {
             Action::Note(to, Note::Relay { messages: 0b1000, batches }) => Some((to, batches)),
@@ -220,7 +222,7 @@ fn a_peer_that_is_not_heard_is_asked_for_through_others() {
     }
     assert_eq!(asked, [vec![], vec![], vec![], vec![], vec![(1, 0), (2, 0b1000)]]);
 
-    validator.path.note(2, Note::Relay { messages: 0b10, batches: 0b10 });
+    validator.path.receive_note(2, Note::Relay { messages: 0b10, batches: 0b10 });
     let mut relayed = |from, height, round| {
         let kind = VoteKind::Prevote;
         let height = Height(height);
@@ -231,13 +233,13 @@ fn a_peer_that_is_not_heard_is_asked_for_through_others() {
     assert!(!relayed(3, 11, 0), "it has come through another relay");
     assert!(relayed(1, 11, 0) && !relayed(1, 11, 0), "each vote once");
     assert!(!relayed(1, 11, 2) && !relayed(1, 13, 0) && !relayed(1, 9, 0), "none of another time");
-    validator.path.received(1, &validator.batch(1, 0, &["x"]), ms(0));
+    validator.path.receive_batch(1, &validator.batch(1, 0, &["x"]), ms(0));
     assert!(matches!(validator.path.take_actions()[..], [Action::Batch(2, _), Action::Check(_)]));
 }
 
 #[test]
 fn a_height_without_batches_gets_an_empty_one() {
-    for (situation, expected) in [(Situation { proposer: Some(1), ..IDLE }, 1), (IDLE, 0)] {
+    for (situation, expected) in [(VotingState { proposer: Some(1), ..IDLE }, 1), (IDLE, 0)] {
         let mut path = Validator::new(false).path;
         (0..10).for_each(|tick| _ = path.advance(situation, ms(250 * tick)));
         let empty = path.take_actions().into_iter().filter(|it| matches!(it, Action::EmptyBatch));
@@ -252,10 +254,10 @@ fn a_proposed_batch_is_taken_and_checked_first_whatever_its_origin_has_sent() {
     let flood: Vec<_> = (0..20).map(full).collect();
     let proposed = full(20);
     validator.wait_for(&flood.iter().collect::<Vec<_>>());
-    flood.iter().for_each(|batch| validator.path.received(1, batch, ms(0)));
-    validator.path.decided(Height(11), &body(&["other"]), ms(0));
+    flood.iter().for_each(|batch| validator.path.receive_batch(1, batch, ms(0)));
+    validator.path.apply_block(Height(11), &body(&["other"]), ms(0));
     validator.wait_for(&[&proposed]);
-    validator.path.received(2, &proposed, ms(0));
+    validator.path.receive_batch(2, &proposed, ms(0));
     validator.path.take_actions();
     validator.path.advance(IDLE, ms(0));
     let actions = validator.path.take_actions();
@@ -267,14 +269,14 @@ fn a_batch_from_before_the_start_is_taken_only_from_its_origin() {
     let mut validator = Validator::new(false);
     let origin = Origin { validator: 1, height: Height(9), sequence: 0, previous: None };
     let batch = validator.sign(origin, body(&["perhaps in block 10"]));
-    validator.path.received(3, &batch, ms(0));
-    validator.path.note(3, Note::Holds(vec![(1, batch.id())]));
+    validator.path.receive_batch(3, &batch, ms(0));
+    validator.path.receive_note(3, Note::Holds(vec![(1, batch.id())]));
     assert!(validator.path.take_actions().is_empty(), "it is neither checked nor asked for again");
     validator.wait_for(&[&batch]);
-    validator.path.received(3, &batch, ms(0));
-    validator.path.checked(&batch.id(), Vec::new());
+    validator.path.receive_batch(3, &batch, ms(0));
+    validator.path.finish_check(&batch.id(), Vec::new());
     assert!(!validator.path.has_work(ms(0)), "a proposal names it, which is no proof either");
-    validator.path.decided(Height(11), &body(&["other"]), ms(0));
+    validator.path.apply_block(Height(11), &body(&["other"]), ms(0));
     validator.path.take_actions();
     assert!(validator.receive(&batch, 0) && validator.path.has_work(ms(0)));
 }
@@ -284,7 +286,7 @@ fn a_validator_that_is_far_behind_sends_its_batches() {
     let mut validator = Validator::new(false);
     let origin = Origin { validator: 0, height: Height(1000), sequence: 0, previous: None };
     let own = validator.sign(origin, body(&["own"]));
-    validator.path.own(&own, Vec::new(), ms(0));
+    validator.path.add_own_batch(&own, Vec::new(), ms(0));
     let actions = validator.path.take_actions();
     assert!(matches!(actions[..], [Action::Batch(..), Action::Batch(..), Action::Batch(..)]));
     let other = validator.sign(Origin { validator: 1, ..origin }, body(&["other"]));
@@ -299,7 +301,7 @@ fn batches_for_later_blocks_do_not_leave_a_proposer_without_work() {
         validator.receive(&validator.sign(origin, body(&["early"])), 0);
     }
     let current = validator.batch(1, 200, &["current"]);
-    validator.path.note(2, Note::Holds(vec![(1, current.id())]));
+    validator.path.receive_note(2, Note::Holds(vec![(1, current.id())]));
     assert!(matches!(validator.path.take_actions()[..], [Action::Note(2, Note::Wants(_))]));
     validator.receive(&current, 0);
     assert_eq!(validator.selected(0), [current.id()]);
@@ -313,7 +315,7 @@ fn a_peer_gets_a_batch_once_in_a_tick_however_often_it_asks() {
     let copies = [(2, 0), (2, 100), (3, 100), (2, 250)].map(|(peer, at)| {
         validator.path.advance(IDLE, ms(at));
         validator.path.take_actions();
-        validator.path.note(peer, Note::Wants(vec![batch.id(); 1024]));
+        validator.path.receive_note(peer, Note::Wants(vec![batch.id(); 1024]));
         validator.path.take_actions().len()
     });
     assert_eq!(copies, [1, 0, 1, 1]);
@@ -334,7 +336,7 @@ fn the_window_has_two_blocks_of_the_room_that_the_others_leave() {
             decided.extend_from_slice(batch.transactions());
         }
         height = height.next();
-        validator.path.decided(height, &decided, ms(0));
+        validator.path.apply_block(height, &decided, ms(0));
         let window =
             |action| if let Action::Window(load) = action { Some(load >> 20) } else { None };
         validator.path.take_actions().into_iter().find_map(window)
@@ -351,10 +353,10 @@ fn copies_of_the_own_batch_do_not_shrink_the_window() {
     let texts: Vec<_> = (0..1000).map(|it| it.to_string()).collect();
     let texts: Vec<_> = texts.iter().map(String::as_str).collect();
     let own = validator.batch(0, 1, &texts);
-    validator.path.own(&own, candidates(own.transactions(), |_| None), ms(0));
+    validator.path.add_own_batch(&own, candidates(own.transactions(), |_| None), ms(0));
     for origin in 1..4 {
         validator.receive(&validator.batch(origin, 1, &texts), 0);
     }
-    assert_eq!(validator.path.decided(Height(11), &body(&texts), ms(0)).len(), 4);
+    assert_eq!(validator.path.apply_block(Height(11), &body(&texts), ms(0)).len(), 4);
     assert!(!validator.path.take_actions().iter().any(|it| matches!(it, Action::Window(_))));
 }

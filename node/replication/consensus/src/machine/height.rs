@@ -44,7 +44,7 @@ impl Machine {
 
     /// The timeout of a step. Only liveness depends on it.
     fn timeout(&self, round: u32, step: RoundStep) -> Duration {
-        let after = self.timeouts.of(round, step);
+        let after = self.timeouts.for_step(round, step);
         match step {
             RoundStep::Propose if round == 0 && self.first_proposer_is_absent() => {
                 after.min(self.timeouts.absent)
@@ -408,7 +408,7 @@ impl Machine {
 
     /// Stops the voting rules until the decided block is stored.
     pub(super) fn stop_deciding(&mut self, decided: &Header, effects: &mut Vec<Effect>) {
-        self.turns = self.turns.as_ref().map(|_| Turns::of(decided));
+        self.turns = self.turns.as_ref().map(|_| Turns::from_header(decided));
         self.phase = Phase::Storing;
         self.turn = None;
         self.cancel_all(effects);
@@ -431,7 +431,7 @@ impl Machine {
         self.move_tip(tip);
         self.order_proposers();
         self.early.clear();
-        self.turns = self.turns.as_ref().map(|_| Turns::of(next));
+        self.turns = self.turns.as_ref().map(|_| Turns::from_header(next));
     }
 
     fn move_tip(&mut self, tip: Tip) {

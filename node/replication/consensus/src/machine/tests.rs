@@ -60,7 +60,7 @@ impl Town {
             .map(|index| {
                 let tip = Tip::genesis(set.chain());
                 let set = Arc::clone(&set);
-                let me = ValidatorIndex::of_peer(&set, index);
+                let me = ValidatorIndex::from_peer(&set, index);
                 Machine::new(set, me, Some(key(index)), tip, Timeouts::default())
             })
             .collect();
@@ -157,7 +157,7 @@ fn started(me: u16, journal: Vec<Record>) -> (Arc<ValidatorSet>, Machine, Vec<Ef
     let set = set(4);
     let tip = Tip::genesis(set.chain());
     let timeouts = Timeouts::default();
-    let index = ValidatorIndex::of_peer(&set, me);
+    let index = ValidatorIndex::from_peer(&set, me);
     let mut machine = Machine::new(Arc::clone(&set), index, Some(key(me)), tip, timeouts);
     let effects = machine.step(Input::Start { journal });
     (set, machine, effects)

@@ -245,7 +245,7 @@ pub struct Timeouts {
 impl Timeouts {
     /// The timeouts of a validator that a quorum answers within `round_trip`. The defaults cover the
     /// work of the machines, and the distance comes on top.
-    pub fn at(round_trip: Duration) -> Self {
+    pub fn for_round_trip(round_trip: Duration) -> Self {
         let near = Self::default();
         Self {
             propose: near.propose + 2 * round_trip,
@@ -258,7 +258,7 @@ impl Timeouts {
     }
 
     /// The duration of the timer for a round.
-    pub fn of(&self, round: u32, step: RoundStep) -> Duration {
+    pub fn for_step(&self, round: u32, step: RoundStep) -> Duration {
         let first = match step {
             RoundStep::Propose => self.propose,
             RoundStep::Prevote => self.prevote,

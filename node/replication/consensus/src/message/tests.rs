@@ -330,7 +330,7 @@ fn a_vote_waits_only_while_it_cannot_complete_a_quorum() {
         let mut waiting = WaitingVotes::new(verified.clone(), Some(0));
         waiting.begin_wait(deciding.map(Height), std::time::Duration::ZERO);
         if has_voted {
-            waiting.voted(&cast(VoteKind::Prevote, 0, round, one));
+            waiting.record_own_vote(&cast(VoteKind::Prevote, 0, round, one));
         }
         let due = votes.map(|(who, block)| {
             waiting.push(cast(VoteKind::Prevote, who, round, block));

@@ -36,7 +36,7 @@ pub(super) fn verify_with(
     from: Peer,
     verify_each: &dyn Fn(&[SignedVote]) -> Vec<bool>,
 ) -> Result<(), &'static str> {
-    if ValidatorIndex::of_peer(set, from).is_none() {
+    if ValidatorIndex::from_peer(set, from).is_none() {
         return Err("the sender is not a validator");
     }
     let why = match message {
@@ -89,7 +89,7 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     if valid_round.is_some_and(|valid_round| valid_round >= *round) {
         return Err("the proof-of-lock round is not before the round");
     }
-    if ValidatorIndex::of_peer(set, header.proposer).is_none() {
+    if ValidatorIndex::from_peer(set, header.proposer).is_none() {
         return Err("the header's proposer is not a validator");
     }
     let message =

@@ -81,7 +81,7 @@ impl WaitingVotes {
     }
 
     /// Counts a vote of this validator.
-    pub fn voted(&mut self, vote: &SignedVote) {
+    pub fn record_own_vote(&mut self, vote: &SignedVote) {
         self.own.retain(|earlier| earlier.kind != vote.kind);
         self.own.push(vote.clone());
     }

@@ -178,7 +178,7 @@ mod tests {
     fn clocks(powers: &[u64], me: Peer) -> Clocks {
         let genesis = genesis(powers);
         let set = genesis.set();
-        Clocks::new(set, ValidatorIndex::of_peer(set, me))
+        Clocks::new(set, ValidatorIndex::from_peer(set, me))
     }
 
     fn at(seconds: u64) -> Duration {

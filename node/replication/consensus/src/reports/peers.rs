@@ -60,28 +60,29 @@ impl ReportedPeers {
     }
 
     /// Records a new connection to a peer, whose program may have changed.
-    pub fn connected(&mut self, peer: Peer) {
+    pub fn record_connection(&mut self, peer: Peer) {
         self.reports.remove(&peer);
         self.votes.connected(peer);
     }
 
     /// Forgets the height of a peer that is gone.
-    pub fn disconnected(&mut self, peer: Peer) {
+    pub fn record_disconnection(&mut self, peer: Peer) {
         self.heights.remove(&peer);
     }
 
     /// Records the height in the status of a peer.
-    pub fn claimed(&mut self, peer: Peer, height: Height) {
+    pub fn record_height(&mut self, peer: Peer, height: Height) {
         self.heights.insert(peer, height);
     }
 
     /// Handles the response of a peer. The times are those of the monotonic clock, and `tip` is the
     /// last block of this validator.
-    pub fn answered(
+    pub fn record_response(
         &mut self,
         peer: Peer,
         answer: ReportResponse,
-        (asked, answered): (Duration, Duration),
+        asked: Duration,
+        answered: Duration,
         tip: Height,
     ) {
         match answer {
@@ -103,22 +104,25 @@ impl ReportedPeers {
     }
 
     /// Records the voters in a message with verified signatures.
-    pub fn received(&mut self, message: &Message) {
+    pub fn record_message(&mut self, message: &Message) {
         match message {
             Message::Vote(vote) => self.votes.seen(vote.validator, vote.height),
             Message::PolkaCertificate(certificate) => {
-                self.signed(certificate.height, certificate.signatures.iter().map(|it| it.0));
+                self.record_signers(
+                    certificate.height,
+                    certificate.signatures.iter().map(|it| it.0),
+                );
             }
             Message::RoundCertificate(certificate) => {
                 let signers = certificate.signatures.iter().map(|signed| signed.validator);
-                self.signed(certificate.height, signers);
+                self.record_signers(certificate.height, signers);
             }
             Message::Proposal(_) | Message::Status(_) => {}
         }
     }
 
     /// Records votes of these validators from a certificate.
-    pub fn signed(&mut self, height: Height, validators: impl Iterator<Item = Peer>) {
+    pub fn record_signers(&mut self, height: Height, validators: impl Iterator<Item = Peer>) {
         for validator in validators {
             self.votes.seen(validator, height);
         }
@@ -126,7 +130,7 @@ impl ReportedPeers {
 
     /// Whether a connected peer votes, as far as is known: it does not deny it, and its votes
     /// arrive.
-    pub fn votes(&self, peer: Peer) -> bool {
+    pub fn is_voting(&self, peer: Peer) -> bool {
         self.reports.get(&peer).is_none_or(|report| report.votes) && self.votes.arrive(peer)
     }
 
@@ -162,15 +166,15 @@ mod tests {
     use super::*;
     use cairn_store::testing::Federation;
 
-    const NOW: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(1));
+    const NOW: Duration = Duration::from_secs(1);
 
     fn peers(reports: &[(Peer, u64)]) -> ReportedPeers {
         let genesis = Federation::new(4).genesis;
         let mut peers =
-            ReportedPeers::new(genesis.set(), ValidatorIndex::of_peer(genesis.set(), 0));
+            ReportedPeers::new(genesis.set(), ValidatorIndex::from_peer(genesis.set(), 0));
         for (peer, height) in reports {
             let report = Report { height: Height(*height), votes: true, ..Report::default() };
-            peers.answered(*peer, ReportResponse::Report(report), NOW, Height(0));
+            peers.record_response(*peer, ReportResponse::Report(report), NOW, NOW, Height(0));
         }
         peers
     }
@@ -188,21 +192,21 @@ mod tests {
             assert_eq!(peers(&reports).height(), Height(height), "{why}");
         }
         let mut peers = peers(&[(1, 9), (2, 7)]);
-        (4..9).for_each(|guest| peers.claimed(guest, Height(99)));
+        (4..9).for_each(|guest| peers.record_height(guest, Height(99)));
         assert_eq!(peers.height(), Height(7), "guests have no power");
-        peers.disconnected(2);
+        peers.record_disconnection(2);
         assert_eq!(peers.height(), Height(0), "a claim ends with its connection");
     }
 
     #[test]
     fn a_peer_votes_unless_it_denies_it() {
         let mut peers = peers(&[(1, 7)]);
-        peers.answered(2, ReportResponse::Report(Report::default()), NOW, Height(0));
-        peers.answered(3, ReportResponse::Declined, NOW, Height(0));
-        assert_eq!([1, 2, 3].map(|peer| peers.votes(peer)), [true, false, true]);
-        peers.answered(2, ReportResponse::Declined, NOW, Height(0));
-        assert!(!peers.votes(2), "it had too much to do");
-        peers.connected(2);
-        assert!(peers.votes(2), "another program may answer now");
+        peers.record_response(2, ReportResponse::Report(Report::default()), NOW, NOW, Height(0));
+        peers.record_response(3, ReportResponse::Declined, NOW, NOW, Height(0));
+        assert_eq!([1, 2, 3].map(|peer| peers.is_voting(peer)), [true, false, true]);
+        peers.record_response(2, ReportResponse::Declined, NOW, NOW, Height(0));
+        assert!(!peers.is_voting(2), "it had too much to do");
+        peers.record_connection(2);
+        assert!(peers.is_voting(2), "another program may answer now");
     }
 }

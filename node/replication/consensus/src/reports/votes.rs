@@ -81,13 +81,19 @@ pub struct MissedBlocks {
 
 impl MissedBlocks {
     /// Records that this validator voted for a block.
-    pub fn voted(&mut self, height: Height) {
+    pub fn record_vote(&mut self, height: Height) {
         self.voted = self.voted.max(height);
     }
 
     /// Records a stored block. `decided_here` is whether this validator saw it decided by votes,
     /// rather than receiving it from a peer; `caught_up` is whether no peer is known to be ahead.
-    pub fn stored(&mut self, height: Height, decided_here: bool, caught_up: bool, now: Duration) {
+    pub fn record_block(
+        &mut self,
+        height: Height,
+        decided_here: bool,
+        caught_up: bool,
+        now: Duration,
+    ) {
         let apart = self.stored.is_none_or(|before| now.saturating_sub(before) >= APART);
         self.stored = Some(now);
         if decided_here || self.voted >= height {
@@ -168,9 +174,14 @@ mod tests {
             for (height, (seconds, decided_here, caught_up, voted)) in (1..).zip(blocks) {
                 now += seconds;
                 if voted {
-                    record.voted(Height(height));
+                    record.record_vote(Height(height));
                 }
-                record.stored(Height(height), decided_here, caught_up, Duration::from_secs(now));
+                record.record_block(
+                    Height(height),
+                    decided_here,
+                    caught_up,
+                    Duration::from_secs(now),
+                );
             }
             assert_eq!(record.takes_part(), takes_part, "{why}");
         }

@@ -15,7 +15,7 @@ pub(in crate::shell) fn packed_in<'a>(
     let mut found = Vec::with_capacity(body.len());
     for batch in batches {
         let mut texts = packing::texts(batch.packed().map_or(&[][..], |it| &it[..])).peekable();
-        for (place, transaction) in batch.places().zip(batch.transactions()) {
+        for (place, transaction) in batch.transaction_ranges().zip(batch.transactions()) {
             let Some(wanted) = body.get(found.len()) else { return found };
             while texts.next_if(|(other, _)| other.start < place.start).is_some() {}
             let packed = texts.next_if(|(other, _)| *other == place).map(|(_, packed)| packed);

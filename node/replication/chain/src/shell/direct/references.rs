@@ -54,7 +54,7 @@ pub(super) async fn read(order: Arc<dyn Order>, inbox: Inbox) {
             Ok(entries) => {
                 after = entries.last().map_or(end, |last| last.position).max(after);
                 let all = entries.iter().flat_map(|entry| &entry.batch.transactions);
-                let batches = all.filter_map(|bytes| BatchId::of_reference(bytes)).collect();
+                let batches = all.filter_map(|bytes| BatchId::from_reference(bytes)).collect();
                 inbox.put_direct(DirectEvent::Ordered(batches), place);
                 order.release(after).await;
             }

@@ -104,7 +104,7 @@ pub(super) struct Sender {
 impl Sender {
     /// Runs until it is aborted.
     pub(super) async fn run(self) {
-        let limits = Limits::of(&self.set);
+        let limits = Limits::for_set(&self.set);
         let has_room = |WindowState { sent, load_max, .. }: &WindowState| {
             // One block has room for the steps of all, so a new client waits for few blocks behind expensive transactions.
             sent.len() < Limits::WINDOW_BATCHES

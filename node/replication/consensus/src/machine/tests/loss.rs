@@ -152,7 +152,7 @@ impl Run {
             voters.iter().map(|node| self.all.validators()[usize::from(*node)].clone()).collect();
         let votes = voters.contains(&node);
         let set = Arc::new(self.all.with(validators).unwrap());
-        let me = ValidatorIndex::of_peer(&set, self.peer(node, tip.height));
+        let me = ValidatorIndex::from_peer(&set, self.peer(node, tip.height));
         Machine::new(set, me, votes.then(|| key(node)), tip, Timeouts::default())
     }
 
