@@ -61,7 +61,7 @@ render() { # RELEASE CHART ARGUMENTS-OF-HELM...
 
 kubernetes() {
   mkdir "$work/sources"
-  cp -R --parents charts dashboards/*.json dashboards/rules/{cairn-*.yaml,one-cluster/rules.yaml} "$work/sources"
+  cp -R --parents charts dashboards/*.json dashboards/rules "$work/sources"
   apply_settings "$work/sources"
   "$helm" package --destination "$out" "$work"/sources/charts/*/ >/dev/null
   {

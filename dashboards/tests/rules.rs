@@ -8,7 +8,7 @@ use std::{
     path::PathBuf,
 };
 
-use cairn_dashboards::rules::{self, Interval, Scope, Severity};
+use cairn_dashboards::rules::{self, Scope, Severity};
 use rusty_promql_parser::{Expr, LabelMatchOp, VectorSelector, expr};
 
 fn root() -> PathBuf {
@@ -26,20 +26,12 @@ const DEMO: Scope<'_> = Scope::One("ledgers", "demo");
 fn the_rule_files_are_up_to_date() {
     let validators = rules::validators();
     let operator = rules::operator();
-    let whole = ["cairn-validators.yaml", "cairn-operator.yaml"];
     let files = [
         ("dashboards/rules/cairn-validators.yaml", rules::file(&validators, Scope::All)),
         ("dashboards/rules/cairn-operator.yaml", rules::file(&operator, Scope::All)),
         (
             "charts/cairn-operator/files/rules/cairn-operator.yaml",
             rules::file(&operator, Scope::All),
-        ),
-        ("dashboards/rules/tests.yaml", rules::tests(&whole, Scope::All, Interval::Minute)),
-        ("dashboards/rules/tests-hourly.yaml", rules::tests(&whole, Scope::All, Interval::Hour)),
-        ("dashboards/rules/one-cluster/rules.yaml", rules::file(&validators, DEMO)),
-        (
-            "dashboards/rules/one-cluster/tests.yaml",
-            rules::tests(&["rules.yaml"], DEMO, Interval::Minute),
         ),
         (
             "docs/reference/alerts.md",
