@@ -1,6 +1,6 @@
 //! Uses every public item of the released Rust libraries, so a change that breaks their users does not compile.
 //!
-//! `generate.py` writes one file for each release.
+//! `generate.py` writes one file for each release, with the items that it has added.
 
 #![allow(unused, deprecated, clippy::all, reason = "the code is generated, and never runs")]
 
