@@ -22,8 +22,7 @@ pub use self::work::{Finish, Verdict, Work};
 /// A check takes work until it has this load: 1,024 small transactions. Larger batches are not verified faster.
 pub const CHECK_LOAD: usize = BATCH_BYTES_MAX;
 
-/// With this load of peers' transactions, another thread is started while one is busy with them. Less waits for
-/// the busy one.
+/// The load of peers' transactions that starts a further thread. A smaller load waits for the thread that is busy.
 pub const WORTH_A_THREAD: usize = CHECK_LOAD / 4;
 
 /// The load of transactions: their bytes, and at least 1 KiB for each.
@@ -32,7 +31,7 @@ pub fn load_of(texts: &[Arc<[u8]>]) -> usize {
     bytes.max(texts.len() * (CHECK_LOAD / BATCH_TRANSACTIONS_MAX))
 }
 
-/// Checks work on this thread, for a caller that has too little for waking another one.
+/// Checks work on this thread, for a caller whose work is too small to wake another thread.
 pub fn check_here(works: Vec<Work>) {
     // After a panic, which the hook has printed, other work still needs this thread.
     let _ = catch_unwind(AssertUnwindSafe(|| work::check(works)));
@@ -50,7 +49,7 @@ pub enum Lane {
 /// Holds waiting transactions, and decides their order. The queue calls it under its own lock, so a source must
 /// release its lock before it calls [`CheckQueue::wake`].
 pub trait WorkSource: Send + Sync {
-    /// The load that waits.
+    /// The load of the waiting transactions: see [`load_of`].
     fn load(&self) -> usize;
 
     /// Removes waiting transactions until they have the load `room`, or none is left.
@@ -77,7 +76,7 @@ impl CheckQueue {
     /// Starts the checks that may begin now. A source calls it after it has got work.
     pub fn wake(self: &Arc<Self>) {
         loop {
-            let Some(check) = self.scheduler.lock().begin(false) else { return };
+            let Some(check) = self.scheduler.lock().begin() else { return };
             let queue = Arc::clone(self);
             self.runtime.spawn_blocking(move || queue.run(check));
         }
@@ -94,15 +93,20 @@ impl CheckQueue {
     }
 }
 
-/// The work of one thread. It counts as a check of clients if it has any of their requests.
+/// The work of one thread. Its lane is that of the clients if it has any of their requests.
 struct Check {
     lane: Lane,
     works: Vec<Work>,
 }
 
+struct RegisteredSource {
+    lane: Lane,
+    source: Weak<dyn WorkSource>,
+}
+
 /// Decides when a check begins, and what it takes.
 struct Scheduler {
-    sources: Vec<(Lane, Weak<dyn WorkSource>)>,
+    sources: Vec<RegisteredSource>,
     /// The number of running checks of each lane.
     running: [usize; 2],
     cores: usize,
@@ -116,49 +120,72 @@ impl Scheduler {
     fn register<S: WorkSource + 'static>(&mut self, lane: Lane, source: &Arc<S>) {
         let source: Weak<S> = Arc::downgrade(source);
         let source: Weak<dyn WorkSource> = source;
-        self.sources.retain(|(_, source)| source.strong_count() > 0);
-        self.sources.push((lane, source));
+        self.sources.retain(|registered| registered.source.strong_count() > 0);
+        self.sources.push(RegisteredSource { lane, source });
+    }
+
+    /// Begins a check if one may run now. The lane with fewer running checks goes first, and the peers on a tie.
+    fn begin(&mut self) -> Option<Check> {
+        let mut lanes = [Lane::Peers, Lane::Clients];
+        lanes.sort_by_key(|lane| self.running[*lane as usize]);
+        for lane in lanes {
+            if !self.may_begin(lane) {
+                continue;
+            }
+            let works = self.take(lane, CHECK_LOAD);
+            if !works.is_empty() {
+                self.running[lane as usize] += 1;
+                return Some(Check { lane, works });
+            }
+        }
+        None
     }
 
     /// Ends a check, and begins the next one on its thread.
+    ///
+    /// A check of clients is filled up with batches of peers. That delays the answers, so [`Self::begin`] does not do
+    /// it to requests that find a free core.
     fn begin_after(&mut self, ended: Lane) -> Option<Check> {
-        self.running[ended as usize] -= 1;
-        self.begin(true)
-    }
-
-    /// Only requests that have waited for a thread are filled up with batches, because that delays their answers.
-    fn begin(&mut self, has_waited: bool) -> Option<Check> {
-        let mut lanes = [Lane::Peers, Lane::Clients];
-        lanes.sort_by_key(|lane| self.running[*lane as usize]);
-        let (lane, own) = lanes.into_iter().find_map(|lane| {
-            let own = self.may_begin(lane).then(|| self.take(lane, CHECK_LOAD))?;
-            (!own.is_empty()).then_some((lane, own))
-        })?;
-        let mut works = Vec::new();
-        if lane == Lane::Clients && has_waited {
-            let load: usize = own.iter().map(|work| load_of(&work.texts)).sum();
-            works = self.take(Lane::Peers, CHECK_LOAD.saturating_sub(load));
+        let running = &mut self.running[ended as usize];
+        *running = running.checked_sub(1).expect("only a running check ends");
+        let mut check = self.begin()?;
+        if check.lane == Lane::Clients {
+            let load: usize = check.works.iter().map(|work| load_of(&work.texts)).sum();
+            // The last request may have taken the load past the limit.
+            let room = CHECK_LOAD.saturating_sub(load);
+            // Batches come first, because votes wait for them.
+            let mut works = self.take(Lane::Peers, room);
+            works.append(&mut check.works);
+            check.works = works;
         }
-        // Batches come first, because votes wait for them.
-        works.extend(own);
-        self.running[lane as usize] += 1;
-        Some(Check { lane, works })
+        Some(check)
     }
 
     fn may_begin(&self, lane: Lane) -> bool {
+        if self.running[lane as usize] == 0 {
+            return true;
+        }
         let is_core_free = self.running.iter().sum::<usize>() < self.cores;
-        let load = || self.sources_of(lane).iter().map(|source| source.load()).sum::<usize>();
-        self.running[lane as usize] == 0
-            || is_core_free && (lane == Lane::Clients || load() >= WORTH_A_THREAD)
+        match lane {
+            Lane::Clients => is_core_free,
+            Lane::Peers => is_core_free && self.waiting_load(lane) >= WORTH_A_THREAD,
+        }
+    }
+
+    fn waiting_load(&self, lane: Lane) -> usize {
+        self.live_sources(lane).iter().map(|source| source.load()).sum()
     }
 
     fn take(&self, lane: Lane, room: usize) -> Vec<Work> {
-        let sources = self.sources_of(lane);
-        sources.iter().flat_map(|source| source.take(room)).collect()
+        let mut works = Vec::new();
+        for source in &self.live_sources(lane) {
+            works.extend(source.take(room));
+        }
+        works
     }
 
-    fn sources_of(&self, lane: Lane) -> Vec<Arc<dyn WorkSource>> {
-        let of_lane = self.sources.iter().filter(|(its, _)| *its == lane);
-        of_lane.filter_map(|(_, source)| source.upgrade()).collect()
+    fn live_sources(&self, lane: Lane) -> Vec<Arc<dyn WorkSource>> {
+        let in_lane = self.sources.iter().filter(|registered| registered.lane == lane);
+        in_lane.filter_map(|registered| registered.source.upgrade()).collect()
     }
 }

@@ -7,8 +7,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-/// A limit may be exceeded by one part in so many, by clients with short queues.
-const OVERFLOW_PART: usize = 4;
+/// Clients with short queues may exceed a limit by the limit divided by this.
+const OVERFLOW_DIVISOR: usize = 4;
 
 /// The sender of transactions, as far as a node can tell senders apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -30,7 +30,7 @@ impl ClientId {
 
 /// The most that all clients together can hold under a limit.
 pub(crate) fn with_overflow(limit: usize) -> usize {
-    limit.saturating_add(limit / OVERFLOW_PART)
+    limit.saturating_add(limit / OVERFLOW_DIVISOR)
 }
 
 /// Whether a client that holds `own` of `total` units may take `wanted` more.
@@ -38,8 +38,11 @@ pub(crate) fn with_overflow(limit: usize) -> usize {
 /// Up to the limit every client may. Beyond it a client may hold at most as much as stays free, so the longest
 /// queue is refused first, and a single client never gets more than the limit.
 pub fn has_room(limit: usize, total: usize, own: usize, wanted: usize) -> bool {
-    let free = with_overflow(limit).saturating_sub(total + wanted);
-    wanted == 0 || total + wanted <= limit || own + wanted <= free
+    if wanted == 0 || total + wanted <= limit {
+        return true;
+    }
+    let Some(free) = with_overflow(limit).checked_sub(total + wanted) else { return false };
+    own + wanted <= free
 }
 
 /// The place of an item in a [`FairQueue`]. Lower turns are served first.
@@ -50,17 +53,30 @@ pub struct Turn(u64);
 /// item of another client.
 #[derive(Debug)]
 pub struct FairQueue<T> {
-    /// By turn, and then by arrival.
-    items: BTreeMap<(Turn, u64), (ClientId, T)>,
-    /// The turn up to which each client that waits has queued work.
-    last: HashMap<ClientId, Turn>,
+    items: BTreeMap<QueuePosition, Queued<T>>,
+    /// The turn up to which each client has queued work. Has only clients with an item.
+    last_turns: HashMap<ClientId, Turn>,
+    /// The highest turn that was served.
     served: Turn,
     arrivals: u64,
 }
 
+/// Orders items by turn, and then by arrival.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct QueuePosition {
+    turn: Turn,
+    arrival: u64,
+}
+
+#[derive(Debug)]
+struct Queued<T> {
+    client: ClientId,
+    item: T,
+}
+
 impl<T> Default for FairQueue<T> {
     fn default() -> Self {
-        Self { items: BTreeMap::new(), last: HashMap::new(), served: Turn(0), arrivals: 0 }
+        Self { items: BTreeMap::new(), last_turns: HashMap::new(), served: Turn(0), arrivals: 0 }
     }
 }
 
@@ -68,9 +84,10 @@ impl<T> FairQueue<T> {
     /// Adds an item that takes `cost` units of work. It is served after the item with the turn `after`, which delays
     /// no other item of its client. With a cost of 0 and the same `after`, it directly follows the client's last item.
     pub fn push(&mut self, client: ClientId, cost: usize, after: Turn, item: T) -> Turn {
-        let last = self.last.entry(client).or_default();
-        *last = Turn(self.served.max(*last).0 + cost as u64);
-        let turn = after.max(*last);
+        let last_turn = self.last_turns.entry(client).or_default();
+        let Turn(start) = self.served.max(*last_turn);
+        *last_turn = Turn(start + cost as u64);
+        let turn = after.max(*last_turn);
         self.insert(turn, client, item);
         turn
     }
@@ -82,39 +99,44 @@ impl<T> FairQueue<T> {
 
     /// The item that is served next.
     pub fn front(&self) -> Option<&T> {
-        self.items.first_key_value().map(|(_, (_, item))| item)
+        self.items.first_key_value().map(|(_, queued)| &queued.item)
     }
 
     /// Removes the item that is served next.
     pub fn pop(&mut self) -> Option<T> {
-        let ((turn, _), (client, item)) = self.items.pop_first()?;
+        let (QueuePosition { turn, .. }, Queued { client, item }) = self.items.pop_first()?;
         self.served = self.served.max(turn);
-        if self.last.get(&client).is_some_and(|last| *last <= turn) {
-            self.last.remove(&client);
+        if self.last_turns.get(&client).is_some_and(|last_turn| *last_turn <= turn) {
+            self.last_turns.remove(&client);
         }
+        assert!(self.last_turns.len() <= self.items.len(), "a client remains without an item");
         Some(item)
     }
 
     /// Whether a further item of this client would come after all items that wait.
     pub fn ends_with(&self, client: ClientId) -> bool {
-        self.items
-            .last_key_value()
-            .is_none_or(|((turn, _), _)| self.last.get(&client) == Some(turn))
+        let Some((last, _)) = self.items.last_key_value() else { return true };
+        self.last_turns.get(&client) == Some(&last.turn)
     }
 
-    /// The number of items.
+    /// The number of items of all clients.
     pub fn len(&self) -> usize {
         self.items.len()
     }
 
-    /// Whether there is no item.
+    /// Whether no client has an item.
     pub fn is_empty(&self) -> bool {
         self.items.is_empty()
     }
 
+    #[cfg(test)]
+    pub(crate) fn items(&self) -> impl Iterator<Item = &T> {
+        self.items.values().map(|queued| &queued.item)
+    }
+
     fn insert(&mut self, turn: Turn, client: ClientId, item: T) {
         self.arrivals += 1;
-        self.items.insert((turn, self.arrivals), (client, item));
+        self.items.insert(QueuePosition { turn, arrival: self.arrivals }, Queued { client, item });
     }
 }
 
@@ -133,7 +155,7 @@ mod tests {
             }
         }
         order.extend(std::iter::from_fn(|| queue.pop()));
-        assert!(queue.last.is_empty(), "clients that do not wait take no memory");
+        assert!(queue.last_turns.is_empty(), "clients that do not wait take no memory");
         order
     }
 

@@ -14,7 +14,7 @@ use cairn_ledger::{
 };
 use tokio::{sync::oneshot, time::Instant};
 
-use crate::{Busy, ClientId, Mempool, SubmitOutcome};
+use crate::{Busy, ClientId, Mempool, SubmitOutcome, state::total_steps};
 
 mod held;
 mod search;
@@ -44,7 +44,7 @@ impl Claim {
         self.transaction.bytes().len()
     }
 
-    /// Whether these hashes of all members have this one at its position.
+    /// Whether the hashes of a group's members have this transaction at the position that it claims.
     fn is_listed(&self, hashes: &[Hash]) -> bool {
         hashes.get(self.position().index) == Some(&self.member_hash())
     }
@@ -54,12 +54,12 @@ impl Claim {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum GroupError {
     /// The group does not fit into a batch.
-    #[error("the members of the group have {bytes} bytes together, and at most {most} fit")]
+    #[error("the members of the group have {bytes} bytes together, and at most {max_bytes} fit")]
     TooLarge {
-        /// Its size.
+        /// The size of all members together.
         bytes: usize,
-        /// The limit.
-        most: usize,
+        /// A validator's quota of a block, which shrinks when validators join.
+        max_bytes: usize,
     },
     /// The members, which came one by one, take too long to check.
     #[error("the members of the group take {0} steps to check, and at most {BATCH_STEPS_MAX} fit")]
@@ -81,21 +81,35 @@ pub enum GroupError {
     Busy(#[from] Busy),
 }
 
-/// Checks that a group fits into one batch, which has at most a validator's share of a block.
+/// Checks that a group fits into one batch, which has at most a validator's quota of a block.
 pub fn check_group_size(members: &[Arc<Admitted>], validators: usize) -> Result<(), GroupError> {
-    let most = (BLOCK_BYTES_MAX / validators).clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX / 2);
+    let max_bytes =
+        (BLOCK_BYTES_MAX / validators).clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX / 2);
     let bytes = members.iter().map(|member| member.bytes().len()).sum();
-    if bytes > most {
-        return Err(GroupError::TooLarge { bytes, most });
+    if bytes > max_bytes {
+        return Err(GroupError::TooLarge { bytes, max_bytes });
     }
-    let steps = crate::state::steps_of(members);
-    if steps > BATCH_STEPS_MAX { Err(GroupError::TooManySteps(steps)) } else { Ok(()) }
+    let steps = total_steps(members);
+    if steps > BATCH_STEPS_MAX {
+        return Err(GroupError::TooManySteps(steps));
+    }
+    Ok(())
 }
 
-/// The whole group with which these transactions begin.
-pub(crate) fn leading(transactions: &[Arc<Admitted>]) -> Option<Group> {
-    let size = group::leading(transactions.iter().map(|it| &***it))?.len();
-    Some(transactions[..size].into())
+/// For each transaction its whole group, if all members stand together in this list, in their order.
+pub(crate) fn find_groups(transactions: &[Arc<Admitted>]) -> Vec<Option<Group>> {
+    let mut groups = Vec::with_capacity(transactions.len());
+    while groups.len() < transactions.len() {
+        let rest = &transactions[groups.len()..];
+        match group::leading(rest.iter().map(|transaction| &***transaction)) {
+            Some(members) => {
+                let group = Group::from(&rest[..members.len()]);
+                groups.extend(std::iter::repeat_n(Some(group), members.len()));
+            }
+            None => groups.push(None),
+        }
+    }
+    groups
 }
 
 impl Mempool {
@@ -122,7 +136,7 @@ impl Mempool {
         }
         let (waiter, outcome) = oneshot::channel();
         let claims = self.state.lock().hold(&claim, hashes, waiter, Instant::now())?;
-        if let Some(group) = search::whole(&claim, &claims)? {
+        if let Some(group) = search::find_group(&claim, &claims)? {
             check_group_size(&group, validators)?;
             self.submit_all(client, group, None)?;
         }
@@ -131,6 +145,6 @@ impl Mempool {
 
     /// Whether the transaction waits for other members of its group.
     pub fn is_held(&self, id: &TransactionId) -> bool {
-        self.state.lock().held.contains(id)
+        self.state.lock().is_held(id)
     }
 }

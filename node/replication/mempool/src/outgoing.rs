@@ -6,7 +6,7 @@ use cairn_ledger::transaction::Admitted;
 
 use crate::{
     AdmissionMode, Mempool,
-    state::{TakenBatch, steps_of},
+    state::{BatchLimits, TakenBatch, total_steps},
 };
 
 /// How often a batch lets other tasks run first, while they submit transactions.
@@ -26,39 +26,40 @@ impl Outgoing {
         &self.transactions
     }
 
-    /// The steps that they take together, as admission has counted them.
+    /// The steps that the transactions take together, as admission has counted them.
     pub fn steps(&self) -> usize {
-        steps_of(&self.transactions)
+        total_steps(&self.transactions)
     }
 
-    /// Records that they took too many steps together, so that they leave in smaller batches next time.
+    /// Records that the batch took too many steps, so that its transactions leave in smaller batches next time.
     pub fn note_oversized(&self) {
         self.mempool.state.lock().note_oversized(&self.taken);
     }
 
-    /// Records in their traces that they have left.
+    /// Records in the traces of the transactions that they have left this process.
     pub fn note_sent(&self) {
-        self.mempool.state.lock().sent(&self.taken);
+        self.mempool.state.lock().note_sent(&self.taken);
     }
 }
 
 impl Drop for Outgoing {
     fn drop(&mut self) {
-        let again = self.mempool.state.lock().returned(&self.taken);
-        self.mempool.queued_again(again);
+        let requeued = self.mempool.state.lock().requeue_batch(&self.taken);
+        self.mempool.notify_requeued(requeued);
     }
 }
 
 impl Mempool {
-    /// Waits for queued transactions, and takes up to so many, with up to so many bytes and the steps of
-    /// a batch. `bytes` must suffice for the largest transaction. Nothing is lost if the call is cancelled.
+    /// Waits for queued transactions, and takes a batch within these limits and the limit on steps.
+    /// `bytes` must suffice for the largest transaction. Nothing is lost if the call is cancelled.
     pub async fn next_batch(self: &Arc<Self>, transactions: usize, bytes: usize) -> Outgoing {
+        let limits = BatchLimits { transactions, bytes, overhead_bytes: 0 };
         let mut mode = self.mode.subscribe();
         loop {
             if *mode.borrow_and_update() != AdmissionMode::Held {
                 let mut state = self.state.lock();
-                let taken = state.take_within(transactions, bytes, 0);
-                let transactions = state.transactions_of(&taken);
+                let taken = state.take_batch(limits);
+                let transactions = state.pending_transactions(&taken);
                 if !transactions.is_empty() {
                     return Outgoing { mempool: Arc::clone(self), taken, transactions };
                 }

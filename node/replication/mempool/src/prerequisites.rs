@@ -11,7 +11,7 @@ use cairn_ledger::{
 /// Names a transaction on which another one depends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Prerequisite {
-    /// The maker of an input or of an asset, or the delivery that proves a move.
+    /// The transaction that created an input or an asset, or the delivery that proves a move.
     Transaction(TransactionId),
     /// The declaration of the version of a class with this key.
     Class(OutputReference),
@@ -27,23 +27,27 @@ impl Prerequisite {
             Some(Subject::Key(_)) | None => None,
         };
         let delivery = transaction.payout().and_then(|payout| payout.delivery);
-        let makers = spent.chain(asset).chain(subject).chain(delivery);
-        makers.map(Self::Transaction).chain(Self::class_required_by(transaction))
+        let ids = spent.chain(asset).chain(subject).chain(delivery);
+        ids.map(Self::Transaction).chain(Self::class_required_by(transaction))
     }
 
     /// The version of a class that a CREATE, a revision or an acceptance names, or the version before the one that it
     /// declares.
     pub fn class_required_by(transaction: &Parsed) -> Option<Self> {
         if let Some(Declaration::Class(class)) = transaction.declaration() {
-            let previous = || Self::Class(class_key(&class.name, class.version - 1));
-            return (class.version > 1).then(previous);
+            if class.version <= 1 {
+                return None;
+            }
+            return Some(Self::Class(class_key(&class.name, class.version - 1)));
         }
-        let of_register = transaction.register_terms();
-        if let Some(accepted) = of_register.and_then(|it| it.accept.as_ref()) {
+        let register = transaction.register_terms();
+        if let Some(accepted) = register.and_then(|register| register.accept.as_ref()) {
             return Some(Self::Class(class_key(&accepted.class, accepted.version)));
         }
-        let of_revision = of_register.and_then(|it| Some(&it.revision.as_ref()?.class));
-        let class = transaction.terms()?.class.as_ref().or(of_revision)?;
+        let class = match &transaction.terms()?.class {
+            Some(class) => class,
+            None => &register?.revision.as_ref()?.class,
+        };
         Some(Self::Class(class_key(&class.name, class.version)))
     }
 
@@ -54,7 +58,7 @@ impl Prerequisite {
     }
 
     /// Whether a missing prerequisite can be the cause of the refusal with this number.
-    pub fn may_cause(refusal: u16) -> bool {
+    pub fn may_cause(refusal_number: u16) -> bool {
         const RULES: [Rule; 6] = [
             Rule::ClassUnknown,
             Rule::ClassVersion,
@@ -63,7 +67,7 @@ impl Prerequisite {
             Rule::MoveUnproven,
             Rule::MoveTally,
         ];
-        refusal == Refusal::InputUnknown(TransactionId::default()).number()
-            || RULES.iter().any(|rule| *rule as u16 == refusal)
+        refusal_number == Refusal::InputUnknown(TransactionId::default()).number()
+            || RULES.iter().any(|rule| *rule as u16 == refusal_number)
     }
 }

@@ -10,16 +10,30 @@ use cairn_ledger::{
     transaction,
     vote::Certificate,
 };
-use cairn_order::scripted::{Script, ScriptedLog};
+use cairn_order::{
+    AppendError,
+    scripted::{Script, ScriptedLog},
+};
 use cairn_store::testing::{Federation, create, key, transfer};
 
-use super::*;
+use super::{appender::APPEND_DELAY_MAX, *};
 
+mod accounting;
 mod fairness;
 mod groups;
 
 /// The client of tests that have only one. [`Mempool::submit`] uses it too.
 const CLIENT: ClientId = ClientId::Node;
+
+impl Mempool {
+    fn submit(
+        &self,
+        transaction: Arc<Admitted>,
+        trace: Option<Arc<TransactionTrace>>,
+    ) -> Result<oneshot::Receiver<SubmitOutcome>, Busy> {
+        Ok(self.submit_each(CLIENT, vec![transaction], trace)?.remove(0))
+    }
+}
 
 fn log_with_latency(latency: Duration) -> Arc<ScriptedLog> {
     ScriptedLog::new(Script { latency: Some(latency), ..Script::default() })

@@ -50,7 +50,7 @@ fn queued_work_of_clients_and_peers_is_checked_in_full_batches() {
     let (mut scheduler, clients, peers) = with_cores(2);
     scheduler.running = [1, 1];
     (*clients.0.lock(), *peers.0.lock()) = (1024 + 300, 724 + 1024);
-    assert!(scheduler.begin(false).is_none(), "both cores are busy");
+    assert!(scheduler.begin().is_none(), "both cores are busy");
     assert_eq!(sizes(scheduler.begin_after(Lane::Clients)), [1024]);
     assert_eq!(sizes(scheduler.begin_after(Lane::Clients)), [724, 300]);
     assert_eq!(sizes(scheduler.begin_after(Lane::Peers)), [1024]);
@@ -62,10 +62,10 @@ fn a_request_begins_at_once_and_alone_while_a_core_is_free() {
     let (mut scheduler, clients, peers) = with_cores(4);
     scheduler.running = [1, 1];
     (*clients.0.lock(), *peers.0.lock()) = (1, 200);
-    assert_eq!(sizes(scheduler.begin(false)), [1]);
-    assert!(scheduler.begin(false).is_none(), "few batches wait for the running check");
+    assert_eq!(sizes(scheduler.begin()), [1]);
+    assert!(scheduler.begin().is_none(), "few batches wait for the running check");
     *peers.0.lock() = 256;
-    assert_eq!(sizes(scheduler.begin(false)), [256]);
+    assert_eq!(sizes(scheduler.begin()), [256]);
 }
 
 #[test]
@@ -74,9 +74,9 @@ fn neither_clients_nor_peers_starve_the_others() {
         let (mut scheduler, clients, peers) = with_cores(2);
         let backlogs = [clients, peers];
         *backlogs[flooding as usize].0.lock() = 100_000;
-        assert_eq!(std::iter::from_fn(|| scheduler.begin(false)).count(), 2);
+        assert_eq!(std::iter::from_fn(|| scheduler.begin()).count(), 2);
         *backlogs[other as usize].0.lock() = 1;
-        assert_eq!(sizes(scheduler.begin(false)), [1]);
+        assert_eq!(sizes(scheduler.begin()), [1]);
     }
 }
 

@@ -19,12 +19,12 @@ pub type Finish = Box<dyn FnOnce(Vec<Verdict>, f64) + Send>;
 
 /// Transactions that a source has taken for a check.
 pub struct Work {
-    /// The transactions.
+    /// The bytes of each transaction, as they were received.
     pub texts: Vec<Arc<[u8]>>,
     /// Whether their senders have sent invalid signatures before. One such signature makes its whole batch
     /// about three times as expensive, so this work is verified alone, after the rest.
     pub is_suspect: bool,
-    /// The receiver of the verdicts.
+    /// It is called once, when all texts have their verdicts.
     pub finish: Finish,
 }
 
@@ -60,12 +60,12 @@ impl From<Verdict> for Candidate {
 /// for the answers to clients, which read the store. Returns the number of batches in which it was verified.
 pub(super) fn check(mut works: Vec<Work>) -> usize {
     works.sort_by_key(|work| work.is_suspect);
-    let mut works = works.into_iter().map(ParsedWork::of).peekable();
+    let mut works = works.into_iter().map(ParsedWork::parse).peekable();
     let mut batches = 0;
     while let Some(first) = works.next() {
-        let is_alone = first.is_alone;
+        let may_combine = !first.is_alone;
         let mut batch = vec![first];
-        while !is_alone && let Some(next) = works.next_if(|work| !work.is_alone) {
+        while may_combine && let Some(next) = works.next_if(|work| !work.is_alone) {
             batch.push(next);
         }
         verify(batch);
@@ -76,42 +76,54 @@ pub(super) fn check(mut works: Vec<Work>) -> usize {
 
 struct ParsedWork {
     parsed: Vec<Parsed>,
-    /// The verdict of each text that could not be parsed, and `None` for the others.
-    unparsed: Vec<Option<Verdict>>,
+    /// One for each text. It is `None` for a text in `parsed`, whose signatures decide.
+    verdicts: Vec<Option<Verdict>>,
+    /// Whether its signatures are verified without those of other work.
     is_alone: bool,
-    seconds: f64,
+    parsing_seconds: f64,
     finish: Finish,
 }
 
 impl ParsedWork {
-    fn of(Work { texts, is_suspect, finish }: Work) -> Self {
+    fn parse(Work { texts, is_suspect, finish }: Work) -> Self {
         let watch = Stopwatch::start();
         let mut parsed = Vec::with_capacity(texts.len());
+        let mut verdicts = Vec::with_capacity(texts.len());
         let results = transaction::parse_all(&texts, Strictness::Strict);
-        let unparsed = texts.into_iter().zip(results).map(|(bytes, result)| {
-            let refusal = result.map(|transaction| parsed.push(transaction)).err()?;
-            Some(Verdict::Unparsed(bytes, refusal))
-        });
-        let unparsed: Vec<_> = unparsed.collect();
+        for (bytes, result) in texts.into_iter().zip(results) {
+            match result {
+                Ok(transaction) => {
+                    parsed.push(transaction);
+                    verdicts.push(None);
+                }
+                Err(refusal) => verdicts.push(Some(Verdict::Unparsed(bytes, refusal))),
+            }
+        }
         let signatures: usize = parsed.iter().map(Parsed::signatures).sum();
         let is_alone = is_suspect || signatures >= SIGNATURES_ALONE;
-        Self { parsed, unparsed, is_alone, seconds: watch.seconds(), finish }
+        Self { parsed, verdicts, is_alone, parsing_seconds: watch.seconds(), finish }
     }
 }
 
+/// Verifies the signatures of all work as one batch, and finishes each work.
 fn verify(mut works: Vec<ParsedWork>) {
     let watch = Stopwatch::start();
-    let texts: usize = works.iter().map(|work| work.unparsed.len()).sum();
-    let mut all = Vec::with_capacity(texts);
-    works.iter_mut().for_each(|work| all.append(&mut work.parsed));
-    let mut verified = transaction::admit(all).into_iter().map(|result| match result {
+    let texts: usize = works.iter().map(|work| work.verdicts.len()).sum();
+    let mut parsed = Vec::with_capacity(texts);
+    for work in &mut works {
+        parsed.append(&mut work.parsed);
+    }
+    let mut verified = transaction::admit(parsed).into_iter().map(|result| match result {
         Ok(admitted) => Verdict::Signed(Arc::new(admitted)),
         Err(parsed) => Verdict::Unsigned(Box::new(parsed)),
     });
-    let seconds_each = watch.seconds() / texts.max(1) as f64;
-    for ParsedWork { unparsed, seconds, finish, .. } in works {
-        let seconds = seconds + seconds_each * unparsed.len() as f64;
-        let verdicts = unparsed.into_iter().filter_map(|it| it.or_else(|| verified.next()));
+    let seconds_per_text = watch.seconds() / texts.max(1) as f64;
+    for ParsedWork { verdicts, parsing_seconds, finish, .. } in works {
+        let seconds = parsing_seconds + seconds_per_text * verdicts.len() as f64;
+        let verdicts = verdicts.into_iter().map(|verdict| match verdict {
+            Some(unparsed) => unparsed,
+            None => verified.next().expect("each parsed transaction has a result"),
+        });
         finish(verdicts.collect(), seconds);
     }
 }

@@ -22,65 +22,61 @@ const COMBINATIONS_MAX: usize = 1024;
 struct Claimant<'c> {
     shortest: &'c Claim,
     senders: Vec<ClientId>,
-    /// The number of claims in this group of the sender that has fewest.
+    /// Each of the senders has at least so many claims in this group.
     fewest_claims: usize,
 }
 
-/// For each position, the indexes of the claimants that are tried there.
+/// For each position of the group, the indexes of the claimants that are tried there.
 type Selection = Vec<Vec<usize>>;
 
-/// The whole group of the member that has arrived, if these claims have it.
+/// Finds the whole group of the member that has arrived, if these claims have it.
 ///
 /// # Errors
 /// [`GroupError::Crowded`] if none is found, and leaving out the client that claims most does not help: the
 /// combinations are still too many, or there is no other client.
-pub(super) fn whole(
+pub(super) fn find_group(
     arrival: &Claim,
     claims: &[Claim],
 ) -> Result<Option<Vec<Arc<Admitted>>>, GroupError> {
-    let GroupMember { hash, index, size } = arrival.position();
-    let counts = claims_by_client(claims);
-    let claimants = claimants(claims, &counts);
-    let select = |is_kept: &dyn Fn(&Claimant<'_>) -> bool| {
-        let mut selection: Selection = vec![Vec::new(); size];
-        for (at, claimant) in claimants.iter().enumerate() {
-            let position = claimant.shortest.position().index;
-            let is_arrival = claimant.shortest.member_hash() == arrival.member_hash();
-            if is_arrival || (position != index && is_kept(claimant)) {
-                selection[position].push(at);
-            }
-        }
-        selection
-    };
-    let mut selections = vec![select(&|_| true)];
+    let claim_counts = count_claims_by_client(claims);
+    let claimants = merge_claims(claims, &claim_counts);
+    let mut selections = vec![select(arrival, &claimants, |_| true)];
     let mut is_crowded = false;
-    if count(&selections[0]) > COMBINATIONS_MAX {
-        let mut clients: Vec<ClientId> = counts.keys().copied().collect();
-        clients.sort_by_cached_key(|client| Reverse(counts[client]));
-        // The parties of a group and one stranger are at most so many clients.
-        for client in clients.iter().take(GROUP_MEMBERS_MAX + 1) {
-            selections.push(select(&|it| it.senders.iter().any(|sender| sender != client)));
+    if count_combinations(&selections[0]) > COMBINATIONS_MAX {
+        let mut clients: Vec<ClientId> = claim_counts.keys().copied().collect();
+        clients.sort_by_cached_key(|client| Reverse(claim_counts[client]));
+        // Leaves out one client at a time. The parties of a group and one stranger are at most so many clients.
+        for left_out in clients.iter().take(GROUP_MEMBERS_MAX + 1) {
+            selections.push(select(arrival, &claimants, |claimant| {
+                claimant.senders.iter().any(|sender| sender != left_out)
+            }));
         }
-        let has_others = clients.len() > 1;
-        is_crowded = !has_others || count(&selections[1]) > COMBINATIONS_MAX;
-        for most in 1..=GROUP_MEMBERS_MAX {
-            selections.push(select(&|it| it.fewest_claims <= most));
+        let without_greatest_client = &selections[1];
+        is_crowded =
+            clients.len() == 1 || count_combinations(without_greatest_client) > COMBINATIONS_MAX;
+        // Leaves out all clients with many claims, which helps against several strangers.
+        for max_claims in 1..=GROUP_MEMBERS_MAX {
+            selections
+                .push(select(arrival, &claimants, |claimant| claimant.fewest_claims <= max_claims));
         }
-        selections.sort_by(|a, b| count(a).cmp(&count(b)).then_with(|| a.cmp(b)));
+        // The smallest selections are tried first, and equal ones once.
+        selections.sort_by(|a, b| {
+            count_combinations(a).cmp(&count_combinations(b)).then_with(|| a.cmp(b))
+        });
         selections.dedup();
     }
-    let mut tried =
-        selections.iter().map(Vec::as_slice).flat_map(combinations).take(COMBINATIONS_MAX);
-    let found = tried.find(|chosen| {
-        group::combined(chosen.iter().map(|at| claimants[*at].shortest.member_hash())) == hash
-    });
-    let Some(chosen) = found else {
-        return if is_crowded { Err(GroupError::Crowded) } else { Ok(None) };
-    };
-    Ok(Some(chosen.iter().map(|at| Arc::clone(&claimants[*at].shortest.transaction)).collect()))
+    let group_hash = arrival.position().hash;
+    let all_combinations = selections.iter().flat_map(|selection| combinations(selection));
+    for combination in all_combinations.take(COMBINATIONS_MAX) {
+        let members = combination.iter().map(|index| claimants[*index].shortest);
+        if group::combined(members.clone().map(Claim::member_hash)) == group_hash {
+            return Ok(Some(members.map(|claim| Arc::clone(&claim.transaction)).collect()));
+        }
+    }
+    if is_crowded { Err(GroupError::Crowded) } else { Ok(None) }
 }
 
-fn claims_by_client(claims: &[Claim]) -> HashMap<ClientId, usize> {
+fn count_claims_by_client(claims: &[Claim]) -> HashMap<ClientId, usize> {
     let mut counts = HashMap::new();
     for claim in claims {
         *counts.entry(claim.client).or_insert(0) += 1;
@@ -88,20 +84,25 @@ fn claims_by_client(claims: &[Claim]) -> HashMap<ClientId, usize> {
     counts
 }
 
-/// The claimants in the order of their first claims.
-fn claimants<'c>(claims: &'c [Claim], counts: &HashMap<ClientId, usize>) -> Vec<Claimant<'c>> {
+/// Returns the claimants in the order of their first claims.
+fn merge_claims<'c>(
+    claims: &'c [Claim],
+    claim_counts: &HashMap<ClientId, usize>,
+) -> Vec<Claimant<'c>> {
     let mut claimants: Vec<Claimant<'c>> = Vec::new();
-    let mut indexes: HashMap<Hash, usize> = HashMap::new();
+    let mut index_by_hash: HashMap<Hash, usize> = HashMap::new();
     for claim in claims {
-        let at = *indexes.entry(claim.member_hash()).or_insert(claimants.len());
-        if at == claimants.len() {
-            let senders = Vec::new();
-            let fewest_claims = usize::MAX;
-            claimants.push(Claimant { shortest: claim, senders, fewest_claims });
+        let index = *index_by_hash.entry(claim.member_hash()).or_insert(claimants.len());
+        if index == claimants.len() {
+            claimants.push(Claimant {
+                shortest: claim,
+                senders: Vec::new(),
+                fewest_claims: usize::MAX,
+            });
         }
-        let claimant = &mut claimants[at];
+        let claimant = &mut claimants[index];
         claimant.senders.push(claim.client);
-        claimant.fewest_claims = claimant.fewest_claims.min(counts[&claim.client]);
+        claimant.fewest_claims = claimant.fewest_claims.min(claim_counts[&claim.client]);
         if claim.bytes() < claimant.shortest.bytes() {
             claimant.shortest = claim;
         }
@@ -109,19 +110,36 @@ fn claimants<'c>(claims: &'c [Claim], counts: &HashMap<ClientId, usize>) -> Vec<
     claimants
 }
 
-/// The number of combinations.
-fn count(selection: &[Vec<usize>]) -> usize {
+/// Selects the member that has arrived for its own position, and the claimants that `is_kept` accepts for the others.
+fn select(
+    arrival: &Claim,
+    claimants: &[Claimant<'_>],
+    is_kept: impl Fn(&Claimant<'_>) -> bool,
+) -> Selection {
+    let GroupMember { index: arrival_position, size, .. } = arrival.position();
+    let mut selection = vec![Vec::new(); size];
+    for (index, claimant) in claimants.iter().enumerate() {
+        let position = claimant.shortest.position().index;
+        let is_arrival = claimant.shortest.member_hash() == arrival.member_hash();
+        if is_arrival || (position != arrival_position && is_kept(claimant)) {
+            selection[position].push(index);
+        }
+    }
+    selection
+}
+
+fn count_combinations(selection: &[Vec<usize>]) -> usize {
     selection.iter().map(Vec::len).fold(1, usize::saturating_mul)
 }
 
-/// Each way to choose one claimant for each position.
+/// Each way to choose one claimant for each position. The number of a combination has one digit for each position.
 fn combinations(selection: &[Vec<usize>]) -> impl Iterator<Item = Vec<usize>> {
-    (0..count(selection)).map(move |mut number| {
-        let mut chosen = Vec::with_capacity(selection.len());
-        for position in selection {
-            chosen.push(position[number % position.len()]);
-            number /= position.len();
+    (0..count_combinations(selection)).map(move |mut number| {
+        let mut combination = Vec::with_capacity(selection.len());
+        for candidates in selection {
+            combination.push(candidates[number % candidates.len()]);
+            number /= candidates.len();
         }
-        chosen
+        combination
     })
 }

@@ -31,12 +31,12 @@ fn signed(mut member: Prepared) -> Arc<Admitted> {
     admitted_bytes(&member.signed().unwrap())
 }
 
-fn group_of(size: usize) -> Vec<Arc<Admitted>> {
+pub(super) fn group_of(size: usize) -> Vec<Arc<Admitted>> {
     bind(&vec![prepared("null", ""); size]).into_iter().map(signed).collect()
 }
 
 /// Another transaction that claims the position of a member.
-fn impostor(member: &Admitted, note: &str) -> Arc<Admitted> {
+pub(super) fn impostor(member: &Admitted, note: &str) -> Arc<Admitted> {
     let position = member.group().unwrap();
     let hash = position.hash;
     let index = position.index;

@@ -1,0 +1,223 @@
+//! Takes entries from the queue in batches, and queues them again when no block has decided them.
+
+use std::{collections::HashSet, sync::Arc};
+
+use cairn_ledger::{
+    ids::Position,
+    limits::{BATCH_BYTES_MAX, BATCH_STEPS_MAX, BATCH_TRANSACTIONS_MAX},
+    transaction::Admitted,
+    work::StepSum,
+};
+use cairn_order::Batch;
+use cairn_telemetry::traces::TraceStage;
+
+use super::{
+    MempoolState,
+    entry::{Entry, EntryId},
+};
+use crate::SubmitOutcome;
+
+/// How often a transaction is appended to the log before its outcome is [`SubmitOutcome::Unknown`].
+/// The limit is reached when blocks repeatedly omit it.
+const APPENDS_MAX: u8 = 8;
+
+/// The log encodes the number of a batch's transactions, and the length of each, in so many bytes.
+const LENGTH_BYTES: usize = 4;
+
+/// The size of a batch. Its steps are limited by [`BATCH_STEPS_MAX`].
+#[derive(Clone, Copy)]
+pub(crate) struct BatchLimits {
+    pub(crate) transactions: usize,
+    pub(crate) bytes: usize,
+    /// Each transaction takes so many bytes beside its own.
+    pub(crate) overhead_bytes: usize,
+}
+
+impl BatchLimits {
+    /// The largest batch that the log accepts.
+    pub(crate) const LOG: Self = Self {
+        transactions: BATCH_TRANSACTIONS_MAX,
+        bytes: BATCH_BYTES_MAX - LENGTH_BYTES,
+        overhead_bytes: LENGTH_BYTES,
+    };
+}
+
+/// Entries that have left the queue together. They stay pending.
+pub(crate) struct TakenBatch {
+    pub(crate) batch: Batch,
+    pub(super) entry_ids: Vec<EntryId>,
+}
+
+/// The steps that transactions take together, as admission has counted them.
+pub(crate) fn total_steps(transactions: &[Arc<Admitted>]) -> usize {
+    let mut sum = StepSum::default();
+    for transaction in transactions {
+        sum.add(transaction.steps());
+    }
+    sum.total()
+}
+
+impl MempoolState {
+    /// Takes the next batch from the queue. It is empty if nothing is queued.
+    pub(crate) fn take_batch(&mut self, limits: BatchLimits) -> TakenBatch {
+        let mut batch = Batch::default();
+        let mut entry_ids = Vec::new();
+        let mut bytes = 0;
+        let mut steps = StepSum::default();
+        let mut previous_group = None;
+        while let Some(&entry_id) = self.queue.front() {
+            let Some(entry) = self.pending.entry_mut(&entry_id) else {
+                self.queue.pop();
+                continue;
+            };
+            let added = entry.members_after(previous_group.as_ref());
+            let added_bytes: usize =
+                added.iter().map(|member| member.bytes().len() + limits.overhead_bytes).sum();
+            // Batches have shrunk since this group was admitted, because validators have joined.
+            let fits_no_batch = added.len() > limits.transactions || added_bytes > limits.bytes;
+            if fits_no_batch {
+                self.resolve(&entry_id.transaction, &SubmitOutcome::Unknown);
+                continue;
+            }
+            let is_full = batch.transactions.len() + added.len() > limits.transactions
+                || bytes + added_bytes > limits.bytes;
+            if is_full {
+                break;
+            }
+            if !added.is_empty() {
+                for member in added {
+                    steps.add(member.steps());
+                }
+                steps.add(entry.reserved_steps());
+                // The first entry always leaves, however many steps it has.
+                if steps.total() > BATCH_STEPS_MAX && !batch.transactions.is_empty() {
+                    break;
+                }
+            }
+            batch.transactions.extend(added.iter().map(|member| Arc::clone(member.bytes())));
+            previous_group.clone_from(&entry.group);
+            bytes += added_bytes;
+            entry.appends += 1;
+            if let Some(trace) = &entry.trace {
+                trace.taken(entry.appends);
+            }
+            entry_ids.push(entry_id);
+            self.queue.pop();
+        }
+        TakenBatch { batch, entry_ids }
+    }
+
+    /// The transactions of a batch that are still pending, with their whole groups.
+    pub(crate) fn pending_transactions(&self, taken: &TakenBatch) -> Vec<Arc<Admitted>> {
+        let mut transactions = Vec::with_capacity(taken.entry_ids.len());
+        let mut previous_group = None;
+        for entry in self.pending_entries(taken) {
+            transactions.extend_from_slice(entry.members_after(previous_group));
+            previous_group = entry.group.as_ref();
+        }
+        transactions
+    }
+
+    /// Removes the transactions that are no longer pending from a batch.
+    pub(crate) fn retain_pending(&self, taken: &mut TakenBatch) {
+        taken.entry_ids.retain(|entry_id| self.pending.has_entry(entry_id));
+        let transactions = self.pending_transactions(taken);
+        taken.batch.transactions =
+            transactions.iter().map(|transaction| Arc::clone(transaction.bytes())).collect();
+    }
+
+    /// Records that a batch has left on the direct path.
+    pub(crate) fn note_sent(&self, taken: &TakenBatch) {
+        for entry in self.pending_entries(taken) {
+            if let Some(trace) = &entry.trace {
+                trace.reach(TraceStage::Appended);
+            }
+        }
+    }
+
+    /// Records that a batch took too many steps for a block.
+    pub(crate) fn note_oversized(&mut self, taken: &TakenBatch) {
+        for entry_id in &taken.entry_ids {
+            if let Some(entry) = self.pending.entry_mut(entry_id) {
+                entry.oversized_batches += 1;
+            }
+        }
+    }
+
+    /// Records that the log has a batch. Returns how many entries are queued again, which happens if the block for
+    /// that position was stored before the append returned.
+    pub(crate) fn note_appended(&mut self, taken: &TakenBatch, position: Position) -> u64 {
+        let mut entry_ids = Vec::new();
+        for entry_id in &taken.entry_ids {
+            let Some(entry) = self.pending.entry(entry_id) else { continue };
+            if let Some(trace) = &entry.trace {
+                trace.appended(position);
+            }
+            entry_ids.push(*entry_id);
+        }
+        if position <= self.decided_to {
+            self.defer(entry_ids);
+            return self.requeue_deferred();
+        }
+        if !entry_ids.is_empty() {
+            self.in_log.entry(position).or_default().extend(entry_ids);
+        }
+        0
+    }
+
+    /// Takes back a batch that no further block will have. Returns how many entries are queued again.
+    pub(crate) fn requeue_batch(&mut self, taken: &TakenBatch) -> u64 {
+        if self.pending_entries(taken).next().is_none() {
+            return 0;
+        }
+        self.defer(taken.entry_ids.iter().copied());
+        self.requeue_deferred()
+    }
+
+    /// Queues the entries of a log that no further block will read. Returns their number.
+    pub(crate) fn requeue_log(&mut self) -> u64 {
+        let mut requeued = 0;
+        for entry_id in std::mem::take(&mut self.in_log).into_values().flatten() {
+            if self.pending.has_entry(&entry_id) {
+                self.enqueue(entry_id);
+                requeued += 1;
+            }
+        }
+        requeued
+    }
+
+    /// Queues the deferred entries whose prerequisites are decided or are queued by this call, in order
+    /// of arrival. Returns their number.
+    pub(crate) fn requeue_deferred(&mut self) -> u64 {
+        let mut requeued = HashSet::new();
+        for (serial, transaction) in std::mem::take(&mut self.deferred) {
+            let entry_id = EntryId { transaction, serial };
+            let Some(entry) = self.pending.entry(&entry_id) else { continue };
+            let could_overtake = self
+                .pending
+                .prerequisites(entry)
+                .any(|prerequisite| !requeued.contains(&prerequisite.transaction.id()));
+            if could_overtake {
+                self.deferred.insert(serial, transaction);
+            } else if entry.appends >= APPENDS_MAX {
+                self.resolve(&transaction, &SubmitOutcome::Unknown);
+            } else {
+                self.enqueue(entry_id);
+                requeued.insert(transaction);
+            }
+        }
+        requeued.len() as u64
+    }
+
+    pub(super) fn defer(&mut self, entry_ids: impl IntoIterator<Item = EntryId>) {
+        for entry_id in entry_ids {
+            if self.pending.has_entry(&entry_id) {
+                self.deferred.insert(entry_id.serial, entry_id.transaction);
+            }
+        }
+    }
+
+    fn pending_entries<'a>(&'a self, taken: &'a TakenBatch) -> impl Iterator<Item = &'a Entry> {
+        taken.entry_ids.iter().filter_map(|entry_id| self.pending.entry(entry_id))
+    }
+}

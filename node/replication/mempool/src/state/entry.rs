@@ -1,0 +1,138 @@
+//! One pending transaction.
+
+use std::sync::Arc;
+
+use cairn_ledger::{
+    block::Block,
+    ids::TransactionId,
+    limits::{BATCH_STEPS_MAX, BLOCK_BYTES_MAX, BLOCK_STEPS_MAX},
+    transaction::Admitted,
+    work::StepCount,
+};
+use cairn_telemetry::traces::TransactionTrace;
+use tokio::time::Instant;
+
+use crate::{
+    ClientId, Turn,
+    groups::Group,
+    waiters::{Waiter, add_waiters},
+};
+
+/// So many steps take as much of a block as one byte.
+const STEPS_PER_BYTE: usize = BLOCK_STEPS_MAX.div_ceil(BLOCK_BYTES_MAX);
+
+/// After so many oversized batches, an entry gets a batch of its own.
+const OVERSIZED_BATCHES_MAX: u8 = 4;
+
+/// A transaction as it arrives. It becomes an [`Entry`], or joins the entry with its id.
+pub(crate) struct Submission {
+    pub(crate) transaction: Arc<Admitted>,
+    /// A hash of the transaction's exact bytes.
+    pub(crate) fingerprint: u64,
+    /// Its whole group, if the other members arrive with it.
+    pub(crate) group: Option<Group>,
+    pub(crate) waiter: Option<Waiter>,
+    /// A waiter that gets the outcome as the block records it, even the refusal of a duplicate.
+    pub(crate) certifier: Option<Waiter>,
+    pub(crate) trace: Option<Arc<TransactionTrace>>,
+}
+
+/// Identifies an entry. A transaction that leaves the mempool and is submitted again gets another serial.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct EntryId {
+    pub(super) transaction: TransactionId,
+    /// Numbers the entries in order of arrival.
+    pub(super) serial: u64,
+}
+
+pub(super) struct Entry {
+    pub(super) transaction: Arc<Admitted>,
+    pub(super) serial: u64,
+    pub(super) fingerprint: u64,
+    pub(super) group: Option<Group>,
+    pub(super) waiters: Vec<Waiter>,
+    pub(super) certifiers: Vec<Waiter>,
+    /// False if the transaction was submitted only to be certified. No rule has checked it then, so no other
+    /// transaction may depend on it.
+    pub(super) is_checked: bool,
+    /// The client that submitted it first, and to whose quota it counts.
+    pub(super) client: ClientId,
+    /// The bytes that count for it. The first member of a group counts for all members, and the others count 0.
+    pub(super) bytes: usize,
+    /// Its latest place in the queue.
+    pub(super) turn: Turn,
+    /// The number of batches that have taken it from the queue.
+    pub(super) appends: u8,
+    /// How many of these batches took too many steps.
+    pub(super) oversized_batches: u8,
+    pub(super) arrived: Instant,
+    pub(super) trace: Option<Arc<TransactionTrace>>,
+}
+
+impl Entry {
+    /// Adds the waiters and the group of a further submission of this transaction.
+    pub(super) fn join(
+        &mut self,
+        group: Option<Group>,
+        waiters: Vec<Waiter>,
+        certifier: Option<Waiter>,
+    ) {
+        self.is_checked |= certifier.is_none();
+        add_waiters(&mut self.waiters, waiters);
+        add_waiters(&mut self.certifiers, certifier);
+        if self.group.is_none() {
+            self.group = group;
+        }
+    }
+
+    /// The transactions that are sent for this entry: its own, or its whole group.
+    pub(super) fn members(&self) -> &[Arc<Admitted>] {
+        match &self.group {
+            Some(group) => group,
+            None => std::slice::from_ref(&self.transaction),
+        }
+    }
+
+    /// The transactions that this entry adds to a batch. It adds none if the previous entry has added its group.
+    pub(super) fn members_after(&self, previous_group: Option<&Group>) -> &[Arc<Admitted>] {
+        match (&self.group, previous_group) {
+            (Some(group), Some(previous_group)) if Arc::ptr_eq(group, previous_group) => &[],
+            _ => self.members(),
+        }
+    }
+
+    /// The part of a block that this entry takes in its client's turn, in bytes.
+    pub(super) fn cost(&self) -> usize {
+        if self.bytes == 0 {
+            // The first member of the group bears the cost of all.
+            return 0;
+        }
+        let steps: usize = self.members().iter().map(|member| member.steps().total()).sum();
+        self.bytes.max(steps / STEPS_PER_BYTE)
+    }
+
+    /// The steps that a batch reserves for this entry, beyond those that admission has counted.
+    ///
+    /// A change of the state can raise the steps of a transaction, and proposers drop a batch with too many. Each such
+    /// batch quadruples the reserve of its entries, so the expensive one ends up alone.
+    pub(super) fn reserved_steps(&self) -> StepCount {
+        if self.oversized_batches == 0 {
+            return StepCount::of(0);
+        }
+        let remaining = OVERSIZED_BATCHES_MAX - self.oversized_batches.min(OVERSIZED_BATCHES_MAX);
+        StepCount::of(BATCH_STEPS_MAX / 4_usize.pow(remaining.into()))
+    }
+
+    /// Whether a block has exactly this transaction's bytes at `index`, amid those of its group. Any validator can put
+    /// other bytes with this id into a block, or a member without the rest of its group.
+    pub(super) fn is_in_block_at(&self, block: &Block, index: usize) -> bool {
+        let members_before = match self.transaction.group() {
+            Some(position) if self.group.is_some() => position.index,
+            _ => 0,
+        };
+        let Some(first) = index.checked_sub(members_before) else { return false };
+        let members = self.members();
+        let in_block = block.body[first..].iter().take(members.len());
+        in_block.eq(members.iter().map(|member| member.bytes()))
+    }
+}
