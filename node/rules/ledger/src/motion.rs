@@ -146,6 +146,6 @@ impl fmt::Display for Motion {
 impl Registry<'_> {
     /// How many motions have frozen the link to a chain.
     pub fn freezes(&mut self, view: &View, chain: ChainId) -> u32 {
-        self.last(view, |number| Motion::FreezeLink { chain, number }.result_key())
+        self.last_number(view, |number| Motion::FreezeLink { chain, number }.result_key())
     }
 }

@@ -32,25 +32,36 @@ use crate::{
 /// A key with its value.
 pub type Entry = (OutputReference, TransactionId);
 
-/// The indexes of keys. Those of escrows, texts and slots are the first of a range.
+// The `index` of a key says what kind of entry it is.
+
+/// The first index of escrows. The index of the output is added to it.
 const ESCROW: u32 = 1 << 31;
+/// The first index of the pieces of a declaration's text.
 const TEXT: u32 = 3 << 30;
+/// The first index of the slots of [`crate::link`].
 pub(crate) const SLOTS: u32 = u32::MAX - 31;
+/// The created shares of an asset, or the class of an attestation.
 const DETAIL: u32 = u32::MAX - 3;
+/// The length of a declaration's text.
 const LENGTH: u32 = u32::MAX - 2;
+/// The [`Kind`] of an asset.
 const KIND: u32 = u32::MAX - 1;
+/// A key that is a hash, and not the id of a transaction.
 pub(crate) const HASHED: u32 = u32::MAX;
 
-/// The values for assets without shares. No hash has them.
+/// The size of a value, and so of a piece of text.
+const VALUE_BYTES: usize = 32;
+
+/// The values of a [`kind_key`] for assets without shares. No hash has these values.
 pub(crate) const STATEMENT: TransactionId = TransactionId([1; 32]);
 pub(crate) const DECLARATION: TransactionId = TransactionId([2; 32]);
 
 /// Whether this is the key of an entry, and no output.
-pub fn is_key(at: &OutputReference) -> bool {
-    at.index >= ESCROW
+pub fn is_key(reference: &OutputReference) -> bool {
+    reference.index >= ESCROW
 }
 
-/// Ids of transactions are SHA3 hashes, so none equals such a key.
+/// The key that is the BLAKE3 hash of these parts. Ids of transactions are SHA3 hashes, so none equals such a key.
 pub(crate) fn hashed(parts: &[&[u8]]) -> OutputReference {
     let mut input = Vec::with_capacity(128);
     for part in parts {
@@ -86,7 +97,7 @@ pub fn vote_key(policy: &str, member: &PublicKey) -> OutputReference {
 }
 
 pub(crate) fn erasure_vote_key(parts: &[Hash], member: &PublicKey) -> OutputReference {
-    let parts: Vec<u8> = parts.iter().flat_map(|it| it.0).collect();
+    let parts: Vec<u8> = parts.iter().flat_map(|part| part.0).collect();
     hashed(&[b"cairn/erasure-vote/1", &parts, &member.0])
 }
 
@@ -98,26 +109,37 @@ pub(crate) fn kind_key(asset: TransactionId) -> OutputReference {
     OutputReference { transaction: asset, index: KIND }
 }
 
+/// The hashed key that an entry has as its value.
+pub(crate) fn key_in(value: TransactionId) -> OutputReference {
+    OutputReference { transaction: value, index: HASHED }
+}
+
 fn escrow_key(output: OutputReference) -> OutputReference {
     OutputReference { index: ESCROW | output.index, ..output }
 }
 
+/// The value that has these bytes, followed by zeros.
 pub(crate) fn padded(bytes: &[u8]) -> TransactionId {
-    let mut value = [0; 32];
+    let mut value = [0; VALUE_BYTES];
     value[..bytes.len()].copy_from_slice(bytes);
     TransactionId(value)
 }
 
+/// The number in the first eight bytes of a value.
 fn number_in(value: TransactionId) -> u64 {
     u64::from_be_bytes(*value.0.first_chunk().expect("a value has 32 bytes"))
 }
 
-/// The entries of a declaration, the one of `key` first.
-pub(crate) fn text_entries(key: OutputReference, by: TransactionId, text: &[u8]) -> Vec<Entry> {
+/// The entries of a declaration: its id under `key`, then the length and the pieces of its text.
+pub(crate) fn text_entries(
+    key: OutputReference,
+    declaration: TransactionId,
+    text: &[u8],
+) -> Vec<Entry> {
     let entry = |index, bytes: &[u8]| (OutputReference { index, ..key }, padded(bytes));
-    let pieces = (TEXT..).zip(text.chunks(32)).map(|(index, piece)| entry(index, piece));
+    let pieces = (TEXT..).zip(text.chunks(VALUE_BYTES)).map(|(index, piece)| entry(index, piece));
     let length = entry(LENGTH, &(text.len() as u64).to_be_bytes());
-    [(key, by), length].into_iter().chain(pieces).collect()
+    [(key, declaration), length].into_iter().chain(pieces).collect()
 }
 
 /// The escrow of an output.
@@ -137,16 +159,16 @@ impl Lock {
     }
 }
 
-/// What a CREATE has made.
+/// The kind of asset that a CREATE has made.
 #[derive(Clone, Debug)]
 pub enum Kind {
-    /// An asset without a class, or nothing.
+    /// An asset without a class, or an id that is no asset.
     Plain,
     /// An asset of this version of a class.
     OfClass(Rc<Class>),
     /// An attestation.
     Statement,
-    /// A declaration.
+    /// A declaration, such as a version of a class or a vote.
     Declaration,
 }
 
@@ -155,7 +177,7 @@ pub enum Kind {
 pub struct Registry<'r> {
     read: &'r mut dyn FnMut(&Reads) -> View,
     loaded: HashMap<OutputReference, OutputState>,
-    classes: HashMap<OutputReference, classes::Version>,
+    classes: HashMap<OutputReference, classes::ParsedClass>,
     links: HashMap<OutputReference, Rc<Link>>,
     policy: Option<Rc<Policy>>,
     /// Counts the steps of its reads, and of the checks that use it.
@@ -171,16 +193,29 @@ impl Registry<'_> {
         mut read: impl FnMut(&Reads) -> Result<View, E>,
         work: impl FnOnce(&mut Registry<'_>) -> T,
     ) -> Result<T, E> {
+        // After a failure every entry appears to be absent, so that the rules need not handle errors.
         let mut failure = None;
-        let mut read = |reads: &Reads| match failure {
-            Some(_) => View::default(),
-            None => read(reads).map_err(|error| failure = Some(error)).unwrap_or_default(),
+        let mut read_until_failure = |reads: &Reads| {
+            if failure.is_none() {
+                match read(reads) {
+                    Ok(view) => return view,
+                    Err(error) => failure = Some(error),
+                }
+            }
+            View::default()
         };
-        let (loaded, classes, links) = Default::default();
-        let meter = Meter::unlimited();
-        let result =
-            work(&mut Registry { read: &mut read, loaded, classes, links, policy: None, meter });
-        failure.map_or(Ok(result), Err)
+        let result = work(&mut Registry {
+            read: &mut read_until_failure,
+            loaded: HashMap::new(),
+            classes: HashMap::new(),
+            links: HashMap::new(),
+            policy: None,
+            meter: Meter::unlimited(),
+        });
+        match failure {
+            Some(error) => Err(error),
+            None => Ok(result),
+        }
     }
 
     /// The value of an entry.
@@ -195,18 +230,18 @@ impl Registry<'_> {
     pub(crate) fn state<'s>(
         &'s mut self,
         view: &'s View,
-        at: OutputReference,
+        key: OutputReference,
     ) -> Option<&'s OutputState> {
-        if let Some(state) = view.outputs.get(&at) {
+        if let Some(state) = view.outputs.get(&key) {
             return Some(state);
         }
-        if !self.loaded.contains_key(&at) {
-            self.load(vec![at]);
+        if !self.loaded.contains_key(&key) {
+            self.load(vec![key]);
         }
-        self.loaded.get(&at)
+        self.loaded.get(&key)
     }
 
-    /// Reads entries together, which are needed one by one later.
+    /// Reads several entries in one access to the state, so that later calls of [`Registry::get`] need none.
     pub fn prefetch(&mut self, view: &View, keys: impl IntoIterator<Item = OutputReference>) {
         let is_new = |key: &_| !view.outputs.contains_key(key) && !self.loaded.contains_key(key);
         let keys: Vec<_> = keys.into_iter().filter(is_new).collect();
@@ -215,7 +250,7 @@ impl Registry<'_> {
         }
     }
 
-    /// Reads together which classes these assets have.
+    /// Prefetches the entries that say which classes these assets have.
     pub fn prefetch_kinds(&mut self, view: &View, assets: impl IntoIterator<Item = TransactionId>) {
         self.prefetch(view, assets.into_iter().map(kind_key));
     }
@@ -226,17 +261,21 @@ impl Registry<'_> {
     }
 
     fn load_uncounted(&mut self, outputs: Vec<OutputReference>) {
-        self.loaded.extend((self.read)(&Reads { transactions: Vec::new(), outputs }).outputs);
+        let view = (self.read)(&Reads { transactions: Vec::new(), outputs });
+        self.loaded.extend(view.outputs);
     }
 
     /// The `asset.data` of the declaration with a [`class_key`] or [`policy_key`].
     pub fn text(&mut self, view: &View, key: OutputReference) -> Option<Vec<u8>> {
         let length = number_in(self.get(view, OutputReference { index: LENGTH, ..key })?);
         let length = length.min(CLASS_BYTES_MAX as u64) as usize;
-        let keys = (TEXT..).take(length.div_ceil(32)).map(|index| OutputReference { index, ..key });
-        // The steps of a class include its text, which a thread may have kept. Members elect all other texts.
+        let keys = (TEXT..)
+            .take(length.div_ceil(VALUE_BYTES))
+            .map(|index| OutputReference { index, ..key });
+        // The steps of a class include its text, whether or not this thread has cached it. Members elect all other
+        // texts.
         self.load_uncounted(keys.clone().collect());
-        let mut text = Vec::with_capacity(length.next_multiple_of(32));
+        let mut text = Vec::with_capacity(length.next_multiple_of(VALUE_BYTES));
         for key in keys {
             text.extend(self.get(view, key)?.0);
             self.loaded.remove(&key);
@@ -247,7 +286,7 @@ impl Registry<'_> {
 
     /// The version of a class with a [`class_key`].
     pub fn class(&mut self, view: &View, key: OutputReference) -> Option<Rc<Class>> {
-        self.class_version(view, key).map(|it| Rc::clone(&it.class))
+        self.class_version(view, key).map(|version| Rc::clone(&version.class))
     }
 
     /// The rules of a register in the version with a [`class_key`]. `None` if it has none.
@@ -255,11 +294,13 @@ impl Registry<'_> {
         self.class_version(view, key)?.rules.clone()
     }
 
-    /// The same for the version with which an asset with shares was created.
+    /// The rules of a register in the version with which an asset with shares was created. `None` if it has none.
     pub fn rules_of(&mut self, view: &View, asset: TransactionId) -> Option<Rc<RegisterRules>> {
-        let transaction =
-            self.get(view, kind_key(asset)).filter(|it| ![STATEMENT, DECLARATION].contains(it))?;
-        self.rules_at(view, OutputReference { transaction, index: HASHED })
+        let kind = self.get(view, kind_key(asset))?;
+        if kind == STATEMENT || kind == DECLARATION {
+            return None;
+        }
+        self.rules_at(view, key_in(kind))
     }
 
     /// The version of a link with a [`Link::key`].
@@ -273,15 +314,17 @@ impl Registry<'_> {
 
     /// The current version of a class; 0 if there is no such class.
     pub fn version(&mut self, view: &View, name: &str) -> u32 {
-        self.last(view, |version| class_key(name, version))
+        self.last_number(view, |version| class_key(name, version))
     }
 
-    /// The last of the numbers from 1 on that have an entry, in logarithmic time.
-    pub(crate) fn last(&mut self, view: &View, key: impl Fn(u32) -> OutputReference) -> u32 {
-        self.last_of_many(view, |number| key(number.try_into().unwrap_or(u32::MAX))) as u32
+    /// The last number of a series of entries that is numbered from 1 without gaps; 0 if it is empty. `key` gives the
+    /// key of a number. The search reads logarithmically many entries.
+    pub(crate) fn last_number(&mut self, view: &View, key: impl Fn(u32) -> OutputReference) -> u32 {
+        self.last_number_u64(view, |number| key(number.try_into().unwrap_or(u32::MAX))) as u32
     }
 
-    pub(crate) fn last_of_many(
+    /// Does [`Registry::last_number`] for a series with numbers of 64 bits.
+    pub(crate) fn last_number_u64(
         &mut self,
         view: &View,
         key: impl Fn(u64) -> OutputReference,
@@ -289,7 +332,8 @@ impl Registry<'_> {
         let mut present = 0;
         let mut absent = 1_u64;
         while self.get(view, key(absent)).is_some() {
-            (present, absent) = (absent, absent.saturating_mul(2));
+            present = absent;
+            absent = absent.saturating_mul(2);
         }
         while absent - present > 1 {
             let middle = present.midpoint(absent);
@@ -301,16 +345,16 @@ impl Registry<'_> {
         present
     }
 
-    /// What the CREATE with this id has made.
+    /// The kind of asset that the CREATE with this id has made.
     pub fn kind(&mut self, view: &View, asset: TransactionId) -> Kind {
         match self.get(view, kind_key(asset)) {
             None => Kind::Plain,
             Some(STATEMENT) => Kind::Statement,
             Some(DECLARATION) => Kind::Declaration,
             // The class is missing only if the state cannot be read. Nothing may be transferred then.
-            Some(transaction) => self
-                .class(view, OutputReference { transaction, index: HASHED })
-                .map_or(Kind::Declaration, Kind::OfClass),
+            Some(version) => {
+                self.class(view, key_in(version)).map_or(Kind::Declaration, Kind::OfClass)
+            }
         }
     }
 
@@ -319,8 +363,8 @@ impl Registry<'_> {
         match self.kind(view, asset) {
             Kind::OfClass(class) => Some(class),
             Kind::Statement => {
-                let transaction = self.get(view, detail_key(asset))?;
-                self.class(view, OutputReference { transaction, index: HASHED })
+                let version = self.get(view, detail_key(asset))?;
+                self.class(view, key_in(version))
             }
             Kind::Plain | Kind::Declaration => None,
         }
@@ -328,10 +372,10 @@ impl Registry<'_> {
 
     /// The number of shares with which an asset of a class was created.
     pub(crate) fn created_shares(&mut self, view: &View, asset: TransactionId) -> u64 {
-        match self.get(view, kind_key(asset)) {
-            Some(STATEMENT) => 1,
-            Some(_) | None => self.get(view, detail_key(asset)).map_or(1, number_in),
+        if self.get(view, kind_key(asset)) == Some(STATEMENT) {
+            return 1;
         }
+        self.get(view, detail_key(asset)).map_or(1, number_in)
     }
 
     /// The escrow of an output, spent or not.
@@ -345,20 +389,24 @@ impl Registry<'_> {
         if let Some(policy) = &self.policy {
             return Rc::clone(policy);
         }
-        let number = Some(self.last(view, policy_key)).filter(|number| *number > 0);
-        let text = number.and_then(|number| self.text(view, policy_key(number)));
-        let policy = text.and_then(|text| Policy::parse(&text).ok()).unwrap_or_default();
-        Rc::clone(self.policy.insert(Rc::new(policy)))
+        let text = match self.last_number(view, policy_key) {
+            0 => None,
+            number => self.text(view, policy_key(number)),
+        };
+        let policy = Rc::new(text.and_then(|text| Policy::parse(&text).ok()).unwrap_or_default());
+        self.policy = Some(Rc::clone(&policy));
+        policy
     }
 
-    /// Forgets what it has read from a view whose entries were only assumed.
+    /// Forgets the classes, links and policy that it may have read from `view`. Call it when the entries of that view
+    /// were only assumed.
     pub fn forget(&mut self, view: &View) {
         self.classes.retain(|key, _| !view.outputs.contains_key(key));
         self.links.retain(|key, _| !view.outputs.contains_key(key));
         self.forget_policy();
     }
 
-    /// Reads the policy anew when it is needed next, because the view has a later one.
+    /// Forgets the policy, so that the next use finds a later one in the view.
     pub(crate) fn forget_policy(&mut self) {
         self.policy = None;
     }

@@ -1,4 +1,9 @@
 //! Validation against the state: which rows a transaction needs, then the checks on these rows.
+//!
+//! [`Checker::check`] is the entry. Each submodule adds the checks of one subject to [`Checker`].
+//!
+//! The order of the checks is part of the protocol: a block records the first refusal, and each read of the registry
+//! counts toward the [`crate::work`] of the block.
 
 mod authority;
 mod creation;
@@ -8,13 +13,16 @@ mod erasures;
 mod exempt;
 mod groups;
 mod links;
+mod metadata;
 mod motions;
 mod moves;
 mod notices;
+mod policies;
 mod records;
 mod registers;
 mod transfer;
 mod versions;
+mod voting;
 
 use std::collections::HashMap;
 
@@ -52,9 +60,9 @@ pub struct OutputRow {
 }
 
 impl OutputRow {
-    /// Whether its owners are these different keys, in any order.
+    /// Whether its owners are exactly these keys, in any order. `keys` has no duplicates.
     fn is_owned_by(&self, keys: &[PublicKey]) -> bool {
-        keys.len() == self.owners.len() && keys.iter().all(|it| self.owners.contains(it))
+        keys.len() == self.owners.len() && keys.iter().all(|key| self.owners.contains(key))
     }
 }
 
@@ -91,19 +99,19 @@ pub struct View {
 /// Adds the rows that checking `transaction` needs to `reads`. The [`Registry`] may read further ones.
 pub fn reads(transaction: &Parsed, electorate: &Electorate, reads: &mut Reads) {
     reads.transactions.push(transaction.id());
-    for spent in spent(transaction) {
+    for spent in spent_outputs(transaction) {
         reads.transactions.push(spent.transaction);
         reads.outputs.push(spent);
     }
     if let Some(reserved) = transaction.reserved() {
         reads.outputs.extend(reserved.exclusive_keys());
-        moves::reads(transaction, reads);
-        registers::reads(transaction, reserved, reads);
+        moves::add_reads(transaction, reads);
+        registers::add_reads(transaction, reserved, reads);
         if let Some(Subject::Asset(asset)) = reserved.terms.about {
             reads.transactions.push(asset);
         }
         if let Some(Declaration::Erasure(erasure)) = transaction.declaration() {
-            erasures::reads(erasure, reads);
+            erasures::add_reads(erasure, reads);
         }
     }
     if !transaction.operation().makes_asset() && electorate.rules().has_terms() {
@@ -114,8 +122,33 @@ pub fn reads(transaction: &Parsed, electorate: &Electorate, reads: &mut Reads) {
     }
 }
 
-fn spent(transaction: &Parsed) -> impl Iterator<Item = OutputReference> + '_ {
+/// The outputs that the inputs of a transaction refer to.
+pub(crate) fn spent_outputs(transaction: &Parsed) -> impl Iterator<Item = OutputReference> + '_ {
     transaction.inputs().iter().filter_map(|input| input.spends)
+}
+
+/// The conditions of the outputs of a TRANSFER, without the output that it retires.
+fn unretired_conditions(transaction: &Parsed) -> impl Iterator<Item = Fingerprint> + '_ {
+    let retired = transaction.retired().map(|output| output.index);
+    (0..)
+        .zip(transaction.outputs())
+        .filter(move |(index, _)| Some(*index) != retired)
+        .map(|(_, output)| output.condition.fingerprint())
+}
+
+/// How many of these keys have signed an input.
+fn count_signers(transaction: &Parsed, input: usize, keys: &[PublicKey]) -> usize {
+    keys.iter().filter(|key| transaction.signers(input).any(|signer| signer == *key)).count()
+}
+
+/// Whether a TRANSFER has the term `revision`.
+fn is_revision(transaction: &Parsed) -> bool {
+    transaction.register_terms().is_some_and(|terms| terms.revision.is_some())
+}
+
+/// Whether the authority of a class signs a TRANSFER, in place of the owners.
+fn is_act_of_authority(transaction: &Parsed) -> bool {
+    transaction.register_terms().is_some_and(|terms| terms.authority.is_some())
 }
 
 impl View {
@@ -123,8 +156,10 @@ impl View {
         *self.transactions.get(id).unwrap_or_else(|| panic!("the row of {id:?} was not requested"))
     }
 
-    pub(crate) fn output(&self, at: &OutputReference) -> &OutputState {
-        self.outputs.get(at).unwrap_or_else(|| panic!("the row of {at:?} was not requested"))
+    pub(crate) fn output(&self, output: &OutputReference) -> &OutputState {
+        self.outputs
+            .get(output)
+            .unwrap_or_else(|| panic!("the row of {output:?} was not requested"))
     }
 }
 
@@ -142,21 +177,28 @@ pub fn refusal_until_upgrade(transaction: &Parsed, electorate: &Electorate) -> O
     refusal_in_earlier_protocol(transaction.bytes(), electorate)
 }
 
-/// The refusal by the protocol in force, where the parser has the rules of a later one.
+/// The refusal by the parser of an earlier protocol, if that is in force. This parser has the newest rules.
 fn refusal_in_earlier_protocol(bytes: &[u8], electorate: &Electorate) -> Option<Refusal> {
-    let rules = electorate.rules();
-    if rules.has_terms() {
-        return (rules != Protocol::NEWEST).then(|| refusal_of_terms(bytes, rules)).flatten();
+    let protocol = electorate.rules();
+    if protocol == Protocol::NEWEST {
+        return None;
     }
-    let in_protocol_1 = electorate.is_protocol_1().then(|| refusal_in_protocol_1(bytes)).flatten();
-    in_protocol_1.or_else(|| refusal_without_reserved_name(bytes))
+    if protocol.has_terms() {
+        return refusal_of_terms(bytes, protocol);
+    }
+    if electorate.is_protocol_1()
+        && let Some(refusal) = refusal_in_protocol_1(bytes)
+    {
+        return Some(refusal);
+    }
+    refusal_without_reserved_name(bytes)
 }
 
 /// The time of a check, in milliseconds since 1970.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Time {
-    /// No later block has an earlier time. Only this one makes a transaction expire, so that `EXPIRED` is
-    /// final wherever it is said.
+    /// The time that the chain has reached: no later block has an earlier one. Only this time makes a transaction
+    /// expire, so `EXPIRED` is final even when admission answers it.
     pub reached_ms: u64,
     /// The time that the deciding block will probably have.
     pub expected_ms: u64,
@@ -175,7 +217,7 @@ pub struct Checker<'c, 'r> {
     pub electorate: &'c Electorate,
     /// The registry of the state.
     pub registry: &'c mut Registry<'r>,
-    /// The time.
+    /// The time against which deadlines are checked.
     pub time: Time,
 }
 
@@ -186,9 +228,9 @@ impl Checker<'_, '_> {
     /// adds. The caller verifies the signatures, and reports an invalid one only when this check
     /// passes. For elections BigchainDB reports it earlier, and so does this function.
     pub fn check(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
-        self.check_open(view, transaction)?;
+        self.check_committable(view, transaction)?;
         if transaction.group().is_some() {
-            return Err(groups::incomplete());
+            return Err(groups::incomplete_group());
         }
         self.check_operation(view, transaction)?;
         self.check_other_records(view, transaction, &[])
@@ -196,22 +238,19 @@ impl Checker<'_, '_> {
 
     /// Checks a transaction without regard to its group. That is not enough to commit it.
     pub fn check_member(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
-        self.check_open(view, transaction)?;
+        self.check_committable(view, transaction)?;
         self.check_operation(view, transaction)?;
         // Another member of its group may release a unique value.
         if transaction.group().is_some() {
-            Ok(())
-        } else {
-            self.check_other_records(view, transaction, &[])
+            return Ok(());
         }
+        self.check_other_records(view, transaction, &[])
     }
 
-    /// Checks that this chain can still commit it. Duplicates come before the deadline, and the times of
-    /// blocks only grow: so `EXPIRED` proves that its body was never committed, and never will be.
-    fn check_open(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
-        let electorate = self.electorate;
-        let terms = transaction.terms();
-        if let Some(refusal) = refusal_until_upgrade(transaction, electorate) {
+    /// Checks that this chain can still commit a transaction. Duplicates come before the deadline, and the times of
+    /// blocks only grow. So `EXPIRED` proves that its body was never committed, and never will be.
+    fn check_committable(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+        if let Some(refusal) = refusal_until_upgrade(transaction, self.electorate) {
             return Err(refusal);
         }
         if planted!(ExpiredBeforeDuplicate) {
@@ -220,13 +259,16 @@ impl Checker<'_, '_> {
         if view.is_committed(&transaction.id()) {
             return Err(Refusal::Duplicate(transaction.id()));
         }
-        let Some(terms) = terms else { return Ok(()) };
-        let body = transaction.body_hash().filter(|_| !planted!(BodyTwice));
-        if let Some(by) = body.and_then(|hash| self.registry.get(view, registry::body_key(hash))) {
-            return Err(Refusal::BodyDuplicate(by));
+        let Some(terms) = transaction.terms() else { return Ok(()) };
+        if let Some(hash) = transaction.body_hash()
+            && !planted!(BodyTwice)
+            && let Some(earlier) = self.registry.get(view, registry::body_key(hash))
+        {
+            return Err(Refusal::BodyDuplicate(earlier));
         }
-        // Before the deadline: the expiry on one chain says nothing about the chain that it names.
-        if let (Some(named), Some(chain)) = (terms.chain, electorate.chain())
+        // The chain comes before the deadline, because the expiry on one chain says nothing about another chain.
+        if let Some(named) = terms.chain
+            && let Some(chain) = self.electorate.chain()
             && named != chain
             && !planted!(AnyChain)
         {
@@ -236,30 +278,37 @@ impl Checker<'_, '_> {
         if !(planted!(DeadlineIgnored) && terms.group.is_some()) {
             self.check_deadline(transaction)?;
         }
-        // Before the inputs: a retry learns that the payment is made, not that it has to choose again.
-        let key = transaction.idempotency_key().filter(|_| !planted!(KeyUsedTwice));
-        let user = key.and_then(|key| self.registry.get(view, key.row()));
-        user.map_or(Ok(()), |by| Err(Refusal::IdempotencyKeyUsed(by)))?;
+        // The key comes before the inputs, so that a retry learns that the payment is made, and chooses no new inputs.
+        if let Some(key) = transaction.idempotency_key()
+            && !planted!(KeyUsedTwice)
+            && let Some(earlier) = self.registry.get(view, key.row())
+        {
+            return Err(Refusal::IdempotencyKeyUsed(earlier));
+        }
         self.check_not_reversed(view, transaction)
     }
 
     fn check_not_reversed(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
-        let key = transaction.reserved().and_then(|it| it.reversal_key);
-        let key = key.filter(|_| !planted!(ReversedTwice));
-        key.and_then(|key| self.registry.get(view, key)).map_or(Ok(()), |by| {
-            let why = format_args!("names a payment that transaction {by} has paid back");
-            Err(RegisterRule::ReversalDone.at("metadata.$cairn.reverses", why))
-        })
+        if let Some(key) = transaction.reserved().and_then(|reserved| reserved.reversal_key)
+            && !planted!(ReversedTwice)
+            && let Some(reversal) = self.registry.get(view, key)
+        {
+            let why = format_args!("names a payment that transaction {reversal} has paid back");
+            return Err(RegisterRule::ReversalDone.at("metadata.$cairn.reverses", why));
+        }
+        Ok(())
     }
 
     fn check_deadline(&self, transaction: &Parsed) -> Result<(), Refusal> {
-        let until = transaction.terms().and_then(|terms| terms.until);
-        until.filter(|until| *until <= self.time.reached_ms).map_or(Ok(()), |until| {
+        if let Some(until) = transaction.terms().and_then(|terms| terms.until)
+            && until <= self.time.reached_ms
+        {
             let why = format_args!(
                 "has passed ({until} ms since 1970): the transaction was not committed, and never will be"
             );
-            Err(Rule::Expired.at("metadata.$cairn.until", why))
-        })
+            return Err(Rule::Expired.at("metadata.$cairn.until", why));
+        }
+        Ok(())
     }
 
     fn check_operation(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
@@ -267,12 +316,12 @@ impl Checker<'_, '_> {
         if transaction.declaration().is_some() {
             self.registry.meter.add(ENTRY_STEPS * transaction.entries().len());
         }
-        let is_narrow = electorate.rules().exempts_only_used_data();
+        let limits_exempt_data = electorate.rules().exempts_only_used_data();
         match transaction.operation() {
             Operation::Create if electorate.rules().has_terms() => {
-                if is_narrow && transaction.declaration().is_some() {
+                if limits_exempt_data && transaction.declaration().is_some() {
                     exempt::check_declaration(transaction)?;
-                } else if is_narrow && transaction.may_govern {
+                } else if limits_exempt_data && transaction.may_govern {
                     self.check_governance(transaction)?;
                 }
                 self.check_create(view, transaction)
@@ -281,12 +330,18 @@ impl Checker<'_, '_> {
             Operation::Transfer => self.check_transfer(view, transaction),
             Operation::ValidatorElection | Operation::ChainMigrationElection => {
                 election::check_election(electorate, transaction)?;
-                if is_narrow { exempt::check_election(transaction) } else { Ok(()) }
+                if limits_exempt_data {
+                    exempt::check_election(transaction)?;
+                }
+                Ok(())
             }
             Operation::Vote => {
                 self.check_transfer(view, transaction)?;
                 election::check_vote(electorate, view, transaction)?;
-                if is_narrow { self.check_ballots(view, transaction) } else { Ok(()) }
+                if limits_exempt_data {
+                    self.check_ballots(view, transaction)?;
+                }
+                Ok(())
             }
         }
     }

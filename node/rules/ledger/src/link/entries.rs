@@ -166,7 +166,7 @@ impl Registry<'_> {
     pub fn link(&mut self, view: &View, chain: ChainId) -> Option<Rc<Link>> {
         let mut key = link_key(chain, 0);
         if self.get(view, key).is_none() {
-            key = link_key(chain, self.last(view, |number| link_key(chain, number)));
+            key = link_key(chain, self.last_number(view, |number| link_key(chain, number)));
         }
         self.link_at(view, key)
     }
@@ -183,7 +183,7 @@ impl Registry<'_> {
 
     /// The number of links, closed ones included.
     pub fn link_count(&mut self, view: &View) -> u32 {
-        self.last(view, index_key)
+        self.last_number(view, index_key)
     }
 
     /// The shard from which this one takes its classes and its policy.

@@ -133,7 +133,7 @@ impl Registry<'_> {
     pub fn tallies(&mut self, view: &View, other: ChainId, asset: TransactionId) -> Tallies {
         let [a, b, c, d] = SERIES.map(|series| {
             let key = |number| key(other, asset, series, number);
-            let number = self.last_of_many(view, key);
+            let number = self.last_number_u64(view, key);
             let value = (number > 0).then(|| self.get(view, key(number))).flatten();
             Tally { number, total: value.map_or(0, total_in), reserved: series.1 }
         });

@@ -1,9 +1,9 @@
-//! Reads the versions of classes. A large one has up to 1,024 rows and patterns to compile, so each thread keeps those
-//! that it has read.
+//! Reads the versions of classes. A large one has up to 1,024 rows and patterns to compile, so each thread caches
+//! the versions that it has read.
 
 use std::{cell::RefCell, collections::HashMap, rc::Rc};
 
-use super::{LENGTH, Registry, number_in};
+use super::{LENGTH, Registry, VALUE_BYTES, number_in};
 use crate::{
     class::{Class, RegisterRules, Schema},
     ids::{OutputReference, TransactionId},
@@ -14,29 +14,41 @@ use crate::{
 };
 
 /// A shorter text is read again for each block.
-const KEPT_BYTES_MIN: u64 = 1024;
+const CACHED_BYTES_MIN: u64 = 1024;
 
-/// The most versions that a thread keeps.
-const KEPT_MAX: usize = 64;
+/// The most versions that a thread caches.
+const CACHED_MAX: usize = 64;
 
 /// The steps for each byte of a class: for its entry of 32 bytes, and for parsing JSON and keys.
-const BYTE_STEPS: usize = ENTRY_STEPS / 32 + 4;
+const BYTE_STEPS: usize = ENTRY_STEPS / VALUE_BYTES + 4;
 
 thread_local! {
-    /// By key and declaration. The id of a declaration fixes its text on every chain and after every recovery.
-    static KEPT: RefCell<HashMap<(OutputReference, TransactionId), Version>> = RefCell::default();
+    static CACHE: RefCell<HashMap<CacheKey, ParsedClass>> = RefCell::default();
 }
 
+/// The id of a declaration fixes its text on every chain and after every recovery, so a cached version is never stale.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct CacheKey {
+    class_key: OutputReference,
+    declaration: TransactionId,
+}
+
+/// A version of a class, as it was read from the state.
 #[derive(Clone)]
-pub(super) struct Version {
+pub(super) struct ParsedClass {
     pub(super) class: Rc<Class>,
+    /// `None` if the version has no rules of a register.
     pub(super) rules: Option<Rc<RegisterRules>>,
     /// The steps of reading it from the state.
     steps: usize,
 }
 
 impl Registry<'_> {
-    pub(super) fn class_version(&mut self, view: &View, key: OutputReference) -> Option<&Version> {
+    pub(super) fn class_version(
+        &mut self,
+        view: &View,
+        key: OutputReference,
+    ) -> Option<&ParsedClass> {
         if !self.classes.contains_key(&key) {
             if self.meter.is_exceeded() {
                 return None;
@@ -49,31 +61,34 @@ impl Registry<'_> {
         Some(version)
     }
 
-    fn read_version(&mut self, view: &View, key: OutputReference) -> Option<Version> {
+    fn read_version(&mut self, view: &View, key: OutputReference) -> Option<ParsedClass> {
         // The rules ask next where classes come from, which then costs no further read.
-        let length = OutputReference { index: LENGTH, ..key };
-        self.prefetch(view, [length, Slot::ClassSource.of([0; 32])]);
-        let is_large = number_in(self.get(view, length)?) >= KEPT_BYTES_MIN;
-        let name =
-            is_large.then(|| self.get(view, key)).flatten().map(|declaration| (key, declaration));
-        if let Some(known) = name.and_then(|name| KEPT.with_borrow(|kept| kept.get(&name).cloned()))
-        {
-            return Some(known);
+        let length_key = OutputReference { index: LENGTH, ..key };
+        self.prefetch(view, [length_key, Slot::ClassSource.of([0; 32])]);
+        if number_in(self.get(view, length_key)?) < CACHED_BYTES_MIN {
+            return self.parse_version(view, key);
         }
+        let Some(declaration) = self.get(view, key) else { return self.parse_version(view, key) };
+        let cache_key = CacheKey { class_key: key, declaration };
+        if let Some(cached) = CACHE.with_borrow(|cache| cache.get(&cache_key).cloned()) {
+            return Some(cached);
+        }
+        let version = self.parse_version(view, key)?;
+        CACHE.with_borrow_mut(|cache| {
+            if cache.len() == CACHED_MAX {
+                cache.clear();
+            }
+            cache.insert(cache_key, version.clone());
+        });
+        Some(version)
+    }
+
+    fn parse_version(&mut self, view: &View, key: OutputReference) -> Option<ParsedClass> {
         let text = self.text(view, key)?;
         let (class, rules) = Class::parse_by(&text, Protocol::NEWEST).ok()?;
         let schemas = class.data_schema.iter().chain(&class.metadata_schema);
         let steps = BYTE_STEPS * text.len() + schemas.map(Schema::reading_steps).sum::<usize>();
-        let rules = (!rules.is_empty()).then(|| Rc::new(rules));
-        let version = Version { class: Rc::new(class), rules, steps };
-        if let Some(name) = name {
-            KEPT.with_borrow_mut(|kept| {
-                if kept.len() == KEPT_MAX {
-                    kept.clear();
-                }
-                kept.insert(name, version.clone());
-            });
-        }
-        Some(version)
+        let rules = if rules.is_empty() { None } else { Some(Rc::new(rules)) };
+        Some(ParsedClass { class: Rc::new(class), rules, steps })
     }
 }

@@ -1,6 +1,9 @@
 //! The rules for the authority of a class: freezes, what they stop, and the transfers that it signs in place of owners.
 
-use super::{Checker, OutputRow, SIGNERS, View, creation::unknown_class, spent, versions::Version};
+use super::{
+    Checker, OutputRow, SIGNERS, View, count_signers, spent_outputs, unretired_conditions,
+    versions::{ClassVersion, unknown_class},
+};
 use crate::{
     class::{Authority, Class, Power, RegisterRules},
     ids::{PublicKey, TransactionId},
@@ -19,10 +22,10 @@ impl Checker<'_, '_> {
     fn authority(&mut self, view: &View, class: &str, power: Power) -> Option<Authority> {
         let version = self.registry.version(view, class);
         let rules = self.registry.rules_at(view, registry::class_key(class, version))?;
-        rules.authority.clone().filter(|it| it.may.contains(&power))
+        rules.authority.clone().filter(|authority| authority.may.contains(&power))
     }
 
-    /// The class of an asset, if its accepted version grants a power.
+    /// The name of the class of an asset, if its accepted version grants a power.
     fn granting_class(
         &mut self,
         view: &View,
@@ -30,7 +33,7 @@ impl Checker<'_, '_> {
         power: Power,
     ) -> Option<String> {
         let is_granted =
-            self.registry.accepted_rules(view, asset).is_some_and(|it| it.grants(power));
+            self.registry.accepted_rules(view, asset).is_some_and(|rules| rules.grants(power));
         let class = self.registry.class_of(view, asset)?;
         (is_granted || planted!(PowerOverOldAssets)).then(|| class.name.clone())
     }
@@ -44,36 +47,36 @@ impl Checker<'_, '_> {
         rows: &[&OutputRow],
     ) -> Result<(), Refusal> {
         let class = self.granting_class(view, transaction.asset(), *act);
-        let Some(authority) = class.and_then(|it| self.authority(view, &it, *act)) else {
+        let Some(authority) = class.and_then(|name| self.authority(view, &name, *act)) else {
             let why = format_args!("is `{act}`, and no authority has that power over this asset");
             return Err(RegisterRule::AuthorityPower.at(ACT, why));
         };
-        for at in 0..rows.len() {
-            check_signers(&authority, transaction, at, &format!("inputs[{at}].owners_before"))?;
+        for input in 0..rows.len() {
+            let field = format!("inputs[{input}].owners_before");
+            check_authority_signed(&authority, transaction, input, &field)?;
         }
-        let first = rows[0];
-        let retired = transaction.retired().map(|it| it.index);
-        if !first.is_owned_by(from) || rows.iter().any(|it| it.condition != first.condition) {
-            return Err(RegisterRule::AuthorityPower
-                .at(ACT, "must spend outputs of one owner, whose keys are `from`"));
+        let owner = rows[0].condition;
+        if !rows[0].is_owned_by(from) || rows.iter().any(|row| row.condition != owner) {
+            let why = "must spend outputs of one owner, whose keys are `from`";
+            return Err(RegisterRule::AuthorityPower.at(ACT, why));
         }
-        let others = (0..).zip(transaction.outputs()).filter(|(index, _)| Some(*index) != retired);
-        let stays =
-            Vec::from_iter(others.map(|(_, it)| it.condition.fingerprint() == first.condition));
-        if *act == Power::Withdraw && stays.contains(&false) {
-            return Err(RegisterRule::AuthorityPower
-                .at(ACT, "is `withdraw`, so the rest of the shares stays with their owner"));
-        }
-        if stays.contains(&true)
-            && spent(transaction).any(|it| self.registry.lock(view, it).is_some())
+        if *act == Power::Withdraw
+            && unretired_conditions(transaction).any(|condition| condition != owner)
         {
-            return Err(RegisterRule::AuthorityPower
-                .at(ACT, "must take all of an escrow, since a rest would lose its deadline"));
+            let why = "is `withdraw`, so the rest of the shares stays with their owner";
+            return Err(RegisterRule::AuthorityPower.at(ACT, why));
+        }
+        let leaves_a_rest = unretired_conditions(transaction).any(|condition| condition == owner);
+        if leaves_a_rest
+            && spent_outputs(transaction).any(|spent| self.registry.lock(view, spent).is_some())
+        {
+            let why = "must take all of an escrow, since a rest would lose its deadline";
+            return Err(RegisterRule::AuthorityPower.at(ACT, why));
         }
         Ok(())
     }
 
-    /// Checks a freeze or its end. A shard takes one for an asset that has not arrived yet.
+    /// Checks a freeze or its end. A ledger with links accepts one for an unknown asset, which may still arrive.
     pub(super) fn check_freeze(
         &mut self,
         view: &View,
@@ -88,11 +91,9 @@ impl Checker<'_, '_> {
                 format_args!("names the class `{class}`, which has no authority that may freeze");
             return Err(RegisterRule::AuthorityPower.at(FREEZE, why));
         };
-        check_signers(&authority, transaction, 0, SIGNERS)?;
-        if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|it| it.about)
-            && (self.registry.link_count(view) == 0
-                || view.is_committed(&asset)
-                || self.registry.is_voucher(view, asset))
+        check_authority_signed(&authority, transaction, 0, SIGNERS)?;
+        if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)
+            && !self.may_still_arrive(view, asset)
             && self.granting_class(view, asset, Power::Freeze).as_ref() != Some(class)
         {
             let why = format_args!(
@@ -103,24 +104,33 @@ impl Checker<'_, '_> {
         self.check_next_number(view, transaction, FREEZE)
     }
 
-    /// Refuses if one of the keys that act for a class is frozen. `current` is its current version.
-    pub(super) fn check_may_act<'k>(
+    /// Whether an asset is unknown here, and a link could bring it.
+    fn may_still_arrive(&mut self, view: &View, asset: TransactionId) -> bool {
+        self.registry.link_count(view) > 0
+            && !view.is_committed(&asset)
+            && !self.registry.is_voucher(view, asset)
+    }
+
+    /// Refuses if one of the keys that act for a class is frozen: its issuers, editors or administrators. `current` is
+    /// the current version of the class.
+    pub(super) fn check_staff_not_frozen<'k>(
         &mut self,
         view: &View,
-        current: &Version,
+        current: &ClassVersion,
         keys: impl Iterator<Item = &'k PublicKey>,
     ) -> Result<(), Refusal> {
         if !self.electorate.rules().has_living_registers() {
             return Ok(());
         }
-        self.check_not_frozen(view, (&current.class, &current.rules), None, keys)
+        self.check_not_frozen(view, &current.class, &current.rules, None, keys)
     }
 
     /// Refuses if the asset, or one of these keys, is frozen within the class. `rules` are those of the asset's accepted version.
     pub(super) fn check_not_frozen<'k>(
         &mut self,
         view: &View,
-        (class, rules): (&Class, &RegisterRules),
+        class: &Class,
+        rules: &RegisterRules,
         asset: Option<TransactionId>,
         keys: impl Iterator<Item = &'k PublicKey>,
     ) -> Result<(), Refusal> {
@@ -130,23 +140,27 @@ impl Checker<'_, '_> {
         let mut keys = Vec::from_iter(keys.copied());
         keys.sort_unstable();
         keys.dedup();
-        let subjects =
-            asset.map(Subject::Asset).into_iter().chain(keys.into_iter().map(Subject::Key));
-        let all = Vec::from_iter(subjects.map(|it| (it, Series::Freezes(&class.name, it))));
-        self.registry.prefetch(view, all.iter().map(|(_, series)| series.key(1)));
-        for (subject, series) in all {
+        let mut subjects = Vec::from_iter(asset.map(Subject::Asset));
+        subjects.extend(keys.into_iter().map(Subject::Key));
+        let first_keys =
+            subjects.iter().map(|subject| Series::Freezes(&class.name, *subject).key(1));
+        self.registry.prefetch(view, first_keys);
+        for subject in subjects {
+            let series = Series::Freezes(&class.name, subject);
             let last = self.registry.length(view, series);
-            // Nobody could end a freeze after the power is dropped, so that ends all of them.
-            if last % 2 == 1
+            // A freeze has an odd number, and its end the next one.
+            let is_frozen = last % 2 == 1;
+            // Nobody could end a freeze after the power is dropped, so dropping it ends all freezes.
+            if is_frozen
                 && self.authority(view, &class.name, Power::Freeze).is_some()
-                && let Some(by) = self.registry.get(view, series.key(last))
+                && let Some(freeze) = self.registry.get(view, series.key(last))
             {
-                let what = match subject {
+                let frozen = match subject {
                     Subject::Asset(_) => "this asset".to_owned(),
                     Subject::Key(key) => format!("the key {key}"),
                 };
                 let why = format_args!(
-                    "is stopped: the authority of `{}` has frozen {what} in transaction {by}",
+                    "is stopped: the authority of `{}` has frozen {frozen} in transaction {freeze}",
                     class.name
                 );
                 return Err(RegisterRule::Frozen.at("asset", why));
@@ -156,18 +170,14 @@ impl Checker<'_, '_> {
     }
 }
 
-/// How many keys of an authority have signed an input.
-pub(super) fn count_signers(authority: &Authority, transaction: &Parsed, input: usize) -> usize {
-    authority.keys.iter().filter(|key| transaction.signers(input).any(|it| it == *key)).count()
-}
-
-fn check_signers(
+/// Checks that enough keys of an authority have signed an input. A refusal names `field`.
+fn check_authority_signed(
     authority: &Authority,
     transaction: &Parsed,
     input: usize,
     field: &str,
 ) -> Result<(), Refusal> {
-    let given = count_signers(authority, transaction, input);
+    let given = count_signers(transaction, input, &authority.keys);
     let needed = authority.needed();
     if given < needed && !planted!(AnybodyIsAuthority) {
         let why = format_args!("has {given} of the keys of the authority: {needed} must sign");

@@ -1,6 +1,6 @@
 //! The rules for handovers, which name the next custodian of an asset.
 
-use super::{Checker, OutputRow, OutputState, SIGNERS, View, versions::Version};
+use super::{Checker, OutputRow, OutputState, SIGNERS, View, versions::ClassVersion};
 use crate::{
     condition::Condition,
     ids::{OutputReference, PublicKey, TransactionId},
@@ -24,11 +24,11 @@ impl Checker<'_, '_> {
         handover: &Handover,
     ) -> Result<(), Refusal> {
         self.check_subject(view, transaction)?;
-        let Some(Subject::Asset(asset)) = transaction.terms().and_then(|it| it.about) else {
+        let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about) else {
             unreachable!("the parser has checked the subject")
         };
-        let Some(Version { class, rules }) =
-            self.accepted_version(view, asset).filter(|it| it.rules.custody)
+        let Some(ClassVersion { class, rules }) =
+            self.accepted_version(view, asset).filter(|version| version.rules.custody)
         else {
             let why = "is only for an asset whose class had `custody` when it was created";
             return Err(Rule::ClassMismatch.at(CUSTODY, why));
@@ -36,36 +36,34 @@ impl Checker<'_, '_> {
         self.check_custody_class(view, transaction, asset)?;
         self.check_next_number(view, transaction, CUSTODY)?;
         let signers = Vec::from_iter(transaction.signers(0).copied());
-        let owned = handover.owned_in.and_then(|it| self.unspent_share(view, asset, it));
-        let last = self.registry.get(view, Series::Handovers(asset).key(handover.number - 1));
-        let custodian = last.and_then(|it| self.registry.custodian(view, it));
-        let is_custodian = custodian.is_some_and(|it| signers.contains(&it));
+        let owned = handover.owned_in.and_then(|holder| self.unspent_share(view, asset, holder));
+        let previous = self.registry.get(view, Series::Handovers(asset).key(handover.number - 1));
+        let custodian = previous.and_then(|previous| self.registry.custodian(view, previous));
+        let has_custodian_signed = custodian.is_some_and(|key| signers.contains(&key));
         if !self.electorate.rules().has_living_registers() {
             let is_entitled = match handover.owned_in {
                 Some(_) => {
-                    owned.is_some_and(|row| row.owners.iter().all(|it| signers.contains(it)))
+                    owned.is_some_and(|row| row.owners.iter().all(|key| signers.contains(key)))
                 }
-                None => is_custodian,
+                None => has_custodian_signed,
             };
+            if is_entitled {
+                return Ok(());
+            }
             let why = "must have the present custodian, or with `owned_in` all present owners";
-            return if is_entitled {
-                Ok(())
-            } else {
-                Err(RegisterRule::CustodySigner.at(SIGNERS, why))
-            };
+            return Err(RegisterRule::CustodySigner.at(SIGNERS, why));
         }
         if owned.is_none() {
             self.check_not_retired(view, asset)?;
         }
-        let owners = match &owned {
-            _ if is_custodian => &[][..],
-            Some(row) if can_spend(&signers, row) => &row.owners,
-            Some(_) | None => {
-                let why = "must have the present custodian, or with `owned_in` enough present owners to sell the asset";
-                return Err(RegisterRule::CustodySigner.at(SIGNERS, why));
-            }
+        if has_custodian_signed {
+            return self.check_not_frozen(view, &class, &rules, None, signers.iter());
+        }
+        let Some(row) = owned.filter(|row| can_spend(&signers, row)) else {
+            let why = "must have the present custodian, or with `owned_in` enough present owners to sell the asset";
+            return Err(RegisterRule::CustodySigner.at(SIGNERS, why));
         };
-        self.check_not_frozen(view, (&class, &rules), None, signers.iter().chain(owners))
+        self.check_not_frozen(view, &class, &rules, None, signers.iter().chain(&row.owners))
     }
 
     fn check_custody_class(
@@ -74,14 +72,13 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         asset: TransactionId,
     ) -> Result<(), Refusal> {
-        let Some(named) = transaction.register_terms().and_then(|it| it.custody_class.as_ref())
+        let Some(named) =
+            transaction.register_terms().and_then(|terms| terms.custody_class.as_ref())
         else {
             return Ok(());
         };
-        if self
-            .registry
-            .class_of(view, asset)
-            .is_some_and(|it| it.name == named.name && it.version == named.version)
+        let original = self.registry.class_of(view, asset);
+        if original.is_some_and(|class| class.name == named.name && class.version == named.version)
         {
             return Ok(());
         }
@@ -102,17 +99,18 @@ impl Checker<'_, '_> {
         }
     }
 
-    /// Follows the one share from its CREATE, because no entry says that an asset is retired. A transaction that retires an
-    /// output is its spender. An unknown output was made in this block, and the view would have it if it were spent.
+    /// Checks that an asset is not retired. No entry says so, and therefore it follows the one share from its CREATE.
     fn check_not_retired(&mut self, view: &View, asset: TransactionId) -> Result<(), Refusal> {
         let mut transaction = asset;
         for _ in 0..=FOLLOWED_MAX {
             match self.registry.state(view, OutputReference { transaction, index: 0 }) {
+                // A transaction that retires its output is recorded as the spender.
                 Some(OutputState::Spent(by)) if *by == transaction => {
                     let why = format_args!("was withdrawn or retired in transaction {by}");
                     return Err(Rule::OutputRetired.at("metadata.$cairn.about.asset", why));
                 }
                 Some(OutputState::Spent(by)) => transaction = *by,
+                // An unknown output was made in this block, and the view would have it if it were spent.
                 Some(OutputState::Unspent(_) | OutputState::Unknown) | None => return Ok(()),
             }
         }
@@ -126,10 +124,11 @@ impl Checker<'_, '_> {
 /// Whether these keys are all owners of an output, or reach its threshold. The state has only the fingerprint of a
 /// condition, so a nested one needs all keys.
 fn can_spend(signers: &[PublicKey], row: &OutputRow) -> bool {
-    let signed = row.owners.iter().filter(|it| signers.contains(it)).count();
+    let signed = row.owners.iter().filter(|owner| signers.contains(owner)).count();
     let has_threshold = |threshold| {
         let subconditions = row.owners.iter().copied().map(Condition::Ed25519).collect();
         Condition::Threshold { threshold, subconditions }.fingerprint() == row.condition
     };
+    // The threshold is found by trying each one that the signers reach.
     signed == row.owners.len() || (1..).take(signed).any(has_threshold)
 }

@@ -1,6 +1,6 @@
 //! The rules for the editors of a class, who revise its records in place of the owners.
 
-use super::{Checker, OutputRow, SIGNERS, View, versions::Version};
+use super::{Checker, OutputRow, SIGNERS, View, is_revision, versions::ClassVersion};
 use crate::{
     class::RegisterRules,
     ids::PublicKey,
@@ -21,45 +21,52 @@ impl Checker<'_, '_> {
         rows: &[&OutputRow],
     ) -> Result<(), Refusal> {
         let record = transaction.asset();
-        let has_editors =
-            |it: &Version| it.rules.editors.is_some() || planted!(EditorsOverOldRecords);
-        let Some(own) = self.accepted_version(view, record).filter(has_editors) else {
+        let has_editors = |version: &ClassVersion| {
+            version.rules.editors.is_some() || planted!(EditorsOverOldRecords)
+        };
+        let Some(accepted) = self.accepted_version(view, record).filter(has_editors) else {
             let why = "is for a record without editors: only its owner revises it, until the owner accepts a version of the class that has editors";
             return Err(RegisterRule::RecordEditor.at(EDIT, why));
         };
-        self.check_editor(view, transaction, &own)?;
-        let stays = matches!(
+        self.check_editor(view, transaction, &accepted)?;
+        let keeps_owner = matches!(
             (rows, transaction.outputs()),
             ([row], [output]) if row.is_owned_by(from) && output.condition.fingerprint() == row.condition
         );
-        if !stays {
+        if !keeps_owner {
             let why = "must leave the record with its owner, whose keys are `from`";
             return Err(RegisterRule::RecordEditor.at(EDIT, why));
         }
-        self.check_not_frozen(view, (&own.class, &own.rules), Some(record), transaction.signers(0))
+        self.check_not_frozen(
+            view,
+            &accepted.class,
+            &accepted.rules,
+            Some(record),
+            transaction.signers(0),
+        )
     }
 
-    /// Checks a TRANSFER that the owners sign, if the record has editors. `own` is its accepted version.
+    /// Checks a TRANSFER that the owners sign, if the record has editors.
     pub(super) fn check_owner_beside_editors(
         &mut self,
         view: &View,
         transaction: &Parsed,
-        own: &Version,
+        accepted: &ClassVersion,
     ) -> Result<(), Refusal> {
-        if own.rules.editors.is_none() {
+        if accepted.rules.editors.is_none() {
             return Ok(());
         }
-        check_no_escrow(transaction, &own.rules)?;
-        if transaction.register_terms().is_some_and(|it| it.revision.is_some()) {
-            return self.check_editor(view, transaction, own);
+        check_no_escrow(transaction, &accepted.rules)?;
+        if is_revision(transaction) {
+            return self.check_editor(view, transaction, accepted);
         }
-        // A clerk owns the records that it has entered, and must not give them away after its dismissal.
-        let Some(current) = self.current_version(view, &own.class.name) else { return Ok(()) };
-        let is_dismissed = |key: &PublicKey| is_clerk(own, key) && !is_clerk(&current, key);
+        // An issuer owns the records that it has entered, and must not give them away after its dismissal.
+        let Some(current) = self.current_version(view, &accepted.class.name) else { return Ok(()) };
+        let is_dismissed = |key: &PublicKey| is_staff(accepted, key) && !is_staff(&current, key);
         if !current.class.is_closed() && transaction.signers(0).any(is_dismissed) {
             let why = format_args!(
                 "has a key that is no longer an issuer or an editor of `{}`",
-                own.class.name
+                accepted.class.name
             );
             return Err(RegisterRule::RecordEditor.at(SIGNERS, why));
         }
@@ -71,21 +78,19 @@ impl Checker<'_, '_> {
         &mut self,
         view: &View,
         transaction: &Parsed,
-        own: &Version,
+        accepted: &ClassVersion,
     ) -> Result<(), Refusal> {
-        let name = &own.class.name;
+        let name = &accepted.class.name;
         let current = self.current_version(view, name);
-        let has_signed = |version: &Version| {
-            let editors = version.rules.editors.as_ref();
-            transaction
-                .signers(0)
-                .any(|key| editors.is_some_and(|it| it.includes(&version.class, key)))
+        let has_signed = |version: &ClassVersion| {
+            let Some(editors) = &version.rules.editors else { return false };
+            transaction.signers(0).any(|key| editors.includes(&version.class, key))
         };
         // The accepted version may lack the power to freeze, but the editors are the class's own staff.
         if let Some(current) = current.filter(has_signed) {
-            return self.check_may_act(view, &current, transaction.signers(0));
+            return self.check_staff_not_frozen(view, &current, transaction.signers(0));
         }
-        if planted!(DismissedEdits) && has_signed(own) {
+        if planted!(DismissedEdits) && has_signed(accepted) {
             return Ok(());
         }
         let why = format_args!(
@@ -95,17 +100,20 @@ impl Checker<'_, '_> {
     }
 }
 
+/// Refuses an escrow of a record with editors.
+///
 /// No edit could keep the deadline of an escrow, so an owner could use one to shut the editors out.
 pub(super) fn check_no_escrow(transaction: &Parsed, rules: &RegisterRules) -> Result<(), Refusal> {
-    if rules.editors.is_some() && transaction.terms().is_some_and(|it| !it.escrow.is_empty()) {
+    if rules.editors.is_some() && transaction.terms().is_some_and(|terms| !terms.escrow.is_empty())
+    {
         let why = "is for a record with editors, which cannot be in escrow: swap it instead";
         return Err(RegisterRule::RecordEditor.at("metadata.$cairn.escrow", why));
     }
     Ok(())
 }
 
-/// Whether a key enters or revises records by a version.
-fn is_clerk(version: &Version, key: &PublicKey) -> bool {
+/// Whether a version lists a key as an issuer or an editor.
+fn is_staff(version: &ClassVersion, key: &PublicKey) -> bool {
     version.class.issuers.contains(key)
-        || version.rules.editors.as_ref().is_some_and(|it| it.keys.contains(key))
+        || version.rules.editors.as_ref().is_some_and(|editors| editors.keys.contains(key))
 }

@@ -9,12 +9,15 @@ use crate::{
     transaction::Parsed,
 };
 
-pub(super) fn reads(erasure: &Erasure, reads: &mut Reads) {
-    for target in erasure.targets.iter().filter(|_| erasure.ground != Ground::Election) {
+pub(super) fn add_reads(erasure: &Erasure, reads: &mut Reads) {
+    // An elected erasure is checked only for its votes.
+    if erasure.ground == Ground::Election {
+        return;
+    }
+    for target in &erasure.targets {
         reads.transactions.push(target.transaction);
-        reads
-            .outputs
-            .extend([registry::kind_key(target.asset), registry::detail_key(target.asset)]);
+        reads.outputs.push(registry::kind_key(target.asset));
+        reads.outputs.push(registry::detail_key(target.asset));
         reads.outputs.extend(&target.outputs);
     }
 }
@@ -28,21 +31,25 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let Erasure { ground, before_ms, .. } = *erasure;
         if ground == Ground::Election {
-            let elected = self.check_quorum(view, Rule::ErasureQuorum, |it| erasure.vote_key(it));
+            let elected =
+                self.check_quorum(view, Rule::ErasureQuorum, |member| erasure.vote_key(member));
             return if planted!(ErasureWithoutQuorum) { Ok(()) } else { elected };
         }
         let signers: Vec<_> = transaction.signers(0).copied().collect();
         let request =
             Request { ground, signers: &signers, before_ms, time_ms: self.time.expected_ms };
-        erasure.targets.iter().try_for_each(|target| {
+        for target in &erasure.targets {
             let id = target.transaction;
             if !view.is_committed(&id) {
-                let why = format_args!("has transaction {id}, which is not committed: an election can erase refused ones");
+                let why = format_args!(
+                    "has transaction {id}, which is not committed: an election can erase refused ones"
+                );
                 return Err(Rule::ErasureTarget.at("asset.data.targets", why));
             }
             request.check(self.registry, view, target)?;
-            self.check_target(view, transaction, ground, target)
-        })
+            self.check_target(view, transaction, ground, target)?;
+        }
+        Ok(())
     }
 
     /// Checks what the rules of a register add to the rule of a class.
@@ -55,26 +62,37 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let asset = target.asset;
         let signers = erasure.signers(0);
+        // The owner cannot erase a frozen asset. Otherwise a thief could erase what identifies it.
+        if ground == Ground::Owner && matches!(self.registry.kind(view, asset), Kind::OfClass(_)) {
+            let Some(accepted) = self.accepted_version(view, asset) else { return Ok(()) };
+            return self.check_not_frozen(
+                view,
+                &accepted.class,
+                &accepted.rules,
+                Some(asset),
+                signers,
+            );
+        }
+        if !self.electorate.rules().has_living_registers() {
+            return Ok(());
+        }
         match ground {
-            // Otherwise a thief could erase what identifies the asset.
-            Ground::Owner if matches!(self.registry.kind(view, asset), Kind::OfClass(_)) => {
-                self.accepted_version(view, asset).map_or(Ok(()), |own| {
-                    self.check_not_frozen(view, (&own.class, &own.rules), Some(asset), signers)
-                })
-            }
-            _ if !self.electorate.rules().has_living_registers() => Ok(()),
             // The owner of a handover or an attestation is its writer, who has acted for the class.
             Ground::Owner | Ground::Issuer | Ground::Administrator => {
-                let class = self.registry.erasing_class(view, asset, ground);
-                let current = class.and_then(|it| self.current_version(view, &it.name));
-                current.map_or(Ok(()), |it| self.check_may_act(view, &it, signers))
+                if let Some(class) = self.registry.erasing_class(view, asset, ground)
+                    && let Some(current) = self.current_version(view, &class.name)
+                {
+                    self.check_staff_not_frozen(view, &current, signers)?;
+                }
+                Ok(())
             }
             Ground::Retention => self.check_retained_revision(view, erasure, target),
             Ground::Election => Ok(()),
         }
     }
 
-    /// The period of a revision begins when it is replaced. The state has no times, so a validator vouches for that one.
+    /// Checks an erasure of a revision whose retention period has ended. The period begins when the revision is replaced.
+    /// The state does not have that time, so a validator vouches for it.
     fn check_retained_revision(
         &mut self,
         view: &View,
@@ -83,7 +101,7 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let record = target.asset;
         let id = target.transaction;
-        if !self.registry.rules_of(view, record).is_some_and(|it| it.records) {
+        if !self.registry.rules_of(view, record).is_some_and(|rules| rules.records) {
             return Ok(());
         }
         if self.registry.is_present_revision(view, record, id) {
@@ -92,7 +110,9 @@ impl Checker<'_, '_> {
             );
             return Err(Rule::ErasureGround.at("asset.data.targets", why));
         }
-        if self.registry.is_replaced_revision(view, record, id) && !self.is_of_validator(erasure) {
+        if self.registry.is_replaced_revision(view, record, id)
+            && !self.is_signed_by_validator(erasure)
+        {
             let why = format_args!(
                 "must have a validator, because transaction {id} is a replaced revision: validators erase it when its period has ended"
             );
@@ -107,10 +127,8 @@ impl Checker<'_, '_> {
         vote: &Parsed,
         parts: &[Hash],
     ) -> Result<(), Refusal> {
-        let member = self.voter(vote, Rule::ErasureVoter)?;
-        self.registry.get(view, registry::erasure_vote_key(parts, &member)).map_or(Ok(()), |by| {
-            let why = format_args!("has voted for this erasure in transaction {by}");
-            Err(Rule::ErasureVoter.at(SIGNERS, why))
-        })
+        let member = self.voting_member(vote, Rule::ErasureVoter)?;
+        let key = registry::erasure_vote_key(parts, &member);
+        self.check_first_vote(view, key, Rule::ErasureVoter, "erasure")
     }
 }

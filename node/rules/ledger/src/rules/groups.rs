@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use super::{Checker, View, spent};
+use super::{Checker, View, spent_outputs};
 use crate::{
     ids::OutputReference,
     refusal::{Refusal, Rule},
@@ -12,7 +12,7 @@ use crate::{
 
 const FIELD: &str = "metadata.$cairn.group";
 
-pub(super) fn incomplete() -> Refusal {
+pub(super) fn incomplete_group() -> Refusal {
     let why = "needs all members next to each other, in their order, and with the hash of all";
     Rule::GroupIncomplete.at(FIELD, why)
 }
@@ -21,49 +21,83 @@ impl Checker<'_, '_> {
     /// Checks the members that [`crate::transaction::group::leading`] has found. All pass, or none.
     pub fn check_group(&mut self, view: &View, members: &[&Parsed]) -> Vec<Result<(), Refusal>> {
         let mut taken = HashMap::new();
-        let check = |(index, member): (usize, &&Parsed)| {
-            self.check_member(view, member)?;
-            check_conflicts(index, member, &mut taken)?;
-            check_parents(member, members)?;
-            self.check_other_records(view, member, members)?;
-            self.check_conserved(view, member, members)
-        };
-        let results: Vec<_> = members.iter().enumerate().map(check).collect();
-        let cause = results.iter().enumerate().find_map(|(index, result)| {
-            let code = result.as_ref().err()?.code();
-            let why = format_args!(
-                "is committed whole or not at all, and member {index} is refused: {code}"
-            );
-            Some(Rule::GroupRefused.at(FIELD, why))
-        });
-        match cause.filter(|_| !planted!(HalfGroup)) {
-            Some(cause) => results.into_iter().map(|own| own.and(Err(cause.clone()))).collect(),
-            None => results,
+        let mut results = Vec::with_capacity(members.len());
+        for index in 0..members.len() {
+            results.push(self.check_in_group(view, members, index, &mut taken));
         }
+        if let Some(refusal) = group_refusal(&results)
+            && !planted!(HalfGroup)
+        {
+            // A member that is refused itself keeps its own reason.
+            for result in results.iter_mut().filter(|result| result.is_ok()) {
+                *result = Err(refusal.clone());
+            }
+        }
+        results
+    }
+
+    fn check_in_group(
+        &mut self,
+        view: &View,
+        members: &[&Parsed],
+        index: usize,
+        taken: &mut HashMap<OutputReference, usize>,
+    ) -> Result<(), Refusal> {
+        let member = members[index];
+        self.check_member(view, member)?;
+        check_conflicts(index, member, taken)?;
+        check_parents(member, members)?;
+        self.check_other_records(view, member, members)?;
+        self.check_conserved(view, member, members)
     }
 }
 
-/// `taken` has the inputs and entries of the members before it, with their indexes.
+/// The refusal of a whole group, which names its first refused member. `None` if all members pass.
+fn group_refusal(results: &[Result<(), Refusal>]) -> Option<Refusal> {
+    for (index, result) in results.iter().enumerate() {
+        if let Err(refusal) = result {
+            let code = refusal.code();
+            let why = format_args!(
+                "is committed whole or not at all, and member {index} is refused: {code}"
+            );
+            return Some(Rule::GroupRefused.at(FIELD, why));
+        }
+    }
+    None
+}
+
+/// Checks that a member shares no input and no entry with an earlier member. `taken` has those of the earlier members,
+/// each with the member's index.
 fn check_conflicts(
     index: usize,
     member: &Parsed,
     taken: &mut HashMap<OutputReference, usize>,
 ) -> Result<(), Refusal> {
-    let mut keys = spent(member).chain(member.entries().iter().map(|(key, _)| *key));
-    keys.find_map(|key| taken.insert(key, index)).map_or(Ok(()), |other| {
-        let why = format_args!(
-            "has an input, a unique value or an idempotency key twice: in members {other} and {index}"
-        );
-        Err(Rule::GroupConflict.at(FIELD, why))
-    })
+    let entry_keys = member.entries().iter().map(|(key, _)| *key);
+    for key in spent_outputs(member).chain(entry_keys) {
+        if let Some(other) = taken.insert(key, index) {
+            let why = format_args!(
+                "has an input, a unique value or an idempotency key twice: in members {other} and {index}"
+            );
+            return Err(Rule::GroupConflict.at(FIELD, why));
+        }
+    }
+    Ok(())
 }
 
-/// Otherwise anybody could claim that an asset was made from another person's.
+/// Checks that the group retires shares of each parent of a member. Otherwise anybody could claim that an asset was
+/// made from another person's.
 fn check_parents(member: &Parsed, members: &[&Parsed]) -> Result<(), Refusal> {
-    let is_retired = |asset| members.iter().any(|it| it.asset() == asset && it.retired().is_some());
-    let parents = member.terms().into_iter().flat_map(|terms| &terms.parents);
-    parents.copied().position(|parent| !is_retired(parent)).map_or(Ok(()), |at| {
-        let why = "must be an asset of which a member of the group retires shares";
-        Err(Rule::ParentNotRetired.at(format_args!("metadata.$cairn.parents[{at}]"), why))
-    })
+    let Some(terms) = member.terms() else { return Ok(()) };
+    for (index, parent) in terms.parents.iter().enumerate() {
+        let is_retired =
+            members.iter().any(|other| other.asset() == *parent && other.retired().is_some());
+        if !is_retired {
+            let why = "must be an asset of which a member of the group retires shares";
+            return Err(
+                Rule::ParentNotRetired.at(format_args!("metadata.$cairn.parents[{index}]"), why)
+            );
+        }
+    }
+    Ok(())
 }

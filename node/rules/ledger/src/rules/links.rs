@@ -2,7 +2,7 @@
 
 use std::rc::Rc;
 
-use super::{Checker, SIGNERS, View};
+use super::{Checker, View};
 use crate::{
     class::Class,
     ids::{ChainId, OutputReference},
@@ -14,7 +14,7 @@ use crate::{
 const DATA: &str = "asset.data";
 
 impl Checker<'_, '_> {
-    /// The link to a chain that `field` names, if moves pass it.
+    /// The link to `chain`, if it is open. A refusal names `field`.
     pub(super) fn open_link(
         &mut self,
         view: &View,
@@ -25,7 +25,7 @@ impl Checker<'_, '_> {
             let why = format_args!("names the chain {chain}, to which this one has no link");
             return Err(Rule::LinkUnknown.at(field, why));
         };
-        if link.is_open() { Ok(link) } else { Err(not_open(&link, field)) }
+        if link.is_open() { Ok(link) } else { Err(link_not_open(&link, field)) }
     }
 
     pub(super) fn check_link_vote(
@@ -34,12 +34,9 @@ impl Checker<'_, '_> {
         vote: &Parsed,
         link: &Link,
     ) -> Result<(), Refusal> {
-        let member = self.voter(vote, Rule::LinkVoter)?;
+        let member = self.voting_member(vote, Rule::LinkVoter)?;
         self.check_next_link(view, link)?;
-        self.registry.get(view, link.vote_key(&member)).map_or(Ok(()), |by| {
-            let why = format_args!("has voted for this link in transaction {by}");
-            Err(Rule::LinkVoter.at(SIGNERS, why))
-        })
+        self.check_first_vote(view, link.vote_key(&member), Rule::LinkVoter, "link")
     }
 
     pub(super) fn check_elected_link(
@@ -57,6 +54,7 @@ impl Checker<'_, '_> {
         self.check_quorum(view, Rule::LinkQuorum, |member| link.vote_key(member))
     }
 
+    /// Checks the version of a link that follows from a block of the other ledger, without a vote.
     pub(super) fn check_link_proof(
         &mut self,
         view: &View,
@@ -64,7 +62,7 @@ impl Checker<'_, '_> {
         proof: &LinkProof,
     ) -> Result<(), Refusal> {
         let link = self.open_link(view, next.chain, DATA)?;
-        check_number(next, link.number + 1)?;
+        check_link_number(next, link.number + 1)?;
         let is_used = self.registry.get(view, frozen_by_key(proof.block().header.id())).is_some();
         if is_used || link.after(proof).as_ref() != Some(next) {
             let why = "does not lead from the current version of the link to this one";
@@ -73,20 +71,22 @@ impl Checker<'_, '_> {
         self.check_not_freezing(view, &link)
     }
 
+    /// Checks that the members may elect this version of a link.
     fn check_next_link(&mut self, view: &View, next: &Link) -> Result<(), Refusal> {
         let Some(link) = self.registry.link(view, next.chain) else {
-            return check_number(next, 1).and_then(|()| self.check_new_link(view, next));
+            check_link_number(next, 1)?;
+            return self.check_new_link(view, next);
         };
         if link.state == LinkState::Closed {
-            return Err(not_open(&link, DATA));
+            return Err(link_not_open(&link, DATA));
         }
         if next.state != LinkState::Closed || next.number > link.number {
-            check_number(next, link.number + 1)?;
+            check_link_number(next, link.number + 1)?;
         }
         if link.is_open() && next.state != LinkState::Closed {
             self.check_not_freezing(view, &link)?;
         }
-        if (&next.name, next.shard, next.classes) != (&link.name, link.shard, link.classes) {
+        if next.name != link.name || next.shard != link.shard || next.classes != link.classes {
             let why = format_args!("must keep `name`, `shard` and `classes` of `{}`", link.name);
             return Err(Rule::LinkMismatch.at(DATA, why));
         }
@@ -110,11 +110,12 @@ impl Checker<'_, '_> {
 
     /// Checks that this chain declares its classes and policies itself.
     pub(super) fn check_first_shard(&mut self, view: &View) -> Result<(), Refusal> {
-        self.registry.class_source(view).map_or(Ok(()), |source| {
+        if let Some(source) = self.registry.class_source(view) {
             let why =
                 format_args!("must be {source}, the shard that declares classes and policies");
-            Err(Rule::ClassShard.at("metadata.$cairn.chain", why))
-        })
+            return Err(Rule::ClassShard.at("metadata.$cairn.chain", why));
+        }
+        Ok(())
     }
 
     /// Checks that this chain creates assets of the version of a class that has this key.
@@ -127,33 +128,42 @@ impl Checker<'_, '_> {
         let name = &class.name;
         let source = self.registry.class_source(view);
         if source.is_some() {
-            self.check_shared(view, key, "metadata.$cairn.class")?;
+            self.check_class_is_shared(view, key, "metadata.$cairn.class")?;
         }
-        let home = class.home.or(source).filter(|_| !class.unique.is_empty());
-        home.filter(|home| Some(*home) != self.electorate.chain()).map_or(Ok(()), |home| {
+        if !class.unique.is_empty()
+            && let Some(home) = class.home.or(source)
+            && Some(home) != self.electorate.chain()
+        {
             let why =
                 format_args!("must be {home}, the shard that keeps the unique values of `{name}`");
-            Err(Rule::ClassShard.at("metadata.$cairn.chain", why))
-        })
+            return Err(Rule::ClassShard.at("metadata.$cairn.chain", why));
+        }
+        Ok(())
     }
 
-    pub(super) fn check_shared(
+    pub(super) fn check_class_is_shared(
         &mut self,
         view: &View,
         class: OutputReference,
         field: &str,
     ) -> Result<(), Refusal> {
-        let why = "names a class that has not come from the first shard";
-        let is_shared = self.registry.is_shared_class(view, class);
-        if is_shared { Ok(()) } else { Err(Rule::ClassShard.at(field, why)) }
+        if !self.registry.is_shared_class(view, class) {
+            let why = "names a class that has not come from the first shard";
+            return Err(Rule::ClassShard.at(field, why));
+        }
+        Ok(())
     }
 }
 
-fn not_open(Link { name, state, .. }: &Link, field: &str) -> Refusal {
+fn link_not_open(Link { name, state, .. }: &Link, field: &str) -> Refusal {
     Rule::LinkNotOpen.at(field, format_args!("needs the link `{name}`, which is {state}"))
 }
 
-fn check_number(Link { name, number, .. }: &Link, next: u32) -> Result<(), Refusal> {
-    let why = format_args!("has version {number} of the link `{name}`, and the next one is {next}");
-    if *number == next { Ok(()) } else { Err(Rule::LinkNumber.at(DATA, why)) }
+fn check_link_number(Link { name, number, .. }: &Link, next: u32) -> Result<(), Refusal> {
+    if *number != next {
+        let why =
+            format_args!("has version {number} of the link `{name}`, and the next one is {next}");
+        return Err(Rule::LinkNumber.at(DATA, why));
+    }
+    Ok(())
 }

@@ -1,6 +1,6 @@
 //! The rules for motions: the votes, the declaration that carries one out, and the versions that an elected one stops.
 
-use super::{Checker, SIGNERS, View, creation::unknown_class};
+use super::{Checker, View, versions::unknown_class};
 use crate::{
     class::{Authority, Class},
     ids::ChainId,
@@ -13,13 +13,22 @@ use crate::{
 
 const FIELD: &str = "metadata.$cairn.motion";
 
-/// The rules by which a vote is refused for its signer, and a declaration for its votes.
-fn rules_of(motion: &Motion) -> (Rule, Rule) {
+/// The rules that refusals of a motion name. A motion has none of its own, and takes those of its subject.
+struct MotionRules {
+    /// Refuses a vote for its signer.
+    voter: Rule,
+    /// Refuses a declaration that lacks votes.
+    quorum: Rule,
+}
+
+fn rules_of(motion: &Motion) -> MotionRules {
     match motion {
         Motion::CloseClass { .. } | Motion::ReplaceAuthority { .. } => {
-            (Rule::PolicyVoter, Rule::PolicyQuorum)
+            MotionRules { voter: Rule::PolicyVoter, quorum: Rule::PolicyQuorum }
         }
-        Motion::FreezeLink { .. } => (Rule::LinkVoter, Rule::LinkQuorum),
+        Motion::FreezeLink { .. } => {
+            MotionRules { voter: Rule::LinkVoter, quorum: Rule::LinkQuorum }
+        }
     }
 }
 
@@ -31,8 +40,8 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         motion: &Motion,
     ) -> Result<(), Refusal> {
-        let (voter, quorum) = rules_of(motion);
-        let member = self.voter(transaction, voter)?;
+        let rules = rules_of(motion);
+        let member = self.voting_member(transaction, rules.voter)?;
         match motion {
             Motion::CloseClass { name } => self.check_closing(view, transaction, name)?,
             Motion::FreezeLink { chain, number } => {
@@ -46,57 +55,63 @@ impl Checker<'_, '_> {
                 };
                 self.check_replacing(view, transaction, name, &elected)?;
                 // Otherwise old votes could bring these keys back after the authority has replaced them.
-                if let Some(by) = self.registry.get(view, motion.result_key()) {
+                if let Some(earlier) = self.registry.get(view, motion.result_key()) {
                     let why =
-                        format_args!("was carried out in transaction {by}: choose other keys");
+                        format_args!("was carried out in transaction {earlier}: choose other keys");
                     return Err(Rule::ClassVersion.at(FIELD, why));
                 }
             }
         }
         if transaction.declaration().is_some() {
-            let elected = self.check_quorum(view, quorum, |it| motion.vote_key(it));
+            let elected = self.check_quorum(view, rules.quorum, |key| motion.vote_key(key));
             return if planted!(MotionWithoutQuorum) { Ok(()) } else { elected };
         }
-        if let Some(by) = self.registry.get(view, motion.vote_key(&member)) {
-            let why = format_args!("has voted for this motion in transaction {by}");
-            return Err(voter.at(SIGNERS, why));
-        }
+        self.check_first_vote(view, motion.vote_key(&member), rules.voter, "motion")?;
         self.check_subject(view, transaction)
     }
 
-    fn check_closing(&mut self, view: &View, sent: &Parsed, name: &str) -> Result<(), Refusal> {
+    /// Checks that a class can be closed, and that a declaration has its last version.
+    fn check_closing(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        name: &str,
+    ) -> Result<(), Refusal> {
         self.check_first_shard(view)?;
         let version = self.registry.version(view, name);
-        let current = self.registry.class(view, registry::class_key(name, version));
-        let current = current.ok_or_else(|| unknown_class(FIELD, name))?;
+        let key = registry::class_key(name, version);
+        let current = self.registry.class(view, key).ok_or_else(|| unknown_class(FIELD, name))?;
         if current.is_closed() {
             let why = format_args!("names the class `{name}`, which is closed already");
             return Err(Rule::ClassVersion.at(FIELD, why));
         }
-        let issuers = Vec::new();
-        let administrators = Vec::new();
+        let rules = self.registry.rules_at(view, key).unwrap_or_default();
+        let Some(declaration) = transaction.declaration() else { return Ok(()) };
         let version = version + 1;
-        let last = Class { version, issuers, administrators, threshold: 1, ..(*current).clone() };
-        let rules = self
-            .registry
-            .rules_at(view, registry::class_key(name, version - 1))
-            .unwrap_or_default();
-        match sent.declaration() {
-            None => Ok(()),
-            Some(Declaration::Class(it)) if **it == last && sent.declared_rules() == Some(&rules) => Ok(()),
-            Some(_) => Err(Rule::ClassMismatch.at(
-                "asset.data",
-                format_args!(
-                    "must be version {version} of `{name}`: the current one without issuers, administrators and threshold"
-                ),
-            )),
+        let closed = Class {
+            version,
+            issuers: Vec::new(),
+            administrators: Vec::new(),
+            threshold: 1,
+            ..(*current).clone()
+        };
+        if let Declaration::Class(declared) = declaration
+            && **declared == closed
+            && transaction.declared_rules() == Some(&rules)
+        {
+            return Ok(());
         }
+        let why = format_args!(
+            "must be version {version} of `{name}`: the current one without issuers, administrators and threshold"
+        );
+        Err(Rule::ClassMismatch.at("asset.data", why))
     }
 
+    /// Checks that a class has an authority, and that a declaration gives it the `elected` keys and threshold.
     fn check_replacing(
         &mut self,
         view: &View,
-        sent: &Parsed,
+        transaction: &Parsed,
         name: &str,
         elected: &Authority,
     ) -> Result<(), Refusal> {
@@ -106,8 +121,10 @@ impl Checker<'_, '_> {
             let why = format_args!("names the class `{name}`, which has no authority with a power");
             return Err(RegisterRule::AuthorityPower.at(FIELD, why));
         }
-        if sent.declaration().is_none()
-            || current.replaced_authority(sent).is_some_and(|it| it.has_signers_of(elected))
+        if transaction.declaration().is_none()
+            || current
+                .replaced_authority(transaction)
+                .is_some_and(|declared| declared.has_signers_of(elected))
         {
             return Ok(());
         }
@@ -118,10 +135,11 @@ impl Checker<'_, '_> {
         Err(Rule::ClassMismatch.at("asset.data", why))
     }
 
+    /// Checks that a link can be frozen, and that a declaration has its frozen version.
     fn check_freezing(
         &mut self,
         view: &View,
-        sent: &Parsed,
+        transaction: &Parsed,
         chain: ChainId,
         number: u32,
     ) -> Result<(), Refusal> {
@@ -131,20 +149,21 @@ impl Checker<'_, '_> {
             let why = format_args!("must have {next}, the number of the next motion for this link");
             return Err(Rule::LinkNumber.at(FIELD, why));
         }
+        let Some(declaration) = transaction.declaration() else { return Ok(()) };
         let name = &current.name;
-        let number = current.number + 1;
-        let frozen = Link { number, state: LinkState::Frozen, ..(*current).clone() };
-        match sent.declaration() {
-            None => Ok(()),
-            Some(Declaration::Link(it, _)) if **it == frozen => Ok(()),
-            Some(_) => Err(Rule::LinkMismatch.at(
-                "asset.data",
-                format_args!("must have version {number} of `{name}`: the current one, frozen"),
-            )),
+        let version = current.number + 1;
+        let frozen = Link { number: version, state: LinkState::Frozen, ..(*current).clone() };
+        if let Declaration::Link(declared, _) = declaration
+            && **declared == frozen
+        {
+            return Ok(());
         }
+        let why = format_args!("must have version {version} of `{name}`: the current one, frozen");
+        Err(Rule::LinkMismatch.at("asset.data", why))
     }
 
-    /// Otherwise its administrators could always take the number of the last version first.
+    /// Refuses a new version of a class that the members have voted to close. Otherwise its administrators could always
+    /// take the number of the last version first.
     pub(super) fn check_not_closing(&mut self, view: &View, name: &str) -> Result<(), Refusal> {
         if !self.is_elected(view, &Motion::CloseClass { name: name.to_owned() }) {
             return Ok(());
@@ -153,8 +172,9 @@ impl Checker<'_, '_> {
         Err(Rule::ClassAdministrator.at("asset.data.name", why))
     }
 
-    /// Otherwise the other ledger could always take the number of the frozen version first. A freeze in another way waits
-    /// too, or the motion would still be elected when the link is reopened.
+    /// Refuses a new version of a link that the members have voted to freeze. Otherwise the other ledger could always
+    /// take the number of the frozen version first. A freeze without the motion is refused too, or the motion
+    /// would still be elected when the link is reopened.
     pub(super) fn check_not_freezing(&mut self, view: &View, link: &Link) -> Result<(), Refusal> {
         let name = &link.name;
         let chain = link.chain;
@@ -171,6 +191,6 @@ impl Checker<'_, '_> {
     fn is_elected(&mut self, view: &View, motion: &Motion) -> bool {
         self.electorate.rules().has_motions()
             && !planted!(MotionStopsNothing)
-            && self.check_quorum(view, rules_of(motion).1, |it| motion.vote_key(it)).is_ok()
+            && self.check_quorum(view, rules_of(motion).quorum, |key| motion.vote_key(key)).is_ok()
     }
 }

@@ -14,38 +14,51 @@ const LOCK: &str = "metadata.$cairn.move";
 const ARRIVAL: &str = "metadata.$cairn.arrival";
 const REFUND: &str = "metadata.$cairn.refund";
 
-/// The entries of single moves, so that a store reads those of a block at once.
-pub(super) fn reads(transaction: &Parsed, Reads { outputs, .. }: &mut Reads) {
-    let of_source = |record: &Move| {
-        let id = record.id();
-        [Slot::Lock, Slot::Settlement, Slot::Refund].map(|it| it.of(id.0))
-    };
+/// Adds the entries of the moves that a transaction names, so that a store reads those of a whole block at once.
+pub(super) fn add_reads(transaction: &Parsed, Reads { outputs, .. }: &mut Reads) {
     for count in transaction.counts() {
-        outputs.extend(count.previous().into_iter().chain([count.entry().0]));
-        if transaction.moved().is_some_and(|it| it.asset == count.asset) {
+        let (key, _) = count.entry();
+        outputs.extend(count.previous());
+        outputs.push(key);
+        if transaction.moved().is_some_and(|record| record.asset == count.asset) {
             outputs.extend(count.first_keys());
         }
     }
-    outputs.extend(transaction.moved().map(|_| Slot::HomeChain.of(transaction.asset().0)));
+    if transaction.moved().is_some() {
+        outputs.push(Slot::HomeChain.of(transaction.asset().0));
+    }
     if let Some(Payout { record, delivery, .. }) = transaction.payout() {
-        outputs.extend(delivery.map(|it| proven_key(it, record.id())));
+        if let Some(delivery) = delivery {
+            outputs.push(proven_key(*delivery, record.id()));
+        }
         if transaction.terms().is_some_and(|terms| terms.refund.is_some()) {
-            outputs.extend(of_source(record));
+            outputs.extend(source_keys(record));
         }
     }
     if let Some(Declaration::Delivery(delivery)) = transaction.declaration() {
-        outputs.extend(delivery.settled().flat_map(of_source));
+        outputs.extend(delivery.settled().flat_map(source_keys));
     }
     for notice in transaction.notices() {
         match notice {
-            Notice::Locked(it) if it.lock != transaction.id() => outputs.extend(of_source(it)),
-            Notice::Arrived(it) | Notice::Expired(it) => outputs.push(Slot::Arrival.of(it.id().0)),
+            Notice::Locked(record) if record.lock != transaction.id() => {
+                outputs.extend(source_keys(record));
+            }
+            Notice::Arrived(record) | Notice::Expired(record) => {
+                outputs.push(Slot::Arrival.of(record.id().0));
+            }
             Notice::Locked(_) | Notice::Class(_) | Notice::Policy(_) => {}
         }
     }
 }
 
+/// The keys of the lock, the settlement and the refund of a move, on the chain that it leaves.
+fn source_keys(record: &Move) -> [OutputReference; 3] {
+    let id = record.id();
+    [Slot::Lock, Slot::Settlement, Slot::Refund].map(|slot| slot.of(id.0))
+}
+
 impl Checker<'_, '_> {
+    /// Checks a TRANSFER that locks shares for a move to another ledger.
     pub(super) fn check_lock(
         &mut self,
         view: &View,
@@ -53,13 +66,15 @@ impl Checker<'_, '_> {
         record: &Move,
     ) -> Result<(), Refusal> {
         let link = self.open_link(view, record.to, LOCK)?;
-        let now = self.time.expected_ms;
-        if !(1..=MOVE_MS_MAX + CLOCK_DRIFT_MS_MAX).contains(&record.until.saturating_sub(now)) {
+        let remaining_ms = record.until.saturating_sub(self.time.expected_ms);
+        if !(1..=MOVE_MS_MAX + CLOCK_DRIFT_MS_MAX).contains(&remaining_ms) {
             let why = "must be in the future, by at most 24 hours";
             return Err(Rule::MoveDeadline.at("metadata.$cairn.move.until", why));
         }
         self.check_movable(view, &link, record)?;
-        if let Some(cap) = link.cap.filter(|_| !record.goes_home()) {
+        if let Some(cap) = link.cap
+            && !record.goes_home()
+        {
             self.check_cap(view, &link, record, cap)?;
             if !record.counted {
                 return Err(
@@ -70,32 +85,46 @@ impl Checker<'_, '_> {
         self.check_tallies(view, lock, LOCK)
     }
 
+    /// Checks that the asset may pass this link.
     fn check_movable(&mut self, view: &View, link: &Link, record: &Move) -> Result<(), Refusal> {
         let asset = record.asset_on(record.from);
         let class = self.registry.class_of(view, asset);
         let named = record.class.as_ref();
         let rules = self.registry.rules_of(view, asset);
-        let why = if !record.goes_home() && self.registry.is_voucher(view, asset) {
-            "has a voucher, which only goes to its home, with `home_asset`"
-        } else if named.map(|it| (&it.name, it.version))
-            != class.as_ref().map(|it| (&it.name, it.version))
-        {
-            "must have in `class` the version with which the asset was created, if it has one here"
-        } else if rules.as_ref().is_some_and(|it| it.stays_at_home()) {
-            "has a record, or an asset with an expiry or a custodian, which stays on the ledger that created it"
-        } else if link.shard {
-            return named.map_or(Ok(()), |it| self.check_shared(view, it.key(), LOCK));
-        } else if class.is_some_and(|it| it.restricts_transfers()) {
-            "has an asset whose class has rules on metadata or salt, which only a shard enforces"
-        } else if rules.is_some_and(|it| it.authority.as_ref().is_some_and(|it| !it.may.is_empty()))
-        {
-            "has an asset with an authority, which only reaches shards"
-        } else {
+        let refuse = |why: &str| Err(Rule::MoveAsset.at(LOCK, why));
+        if !record.goes_home() && self.registry.is_voucher(view, asset) {
+            return refuse("has a voucher, which only goes to its home, with `home_asset`");
+        }
+        let named_version = named.map(|class| (&class.name, class.version));
+        if named_version != class.as_ref().map(|class| (&class.name, class.version)) {
+            return refuse(
+                "must have in `class` the version with which the asset was created, if it has one here",
+            );
+        }
+        if rules.as_ref().is_some_and(|rules| rules.stays_at_home()) {
+            return refuse(
+                "has a record, or an asset with an expiry or a custodian, which stays on the ledger that created it",
+            );
+        }
+        if link.shard {
+            if let Some(named) = named {
+                self.check_class_is_shared(view, named.key(), LOCK)?;
+            }
             return Ok(());
-        };
-        Err(Rule::MoveAsset.at(LOCK, why))
+        }
+        if class.is_some_and(|class| class.restricts_transfers()) {
+            return refuse(
+                "has an asset whose class has rules on metadata or salt, which only a shard enforces",
+            );
+        }
+        let authority = rules.as_ref().and_then(|rules| rules.authority.as_ref());
+        if authority.is_some_and(|authority| !authority.may.is_empty()) {
+            return refuse("has an asset with an authority, which only reaches shards");
+        }
+        Ok(())
     }
 
+    /// Checks a CREATE that pays out the shares of a move on the ledger that it goes to.
     pub(super) fn check_arrival(
         &mut self,
         view: &View,
@@ -103,8 +132,8 @@ impl Checker<'_, '_> {
         payout: &Payout,
     ) -> Result<(), Refusal> {
         let record = &payout.record;
-        if let Some(by) = self.registry.get(view, Slot::Arrival.of(record.id().0)) {
-            return Err(done(ARRIVAL, "has arrived", by));
+        if let Some(earlier) = self.registry.get(view, Slot::Arrival.of(record.id().0)) {
+            return Err(move_done(ARRIVAL, "has arrived", earlier));
         }
         if record.until <= self.time.expected_ms && !planted!(ArrivalAfterDeadline) {
             return Err(Rule::MoveDeadline.at(ARRIVAL, "has a move whose deadline has passed"));
@@ -113,28 +142,32 @@ impl Checker<'_, '_> {
         self.check_proven(view, &link, payout, ARRIVAL)?;
         self.check_voucher(view, &link, payout)?;
         self.check_tallies(view, arrival, ARRIVAL)?;
-        match link.cap {
-            _ if record.goes_home() => self.check_away(view, record, ARRIVAL),
-            Some(cap) => self.check_cap(view, &link, record, cap),
-            None => Ok(()),
+        if record.goes_home() {
+            return self.check_balance(view, record, ARRIVAL);
         }
+        if let Some(cap) = link.cap {
+            self.check_cap(view, &link, record, cap)?;
+        }
+        Ok(())
     }
 
+    /// Checks what an arrival says about its voucher: whether it is the first one, and whether it keeps its class.
     fn check_voucher(&mut self, view: &View, link: &Link, payout: &Payout) -> Result<(), Refusal> {
         let record = &payout.record;
         let is_first =
             !record.goes_home() && !self.registry.is_voucher(view, record.asset_on(record.to));
-        let class = record.class.as_ref().filter(|_| link.shard && !record.goes_home());
+        let kept_class =
+            if link.shard && !record.goes_home() { record.class.as_ref() } else { None };
         if payout.first != is_first {
             let why = "has `first` in the first arrival of a voucher, and nowhere else";
             return Err(Rule::MoveTally.at(ARRIVAL, why));
         }
-        if payout.keeps_class != class.is_some() {
+        if payout.keeps_class != kept_class.is_some() {
             let why =
                 "has `keeps_class` if a voucher with a class comes from a shard, and only then";
             return Err(Rule::MoveAsset.at(ARRIVAL, why));
         }
-        // A shard has the same policy, so its assets without a class are older than that.
+        // A shard has the same policy, so its assets without a class are older than the policy.
         if is_first
             && !link.shard
             && record.class.is_none()
@@ -143,9 +176,13 @@ impl Checker<'_, '_> {
             let why = "has no class: this federation has elected that every new asset has one";
             return Err(Rule::ClassRequired.at(ARRIVAL, why));
         }
-        class.map_or(Ok(()), |it| self.check_shared(view, it.key(), ARRIVAL))
+        if let Some(class) = kept_class {
+            self.check_class_is_shared(view, class.key(), ARRIVAL)?;
+        }
+        Ok(())
     }
 
+    /// Checks a CREATE that pays out the shares of a failed move on the ledger that has locked them.
     pub(super) fn check_refund(
         &mut self,
         view: &View,
@@ -155,38 +192,46 @@ impl Checker<'_, '_> {
         let record = &payout.record;
         self.check_open_lock(view, record, REFUND)?;
         let link = self.registry.link(view, record.to);
-        let is_closed = link.is_some_and(|it| it.state == LinkState::Closed);
+        let is_closed = link.is_some_and(|link| link.state == LinkState::Closed);
         let is_late = record.until <= self.time.expected_ms;
         if is_closed && !is_late {
             return Err(Rule::MoveDeadline.at(REFUND, "has a move whose deadline has not passed"));
         }
-        if !(is_closed || is_late && planted!(RefundByOwnClock)) {
+        let needs_no_proof = is_closed || (is_late && planted!(RefundByOwnClock));
+        if !needs_no_proof {
             let link = self.open_link(view, record.to, REFUND)?;
             self.check_proven(view, &link, payout, REFUND)?;
         }
         self.check_tallies(view, refund, REFUND)?;
         // A lying ledger may have sent these shares home, because they count as away since their lock.
-        if record.counted { self.check_away(view, record, REFUND) } else { Ok(()) }
+        if record.counted {
+            self.check_balance(view, record, REFUND)?;
+        }
+        Ok(())
     }
 
+    /// Checks that this chain has locked a move, and has neither settled nor refunded it.
     pub(super) fn check_open_lock(
         &mut self,
         view: &View,
         record: &Move,
         field: &str,
     ) -> Result<(), Refusal> {
-        let id = record.id();
-        let steps = [Slot::Lock, Slot::Settlement, Slot::Refund];
-        match steps.map(|it| self.registry.get(view, it.of(id.0))) {
-            [None, ..] => {
-                Err(Rule::MoveUnproven.at(field, "has a move that this chain has not locked"))
-            }
-            [_, Some(by), _] => Err(done(field, "was settled", by)),
-            [.., Some(by)] => Err(done(field, "was refunded", by)),
-            [Some(_), None, None] => Ok(()),
+        let [lock, settlement, refund] =
+            source_keys(record).map(|key| self.registry.get(view, key));
+        if lock.is_none() {
+            return Err(Rule::MoveUnproven.at(field, "has a move that this chain has not locked"));
         }
+        if let Some(settlement) = settlement {
+            return Err(move_done(field, "was settled", settlement));
+        }
+        if let Some(refund) = refund {
+            return Err(move_done(field, "was refunded", refund));
+        }
+        Ok(())
     }
 
+    /// Checks that a delivery has proven the notice of a payout, under the current version of the link.
     fn check_proven(
         &mut self,
         view: &View,
@@ -194,7 +239,7 @@ impl Checker<'_, '_> {
         payout: &Payout,
         field: &str,
     ) -> Result<(), Refusal> {
-        let key = payout.delivery.map(|it| proven_key(it, payout.record.id()));
+        let key = payout.delivery.map(|delivery| proven_key(delivery, payout.record.id()));
         let version = key.and_then(|key| self.registry.get(view, key));
         if version != Some(registry::padded(&link.number.to_be_bytes())) {
             let why =
@@ -204,7 +249,7 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    /// For a move away from home, on either of its chains.
+    /// Checks that a move away from home stays within the cap of the link. It runs on both chains of the move.
     fn check_cap(
         &mut self,
         view: &View,
@@ -212,11 +257,10 @@ impl Checker<'_, '_> {
         record: &Move,
         cap: u64,
     ) -> Result<(), Refusal> {
-        let (field, asset, direction) = if link.chain == record.to {
-            (LOCK, record.asset, Direction::Out)
-        } else {
-            (ARRIVAL, record.asset_on(record.to), Direction::In)
-        };
+        let is_outgoing = link.chain == record.to;
+        let field = if is_outgoing { LOCK } else { ARRIVAL };
+        let asset = if is_outgoing { record.asset } else { record.asset_on(record.to) };
+        let direction = if is_outgoing { Direction::Out } else { Direction::In };
         let name = &link.name;
         let away = self.registry.tallies(view, link.chain, asset).excess(direction);
         if away + u128::from(record.amount) > u128::from(cap) {
@@ -228,8 +272,8 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    /// The home of an asset takes back from a ledger at most what it has sent there.
-    fn check_away(&mut self, view: &View, record: &Move, field: &str) -> Result<(), Refusal> {
+    /// Checks that the home of an asset takes back from a ledger at most the shares that it has sent there.
+    fn check_balance(&mut self, view: &View, record: &Move, field: &str) -> Result<(), Refusal> {
         let other = if record.goes_home() { record.from } else { record.to };
         let away = self.registry.tallies(view, other, record.asset).excess(Direction::Out);
         if away < u128::from(record.amount) {
@@ -239,25 +283,28 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
+    /// Checks that each tally of a transaction continues its series.
     pub(super) fn check_tallies(
         &mut self,
         view: &View,
         transaction: &Parsed,
         field: &str,
     ) -> Result<(), Refusal> {
-        if transaction.counts().iter().any(|it| it.tally.reserved)
-            && !self.is_of_validator(transaction)
+        if transaction.counts().iter().any(|count| count.tally.reserved)
+            && !self.is_signed_by_validator(transaction)
         {
             return Err(
                 Rule::MoveTally.at(field, "has a reserved tally, and no validator has signed")
             );
         }
         for count in transaction.counts() {
-            let stored = |key| self.own_or_stored(view, transaction, key).map(total_in);
-            let before = count.previous().map_or(Some(0), stored);
-            if before.and_then(|it| it.checked_add(count.amount.into())) != Some(count.tally.total)
-                || self.registry.get(view, count.entry().0).is_some()
-            {
+            let previous_total = match count.previous() {
+                Some(key) => self.own_or_stored_entry(view, transaction, key).map(total_in),
+                None => Some(0),
+            };
+            let total = previous_total.and_then(|total| total.checked_add(count.amount.into()));
+            let (key, _) = count.entry();
+            if total != Some(count.tally.total) || self.registry.get(view, key).is_some() {
                 let why =
                     format_args!("has a tally that is not the next one of asset {}", count.asset);
                 return Err(Rule::MoveTally.at(field, why));
@@ -266,24 +313,31 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    pub(super) fn is_of_validator(&self, transaction: &Parsed) -> bool {
-        let validators = self.electorate.record().map_or(&[][..], |it| it.set().validators());
-        let mut keys = validators.iter().flat_map(|it| [&it.consensus_key, &it.member_key]);
+    /// Whether the consensus key or the member key of a validator has signed the first input.
+    pub(super) fn is_signed_by_validator(&self, transaction: &Parsed) -> bool {
+        let Some(record) = self.electorate.record() else { return false };
+        let validators = record.set().validators();
+        let mut keys = validators
+            .iter()
+            .flat_map(|validator| [&validator.consensus_key, &validator.member_key]);
         keys.any(|key| transaction.signers(0).any(|signer| signer == key))
     }
 
-    /// One delivery can continue a series several times.
-    pub(super) fn own_or_stored(
+    /// The value of an entry that the transaction writes or the state has. One delivery can continue a series several
+    /// times.
+    pub(super) fn own_or_stored_entry(
         &mut self,
         view: &View,
         transaction: &Parsed,
         key: OutputReference,
     ) -> Option<TransactionId> {
-        let own = transaction.entries().iter().find(|(it, _)| *it == key);
-        own.map(|(_, value)| *value).or_else(|| self.registry.get(view, key))
+        match transaction.entries().iter().find(|(own_key, _)| *own_key == key) {
+            Some((_, value)) => Some(*value),
+            None => self.registry.get(view, key),
+        }
     }
 }
 
-fn done(field: &str, what: &str, by: TransactionId) -> Refusal {
-    Rule::MoveDone.at(field, format_args!("has a move that {what} in transaction {by}"))
+fn move_done(field: &str, event: &str, transaction: TransactionId) -> Refusal {
+    Rule::MoveDone.at(field, format_args!("has a move that {event} in transaction {transaction}"))
 }

@@ -2,8 +2,7 @@
 
 use super::{Checker, View};
 use crate::{
-    ids::OutputReference,
-    link::{Delivery, Link, Notice, Slot, link_key},
+    link::{Delivery, Link, Move, Notice, Slot, link_key},
     refusal::{Refusal, Rule},
     transaction::Parsed,
 };
@@ -12,32 +11,39 @@ const PROOF: &str = "asset.data.proof";
 
 impl Checker<'_, '_> {
     pub(super) fn check_notices(&mut self, view: &View, notices: &[Notice]) -> Result<(), Refusal> {
-        notices.iter().position(|it| !self.is_true(view, it)).map_or(Ok(()), |at| {
-            let why = format_args!("has a notice that is not true on this chain, at index {at}");
-            Err(Rule::NoticeFalse.at("asset.data.notices", why))
-        })
+        for (index, notice) in notices.iter().enumerate() {
+            if !self.is_true(view, notice) {
+                let why =
+                    format_args!("has a notice that is not true on this chain, at index {index}");
+                return Err(Rule::NoticeFalse.at("asset.data.notices", why));
+            }
+        }
+        Ok(())
     }
 
-    /// An expiry needs neither a link nor a proof of the lock, so shares also return from a ledger that does not
-    /// know their source.
     fn is_true(&mut self, view: &View, notice: &Notice) -> bool {
-        let mut has = |key| self.registry.get(view, key).is_some();
         match notice {
-            Notice::Locked(it) => self.check_open_lock(view, it, PROOF).is_ok(),
-            Notice::Arrived(it) => has(Slot::Arrival.of(it.id().0)),
-            Notice::Expired(it) => {
-                Some(it.to) == self.electorate.chain()
-                    && (!has(Slot::Arrival.of(it.id().0)) || planted!(ExpiryAfterArrival))
-                    && (it.until <= self.time.expected_ms || planted!(RefundOnAnyRefusal))
+            Notice::Locked(record) => self.check_open_lock(view, record, PROOF).is_ok(),
+            Notice::Arrived(record) => self.has_arrived(view, record),
+            // An expiry needs neither a link nor a proof of the lock, so shares also return from a ledger that does not
+            // know their source.
+            Notice::Expired(record) => {
+                Some(record.to) == self.electorate.chain()
+                    && (!self.has_arrived(view, record) || planted!(ExpiryAfterArrival))
+                    && (record.until <= self.time.expected_ms || planted!(RefundOnAnyRefusal))
             }
             Notice::Class(text) | Notice::Policy(text) => {
-                notice.keys().and_then(|(key, _)| self.registry.text(view, key)).as_ref()
-                    == Some(text)
+                let Some((key, _)) = notice.keys() else { return false };
+                self.registry.text(view, key).as_ref() == Some(text)
             }
         }
     }
 
-    /// `admit` has verified the certificate, and the parser the Merkle paths.
+    fn has_arrived(&mut self, view: &View, record: &Move) -> bool {
+        self.registry.get(view, Slot::Arrival.of(record.id().0)).is_some()
+    }
+
+    /// Checks a delivery against the link. `admit` has already verified its certificate, and the parser its Merkle paths.
     pub(super) fn check_delivery(
         &mut self,
         view: &View,
@@ -51,24 +57,28 @@ impl Checker<'_, '_> {
             let why = format_args!("must be {number}, the current version of the link `{name}`");
             return Err(Rule::LinkNumber.at("asset.data.link", why));
         }
-        let mut former =
-            (1..*number).filter_map(|it| self.registry.link_at(view, link_key(link.chain, it)));
-        if !(link.accepts(header)
-            || planted!(FormerValidatorsCount) && former.any(|it| it.accepts(header)))
-        {
+        let mut former_versions = (1..*number)
+            .filter_map(|former| self.registry.link_at(view, link_key(link.chain, former)));
+        let is_accepted = link.accepts(header)
+            || (planted!(FormerValidatorsCount)
+                && former_versions.any(|former| former.accepts(header)));
+        if !is_accepted {
             let why = format_args!("has no block of the validators that the link `{name}` has now");
             return Err(Rule::LinkProof.at(PROOF, why));
         }
-        delivery.settled().try_for_each(|it| self.check_open_lock(view, it, PROOF))?;
+        for record in delivery.settled() {
+            self.check_open_lock(view, record, PROOF)?;
+        }
         for (key, previous) in delivery.notices().filter_map(Notice::keys) {
             if !link.classes {
                 let why = format_args!("has a class or a policy, which do not come from `{name}`");
                 return Err(Rule::LinkMismatch.at(PROOF, why));
             }
-            let is_carried = |key: OutputReference| {
-                self.own_or_stored(view, transaction, Slot::Carried.of(key.transaction.0)).is_some()
-            };
-            if !previous.is_none_or(is_carried) || self.registry.get(view, key).is_some() {
+            let follows_previous = previous.is_none_or(|previous| {
+                let carried_key = Slot::Carried.of(previous.transaction.0);
+                self.own_or_stored_entry(view, transaction, carried_key).is_some()
+            });
+            if !follows_previous || self.registry.get(view, key).is_some() {
                 let why = "has a version of a class or a policy that is not the next one here";
                 return Err(Rule::ClassVersion.at(PROOF, why));
             }

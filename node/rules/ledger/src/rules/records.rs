@@ -4,7 +4,9 @@ use std::rc::Rc;
 
 use super::{
     Checker, View,
-    versions::{Version, not_current},
+    creation::value_taken,
+    is_act_of_authority, is_revision,
+    versions::{ClassVersion, not_current},
 };
 use crate::{
     class::Class,
@@ -18,73 +20,89 @@ use crate::{
 const REVISION: &str = "metadata.$cairn.revision";
 
 /// The refusal of a revision whose record has changed, or has another owner by now.
-pub(super) fn conflict() -> Refusal {
+pub(super) fn revision_conflict() -> Refusal {
     let why = "does not follow the present state of the record: read it again";
     RegisterRule::RevisionConflict.at(REVISION, why)
 }
 
 impl Checker<'_, '_> {
-    /// Checks a TRANSFER of an asset whose accepted version is `own`. One without `revision` changes only the owner of a
-    /// record. Returns the version whose schemas it obeys.
+    /// Checks the term `revision` of a TRANSFER. Without that term it changes only the owner. Returns the version whose
+    /// schemas the TRANSFER must obey.
     pub(super) fn check_revision(
         &mut self,
         view: &View,
         transaction: &Parsed,
-        own: &Version,
+        accepted: &ClassVersion,
     ) -> Result<Rc<Class>, Refusal> {
         let Some(RegisterTerms { revision: Some(revision), register, .. }) =
             transaction.register_terms()
         else {
-            if own.rules.records && transaction.retired().is_some() {
+            if accepted.rules.records && transaction.retired().is_some() {
                 let why = "is for a record, which is retired by deleting it: that needs `revision`";
                 return Err(Rule::ClassMismatch.at("metadata.$cairn.retire", why));
             }
-            return Ok(Rc::clone(&own.class));
+            return Ok(Rc::clone(&accepted.class));
         };
         let named = &revision.class;
-        if (&named.name, &named.unique) != (&own.class.name, &own.class.unique)
-            || *register != own.rules.repeated()
+        if named.name != accepted.class.name
+            || named.unique != accepted.class.unique
+            || *register != accepted.rules.repeated()
         {
             return Err(other_class());
         }
-        let current = self.current_for_revision(view, transaction, named.version, own)?;
-        if !self.is_last(view, Series::Revisions(transaction.asset()), revision.number - 1) {
-            return Err(conflict());
+        let current = self.current_for_revision(view, transaction, named.version, accepted)?;
+        if !self.has_length(view, Series::Revisions(transaction.asset()), revision.number - 1) {
+            return Err(revision_conflict());
         }
-        let class = Rc::clone(if named.version == current.version { &current } else { &own.class });
+        let class =
+            Rc::clone(if named.version == current.version { &current } else { &accepted.class });
         if transaction.is_erased || transaction.retired().is_some() {
             return Ok(class);
         }
         let value = transaction.value();
-        let document =
-            value.get("metadata").and_then(|it| it.get(DOCUMENT)).unwrap_or(&Value::Null);
+        let document = value
+            .get("metadata")
+            .and_then(|metadata| metadata.get(DOCUMENT))
+            .unwrap_or(&Value::Null);
         let is_earlier = class.version < current.version && !planted!(LaterSealIgnored);
-        let later = if is_earlier { current.sealed.as_slice() } else { &[] };
-        class.check_document(document, later, self.electorate.rules(), &mut self.registry.meter)?;
+        // The fields that the current version seals must also be sealed under an earlier one.
+        let later_sealed = if is_earlier { current.sealed.as_slice() } else { &[] };
+        class.check_document(
+            document,
+            later_sealed,
+            self.electorate.rules(),
+            &mut self.registry.meter,
+        )?;
         Ok(class)
     }
 
-    /// Checks the version that a revision names, and returns the last one that counts for it: from protocol 5 on the
-    /// current one. Owners may keep their own, because a schema that nothing fits would be a power over their records.
+    /// Checks the version that a revision names. Returns the latest version that applies to the revision, which from
+    /// protocol 5 on is the current one. Owners may keep the accepted version, because a schema that nothing fits would
+    /// be a power over their records.
     fn current_for_revision(
         &mut self,
         view: &View,
         transaction: &Parsed,
         named: u32,
-        own: &Version,
+        accepted: &ClassVersion,
     ) -> Result<Rc<Class>, Refusal> {
-        let Class { name, version, .. } = &*own.class;
+        let Class { name, version, .. } = &*accepted.class;
         if !self.electorate.rules().has_living_registers() {
-            return if named == *version { Ok(Rc::clone(&own.class)) } else { Err(other_class()) };
+            return if named == *version {
+                Ok(Rc::clone(&accepted.class))
+            } else {
+                Err(other_class())
+            };
         }
-        let current =
-            self.current_version(view, name).map_or_else(|| Rc::clone(&own.class), |it| it.class);
-        let is_withdrawal = transaction.register_terms().is_some_and(|it| it.authority.is_some());
-        let may_keep = own.rules.editors.is_none() || is_withdrawal;
+        let current = match self.current_version(view, name) {
+            Some(current) => current.class,
+            None => Rc::clone(&accepted.class),
+        };
+        let may_keep_version = accepted.rules.editors.is_none() || is_act_of_authority(transaction);
         // Released clients name the version of the CREATE, also after an acceptance.
-        let first =
-            self.registry.class_of(view, transaction.asset()).map_or(*version, |it| it.version);
-        if named == current.version || may_keep && (first..=*version).contains(&named) {
+        let original = self.registry.class_of(view, transaction.asset());
+        let first = original.map_or(*version, |class| class.version);
+        if named == current.version || (may_keep_version && (first..=*version).contains(&named)) {
             return Ok(current);
         }
         Err(not_current(format_args!("{REVISION}.class.version"), name, named, current.version))
@@ -97,69 +115,82 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         members: &[&Parsed],
     ) -> Result<(), Refusal> {
-        let (Some(reserved), Some(terms)) = (transaction.reserved(), transaction.register_terms())
-        else {
-            return Ok(());
+        let Some(reserved) = transaction.reserved() else { return Ok(()) };
+        let Some(terms) = transaction.register_terms() else { return Ok(()) };
+        let Some(number) = terms.revision_number() else { return Ok(()) };
+        let Some(class) = reserved.class() else { return Ok(()) };
+        self.check_unchanged(view, &terms.unchanged)?;
+
+        let previous_revision = if number > 1 {
+            self.registry.get(view, Series::Revisions(transaction.asset()).key(number - 1))
+        } else {
+            None
         };
-        let (Some(number), Some(class)) = (terms.revision_number(), reserved.class()) else {
-            return Ok(());
-        };
-        for (at, Unchanged { record, revision }) in terms.unchanged.iter().enumerate() {
-            if !self.is_last(view, Series::Revisions(*record), *revision)
-                && !planted!(ChangedReadCounts)
-            {
-                let why = "is not the last revision of that record: read it again";
-                return Err(RegisterRule::RevisionConflict
-                    .at(format_args!("metadata.$cairn.unchanged[{at}]"), why));
+        for (field_index, value, claim) in reserved.claims() {
+            let keeps_value = previous_revision.is_some_and(|previous| {
+                self.registry.get(view, holding_key(previous, value)).is_some()
+            });
+            // A record that keeps a value takes no claim.
+            let mut expected_claim = 0;
+            if !keeps_value {
+                let last_claim = self.registry.length(view, Series::Claims(value));
+                if let Some(holder) = self.holder(view, value, last_claim)
+                    && !is_released(members, holder, value)
+                    && !planted!(UniqueTwice)
+                {
+                    return Err(value_taken(&class.name, &class.unique[field_index], holder));
+                }
+                expected_claim = last_claim + 1;
             }
-        }
-        let former = (number > 1).then(|| Series::Revisions(transaction.asset()).key(number - 1));
-        let former = former.and_then(|key| self.registry.get(view, key));
-        for (at, value, claim) in reserved.claims() {
-            let keeps =
-                former.is_some_and(|it| self.registry.get(view, holding_key(it, value)).is_some());
-            let last = if keeps { 0 } else { self.registry.length(view, Series::Claims(value)) };
-            let is_released = |holder: &TransactionId| {
-                members.iter().any(|it| {
-                    let is_revision = it.register_terms().is_some_and(|it| it.revision.is_some());
-                    let has_value = it.reserved().is_some_and(|it| it.unique_keys.contains(&value));
-                    it.asset() == *holder && is_revision && !has_value
-                })
-            };
-            if let Some(by) = self
-                .holder(view, value, last)
-                .filter(|it| !is_released(it) && !planted!(UniqueTwice))
-            {
-                let why =
-                    format_args!("is unique in `{}`, and asset {by} has this value", class.name);
-                return Err(
-                    Rule::ClassUnique.at(format_args!("asset.data.{}", class.unique[at]), why)
-                );
-            }
-            let wanted = if keeps { 0 } else { last + 1 };
-            if claim != wanted {
+            if claim != expected_claim {
+                let field = format_args!("metadata.$cairn.claims[{field_index}]");
                 let why = format_args!(
-                    "must be {wanted}, since records take and release unique values by numbered claims"
+                    "must be {expected_claim}, since records take and release unique values by numbered claims"
                 );
-                return Err(
-                    RegisterRule::NumberTaken.at(format_args!("metadata.$cairn.claims[{at}]"), why)
-                );
+                return Err(RegisterRule::NumberTaken.at(field, why));
             }
         }
         Ok(())
     }
 
-    /// The record that has made a claim, if its last revision still has the value.
+    /// Checks that the records that a transaction has read are still at these revisions.
+    fn check_unchanged(&mut self, view: &View, records: &[Unchanged]) -> Result<(), Refusal> {
+        for (index, Unchanged { record, revision }) in records.iter().enumerate() {
+            if !self.has_length(view, Series::Revisions(*record), *revision)
+                && !planted!(ChangedReadCounts)
+            {
+                let field = format_args!("metadata.$cairn.unchanged[{index}]");
+                let why = "is not the last revision of that record: read it again";
+                return Err(RegisterRule::RevisionConflict.at(field, why));
+            }
+        }
+        Ok(())
+    }
+
+    /// The record that has made a claim, if its last revision still has the value. Nobody has made claim 0.
     fn holder(&mut self, view: &View, value: OutputReference, claim: u32) -> Option<TransactionId> {
-        let key = (claim > 0).then(|| Series::Claims(value).key(claim))?;
-        let claimant = self.registry.get(view, key)?;
+        if claim == 0 {
+            return None;
+        }
+        let claimant = self.registry.get(view, Series::Claims(value).key(claim))?;
         let record = self.registry.record_of(view, claimant);
         let last = self.registry.length(view, Series::Revisions(record));
         let revision = self.registry.get(view, Series::Revisions(record).key(last))?;
-        self.registry.get(view, holding_key(revision, value)).map(|_| record)
+        let has_value = self.registry.get(view, holding_key(revision, value)).is_some();
+        has_value.then_some(record)
     }
 }
 
+/// Whether a member of a group revises the record `holder`, and drops its unique value.
+fn is_released(members: &[&Parsed], holder: TransactionId, value: OutputReference) -> bool {
+    members.iter().any(|member| {
+        let has_value =
+            member.reserved().is_some_and(|reserved| reserved.unique_keys.contains(&value));
+        member.asset() == holder && is_revision(member) && !has_value
+    })
+}
+
+/// The refusal of a revision of an asset that is no record of the named class.
 pub(super) fn other_class() -> Refusal {
     let why = "is only for a record, and repeats `class` and `register` of its CREATE";
     Rule::ClassMismatch.at(REVISION, why)

@@ -3,88 +3,90 @@
 
 use std::{collections::BTreeSet, rc::Rc};
 
-use super::{Checker, OutputRow, Reads, View, editors, records, spent, versions};
+use super::{
+    Checker, OutputRow, Reads, View, editors, is_revision, records, spent_outputs,
+    unretired_conditions, versions,
+};
 use crate::{
     class::{Class, Figures, RegisterRules},
-    ids::{OutputReference, TransactionId},
+    ids::{OutputReference, PublicKey, TransactionId},
     refusal::{Refusal, RegisterRule, Rule},
     register::{RegisterTerms, Series},
     transaction::{Parsed, Reserved},
 };
 
-/// Its own number is read with its id. From a later state it would conflict with itself.
-pub(super) fn reads(transaction: &Parsed, reserved: &Reserved, reads: &mut Reads) {
+/// Adds the entries for the terms of a register. The entry of the transaction's own number must be read together with
+/// its id: in a later state the transaction could be committed, and would seem to conflict with itself.
+pub(super) fn add_reads(transaction: &Parsed, reserved: &Reserved, reads: &mut Reads) {
     if let Some((series, number)) = reserved.numbered(transaction) {
         reads.outputs.extend([series.key(number - 1), series.key(number)]);
     }
-    if reserved.register.as_ref().is_some_and(|it| it.revision.is_some()) {
+    if is_revision(transaction) {
         reads.outputs.push(Series::Acceptances(transaction.asset()).key(1));
     }
-    let owned_in = reserved.register.as_ref().and_then(|it| it.custody?.owned_in);
-    reads.outputs.extend(owned_in.map(|transaction| OutputReference { transaction, index: 0 }));
+    if let Some(holder) = reserved.register.as_ref().and_then(|terms| terms.custody?.owned_in) {
+        reads.outputs.push(OutputReference { transaction: holder, index: 0 });
+    }
 }
 
-fn receivers(transaction: &Parsed) -> impl Iterator<Item = &crate::ids::PublicKey> {
-    transaction.outputs().iter().flat_map(|it| &it.public_keys)
+fn receivers(transaction: &Parsed) -> impl Iterator<Item = &PublicKey> {
+    transaction.outputs().iter().flat_map(|output| &output.public_keys)
 }
 
 impl Checker<'_, '_> {
-    /// Whether a series has this many entries.
-    pub(super) fn is_last(&mut self, view: &View, series: Series<'_>, number: u32) -> bool {
+    /// Whether a series has exactly this many entries. It needs two reads, fewer than a search for the length.
+    pub(super) fn has_length(&mut self, view: &View, series: Series<'_>, number: u32) -> bool {
         (number == 0 || self.registry.get(view, series.key(number)).is_some())
             && (self.registry.get(view, series.key(number + 1)).is_none() || planted!(NumberTwice))
     }
 
+    /// Checks that a freeze, a handover or an acceptance takes the next number of its series.
     pub(super) fn check_next_number(
         &mut self,
         view: &View,
         transaction: &Parsed,
         field: &str,
     ) -> Result<(), Refusal> {
-        let numbered = transaction.reserved().and_then(|it| it.numbered(transaction));
-        let Some((series, _)) =
-            numbered.filter(|(series, number)| !self.is_last(view, *series, number - 1))
-        else {
+        let numbered = transaction.reserved().and_then(|reserved| reserved.numbered(transaction));
+        let Some((series, number)) = numbered else { return Ok(()) };
+        if self.has_length(view, series, number - 1) {
             return Ok(());
-        };
-        let why = format_args!(
-            "must have the next number, which is {}",
-            self.registry.length(view, series) + 1
-        );
+        }
+        let next = self.registry.length(view, series) + 1;
+        let why = format_args!("must have the next number, which is {next}");
         Err(RegisterRule::NumberTaken.at(field, why))
     }
 
     /// Checks the CREATE of an asset or a statement of a class.
-    pub(super) fn check_registered(
+    pub(super) fn check_register_create(
         &mut self,
         view: &View,
         transaction: &Parsed,
         class: &Class,
         rules: Option<&RegisterRules>,
     ) -> Result<(), Refusal> {
-        if transaction.register_terms().and_then(|it| it.register.as_ref())
-            != rules.and_then(RegisterRules::repeated).as_ref()
-        {
+        let repeated = transaction.register_terms().and_then(|terms| terms.register.as_ref());
+        if repeated != rules.and_then(RegisterRules::repeated).as_ref() {
             let why = format_args!(
                 "must repeat those of `records`, `compare`, `expires_field` and `conserved_field` that `{}` has",
                 class.name
             );
             return Err(Rule::ClassMismatch.at("metadata.$cairn.register", why));
         }
-        let Some(rules) = rules.filter(|_| transaction.terms().is_some_and(|it| it.has_shares()))
-        else {
+        let Some(rules) = rules else { return Ok(()) };
+        if !transaction.terms().is_some_and(|terms| terms.has_shares()) {
             return Ok(());
-        };
+        }
         if rules.has_one_share() && !matches!(transaction.outputs(), [only] if only.amount == 1) {
             let why = format_args!("must be one share, by the rule of the class `{}`", class.name);
             return Err(RegisterRule::ClassShares.at("outputs", why));
         }
         editors::check_no_escrow(transaction, rules)?;
-        self.check_not_frozen(view, (class, rules), None, receivers(transaction))
+        self.check_not_frozen(view, class, rules, None, receivers(transaction))
     }
 
     /// Checks a further issue of an asset of this version.
-    pub(super) fn check_reissued(
+    pub(super) fn check_register_issue(
         &mut self,
         view: &View,
         transaction: &Parsed,
@@ -92,13 +94,13 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let asset = transaction.asset();
         let Some(rules) = self.registry.rules_of(view, asset) else { return Ok(()) };
-        self.check_not_frozen(view, (class, &rules), Some(asset), receivers(transaction))?;
+        self.check_not_frozen(view, class, &rules, Some(asset), receivers(transaction))?;
         self.check_not_expired(view, asset, &rules)
     }
 
     /// Checks a TRANSFER of the outputs `rows`, beside its signatures. Returns the version of the class whose rules on
     /// metadata it must obey, if the asset has the rules of a register.
-    pub(super) fn check_registered_transfer(
+    pub(super) fn check_register_transfer(
         &mut self,
         view: &View,
         transaction: &Parsed,
@@ -106,29 +108,28 @@ impl Checker<'_, '_> {
     ) -> Result<Option<Rc<Class>>, Refusal> {
         let asset = transaction.asset();
         let terms = transaction.register_terms();
-        let Some(own) = self.accepted_version(view, asset) else {
+        let Some(accepted) = self.accepted_version(view, asset) else {
             return match terms {
                 Some(RegisterTerms { revision: Some(_), .. }) => Err(records::other_class()),
                 Some(RegisterTerms { accept: Some(_), .. }) => Err(versions::not_acceptable()),
                 Some(_) | None => Ok(None),
             };
         };
-        if terms.is_none_or(|it| it.former_owners().is_none())
-            && !self.is_refund(view, transaction, rows)
-        {
+        let is_signed_by_owners = terms.is_none_or(|terms| terms.former_owners().is_none());
+        if is_signed_by_owners && !self.is_escrow_refund(view, transaction, rows) {
             if !planted!(FrozenMoves) {
-                let owners = rows.iter().flat_map(|it| &it.owners);
-                self.check_not_frozen(view, (&own.class, &own.rules), Some(asset), owners)?;
+                let owners = rows.iter().flat_map(|row| &row.owners);
+                self.check_not_frozen(view, &accepted.class, &accepted.rules, Some(asset), owners)?;
             }
             if !keeps_owner(transaction, rows) && !planted!(ExpiredMoves) {
-                self.check_not_expired(view, asset, &own.rules)?;
+                self.check_not_expired(view, asset, &accepted.rules)?;
             }
-            self.check_owner_beside_editors(view, transaction, &own)?;
+            self.check_owner_beside_editors(view, transaction, &accepted)?;
         }
-        if let Some(acceptance) = terms.and_then(|it| it.accept.as_ref()) {
-            self.check_acceptance(view, transaction, acceptance, &own)?;
+        if let Some(acceptance) = terms.and_then(|terms| terms.accept.as_ref()) {
+            self.check_acceptance(view, transaction, acceptance, &accepted)?;
         }
-        self.check_revision(view, transaction, &own).map(Some)
+        self.check_revision(view, transaction, &accepted).map(Some)
     }
 
     fn check_not_expired(
@@ -137,35 +138,43 @@ impl Checker<'_, '_> {
         asset: TransactionId,
         rules: &RegisterRules,
     ) -> Result<(), Refusal> {
-        let expiry = rules
-            .expires_field
-            .as_ref()
-            .and_then(|_| self.registry.figures(view, asset).expires_ms);
-        // The refusal is recorded for ever, and so does not quote the time.
-        expiry.filter(|it| *it <= self.time.expected_ms).map_or(Ok(()), |_| {
-            Err(RegisterRule::AssetExpired
-                .at("asset", "has expired: its shares can only be retired"))
-        })
+        if rules.expires_field.is_some()
+            && let Some(expires_ms) = self.registry.figures(view, asset).expires_ms
+            && expires_ms <= self.time.expected_ms
+        {
+            // The refusal is recorded for ever, and so does not quote the time.
+            let why = "has expired: its shares can only be retired";
+            return Err(RegisterRule::AssetExpired.at("asset", why));
+        }
+        Ok(())
     }
 
     /// Whether the sender of escrows takes them back, and does nothing else.
-    fn is_refund(&mut self, view: &View, transaction: &Parsed, rows: &[&OutputRow]) -> bool {
-        let first = &transaction.inputs()[0];
-        let mut inputs = transaction.inputs().iter().zip(rows).zip(spent(transaction));
-        transaction.withdrawn().is_none()
+    fn is_escrow_refund(&mut self, view: &View, transaction: &Parsed, rows: &[&OutputRow]) -> bool {
+        let sender = transaction.inputs()[0].fulfils;
+        let only_pays_sender = transaction.withdrawn().is_none()
             && transaction.register_terms().is_none()
-            && transaction.outputs().iter().all(|it| it.condition.fingerprint() == first.fulfils)
-            && inputs.all(|((input, row), at)| {
-                input.fulfils == first.fulfils
-                    && input.fulfils != row.condition
-                    && self
-                        .registry
-                        .lock(view, at)
-                        .is_some_and(|it| input.owners_before != [row.owners[it.receiver]])
-            })
+            && transaction.outputs().iter().all(|output| output.condition.fingerprint() == sender);
+        if !only_pays_sender {
+            return false;
+        }
+        for ((input, row), spent) in
+            transaction.inputs().iter().zip(rows).zip(spent_outputs(transaction))
+        {
+            // One party of an escrow signs alone, and so does not fulfil the condition of the output.
+            if input.fulfils != sender || input.fulfils == row.condition {
+                return false;
+            }
+            let Some(lock) = self.registry.lock(view, spent) else { return false };
+            if input.owners_before == [row.owners[lock.receiver]] {
+                return false;
+            }
+        }
+        true
     }
 
-    /// Checks that the parts that `members` make from the parents of one of them have at most the parents' value.
+    /// Checks a split: the members of a group that have the same parents as `part` have together at most the parents'
+    /// quantity of a conserved field.
     pub(super) fn check_conserved(
         &mut self,
         view: &View,
@@ -173,70 +182,74 @@ impl Checker<'_, '_> {
         members: &[&Parsed],
     ) -> Result<(), Refusal> {
         let parents = self.conserved_parents(view, part);
-        let broken =
+        if parents.is_empty() {
+            return Ok(());
+        }
+        let refuse =
             |why: &str| Err(RegisterRule::ClassConserved.at("metadata.$cairn.parents", why));
-        let mut left = 0_u128;
+        let part_rules = part.register_terms().and_then(|terms| terms.register.as_ref());
+        let part_field = part_rules.and_then(|rules| rules.conserved_field.as_ref());
+        let mut remaining = 0_u128;
         for (parent, field) in &parents {
             let Some(quantity) = self.registry.figures(view, *parent).quantity else {
-                return broken(
+                return refuse(
                     "has a voucher with a conserved field: move it to its home, and split it there",
                 );
             };
-            if part.register_terms().and_then(|it| it.register.as_ref()?.conserved_field.as_ref())
-                != Some(field)
-            {
-                return broken(&format!(
+            if part_field != Some(field) {
+                return refuse(&format!(
                     "has an asset whose `{field}` is conserved, so the class of each part must conserve it too"
                 ));
             }
-            left += quantity;
+            remaining += quantity;
         }
-        for member in members.iter().filter(|_| !parents.is_empty()) {
-            let others = self.conserved_parents(view, member);
-            if others.is_disjoint(&parents) {
+        for member in members {
+            let member_parents = self.conserved_parents(view, member);
+            if member_parents.is_disjoint(&parents) {
                 continue;
             }
-            if others != parents {
-                return broken(
+            if member_parents != parents {
+                return refuse(
                     "must be the same in all parts that share a parent with a conserved field",
                 );
             }
-            let figures = member.reserved().and_then(|it| it.figures).map(Figures::decode);
-            match left.checked_sub(figures.and_then(|it| it.quantity).unwrap_or(0)) {
-                Some(rest) => left = rest,
-                None if planted!(SplitGains) => {}
-                None => {
-                    return broken("has less of the conserved field than the parts have together");
-                }
+            let figures =
+                member.reserved().and_then(|reserved| reserved.figures).map(Figures::decode);
+            let quantity = figures.and_then(|figures| figures.quantity).unwrap_or(0);
+            if quantity <= remaining {
+                remaining -= quantity;
+            } else if !planted!(SplitGains) {
+                return refuse("has less of the conserved field than the parts have together");
             }
         }
         Ok(())
     }
 
-    /// The parents of a transaction that have a conserved field, each with its path.
+    /// The parents of a transaction that have a conserved field, each with the path of that field.
     fn conserved_parents(
         &mut self,
         view: &View,
         part: &Parsed,
     ) -> BTreeSet<(TransactionId, String)> {
-        let parents = part.terms().into_iter().flat_map(|it| &it.parents);
-        let with_field = |it: &TransactionId| {
-            Some((*it, self.registry.rules_of(view, *it)?.conserved_field.clone()?))
-        };
-        parents.filter_map(with_field).collect()
+        let mut parents = BTreeSet::new();
+        for parent in part.terms().into_iter().flat_map(|terms| &terms.parents) {
+            if let Some(rules) = self.registry.rules_of(view, *parent)
+                && let Some(field) = &rules.conserved_field
+            {
+                parents.insert((*parent, field.clone()));
+            }
+        }
+        parents
     }
 }
 
 /// Whether a TRANSFER only retires or merges shares of one owner.
 fn keeps_owner(transaction: &Parsed, rows: &[&OutputRow]) -> bool {
     let owner = rows[0].condition;
-    let retired = transaction.retired().map(|it| it.index);
-    let mut kept = (0..).zip(transaction.outputs()).filter(|(index, _)| Some(*index) != retired);
-    transaction.terms().is_none_or(|it| it.escrow.is_empty() && it.lock.is_none())
-        && transaction
-            .inputs()
-            .iter()
-            .zip(rows)
-            .all(|(input, row)| input.fulfils == owner && row.condition == owner)
-        && kept.all(|(_, it)| it.condition.fingerprint() == owner)
+    let locks_nothing =
+        transaction.terms().is_none_or(|terms| terms.escrow.is_empty() && terms.lock.is_none());
+    let mut inputs = transaction.inputs().iter().zip(rows);
+    locks_nothing
+        && inputs.all(|(input, row)| input.fulfils == owner && row.condition == owner)
+        && unretired_conditions(transaction).all(|condition| condition == owner)
 }

@@ -1,9 +1,9 @@
-//! The rules of registers for the versions of a class: what the next one may change, who consents to it, and how a record
-//! comes under it.
+//! The rules for the versions of a class: what the next one may change, who consents to it, and how a record comes
+//! under it.
 
 use std::rc::Rc;
 
-use super::{Checker, SIGNERS, View, authority::count_signers};
+use super::{Checker, SIGNERS, View, count_signers};
 use crate::{
     class::{Authority, Class, RegisterRules},
     ids::TransactionId,
@@ -17,45 +17,47 @@ const ACCEPT: &str = "metadata.$cairn.accept";
 
 /// A version of a class, with its rules of a register.
 #[derive(Clone)]
-pub(super) struct Version {
+pub(super) struct ClassVersion {
     pub(super) class: Rc<Class>,
     pub(super) rules: Rc<RegisterRules>,
 }
 
-impl Version {
+impl ClassVersion {
     /// Its authority, if that has a power.
     pub(super) fn authority(&self) -> Option<&Authority> {
-        self.rules.authority.as_ref().filter(|it| !it.may.is_empty())
+        self.rules.authority.as_ref().filter(|authority| !authority.may.is_empty())
     }
 
-    /// The authority that a transaction declares, if it declares the next version with no other change than who signs for
-    /// the authority.
+    /// The authority that a transaction declares, if it declares the next version and changes only the keys and the
+    /// threshold of the authority.
     pub(super) fn replaced_authority<'t>(&self, declaration: &'t Parsed) -> Option<&'t Authority> {
         let Declaration::Class(class) = declaration.declaration()? else { return None };
         let rules = declaration.declared_rules()?;
         let former = self.authority()?;
-        let given = rules.authority.as_ref()?;
-        // A short declaration must not cost the copying of long schemas.
-        if (&class.data_schema, &class.metadata_schema)
-            != (&self.class.data_schema, &self.class.metadata_schema)
+        let declared = rules.authority.as_ref()?;
+        // The schemas are compared first, so that a short declaration does not cost the copying of long schemas.
+        if class.data_schema != self.class.data_schema
+            || class.metadata_schema != self.class.metadata_schema
         {
             return None;
         }
-        let keys = given.keys.clone();
-        let threshold = given.threshold;
-        let mut wanted = (*self.rules).clone();
-        wanted.authority = Some(Authority { keys, threshold, ..former.clone() });
-        let next = Class { version: self.class.version + 1, ..(*self.class).clone() };
-        (**class == next && *rules == wanted).then_some(given)
+        let mut expected_rules = (*self.rules).clone();
+        expected_rules.authority = Some(Authority {
+            keys: declared.keys.clone(),
+            threshold: declared.threshold,
+            ..former.clone()
+        });
+        let expected_class = Class { version: self.class.version + 1, ..(*self.class).clone() };
+        (**class == expected_class && *rules == expected_rules).then_some(declared)
     }
 }
 
 impl Checker<'_, '_> {
     /// The current version of a class; `None` if there is no such class.
-    pub(super) fn current_version(&mut self, view: &View, name: &str) -> Option<Version> {
+    pub(super) fn current_version(&mut self, view: &View, name: &str) -> Option<ClassVersion> {
         let key = class_key(name, self.registry.version(view, name));
         let class = self.registry.class(view, key)?;
-        Some(Version { class, rules: self.registry.rules_at(view, key).unwrap_or_default() })
+        Some(ClassVersion { class, rules: self.registry.rules_at(view, key).unwrap_or_default() })
     }
 
     /// The version that gives powers over an asset with shares, if it has the rules of a register.
@@ -63,27 +65,27 @@ impl Checker<'_, '_> {
         &mut self,
         view: &View,
         asset: TransactionId,
-    ) -> Option<Version> {
+    ) -> Option<ClassVersion> {
         let rules = self.registry.accepted_rules(view, asset)?;
-        Some(Version { class: self.registry.accepted_class(view, asset)?, rules })
+        Some(ClassVersion { class: self.registry.accepted_class(view, asset)?, rules })
     }
 
-    /// Checks a TRANSFER by which the owners put a record under the current version, in place of `own`.
+    /// Checks a TRANSFER by which the owners put a record under the current version, in place of `accepted`.
     pub(super) fn check_acceptance(
         &mut self,
         view: &View,
         transaction: &Parsed,
         Acceptance { class, version, .. }: &Acceptance,
-        own: &Version,
+        accepted: &ClassVersion,
     ) -> Result<(), Refusal> {
-        if !own.rules.records || own.class.name != *class {
+        if !accepted.rules.records || accepted.class.name != *class {
             return Err(not_acceptable());
         }
         let current = self.registry.version(view, class);
         if *version != current {
             return Err(not_current(format_args!("{ACCEPT}.version"), class, *version, current));
         }
-        if own.class.version == current {
+        if accepted.class.version == current {
             let why =
                 format_args!("names version {current} of `{class}`, which the record has already");
             return Err(Rule::ClassVersion.at(ACCEPT, why));
@@ -91,12 +93,61 @@ impl Checker<'_, '_> {
         self.check_next_number(view, transaction, ACCEPT)
     }
 
+    /// Checks the declaration of a new class, or of the next version of a class.
+    pub(super) fn check_declared_class(
+        &mut self,
+        view: &View,
+        transaction: &Parsed,
+        new: &Class,
+    ) -> Result<(), Refusal> {
+        self.check_first_shard(view)?;
+        let name = &new.name;
+        let current = self.registry.version(view, name);
+        if new.version == 1 {
+            if current > 0 {
+                let why = format_args!("is taken: the class `{name}` exists");
+                return Err(Rule::ClassExists.at("asset.data.name", why));
+            }
+            let policy = self.registry.policy(view);
+            if let Some(class_makers) = &policy.class_makers
+                && count_signers(transaction, 0, class_makers) == 0
+            {
+                let why = "has no key that this federation has elected to make classes";
+                return Err(Rule::ClassMaker.at(SIGNERS, why));
+            }
+            return Ok(());
+        }
+        let old = self
+            .current_version(view, name)
+            .ok_or_else(|| unknown_class("asset.data.name", name))?;
+        if new.version != current + 1 {
+            let why = format_args!("must be {}, the next version of `{name}`", current + 1);
+            return Err(Rule::ClassVersion.at("asset.data.version", why));
+        }
+        // The votes that have closed a class stay, and must not keep its authority from replacing its keys.
+        let ignores_closing_votes =
+            old.class.is_closed() && self.electorate.rules().has_living_registers();
+        if !ignores_closing_votes {
+            self.check_not_closing(view, name)?;
+        }
+        self.check_administrators(view, transaction, &old)?;
+        // A new unique field could not be enforced, because the values of earlier assets were never recorded.
+        if new.unique != old.class.unique {
+            return Err(other_unique_fields("asset.data.unique", &old.class));
+        }
+        let chain = self.electorate.chain();
+        if new.home.or(chain) != old.class.home.or(chain) {
+            return Err(Rule::ClassMismatch.at("asset.data.home", "must stay as in version 1"));
+        }
+        self.check_next_rules(transaction, &old)
+    }
+
     /// Checks who signs the version after `old`.
-    pub(super) fn check_administrators(
+    fn check_administrators(
         &mut self,
         view: &View,
         declaration: &Parsed,
-        old: &Version,
+        old: &ClassVersion,
     ) -> Result<(), Refusal> {
         let Class { name, administrators, threshold, .. } = &*old.class;
         if self.electorate.rules().has_living_registers()
@@ -105,9 +156,7 @@ impl Checker<'_, '_> {
         {
             return check_consent(declaration, old);
         }
-        let signers =
-            Vec::from_iter(declaration.signers(0).filter(|it| administrators.contains(it)));
-        let given = administrators.iter().filter(|it| signers.contains(it)).count();
+        let given = count_signers(declaration, 0, administrators);
         if given < *threshold {
             let why = format_args!(
                 "has {given} of the administrators of `{name}`: {threshold} must sign"
@@ -118,24 +167,21 @@ impl Checker<'_, '_> {
         if check_consent(declaration, old).is_ok() {
             return Ok(());
         }
-        self.check_may_act(view, old, signers.into_iter())
+        let signers = declaration.signers(0).filter(|key| administrators.contains(key));
+        self.check_staff_not_frozen(view, old, signers)
     }
 
     /// Checks the rules of a register in the version after `old`.
-    pub(super) fn check_next_rules(
-        &self,
-        declaration: &Parsed,
-        old: &Version,
-    ) -> Result<(), Refusal> {
+    fn check_next_rules(&self, declaration: &Parsed, old: &ClassVersion) -> Result<(), Refusal> {
         let new = declaration.declared_rules().unwrap_or(&old.rules);
         check_lasting_rules(&old.rules, new)?;
-        let stays = |former: &Authority| {
-            let is_same = |it: &Authority| it.has_signers_of(former);
-            new.authority.as_ref().is_some_and(is_same)
-                && former.may.iter().all(|it| new.grants(*it))
-        };
+        let keeps_authority = old.authority().is_none_or(|former| {
+            let keeps_signers =
+                new.authority.as_ref().is_some_and(|authority| authority.has_signers_of(former));
+            keeps_signers && former.may.iter().all(|power| new.grants(*power))
+        });
         if !self.electorate.rules().has_living_registers()
-            || old.authority().is_none_or(stays)
+            || keeps_authority
             || planted!(AuthorityWithoutConsent)
         {
             return Ok(());
@@ -155,14 +201,27 @@ pub(super) fn not_current(
     Rule::ClassVersion.at(field, why)
 }
 
+pub(super) fn unknown_class(field: &str, name: &str) -> Refusal {
+    Rule::ClassUnknown.at(field, format_args!("is `{name}`, and this chain has no such class"))
+}
+
+pub(super) fn other_unique_fields(field: &str, class: &Class) -> Refusal {
+    let name = &class.name;
+    let fields = class.unique.join(", ");
+    let why =
+        format_args!("must list the unique fields of `{name}`, which never change: [{fields}]");
+    Rule::ClassMismatch.at(field, why)
+}
+
+/// The refusal of the term `accept` for an asset that is no record of the named class.
 pub(super) fn not_acceptable() -> Refusal {
     Rule::ClassMismatch.at(ACCEPT, "is only for a record, and names its class")
 }
 
 /// Checks that the authority of `old` has signed, if it has one.
-fn check_consent(declaration: &Parsed, old: &Version) -> Result<(), Refusal> {
+fn check_consent(declaration: &Parsed, old: &ClassVersion) -> Result<(), Refusal> {
     let Some(authority) = old.authority() else { return Ok(()) };
-    let given = count_signers(authority, declaration, 0);
+    let given = count_signers(declaration, 0, &authority.keys);
     let needed = authority.needed();
     if given < needed {
         let why = format_args!(
@@ -173,7 +232,7 @@ fn check_consent(declaration: &Parsed, old: &Version) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Checks what no version may change.
+/// Checks that a version keeps the rules that no version may change.
 fn check_lasting_rules(old: &RegisterRules, new: &RegisterRules) -> Result<(), Refusal> {
     let fixed = [
         ("decimals", old.decimals == new.decimals),
@@ -191,18 +250,15 @@ fn check_lasting_rules(old: &RegisterRules, new: &RegisterRules) -> Result<(), R
         let why = "is missing: a class keeps it once it has it, and `{}` names nobody";
         return Err(Rule::ClassMismatch.at("asset.data.editors", why));
     }
-    let (Some(former), given) = (&old.authority, new.authority.clone().unwrap_or_default()) else {
-        return Ok(());
-    };
-    let mut wanted = given.clone();
-    wanted.follow(former);
-    match wanted.dropped.iter().find(|it| !given.dropped.contains(it)) {
-        Some(power) => {
-            let why = format_args!(
-                "must list `{power}`: an earlier version had that power, and a dropped one never returns"
-            );
-            Err(Rule::ClassMismatch.at("asset.data.authority.dropped", why))
-        }
-        None => Ok(()),
+    let Some(former) = &old.authority else { return Ok(()) };
+    let declared = new.authority.clone().unwrap_or_default();
+    let mut expected = declared.clone();
+    expected.follow(former);
+    if let Some(power) = expected.dropped.iter().find(|power| !declared.dropped.contains(power)) {
+        let why = format_args!(
+            "must list `{power}`: an earlier version had that power, and a dropped one never returns"
+        );
+        return Err(Rule::ClassMismatch.at("asset.data.authority.dropped", why));
     }
+    Ok(())
 }
