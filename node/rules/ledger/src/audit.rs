@@ -13,6 +13,7 @@ pub use self::prepared::PreparedBlock;
 use crate::{
     block::{self, Block, BlockReference, HeaderFault, Place, Tip},
     cores::{Cores, OneCore},
+    digest::Frontier,
     election::Electorate,
     encoding::DecodeError,
     erasure::{Claims, Erasable, FalseMark, Mark},
@@ -23,7 +24,7 @@ use crate::{
     protocol::Protocol,
     refusal::Refusal,
     rules::{OutputState, Reads, View},
-    state::{Changes, StateHash},
+    state::{Changes, RowSum, StateHash},
     transaction::Parsed,
     validator_set::ValidatorSet,
     vote::CertificateError,
@@ -71,7 +72,7 @@ pub struct Totals {
     pub signatures: u64,
 }
 
-/// Counts of what could not be checked again, because data is erased. [`Totals`] includes these transactions.
+/// Counts of the transactions that could not be checked again, because data is erased. [`Totals`] includes them.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ErasedTotals {
     /// Number of committed transactions whose id, signatures and schema only the certificate proves.
@@ -91,7 +92,7 @@ pub struct Audit {
     federation: FederationTip,
     electorate: Electorate,
     tip: Tip,
-    /// It has the past from the first block on, because an upgrade may come.
+    /// The hash includes the past from the first block on, because a later protocol may commit to it.
     state: StateHash,
     /// The rows of the blocks that [`Audit::check`] has verified.
     rows: View,
@@ -103,8 +104,8 @@ pub struct Audit {
 impl Audit {
     /// Starts before the first block of the chain.
     pub fn new(genesis: Arc<Genesis>) -> Self {
-        let state = StateHash::default().with_past(Default::default(), Default::default());
-        let state_root = in_protocol(&state, genesis.rules()).root();
+        let state = StateHash::default().with_past(RowSum::default(), Frontier::default());
+        let state_root = state_for_protocol(&state, genesis.rules()).root();
         let tip = Tip { state_root, ..Tip::genesis(genesis.chain()) };
         Self {
             electorate: Electorate::of(&genesis),
@@ -142,7 +143,7 @@ impl Audit {
         }
     }
 
-    /// The marks that name an erasure above the last block. While there is one, missing data is unexplained.
+    /// The marks that name an erasure above the last block. The audit has not yet seen why their data is missing.
     pub fn open_marks(&self) -> impl Iterator<Item = (Place, Mark)> {
         self.claims.open()
     }
@@ -178,24 +179,25 @@ impl Audit {
         assert_eq!(self.rows.transactions.len() as u64, self.totals.committed, "the state is here");
         let prepared = PreparedBlock::new(&OneCore, bytes, self.voters())?;
         let rows = std::mem::take(&mut self.rows);
-        let Ok(checked) =
-            self.check_on(&OneCore, prepared, |reads| Ok::<_, Infallible>(select(&rows, reads)));
+        let read = |reads: &Reads| Ok::<_, Infallible>(select_rows(&rows, reads));
+        let Ok(checked) = self.check_on(&OneCore, prepared, read);
         self.rows = rows;
         let (block, changes) = checked?;
         self.rows.transactions.extend(changes.committed.iter().map(|(id, _)| (*id, true)));
-        for (at, row) in &changes.created {
-            self.rows.outputs.insert(*at, OutputState::Unspent(row.clone()));
+        for (output, row) in &changes.created {
+            self.rows.outputs.insert(*output, OutputState::Unspent(row.clone()));
         }
-        for (at, spender) in changes.spent.iter().chain(&changes.entries) {
-            self.rows.outputs.insert(*at, OutputState::Spent(*spender));
+        for (output, spender) in changes.spent.iter().chain(&changes.entries) {
+            self.rows.outputs.insert(*output, OutputState::Spent(*spender));
         }
         Ok((block, changes))
     }
 
-    /// The same on the caller's state. `read` returns its rows, with the changes of all earlier blocks.
+    /// Verifies the next block on a state that the caller keeps. `read` returns its rows after all earlier blocks.
     ///
     /// # Errors
-    /// The outer error is that of `read`, and says nothing about the block. The audit continues after neither.
+    /// The outer error is that of `read`, and says nothing about the block. The audit cannot continue after either
+    /// error.
     pub fn check_on<E>(
         &mut self,
         cores: &impl Cores,
@@ -205,12 +207,12 @@ impl Audit {
         if let Err(error) = self.check_certified(&prepared) {
             return Ok(Err(error));
         }
-        let mut unspent = Shares::new();
+        let mut unspent = HashMap::new();
         let read = |reads: &Reads| {
             let view = read(reads)?;
-            for (at, state) in &view.outputs {
+            for (output, state) in &view.outputs {
                 if let OutputState::Unspent(row) = state {
-                    unspent.insert(*at, (row.asset, row.amount));
+                    unspent.insert(*output, Holding { asset: row.asset, amount: row.amount });
                 }
             }
             Ok(view)
@@ -240,7 +242,7 @@ impl Audit {
         cores: &impl Cores,
         PreparedBlock { block, candidates, .. }: PreparedBlock,
         decisions: &Decisions,
-        unspent: &Shares,
+        unspent: &HashMap<OutputReference, Holding>,
     ) -> Result<(Block, Changes), AuditError> {
         let header = &block.header;
         let outcomes = &decisions.outcomes;
@@ -248,80 +250,101 @@ impl Audit {
         // The header's root commits to the outcomes, so this compares the recorded outcomes too.
         block::check_outcomes(cores, header, &candidates, outcomes).map_err(fault)?;
         let mut changes = decisions.changes(cores, &candidates, self.state.clone());
-        if !Self::conserves(unspent, committed(&candidates, outcomes), &changes) {
+        if !is_supply_conserved(unspent, committed(&candidates, outcomes), &changes) {
             return Err(fault(HeaderFault::Outcome("supply")));
         }
-        let committed = committed(&candidates, outcomes);
-        let federation = self.federation.follow(header, committed);
-        let federation = federation.ok_or(fault(HeaderFault::Outcome("federation")))?;
+        let Some(federation) = self.federation.follow(header, committed(&candidates, outcomes))
+        else {
+            return Err(fault(HeaderFault::Outcome("federation")));
+        };
 
-        self.totals.blocks += 1;
-        self.totals.committed += changes.committed.len() as u64;
-        self.totals.refused += (candidates.len() - changes.committed.len()) as u64;
-        for candidate in &candidates {
-            match candidate {
-                Candidate::Admitted(it) if it.is_erased => self.erased.committed += 1,
-                Candidate::Admitted(it) => self.totals.signatures += it.signatures() as u64,
-                Candidate::Refused { refusal: Refusal::Certified(_), .. } => {
-                    self.erased.refused += 1
-                }
-                Candidate::Refused { .. } => {}
-            }
-        }
+        self.add_to_totals(&candidates, changes.committed.len());
         self.state = changes.state;
         self.state.end_block(header.id());
-        changes.state = in_protocol(&self.state, federation.rules());
+        changes.state = state_for_protocol(&self.state, federation.rules());
         self.tip = Tip::after(header, changes.state.root());
         self.electorate = federation.electorate();
         self.federation = federation;
         Ok((block, changes))
     }
 
-    /// Whether the unspent shares of each asset change by what a block issues, less what it retires. So they
-    /// are always the issued amount less the retired one.
-    fn conserves<'a>(
-        unspent: &Shares,
-        committed: impl Iterator<Item = &'a Parsed>,
-        changes: &Changes,
-    ) -> bool {
-        let mut excess: HashMap<TransactionId, i128> = HashMap::new();
-        let mut add = |asset, amount: i128| *excess.entry(asset).or_default() += amount;
-        for transaction in committed {
-            let asset = transaction.asset();
-            let outputs = transaction.outputs();
-            if transaction.operation().makes_asset() {
-                outputs.iter().for_each(|output| add(asset, -i128::from(output.amount)));
-            }
-            if let Some(at) = transaction.withdrawn() {
-                add(asset, outputs[at.index as usize].amount.into());
+    fn add_to_totals(&mut self, candidates: &[Candidate], committed: usize) {
+        self.totals.blocks += 1;
+        self.totals.committed += committed as u64;
+        self.totals.refused += (candidates.len() - committed) as u64;
+        for candidate in candidates {
+            match candidate {
+                Candidate::Admitted(transaction) if transaction.is_erased => {
+                    self.erased.committed += 1
+                }
+                Candidate::Admitted(transaction) => {
+                    self.totals.signatures += transaction.signatures() as u64
+                }
+                Candidate::Refused { refusal: Refusal::Certified(_), .. } => {
+                    self.erased.refused += 1
+                }
+                Candidate::Refused { .. } => {}
             }
         }
-        let mut made: HashMap<_, _> = changes.created.iter().map(|(at, row)| (at, row)).collect();
-        for (at, _) in changes.spent.iter().filter(|(at, _)| made.remove(at).is_none()) {
-            let Some((asset, amount)) = unspent.get(at) else { return false };
-            add(*asset, -i128::from(*amount));
-        }
-        made.values().for_each(|row| add(row.asset, row.amount.into()));
-        excess.values().all(|amount| *amount == 0)
     }
 }
 
-/// As much of a state as the headers of a protocol commit to.
-fn in_protocol(state: &StateHash, protocol: Protocol) -> StateHash {
+/// The shares in an unspent output.
+struct Holding {
+    asset: TransactionId,
+    amount: u64,
+}
+
+/// Whether the unspent shares of each asset change by the shares that a block issues, less those that it withdraws.
+/// `unspent` has the outputs of the earlier state that the block reads.
+fn is_supply_conserved<'a>(
+    unspent: &HashMap<OutputReference, Holding>,
+    committed: impl Iterator<Item = &'a Parsed>,
+    changes: &Changes,
+) -> bool {
+    // For each asset: the change of its unspent shares, less the change that the transactions account for.
+    let mut excess: HashMap<TransactionId, i128> = HashMap::new();
+    let mut add = |asset: TransactionId, amount: i128| *excess.entry(asset).or_default() += amount;
+    for transaction in committed {
+        let asset = transaction.asset();
+        let outputs = transaction.outputs();
+        if transaction.operation().makes_asset() {
+            for output in outputs {
+                add(asset, -i128::from(output.amount));
+            }
+        }
+        if let Some(withdrawn) = transaction.withdrawn() {
+            add(asset, outputs[withdrawn.index as usize].amount.into());
+        }
+    }
+    let mut created: HashMap<_, _> =
+        changes.created.iter().map(|(output, row)| (output, row)).collect();
+    for (output, _) in &changes.spent {
+        // An output that the block creates and spends cancels out.
+        if created.remove(output).is_some() {
+            continue;
+        }
+        let Some(holding) = unspent.get(output) else { return false };
+        add(holding.asset, -i128::from(holding.amount));
+    }
+    for row in created.values() {
+        add(row.asset, row.amount.into());
+    }
+    excess.values().all(|amount| *amount == 0)
+}
+
+/// The part of a state that the headers of a protocol commit to.
+fn state_for_protocol(state: &StateHash, protocol: Protocol) -> StateHash {
     if protocol.commits_to_past() { state.clone() } else { state.without_past() }
 }
 
-/// The asset and the amount of each unspent output that a block reads.
-type Shares = HashMap<OutputReference, (TransactionId, u64)>;
-
-fn select(rows: &View, Reads { transactions, outputs }: &Reads) -> View {
-    let state = |at| rows.outputs.get(at).cloned().unwrap_or(OutputState::Unknown);
+/// Answers `reads` from the rows of a whole state.
+fn select_rows(rows: &View, reads: &Reads) -> View {
+    let is_committed = |id| rows.transactions.contains_key(id);
+    let state = |output| rows.outputs.get(output).cloned().unwrap_or(OutputState::Unknown);
     View {
-        transactions: transactions
-            .iter()
-            .map(|id| (*id, rows.transactions.contains_key(id)))
-            .collect(),
-        outputs: outputs.iter().map(|at| (*at, state(at))).collect(),
+        transactions: reads.transactions.iter().map(|id| (*id, is_committed(id))).collect(),
+        outputs: reads.outputs.iter().map(|output| (*output, state(output))).collect(),
     }
 }
 
@@ -364,7 +387,7 @@ pub(crate) mod tests {
         let mut blocks = Vec::new();
         for (body, at) in bodies.into_iter().zip(1..) {
             let candidates = candidates(&body, |_| None);
-            let read = |reads: &Reads| Ok::<_, Infallible>(select(&audit.rows, reads));
+            let read = |reads: &Reads| Ok::<_, Infallible>(select_rows(&audit.rows, reads));
             let Ok(decisions) = decide(read, &audit.electorate, 0, &candidates, Meter::unlimited());
             let outcomes = decisions.unwrap().outcomes;
             let draft = HeaderDraft {

@@ -61,7 +61,7 @@ pub enum TrustFault {
     EarlyRecovery(BlockReference),
 }
 
-/// What a reader knows about the chain before a block.
+/// A reader's knowledge of the chain before a block: its trust file, the validators and the recoveries.
 #[derive(Clone, Copy, Debug)]
 pub struct Ancestry<'a> {
     trust: &'a Trust,
@@ -91,10 +91,12 @@ impl<'a> Ancestry<'a> {
     /// file allows it. A reader that has the block before it also calls [`check_parent`].
     pub fn check(&self, header: &Header, certificate: &Certificate) -> Result<(), ChainFault> {
         check_decided(header, certificate, self.voters)?;
-        let named = header.federation.as_ref().and_then(|link| link.lineage);
-        let earlier = self.recoveries.partition_point(|it| it.height < header.height);
-        if named.is_some_and(|it| it != Lineage::of(self.voters, &self.recoveries[..earlier])) {
-            return Err(ChainFault::OtherLineage);
+        if let Some(lineage) = header.federation.as_ref().and_then(|link| link.lineage) {
+            let earlier =
+                self.recoveries.partition_point(|recovery| recovery.height < header.height);
+            if lineage != Lineage::of(self.voters, &self.recoveries[..earlier]) {
+                return Err(ChainFault::OtherLineage);
+            }
         }
         Ok(self.check_trusted(header)?)
     }
@@ -109,25 +111,32 @@ impl<'a> Ancestry<'a> {
     /// Checks that the chain before a height has the recoveries of the trust file, and the validators of its
     /// checkpoint. It needs no header.
     pub fn check_before(&self, height: Height) -> Result<(), TrustFault> {
-        let mut named = self.trust.recoveries().iter().filter(|it| it.height < height);
-        if let Some(missed) = named.find(|it| !self.recoveries.contains(it)) {
-            return Err(TrustFault::MissedRecovery(*missed));
+        for recovery in self.trust.recoveries() {
+            if recovery.height < height && !self.recoveries.contains(recovery) {
+                return Err(TrustFault::MissedRecovery(*recovery));
+            }
         }
-        let passed = self.trust.checkpoint();
-        let passed = passed.filter(|it| (self.since..height).contains(&it.block.height));
-        let other = passed.filter(|it| *it.validators != *self.voters);
-        other.map_or(Ok(()), |it| Err(TrustError::OtherValidators(it.block.height).into()))
+        if let Some(checkpoint) = self.trust.checkpoint()
+            && (self.since..height).contains(&checkpoint.block.height)
+            && *checkpoint.validators != *self.voters
+        {
+            return Err(TrustError::OtherValidators(checkpoint.block.height).into());
+        }
+        Ok(())
     }
 
     /// Checks that the trust file names each recovery up to a header that is not after the checkpoint. It is for a
     /// reader that passes blocks on before their parent links have led it to the checkpoint.
     pub fn check_early_recoveries(&self, header: &Header) -> Result<(), TrustFault> {
         let Some(checkpoint) = self.trust.checkpoint() else { return Ok(()) };
-        let own = is_recovery(header).then(|| header.reference());
-        let all = self.recoveries.iter().copied().chain(own);
-        let mut early = all.filter(|it| it.height <= checkpoint.block.height);
-        let other = early.find(|it| self.trust.blocks().all(|named| named != *it));
-        other.map_or(Ok(()), |it| Err(TrustFault::EarlyRecovery(it)))
+        let new_recovery = is_recovery(header).then(|| header.reference());
+        for recovery in self.recoveries.iter().copied().chain(new_recovery) {
+            let is_early = recovery.height <= checkpoint.block.height;
+            if is_early && !self.trust.blocks().any(|trusted| trusted == recovery) {
+                return Err(TrustFault::EarlyRecovery(recovery));
+            }
+        }
+        Ok(())
     }
 }
 
@@ -146,7 +155,10 @@ pub fn check_parent(parent: BlockReference, header: &Header) -> Result<(), Chain
     if parent.height.0.checked_add(1) != Some(header.height.0) {
         return Err(ChainFault::OtherHeight);
     }
-    if header.parent == parent.block_id { Ok(()) } else { Err(ChainFault::OtherParent) }
+    if header.parent != parent.block_id {
+        return Err(ChainFault::OtherParent);
+    }
+    Ok(())
 }
 
 /// Checks that a certificate is for this header, and that a quorum of `voters` has signed it.
@@ -164,9 +176,13 @@ pub fn check_decided(
 /// Parses the transactions that a block has committed, from which [`crate::federation::FederationTip::follow`]
 /// computes the voters of the next block. In a decided block, only a transaction of a later protocol is an error.
 pub fn parse_committed(block: &Block) -> Vec<Result<Parsed, Refusal>> {
-    let committed =
-        block.body.iter().zip(&block.outcomes).filter(|(_, it)| **it == Outcome::Committed);
-    parse_all_stored(&Vec::from_iter(committed.map(|(bytes, _)| Arc::clone(bytes))))
+    let mut committed = Vec::new();
+    for (bytes, outcome) in block.body.iter().zip(&block.outcomes) {
+        if *outcome == Outcome::Committed {
+            committed.push(Arc::clone(bytes));
+        }
+    }
+    parse_all_stored(&committed)
 }
 
 #[cfg(test)]

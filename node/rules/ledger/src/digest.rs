@@ -33,7 +33,11 @@ pub struct Subtree {
 /// The fewest perfect subtrees that have exactly these entries, from left to right.
 pub fn subtrees(Range { mut start, end }: Range<u64>) -> impl Iterator<Item = Subtree> {
     std::iter::from_fn(move || {
-        let level = end.checked_sub(start)?.checked_ilog2()?.min(start.trailing_zeros());
+        if start >= end {
+            return None;
+        }
+        // The largest subtree that begins at `start`, and does not pass `end`.
+        let level = (end - start).ilog2().min(start.trailing_zeros());
         let index = start >> level;
         start += 1 << level;
         Some(Subtree { level, index })
@@ -46,7 +50,7 @@ pub fn root_of(subtrees: &[Hash]) -> Hash {
     folded.unwrap_or_else(|| merkle::root(&[]))
 }
 
-/// Where the RFC divides a node of at least two entries.
+/// The first entry of a node's right child. The node has at least two entries.
 fn middle(node: &Range<u64>) -> u64 {
     node.start + (1 << (node.end - node.start - 1).ilog2())
 }
@@ -73,8 +77,10 @@ pub fn consistency(from: u64, to: u64) -> Vec<Range<u64>> {
     while node.end > from {
         path.push(descend(&mut node, from - 1));
     }
-    // The verifier knows the root of the earlier tree.
-    path.extend((node.start > 0).then_some(node));
+    // A node that begins at 0 is the earlier tree, whose root the verifier knows.
+    if node.start > 0 {
+        path.push(node);
+    }
     path.reverse();
     path
 }
@@ -83,9 +89,13 @@ pub fn consistency(from: u64, to: u64) -> Vec<Range<u64>> {
 fn descend(node: &mut Range<u64>, entry: u64) -> Range<u64> {
     let left = node.start..middle(node);
     let right = middle(node)..node.end;
-    let (own, sibling) = if entry < left.end { (left, right) } else { (right, left) };
-    *node = own;
-    sibling
+    if entry < left.end {
+        *node = left;
+        right
+    } else {
+        *node = right;
+        left
+    }
 }
 
 /// The roots of the [`subtrees`] of a tree: enough to compute its root, and to add entries.
@@ -116,7 +126,10 @@ impl Frontier {
     /// The earlier tree that ends with a block. `None` unless `path` proves the [`inclusion`] of that block in this
     /// tree.
     pub fn up_to(&self, block: BlockReference, path: &[Hash]) -> Option<Self> {
-        let entry = block.height.0.checked_sub(1).filter(|it| *it < self.size)?;
+        let entry = block.height.0.checked_sub(1)?;
+        if entry >= self.size {
+            return None;
+        }
         let nodes = inclusion(entry, self.size);
         let mut root = leaf(block.block_id);
         let mut earlier = Vec::new();
@@ -152,13 +165,14 @@ impl Frontier {
         self.push_subtree(0, leaf(block))
     }
 
-    /// The same for `2^level` blocks, by the root of their subtree.
+    /// Adds `2^level` blocks by the root of their subtree. Returns the same roots as [`Frontier::push`].
     ///
     /// # Panics
     /// Unless the size is a multiple of their number.
     pub fn push_subtree(&mut self, level: u32, mut root: Hash) -> Vec<Hash> {
         assert!(self.size.trailing_zeros() >= level, "a subtree begins at a multiple of its size");
         let mut completed = Vec::new();
+        // As in binary addition, each carry merges two subtrees of the same size.
         for _ in 0..(self.size >> level).trailing_ones() {
             root = hash_children(&self.roots.pop().expect("each bit has a root"), &root);
             completed.push(root);
@@ -182,8 +196,11 @@ impl Frontier {
 
     pub(crate) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let size = reader.u64()?;
-        let roots = (0..size.count_ones()).map(|_| reader.array().map(Hash));
-        Ok(Self { size, roots: roots.collect::<Result<_, _>>()? })
+        let mut roots = Vec::new();
+        for _ in 0..size.count_ones() {
+            roots.push(Hash(reader.array()?));
+        }
+        Ok(Self { size, roots })
     }
 }
 

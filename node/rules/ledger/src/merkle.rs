@@ -42,58 +42,72 @@ pub fn path(leaves: &[Hash], index: usize) -> Vec<Hash> {
     Tree::of(leaves.to_vec()).path(index)
 }
 
-/// The root to which a path leads from the leaf at `index`, of `count` leaves. `None` if it does not fit that place.
+/// The root to which a path leads from the leaf at `index`, of `count` leaves. `None` if the path does not fit
+/// that index.
 pub fn climb(leaf: Hash, index: u32, count: u32, path: &[Hash]) -> Option<Hash> {
+    if index >= count {
+        return None;
+    }
     let mut hash = leaf;
     let mut siblings = path.iter();
-    let mut at = index;
-    let mut last = count.checked_sub(1).filter(|last| index <= *last)?;
+    // The positions of the current node and of the last node, on the current level.
+    let mut position = index;
+    let mut last = count - 1;
     while last > 0 {
-        if at % 2 == 1 {
+        if position % 2 == 1 {
             hash = hash_children(siblings.next()?, &hash);
-        } else if at < last {
+        } else if position < last {
             hash = hash_children(&hash, siblings.next()?);
         }
-        (at, last) = (at / 2, last / 2);
+        position /= 2;
+        last /= 2;
     }
     siblings.next().is_none().then_some(hash)
 }
 
-/// The levels of a tree, for the paths of many leaves.
+/// A tree that keeps its inner nodes, for the paths of many leaves.
 #[derive(Clone, Debug)]
-pub struct Tree(Vec<Vec<Hash>>);
+pub struct Tree {
+    /// The nodes of each level, from the leaves up to the children of the root.
+    levels: Vec<Vec<Hash>>,
+}
 
 impl Tree {
     /// The tree over leaf hashes.
     pub fn of(leaves: Vec<Hash>) -> Self {
-        Self(
-            std::iter::successors(Some(leaves), |it| (it.len() > 2).then(|| parent_level(it)))
-                .collect(),
-        )
+        let mut levels = vec![leaves];
+        while let Some(top) = levels.last()
+            && top.len() > 2
+        {
+            let parents = parent_level(top);
+            levels.push(parents);
+        }
+        Self { levels }
     }
 
     /// The [`path`] of a leaf.
     pub fn path(&self, index: usize) -> Vec<Hash> {
         // An unpaired last node has no sibling on its level and adds nothing to the path.
-        let levels = self.0.iter().enumerate();
+        let levels = self.levels.iter().enumerate();
         levels.filter_map(|(height, level)| level.get((index >> height) ^ 1).copied()).collect()
     }
 }
 
 fn parent_level(level: &[Hash]) -> Vec<Hash> {
     let (pairs, unpaired) = level.as_chunks();
-    let nodes: Vec<_> = pairs.iter().map(|[left, right]| node(left, right)).collect();
-    let mut parents = hash_all(&Vec::from_iter(nodes.iter().map(|it| &it[..])));
+    let nodes: Vec<_> = pairs.iter().map(|[left, right]| node_bytes(left, right)).collect();
+    let texts: Vec<&[u8]> = nodes.iter().map(|node| node.as_slice()).collect();
+    let mut parents = hash_all(&texts);
     parents.extend(unpaired);
     parents
 }
 
 pub(crate) fn hash_children(left: &Hash, right: &Hash) -> Hash {
-    Hash(Sha256::digest(node(left, right)).into())
+    Hash(Sha256::digest(node_bytes(left, right)).into())
 }
 
 /// The bytes whose hash is an inner node.
-fn node(left: &Hash, right: &Hash) -> [u8; 65] {
+fn node_bytes(left: &Hash, right: &Hash) -> [u8; 65] {
     let mut bytes = [NODE_PREFIX; 65];
     bytes[1..33].copy_from_slice(&left.0);
     bytes[33..].copy_from_slice(&right.0);

@@ -1,7 +1,11 @@
 //! The reasons for which a transaction is refused. They are the same on every validator.
 
+mod codes;
 mod rule;
 
+use codes::code_of;
+#[doc(hidden)]
+pub use codes::codes;
 #[doc(hidden)]
 pub use rule::RegisterRule;
 pub use rule::Rule;
@@ -51,7 +55,7 @@ pub enum Refusal {
     /// The transaction has no `id`.
     #[error("No transaction id found!")]
     IdMissing,
-    /// The id does not name this transaction.
+    /// The id is not the hash of the transaction.
     #[error(
         "The transaction's id '{claimed}' isn't equal to the hash of its body, i.e. it's not valid."
     )]
@@ -220,7 +224,7 @@ pub enum Refusal {
         "this vote could conclude the election `{election}`, and this version cannot change validators or chains yet: with it {given} of the power of {total} would be given, less than two thirds would be fine"
     )]
     ConclusionUnsupported {
-        /// The election.
+        /// The id of the election.
         election: TransactionId,
         /// The power of all votes that were cast or delegated, this one included.
         given: u64,
@@ -238,155 +242,26 @@ pub enum Refusal {
         "this member has made too many proposals: its next one counts from block {0} on, or when an election has concluded; another member can propose the change"
     )]
     ProposalRate(Height),
-    /// This transaction is committed with the same payer and idempotency key.
+    /// The named transaction is committed with the same payer and idempotency key.
     #[error("the payer has used this idempotency key in transaction `{0}`")]
     IdempotencyKeyUsed(TransactionId),
-    /// This transaction is committed with the same body and other signatures.
+    /// The named transaction is committed with the same body and other signatures.
     #[error("the same body is committed with other signatures, as transaction `{0}`")]
     BodyDuplicate(TransactionId),
     /// A field breaks a rule on the terms of a transaction.
     #[error("`{field}` {why}")]
     Rule {
-        /// The rule.
+        /// The broken rule, which gives the number and the code.
         rule: Rule,
         /// The path of the field, such as `asset.data.serial`.
         field: String,
-        /// The rest of the sentence.
+        /// The rest of a sentence that begins with the field.
         why: String,
     },
-    /// A refusal by its number and its text: that of a certified block, where the data from which it followed is
-    /// erased, or that of a `RegisterRule`, for which this released type has no variant.
+    /// A refusal that is known only by its number and its text. Either a certified block has recorded it for a
+    /// transaction that is now erased, or it is a `RegisterRule`, for which this released type has no variant.
     #[error("{}", .0.text)]
     Certified(RecordedRefusal),
-}
-
-/// The number and code of every refusal that a block may record. Numbers are never reused and codes
-/// never renamed. No [`Refusal`] has number 16; blocks may contain it.
-const CODES: &[(u16, &str)] = &[
-    (1, "TX_TOO_LARGE"),
-    (2, "JSON_EMPTY"),
-    (3, "JSON_SYNTAX"),
-    (4, "JSON_DUPLICATE_KEY"),
-    (5, "FIELD_MISSING"),
-    (6, "TX_ID_MISMATCH"),
-    (7, "FIELD_MISSING"),
-    (8, "FIELD_UNKNOWN"),
-    (9, "FIELD_TYPE"),
-    (10, "FIELD_VALUE"),
-    (11, "AMOUNT_FORMAT"),
-    (12, "CONDITION_LIMIT"),
-    (13, "KEY_FORMAT"),
-    (14, "KEY_NAME"),
-    (15, "LANGUAGE"),
-    (16, "OPERATION_UNSUPPORTED"),
-    (17, "TX_LIMIT"),
-    (18, "FULFILLMENT_FORMAT"),
-    (19, "KEY_FORMAT"),
-    (20, "KEY_WEAK"),
-    (21, "CONDITION_LIMIT"),
-    (22, "CONDITION_DUP_KEY"),
-    (23, "CONDITION_URI"),
-    (24, "OWNER_MISMATCH"),
-    (25, "OWNER_MISMATCH"),
-    (26, "AMOUNT_FORMAT"),
-    (27, "AMOUNT_RANGE"),
-    (28, "AMOUNT_RANGE"),
-    (29, "TX_DUPLICATE"),
-    (30, "INPUT_NOT_FOUND"),
-    (31, "INPUT_NOT_FOUND"),
-    (32, "DOUBLE_SPEND"),
-    (33, "INPUT_DUPLICATE"),
-    (34, "ASSET_MISMATCH"),
-    (35, "ASSET_MISMATCH"),
-    (36, "AMOUNT_MISMATCH"),
-    (37, "SIG_INVALID"),
-    (38, "SIG_INVALID"),
-    (39, "ELECTION_PROPOSER"),
-    (40, "ELECTION_PROPOSER"),
-    (41, "ELECTION_OUTPUTS"),
-    (42, "ELECTION_POWER"),
-    (43, "ELECTION_KEY"),
-    (44, "ELECTION_KEY"),
-    (45, "ELECTION_CONCLUSION_UNSUPPORTED"),
-    (46, "ELECTION_CHANGE"),
-    (47, "CHAIN_MISMATCH"),
-    (48, "ELECTION_RATE"),
-    (49, "IDEMPOTENCY_KEY_USED"),
-    (50, "BODY_DUPLICATE"),
-    (51, "CHAIN_MISMATCH"),
-    (52, "EXPIRED"),
-    (53, "CLASS_UNKNOWN"),
-    (54, "CLASS_VERSION"),
-    (55, "CLASS_EXISTS"),
-    (56, "CLASS_ISSUER"),
-    (57, "CLASS_ADMINISTRATOR"),
-    (58, "CLASS_SCHEMA"),
-    (59, "CLASS_UNIQUE"),
-    (60, "CLASS_MISMATCH"),
-    (61, "CLASS_REQUIRED"),
-    (62, "CLASS_MAKER"),
-    (63, "SUPPLY_FIXED"),
-    (64, "OUTPUT_RETIRED"),
-    (65, "NOT_TRANSFERABLE"),
-    (66, "SUBJECT_UNKNOWN"),
-    (67, "ESCROW_LOCKED"),
-    (68, "ESCROW_EXPIRED"),
-    (69, "GROUP_INCOMPLETE"),
-    (70, "GROUP_REFUSED"),
-    (71, "GROUP_CONFLICT"),
-    (72, "PARENT_NOT_RETIRED"),
-    (73, "POLICY_NUMBER"),
-    (74, "POLICY_VOTER"),
-    (75, "POLICY_QUORUM"),
-    (76, "OBSERVER_MEMBER"),
-    (77, "OBSERVER_STALE"),
-    (78, "OBSERVER_EXISTS"),
-    (79, "OBSERVER_UNKNOWN"),
-    (80, "OBSERVER_LIMIT"),
-    (81, "CLASS_SALT"),
-    (82, "CLASS_SEALED"),
-    (83, "ERASURE_GROUND"),
-    (84, "ERASURE_SIGNER"),
-    (85, "ERASURE_TARGET"),
-    (86, "ERASURE_VOTER"),
-    (87, "ERASURE_QUORUM"),
-    (88, "LINK_UNKNOWN"),
-    (89, "LINK_NOT_OPEN"),
-    (90, "LINK_NUMBER"),
-    (91, "LINK_MISMATCH"),
-    (92, "LINK_VOTER"),
-    (93, "LINK_QUORUM"),
-    (94, "LINK_PROOF"),
-    (95, "LINK_CAP"),
-    (96, "LINK_BALANCE"),
-    (97, "MOVE_TALLY"),
-    (98, "MOVE_DEADLINE"),
-    (99, "MOVE_ASSET"),
-    (100, "MOVE_UNPROVEN"),
-    (101, "MOVE_DONE"),
-    (102, "NOTICE_FALSE"),
-    (103, "CLASS_SHARD"),
-    (104, "FROZEN"),
-    (105, "ASSET_EXPIRED"),
-    (106, "AUTHORITY_SIGNER"),
-    (107, "AUTHORITY_POWER"),
-    (108, "REVISION_CONFLICT"),
-    (109, "CLASS_SHARES"),
-    (110, "CLASS_CONSERVED"),
-    (111, "CUSTODY_SIGNER"),
-    (112, "NUMBER_TAKEN"),
-    (113, "RECORD_EDITOR"),
-    (114, "REVERSAL_DONE"),
-];
-
-fn code_of(number: u16) -> &'static str {
-    CODES.iter().find(|(known, _)| *known == number).map_or("UNKNOWN", |(_, code)| code)
-}
-
-/// The stable codes of all refusals. Some refusals share a code.
-#[doc(hidden)]
-pub fn codes() -> impl Iterator<Item = &'static str> {
-    CODES.iter().map(|(_, code)| *code)
 }
 
 impl Refusal {
@@ -550,8 +425,8 @@ impl Refusal {
         }
     }
 
-    /// The same by a protocol. The text is part of the leaf and can never be erased, so from protocol 3 on it
-    /// quotes neither values nor names from the transaction.
+    /// The form that a block of this protocol records. The text is part of the leaf and can never be erased, so from
+    /// protocol 3 on it quotes neither values nor names from the transaction.
     #[doc(hidden)]
     pub fn record_in(&self, rules: Protocol) -> RecordedRefusal {
         if !rules.has_erasure() {
@@ -561,7 +436,7 @@ impl Refusal {
             let root = if field.starts_with("metadata") { "metadata" } else { "asset.data" };
             return rule.at(root, format_args!("has a value that {why}")).record();
         }
-        let quotes = matches!(
+        let quotes_transaction = matches!(
             self,
             Self::Json(JsonError::DuplicateKey { .. })
                 | Self::IdMismatch { .. }
@@ -570,7 +445,7 @@ impl Refusal {
                 | Self::KeyFormat(_)
                 | Self::AmountFormat(_)
         );
-        if !quotes {
+        if !quotes_transaction {
             return self.record();
         }
         let text = format!("{}: the transaction is malformed ({})", self.class(), self.code());
@@ -598,9 +473,15 @@ impl RecordedRefusal {
         code_of(self.number)
     }
 
-    /// The committed transaction with the same idempotency key or body. These texts are part of the protocol.
-    pub(crate) fn repeats(&self) -> Option<TransactionId> {
-        self.text.split('`').nth(1).filter(|_| matches!(self.number, 49 | 50))?.parse().ok()
+    /// The committed transaction with the same idempotency key or body, if that is the reason for the refusal. The
+    /// texts of these two refusals are part of the protocol, so the id can be read from them.
+    pub(crate) fn repeated_transaction(&self) -> Option<TransactionId> {
+        const IDEMPOTENCY_KEY_USED: u16 = 49;
+        const BODY_DUPLICATE: u16 = 50;
+        if !matches!(self.number, IDEMPOTENCY_KEY_USED | BODY_DUPLICATE) {
+            return None;
+        }
+        self.text.split('`').nth(1)?.parse().ok()
     }
 }
 

@@ -18,9 +18,10 @@ use crate::{
 const ROW_TAG: &[u8] = b"cairn/row/1";
 /// Length of an encoded row without its owners.
 const ROW_BYTES: usize = 132;
-/// Domain tags of the state root, without the past and with it, and of the two sums in the second.
+/// Domain tags of the state root, without the past and with it.
 const STATE_TAG: &[u8] = b"cairn/state/1";
 const STATE_TAG_2: &[u8] = b"cairn/state/2";
+/// Domain tag of the [`hash_of_sums`].
 const SUMS_TAG: &[u8] = b"cairn/sums/1";
 /// See [`StateHash::to_bytes`].
 const HAS_PAST: u64 = 1 << 63;
@@ -35,7 +36,7 @@ pub struct Changes {
     pub spent: Vec<(OutputReference, TransactionId)>,
     /// The outputs that the block creates, in order, including those that it spends itself.
     pub created: Vec<(OutputReference, OutputRow)>,
-    /// What the block adds to the [`crate::registry`].
+    /// The keys and values that the block adds to the [`crate::registry`].
     pub entries: Vec<(OutputReference, TransactionId)>,
     /// The state hash after the block, once [`StateHash::end_block`] has added its id.
     pub state: StateHash,
@@ -44,10 +45,13 @@ pub struct Changes {
 impl Changes {
     /// No changes to `state`.
     pub fn none(state: StateHash) -> Self {
-        let committed = Vec::new();
-        let spent = Vec::new();
-        let created = Vec::new();
-        Self { committed, spent, created, entries: Vec::new(), state }
+        Self {
+            committed: Vec::new(),
+            spent: Vec::new(),
+            created: Vec::new(),
+            entries: Vec::new(),
+            state,
+        }
     }
 }
 
@@ -64,9 +68,10 @@ struct Past {
     /// The committed transactions, the spenders and the registry.
     rows: RowSum,
     blocks: Frontier,
-    /// The [`hash_of_sums`] after the last block, and before it. A state that was not reached by executing that block
-    /// has zeros for the second.
-    sums: [Hash; 2],
+    /// The [`hash_of_sums`] after the last block.
+    sums: Hash,
+    /// The [`hash_of_sums`] before the last block. It is zeros if the state was not reached by executing that block.
+    previous_sums: Hash,
 }
 
 impl PartialEq for Past {
@@ -88,15 +93,15 @@ impl StateHash {
     pub const BYTES: usize = 2 * LANES + 8;
 
     /// Adds an unspent output.
-    pub fn add(&mut self, at: &OutputReference, row: &OutputRow) {
-        self.outputs.add(&encode_row(at, row));
+    pub fn add(&mut self, output: &OutputReference, row: &OutputRow) {
+        self.outputs.add(&encode_row(output, row));
     }
-    /// Removes one that was added before.
+    /// Removes an unspent output that was added before.
     ///
     /// # Panics
     /// When the set is empty.
-    pub fn remove(&mut self, at: &OutputReference, row: &OutputRow) {
-        self.outputs.remove(&encode_row(at, row));
+    pub fn remove(&mut self, output: &OutputReference, row: &OutputRow) {
+        self.outputs.remove(&encode_row(output, row));
     }
     /// Adds all outputs of another set, which has none in common with this one.
     pub fn merge(&mut self, other: &Self) {
@@ -105,7 +110,7 @@ impl StateHash {
     /// Removes all outputs of a subset.
     ///
     /// # Panics
-    /// When that has more rows.
+    /// When `other` has more outputs.
     pub fn subtract(&mut self, other: &Self) {
         self.outputs.subtract(&other.outputs);
     }
@@ -113,13 +118,14 @@ impl StateHash {
     pub fn rows(&self) -> u64 {
         self.outputs.rows
     }
-    /// The same outputs with the past: the rows that these blocks have added for ever.
+    /// Adds the past to the hash. `rows` is the sum over the unchanging rows of all `blocks`.
     #[must_use]
     pub fn with_past(self, rows: RowSum, blocks: Frontier) -> Self {
-        let sums = [hash_of_sums(&self.outputs, &rows), Hash([0; 32])];
-        Self { past: Some(Box::new(Past { rows, blocks, sums })), ..self }
+        let sums = hash_of_sums(&self.outputs, &rows);
+        let past = Past { rows, blocks, sums, previous_sums: Hash([0; 32]) };
+        Self { past: Some(Box::new(past)), ..self }
     }
-    /// The same outputs, as the headers before protocol 4 commit to them.
+    /// The hash of the unspent outputs alone, to which the headers before protocol 4 commit.
     #[must_use]
     pub fn without_past(&self) -> Self {
         Self { outputs: self.outputs.clone(), past: None }
@@ -128,17 +134,19 @@ impl StateHash {
     pub fn blocks(&self) -> Option<&Frontier> {
         Some(&self.past.as_ref()?.blocks)
     }
-    /// Adds the rows of the next block to the past, if it has that.
+    /// Adds the rows of the next block to the past. `rows` gets the height of that block, and is not called if the hash
+    /// has no past.
     pub fn add_past_rows(&mut self, rows: impl FnOnce(Height) -> RowSum) {
         if let Some(past) = &mut self.past {
             past.rows.merge(&rows(Height(past.blocks.size() + 1)));
         }
     }
-    /// Ends a block whose changes it has. Without the past it does nothing.
+    /// Adds the id of a block to the past, after its changes. Without the past it does nothing.
     pub fn end_block(&mut self, block: BlockId) {
         if let Some(past) = &mut self.past {
             past.blocks.push(block);
-            past.sums = [hash_of_sums(&self.outputs, &past.rows), past.sums[0]];
+            past.previous_sums = past.sums;
+            past.sums = hash_of_sums(&self.outputs, &past.rows);
         }
     }
     /// The state root: the 32 bytes that a header commits to.
@@ -149,21 +157,25 @@ impl StateHash {
         };
         root_with_past(hash_of_sums(&self.outputs, rows), blocks.size(), blocks.root())
     }
-    /// The hash of the sums in the state root of the last block, whose inclusion in the tree `path` proves.
-    pub(crate) fn opening(&self, last: &Header, path: &[Hash]) -> Option<Hash> {
-        let sums = self.past.as_ref()?.sums[1];
-        let earlier = root_of(&Vec::from_iter(path.iter().copied().rev()));
-        (root_with_past(sums, last.height.0.checked_sub(1)?, earlier) == last.state_root)
-            .then_some(sums)
+    /// The [`hash_of_sums`] before the last block. `path` proves the inclusion of that block in the tree. `None` unless
+    /// the block's header commits to both.
+    pub(crate) fn sums_before(&self, last: &Header, path: &[Hash]) -> Option<Hash> {
+        let sums = self.past.as_ref()?.previous_sums;
+        let earlier_blocks = last.height.0.checked_sub(1)?;
+        // The path of the last entry has the subtrees of all earlier entries, from right to left.
+        let subtrees: Vec<Hash> = path.iter().rev().copied().collect();
+        let state_root = root_with_past(sums, earlier_blocks, root_of(&subtrees));
+        (state_root == last.state_root).then_some(sums)
     }
     /// The binary form for snapshots: the lanes, little-endian, then the number of outputs, big-endian. If the past
     /// follows, the highest bit of that number is set.
     pub fn to_bytes(&self) -> Vec<u8> {
         let mut bytes = self.outputs.to_bytes();
-        if let Some(Past { rows, blocks, sums }) = self.past.as_deref() {
+        if let Some(Past { rows, blocks, previous_sums, .. }) = self.past.as_deref() {
             bytes[2 * LANES] |= HAS_PAST.to_be_bytes()[0];
             let mut writer = Writer::default();
-            blocks.write(writer.raw(&rows.to_bytes()).raw(&sums[1].0));
+            writer.raw(&rows.to_bytes()).raw(&previous_sums.0);
+            blocks.write(&mut writer);
             bytes.extend(writer.finish());
         }
         bytes
@@ -171,7 +183,9 @@ impl StateHash {
     /// Reads the binary form. `None` when the length is wrong.
     pub fn from_bytes(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader::new("hash of the state", bytes);
-        Self::read(&mut reader).ok().filter(|_| reader.finish().is_ok())
+        let state = Self::read(&mut reader).ok()?;
+        reader.finish().ok()?;
+        Some(state)
     }
     /// Reads the binary form from the current offset.
     pub fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
@@ -181,18 +195,20 @@ impl StateHash {
         }
         outputs.rows &= !HAS_PAST;
         let rows = RowSum::read(reader)?;
-        let before = Hash(reader.array()?);
-        let sums = [hash_of_sums(&outputs, &rows), before];
+        let previous_sums = Hash(reader.array()?);
+        let sums = hash_of_sums(&outputs, &rows);
         let blocks = Frontier::read(reader)?;
-        Ok(Self { outputs, past: Some(Box::new(Past { rows, blocks, sums })) })
+        Ok(Self { outputs, past: Some(Box::new(Past { rows, blocks, sums, previous_sums })) })
     }
 }
 
+/// The hash over the sum of the unspent outputs and the sum of the unchanging rows.
 fn hash_of_sums(outputs: &RowSum, rows: &RowSum) -> Hash {
     let hash = Sha256::new().chain_update(SUMS_TAG).chain_update(outputs.to_bytes());
     Hash(hash.chain_update(rows.to_bytes()).finalize().into())
 }
 
+/// The state root from protocol 4 on, after this number of `blocks`.
 pub(crate) fn root_with_past(sums: Hash, blocks: u64, blocks_root: Hash) -> Hash {
     let hash = Sha256::new().chain_update(STATE_TAG_2).chain_update(sums.0);
     Hash(hash.chain_update(blocks.to_be_bytes()).chain_update(blocks_root.0).finalize().into())
@@ -200,8 +216,8 @@ pub(crate) fn root_with_past(sums: Hash, blocks: u64, blocks_root: Hash) -> Hash
 
 /// The binary form of a row that is hashed: domain tag, transaction, index, asset, amount,
 /// condition (kind, fingerprint, cost), number of owners, owners.
-pub fn encode_row(at: &OutputReference, row: &OutputRow) -> Vec<u8> {
-    let OutputReference { transaction, index } = at;
+pub fn encode_row(output: &OutputReference, row: &OutputRow) -> Vec<u8> {
+    let OutputReference { transaction, index } = output;
     let OutputRow { asset, amount, condition, owners } = row;
     let mut writer = Writer::with_capacity(ROW_BYTES + 32 * owners.len());
     writer.raw(ROW_TAG).raw(&transaction.0).u32(*index).raw(&asset.0).u64(*amount);

@@ -41,7 +41,7 @@ pub use spelling::{RespelledNumber, respelled_number, written_output_index};
 pub use stored::{parse_all_stored, parse_stored};
 
 use crate::{
-    block::{DataSpans, PartHashes, data_spans},
+    block::{DataSpans, LeafInput, PartHashes, data_spans},
     class::RegisterRules,
     condition::{Condition, Fingerprint},
     erasure::{Mark, form::KeptHashes, mark_of},
@@ -333,13 +333,11 @@ impl Parsed {
         self.unsigned_input
     }
     pub(crate) fn part_hashes(&self) -> PartHashes {
-        let (bytes, spans, kept) = self.parts();
-        PartHashes::at(bytes, &spans, kept)
+        PartHashes::of_committed(&self.leaf_input())
     }
-    /// What its [`PartHashes`] are computed from.
-    fn parts(&self) -> (&[u8], DataSpans, Option<Hash>) {
+    fn leaf_input(&self) -> LeafInput<'_> {
         let spans = self.data_spans.clone().unwrap_or_else(|| data_spans(&self.bytes));
-        (&self.bytes, spans, self.kept_hash())
+        LeafInput { transaction: &self.bytes, spans, kept: self.kept_hash() }
     }
 }
 
@@ -570,8 +568,9 @@ pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
         .collect();
     let mut answers = signature::all_hold(&claims).into_iter();
     drop(claims);
-    let hash =
-        |some: &[Parsed]| PartHashes::all_at(&Vec::from_iter(some.iter().map(Parsed::parts)));
+    let hash = |some: &[Parsed]| {
+        PartHashes::of_all_committed(&Vec::from_iter(some.iter().map(Parsed::leaf_input)))
+    };
     let hashes: Vec<_> = parsed.chunks(HASHED_TOGETHER).flat_map(hash).collect();
     parsed
         .into_iter()

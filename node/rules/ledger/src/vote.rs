@@ -100,7 +100,7 @@ pub enum CertificateError {
 impl Certificate {
     /// Whether the certificate names the height and the id of this header.
     pub fn is_for(&self, header: &Header) -> bool {
-        (self.height, self.block) == (header.height, header.id())
+        self.height == header.height && self.block == header.id()
     }
     /// Verifies the certificate. `set` are the validators that vote at its height.
     pub fn verify_by(&self, set: &ValidatorSet) -> Result<(), CertificateError> {
@@ -119,7 +119,7 @@ impl Certificate {
             self.verify_by(set)
         }
     }
-    /// The order is signers, power, signatures: cheap checks come before the expensive ones, and no
+    /// Checks the signers, then their power, then the signatures. So the cheap checks come first, and no
     /// input costs more than one signature verification per validator.
     fn verify_with(
         &self,
@@ -135,7 +135,7 @@ impl Certificate {
             Some(self.block),
         );
         let mut claims = Vec::with_capacity(validators.len());
-        let mut have = 0;
+        let mut signed_power = 0;
         let mut previous = None;
         for &(index, signature) in &self.signatures {
             let validator =
@@ -144,17 +144,20 @@ impl Certificate {
                 return Err(CertificateError::Signer(index));
             }
             previous = Some(index);
-            // This cannot overflow: indexes ascend, so it is part of a total that is
-            // bounded.
-            have += validator.power;
+            // The indexes ascend, so the sum is part of the bounded total and cannot overflow.
+            signed_power += validator.power;
             claims.push(Claim { key: key_of(validator), message: &message, signature });
         }
         let total = set.total_power();
-        if !is_quorum(have, total) {
-            return Err(CertificateError::Quorum { have, total });
+        if !is_quorum(signed_power, total) {
+            return Err(CertificateError::Quorum { have: signed_power, total });
         }
-        let fails = signature::all_hold(&claims).iter().position(|holds| !holds);
-        fails.map_or(Ok(()), |at| Err(CertificateError::Signature(self.signatures[at].0)))
+        for ((index, _), is_valid) in self.signatures.iter().zip(signature::all_hold(&claims)) {
+            if !is_valid {
+                return Err(CertificateError::Signature(*index));
+            }
+        }
+        Ok(())
     }
     /// The binary form: height, round, block id, a bitmap with one bit per validator (validator 0
     /// is the lowest bit of the first byte), and the signatures in index order.
@@ -164,14 +167,14 @@ impl Certificate {
     /// for a certificate that verifies.
     pub fn encode(&self, validators: usize) -> Vec<u8> {
         let mut bitmap = vec![0_u8; validators.div_ceil(8)];
-        let mut next = 0;
+        let mut lowest_allowed = 0;
         for (index, _) in &self.signatures {
             let index = usize::from(*index);
             assert!(
-                (next..validators).contains(&index),
+                (lowest_allowed..validators).contains(&index),
                 "signers are validators in ascending order"
             );
-            next = index + 1;
+            lowest_allowed = index + 1;
             bitmap[index / 8] |= 1 << (index % 8);
         }
         let mut writer = Writer::default();
@@ -193,7 +196,7 @@ impl Certificate {
         let round = reader.u32()?;
         let block = BlockId(reader.array()?);
         let bitmap = reader.raw(validators.div_ceil(8))?;
-        let is_set = |index: usize| bitmap[index / 8] >> (index % 8) & 1 == 1;
+        let is_set = |index: usize| bitmap[index / 8] & (1 << (index % 8)) != 0;
         if (validators..8 * bitmap.len()).any(is_set) {
             return Err(reader.malformed());
         }

@@ -29,15 +29,16 @@ pub(crate) const ENTRY_STEPS: usize = 150;
 /// The steps of one transaction or group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct StepCount {
+    /// The steps that it takes in any block.
     own: usize,
-    /// For reading its classes, which a block does once for all its transactions.
+    /// The steps for reading its classes, which a block does once for all its transactions.
     shared: usize,
     /// A fingerprint of those classes.
-    classes: u64,
+    classes_fingerprint: u64,
 }
 
 impl StepCount {
-    /// So many steps, of which it shares none with another transaction.
+    /// A count of steps that are not shared with another transaction.
     pub fn of(own: usize) -> Self {
         Self { own, ..Self::default() }
     }
@@ -52,17 +53,19 @@ impl StepCount {
 #[derive(Clone, Debug, Default)]
 pub struct StepSum {
     total: usize,
-    classes: HashSet<u64>,
+    /// The fingerprints of the classes whose reading is in the total.
+    counted_classes: HashSet<u64>,
 }
 
 impl StepSum {
     /// Adds a transaction or a group.
     pub fn add(&mut self, count: StepCount) {
-        let is_new = count.shared > 0 && self.classes.insert(count.classes);
-        self.total += if is_new { count.total() } else { count.own };
+        let reads_new_classes =
+            count.shared > 0 && self.counted_classes.insert(count.classes_fingerprint);
+        self.total += if reads_new_classes { count.total() } else { count.own };
     }
 
-    /// The steps of all that were added.
+    /// The steps of all transactions that were added. Transactions with the same classes count their reading once.
     pub fn total(&self) -> usize {
         self.total
     }
@@ -78,13 +81,14 @@ pub struct Meter {
 }
 
 impl Meter {
-    /// A meter at zero.
+    /// A meter at zero, which is exceeded after `limit` steps.
     pub fn up_to(limit: usize) -> Self {
         Self { limit, count: StepCount::default(), classes: HashSet::new() }
     }
 
     /// A meter whose limit is never reached.
     pub fn unlimited() -> Self {
+        // The other half of the range keeps sums with the limit from overflowing.
         Self::up_to(usize::MAX / 2)
     }
 
@@ -111,7 +115,8 @@ impl Meter {
     pub(crate) fn add_class(&mut self, key: OutputReference, steps: usize) {
         if self.classes.insert(key) {
             let hash = key.transaction.0.first_chunk().expect("a key has 32 bytes");
-            self.count.classes = self.count.classes.wrapping_add(u64::from_be_bytes(*hash));
+            self.count.classes_fingerprint =
+                self.count.classes_fingerprint.wrapping_add(u64::from_be_bytes(*hash));
             self.count.shared += steps;
         }
     }

@@ -6,7 +6,7 @@ use crate::{
     block::Block,
     cores::Cores,
     encoding::DecodeError,
-    execution::{Candidate, candidates, with_erased},
+    execution::{Candidate, candidates, restore_erased},
     validator_set::ValidatorSet,
     vote::CertificateError,
 };
@@ -16,12 +16,13 @@ use crate::{
 pub struct PreparedBlock {
     pub(super) block: Block,
     pub(super) candidates: Vec<Candidate>,
+    /// The validators for whom the certificate is known to be valid.
     certified_by: Option<Arc<ValidatorSet>>,
 }
 
 impl PreparedBlock {
-    /// Reads a block. `voters` are those of any block of its chain: if others vote on this one, the audit checks
-    /// the certificate again.
+    /// Decodes a block. `voters` may be those of any block of its chain. If other validators vote on this block, the
+    /// audit verifies the certificate again.
     ///
     /// # Errors
     /// When the bytes are no block.
@@ -31,10 +32,11 @@ impl PreparedBlock {
         voters: &Arc<ValidatorSet>,
     ) -> Result<Self, DecodeError> {
         let block = Block::decode(bytes, voters.founders())?;
-        // Decoding has checked that the certificate is for this header. The released `AuditError` has no `ChainFault`.
+        // Decoding has checked that the certificate is for this header. `chain::check_decided` is not used, because the
+        // released `AuditError` has no variant for its error.
         let is_certified = block.certificate.verify_header(&block.header, voters).is_ok();
         let shares = cores.map(&block.body, |_, share| candidates(share, |_| None));
-        let candidates = with_erased(&block, shares.into_iter().flatten().collect());
+        let candidates = restore_erased(&block, shares.into_iter().flatten().collect());
         Ok(Self { block, candidates, certified_by: is_certified.then(|| Arc::clone(voters)) })
     }
 

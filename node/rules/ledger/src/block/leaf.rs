@@ -61,7 +61,7 @@ pub struct Parts {
 }
 
 impl Parts {
-    /// Divides a transaction.
+    /// Splits a transaction that has this outcome.
     pub fn of(transaction: &[u8], outcome: &Outcome) -> Self {
         if *outcome != Outcome::Committed {
             return Self { rest: Vec::new(), data: transaction.to_vec() };
@@ -75,8 +75,20 @@ impl Parts {
     }
 }
 
-/// The positions of `asset.data` and `metadata` in a transaction. That of a missing member is empty.
-pub(crate) type DataSpans = [Range<usize>; 2];
+/// The positions of the free-form data in a transaction. The span of a missing member is empty.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(crate) struct DataSpans {
+    pub(crate) asset_data: Range<usize>,
+    pub(crate) metadata: Range<usize>,
+}
+
+/// The values from which the [`PartHashes`] of a committed transaction are computed.
+pub(crate) struct LeafInput<'a> {
+    pub(crate) transaction: &'a [u8],
+    pub(crate) spans: DataSpans,
+    /// The hash of what an erasure keeps of the data.
+    pub(crate) kept: Option<Hash>,
+}
 
 /// The SHA-256 of each of the [`Parts`], and a hash of what an erasure keeps of the data.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -91,65 +103,77 @@ impl PartHashes {
     pub(crate) fn of(transaction: &[u8], outcome: &Outcome) -> Self {
         let form = Form::read(transaction, outcome);
         if *outcome != Outcome::Committed {
-            let whole = || Hash(Sha256::digest(transaction).into());
-            let data = form.map_or_else(whole, |form| form.erased.data_hash);
+            let data = match form {
+                Some(form) => form.erased.data_hash,
+                None => Hash(Sha256::digest(transaction).into()),
+            };
             return Self { rest: Sha256::digest([]).into(), data, kept: None };
         }
-        form.and_then(Self::of_erased).unwrap_or_else(|| {
-            let spans = data_spans(transaction);
-            Self::at(transaction, &spans, kept_hash(transaction, &transaction[spans[1].clone()]))
-        })
+        if let Some(hashes) = form.and_then(Self::of_erased) {
+            return hashes;
+        }
+        let spans = data_spans(transaction);
+        let kept = kept_hash(transaction, &transaction[spans.metadata.clone()]);
+        Self::of_committed(&LeafInput { transaction, spans, kept })
     }
 
-    /// The same in a block with this link. From protocol 3 on a refused copy keeps its id and its asset, so that
-    /// nobody can pass it off as the target of an erasure.
+    /// The hashes of a transaction in a block with this link. From protocol 3 on they cover the id and the asset that a
+    /// refused transaction claims, so that nobody can pass it off as the target of an erasure.
     pub(crate) fn in_block(link: &FederationLink, transaction: &[u8], outcome: &Outcome) -> Self {
         let mut hashes = Self::of(transaction, outcome);
         if *outcome != Outcome::Committed && link.lineage.is_some() {
             hashes.kept = claimed(transaction, outcome).map(|(id, asset)| {
-                let asset = asset.as_ref().map_or(&[][..], |it| &it.0);
+                let asset = asset.as_ref().map_or(&[][..], |asset| &asset.0);
                 Hash(blake3::Hasher::new().update(&id.0).update(asset).finalize().into())
             });
         }
         hashes
     }
 
-    /// `None` if it has data, which the leaf would not cover.
+    /// `None` if the erased form still has `asset.data`, which the leaf would not cover.
     fn of_erased(Form { text, erased }: Form) -> Option<Self> {
         let spans = data_spans(&text);
-        let [data, metadata] = spans.clone().map(|span| &text[span]);
-        let hashes = Self::at(&text, &spans, erased.kept.hash_with(metadata));
-        matches!(data, b"" | b"null").then_some(Self { data: erased.data_hash, ..hashes })
+        if !matches!(&text[spans.asset_data.clone()], b"" | b"null") {
+            return None;
+        }
+        let kept = erased.kept.hash_with(&text[spans.metadata.clone()]);
+        let hashes = Self::of_committed(&LeafInput { transaction: &text, spans, kept });
+        Some(Self { data: erased.data_hash, ..hashes })
     }
 
-    /// The hashes of a committed transaction.
-    pub(crate) fn at(transaction: &[u8], spans: &DataSpans, kept: Option<Hash>) -> Self {
+    pub(crate) fn of_committed(LeafInput { transaction, spans, kept }: &LeafInput<'_>) -> Self {
         let mut rest = Sha256::new();
         let mut data = Sha256::new();
         write_rest(transaction, spans, |piece| rest.update(piece));
         write_data(transaction, spans, |piece| data.update(piece));
-        Self { rest: rest.finalize().into(), data: Hash(data.finalize().into()), kept }
+        Self { rest: rest.finalize().into(), data: Hash(data.finalize().into()), kept: *kept }
     }
 
-    /// The same as [`Self::at`] for each of several transactions, in less time.
-    pub(crate) fn all_at(transactions: &[(&[u8], DataSpans, Option<Hash>)]) -> Vec<Self> {
-        let mut bytes = Vec::with_capacity(transactions.iter().map(|it| it.0.len() + 16).sum());
-        let mut ends = vec![0];
-        for (transaction, spans, _) in transactions {
+    /// Does [`Self::of_committed`] for several transactions. It is faster, because it hashes their parts together.
+    pub(crate) fn of_all_committed(inputs: &[LeafInput<'_>]) -> Vec<Self> {
+        // The parts of a transaction add two lengths and two `null`s to its bytes.
+        let capacity = inputs.iter().map(|input| input.transaction.len() + 16).sum();
+        let mut bytes = Vec::with_capacity(capacity);
+        let mut boundaries = vec![0];
+        for LeafInput { transaction, spans, .. } in inputs {
             write_rest(transaction, spans, |piece| bytes.extend_from_slice(piece));
-            ends.push(bytes.len());
+            boundaries.push(bytes.len());
             write_data(transaction, spans, |piece| bytes.extend_from_slice(piece));
-            ends.push(bytes.len());
+            boundaries.push(bytes.len());
         }
-        let parts: Vec<_> = ends.windows(2).map(|it| &bytes[it[0]..it[1]]).collect();
+        let parts: Vec<_> = boundaries.windows(2).map(|pair| &bytes[pair[0]..pair[1]]).collect();
         let hashes = merkle::hash_all(&parts);
-        let pairs = hashes.as_chunks().0.iter().zip(transactions);
-        pairs.map(|([rest, data], it)| Self { rest: rest.0, data: *data, kept: it.2 }).collect()
+        let (hash_pairs, _) = hashes.as_chunks::<2>();
+        hash_pairs
+            .iter()
+            .zip(inputs)
+            .map(|([rest, data], input)| Self { rest: rest.0, data: *data, kept: input.kept })
+            .collect()
     }
 
     pub(crate) fn leaf(&self, index: u32, outcome: &Outcome) -> Hash {
         let mut leaf = Writer::with_capacity(128);
-        let tag = self.kept.map_or(TAG_2, |_| TAG_3);
+        let tag = if self.kept.is_some() { TAG_3 } else { TAG_2 };
         leaf.u8(merkle::LEAF_PREFIX).raw(tag).u32(index).raw(&self.rest).raw(&self.data.0);
         if let Some(kept) = &self.kept {
             leaf.raw(&kept.0);
@@ -159,11 +183,15 @@ impl PartHashes {
     }
 }
 
-/// Only a transaction with terms is parsed for this.
+/// The hash of what an erasure keeps of a whole transaction; `None` unless it has terms.
 fn kept_hash(transaction: &[u8], metadata: &[u8]) -> Option<Hash> {
-    if !metadata.contains(&b'$') && !metadata.contains(&b'\\')
-        || is_only_salt(json::parse(metadata, Strictness::Lenient).ok()?.get(RESERVED)?)
-    {
+    // Parsing takes time. The reserved name has a `$`, which may be written as an escape.
+    let may_have_terms = metadata.contains(&b'$') || metadata.contains(&b'\\');
+    if !may_have_terms {
+        return None;
+    }
+    let metadata = json::parse(metadata, Strictness::Lenient).ok()?;
+    if is_only_salt(metadata.get(RESERVED)?) {
         return None;
     }
     parse(transaction.into(), Strictness::Lenient).ok()?.kept_hash()
@@ -172,22 +200,25 @@ fn kept_hash(transaction: &[u8], metadata: &[u8]) -> Option<Hash> {
 /// A committed transaction without `asset.data`, and with other metadata.
 pub(crate) fn with_metadata(transaction: &[u8], metadata: &[u8]) -> Vec<u8> {
     let rest = Parts::of(transaction, &Outcome::Committed).rest;
-    let [_, null] = data_spans(&rest);
+    let null = data_spans(&rest).metadata;
     [&rest[..null.start], metadata, &rest[null.end..]].concat()
 }
 
 pub(crate) fn data_spans(transaction: &[u8]) -> DataSpans {
     // A committed transaction is an object with unique keys.
     let FreeForm { asset, metadata } = serde_json::from_slice(transaction).unwrap_or_default();
-    let span = |value: &str| {
+    let span_of = |member: Member<'_>| {
+        let Some(value) = member.0 else { return 0..0 };
+        // The value is a slice of the transaction.
         let start = value.as_ptr().addr() - transaction.as_ptr().addr();
         start..start + value.len()
     };
-    [asset.data, metadata].map(|Member(value)| value.map_or(0..0, span))
+    DataSpans { asset_data: span_of(asset.data), metadata: span_of(metadata) }
 }
 
+/// Writes [`Parts::rest`] of a committed transaction.
 fn write_rest(transaction: &[u8], spans: &DataSpans, mut write: impl FnMut(&[u8])) {
-    let mut spans = spans.each_ref();
+    let mut spans = [&spans.asset_data, &spans.metadata];
     let mut from = 0;
     spans.sort_unstable_by_key(|span| span.start);
     for span in spans.into_iter().filter(|span| span.start < span.end) {
@@ -198,8 +229,9 @@ fn write_rest(transaction: &[u8], spans: &DataSpans, mut write: impl FnMut(&[u8]
     write(&transaction[from..]);
 }
 
+/// Writes [`Parts::data`] of a committed transaction.
 fn write_data(transaction: &[u8], spans: &DataSpans, mut write: impl FnMut(&[u8])) {
-    for span in spans {
+    for span in [&spans.asset_data, &spans.metadata] {
         write(&u32::try_from(span.len()).expect("a transaction is far below 4 GiB").to_be_bytes());
         write(&transaction[span.clone()]);
     }
@@ -220,7 +252,8 @@ struct Asset<'a> {
     data: Member<'a>,
 }
 
-/// A value as it was written; `None` if the member is missing. An `Option` would make that of `null`.
+/// A value as it was written; `None` if the member is missing. A plain `Option` would also read `null` as
+/// `None`.
 #[derive(Default)]
 struct Member<'a>(Option<&'a str>);
 

@@ -1,6 +1,6 @@
 //! The part of a header of protocol 3 that lets a receipt skip changes of the validators.
 
-use std::{fmt, str::FromStr};
+use std::{fmt, num::NonZeroU64, str::FromStr};
 
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -62,10 +62,11 @@ impl FromStr for BlockReference {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let read = text.split_once(':').and_then(|(height, id)| {
-            let height = height.parse().ok().filter(|height| *height > 0)?;
-            Some(Self { height: Height(height), block_id: id.parse().ok()? })
-        });
-        read.ok_or("must be HEIGHT:ID, a height from 1 on and the 64 digits of the block's id")
+        let parse = || {
+            let (height, block_id) = text.split_once(':')?;
+            let height: NonZeroU64 = height.parse().ok()?;
+            Some(Self { height: Height(height.get()), block_id: block_id.parse().ok()? })
+        };
+        parse().ok_or("must be HEIGHT:ID, a height from 1 on and the 64 digits of the block's id")
     }
 }

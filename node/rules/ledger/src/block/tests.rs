@@ -1,12 +1,14 @@
 use proptest::prelude::*;
 
-use super::*;
+use super::{header::HEADER_TAG, *};
 use crate::{
     execution::{Candidate, Execution},
     genesis::{Genesis, tests::founders},
+    ids::{BlockId, ChainId, Position},
+    limits::CLOCK_DRIFT_MS_MAX,
     refusal::Refusal,
     signature::SigningKey,
-    state::Changes,
+    state::{Changes, StateHash},
     vote::tests::certify,
 };
 

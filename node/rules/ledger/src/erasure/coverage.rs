@@ -169,7 +169,10 @@ pub(crate) fn claimed(
 pub fn refused_names(bytes: &[u8], outcome: &Outcome) -> Vec<TransactionId> {
     let Outcome::Refused(why) = outcome else { return Vec::new() };
     let hash = || TransactionId(PartHashes::of(bytes, outcome).data.0);
-    [refused_id(bytes, outcome).unwrap_or_else(hash)].into_iter().chain(why.repeats()).collect()
+    [refused_id(bytes, outcome).unwrap_or_else(hash)]
+        .into_iter()
+        .chain(why.repeated_transaction())
+        .collect()
 }
 
 /// Reads a committed transaction, unless the rules need its data in any block.

@@ -3,16 +3,17 @@
 
 use std::collections::HashSet;
 
-use super::{Candidate, Outcome, row_of, withdrawn};
+use super::{Candidate, Outcome, row_of, withdrawn_output};
 use crate::{
     block::Place,
     cores::Cores,
     ids::{Height, OutputReference},
-    rules::OutputRow,
+    rules::{OutputRow, spent_outputs},
     state::{Changes, RowSum, StateHash},
+    transaction::Parsed,
 };
 
-/// The outcomes of a block, and all that its changes need from the state.
+/// The outcomes of a block, and the rows of the state that its changes need.
 #[derive(Clone, Debug, Default)]
 pub struct Decisions {
     /// One outcome for each transaction, in block order.
@@ -45,20 +46,27 @@ impl Decisions {
             };
             let id = transaction.id();
             changes.committed.push((id, index));
-            let spends = transaction.inputs().iter().filter_map(|input| input.spends);
-            changes.spent.extend(spends.chain(withdrawn(transaction)).map(|at| (at, id)));
+            for spent in spent_outputs(transaction).chain(withdrawn_output(transaction)) {
+                changes.spent.push((spent, id));
+            }
             changes.entries.extend(transaction.entries());
-            changes.created.extend((0..).zip(transaction.outputs()).map(|(index, output)| {
-                (OutputReference { transaction: id, index }, row_of(transaction.asset(), output))
-            }));
+            for (index, output) in (0..).zip(transaction.outputs()) {
+                let created = OutputReference { transaction: id, index };
+                changes.created.push((created, row_of(transaction.asset(), output)));
+            }
         }
+
         let removed = cores.map(&self.removed, |_, rows| hash_rows(rows.iter()));
         let added = cores.map(&changes.created, |_, rows| {
-            hash_rows(rows.iter().filter(|(at, _)| !self.transient.contains(at)))
+            hash_rows(rows.iter().filter(|(output, _)| !self.transient.contains(output)))
         });
-        removed.iter().for_each(|rows| changes.state.subtract(rows));
-        added.iter().for_each(|rows| changes.state.merge(rows));
         let mut state = std::mem::take(&mut changes.state);
+        for rows in &removed {
+            state.subtract(rows);
+        }
+        for rows in &added {
+            state.merge(rows);
+        }
         state.add_past_rows(|height| past_rows(cores, height, transactions, &changes));
         changes.state = state;
         changes
@@ -67,27 +75,29 @@ impl Decisions {
 
 fn hash_rows<'a>(rows: impl Iterator<Item = &'a (OutputReference, OutputRow)>) -> StateHash {
     let mut hash = StateHash::default();
-    rows.for_each(|(at, row)| hash.add(at, row));
+    for (output, row) in rows {
+        hash.add(output, row);
+    }
     hash
 }
 
-/// The rows that the block at `height` adds for ever.
+/// The sum of the rows that the block at `height` adds, and that never change: committed ids, spenders and entries.
 fn past_rows(
     cores: &impl Cores,
     height: Height,
     transactions: &[Candidate],
     changes: &Changes,
 ) -> RowSum {
-    let mut shares = cores.map(&changes.committed, |_, committed| {
+    let mut partial_sums = cores.map(&changes.committed, |_, committed| {
         let mut rows = RowSum::default();
         for &(id, index) in committed {
-            let asset = transactions[index as usize].admitted().map(|it| it.asset());
+            let asset = transactions[index as usize].admitted().map(Parsed::asset);
             rows.add_committed(&id, Place { height, index }, asset == Some(id));
         }
         rows
     });
     for spenders in [&changes.spent, &changes.entries] {
-        shares.extend(cores.map(spenders, |_, spenders| {
+        partial_sums.extend(cores.map(spenders, |_, spenders| {
             let mut rows = RowSum::default();
             for (output, spender) in spenders {
                 rows.add_spent(output, spender);
@@ -95,7 +105,9 @@ fn past_rows(
             rows
         }));
     }
-    let mut all = RowSum::default();
-    shares.iter().for_each(|it| all.merge(it));
-    all
+    let mut sum = RowSum::default();
+    for partial_sum in &partial_sums {
+        sum.merge(partial_sum);
+    }
+    sum
 }

@@ -1,3 +1,5 @@
+use std::sync::Arc;
+
 use sha3::{Digest, Sha3_256};
 
 use super::*;
@@ -8,7 +10,7 @@ use crate::{
     json::Strictness,
     signature::SigningKey,
     state::{Changes, StateHash},
-    transaction,
+    transaction::{self, Admitted},
 };
 
 /// The signing key with this seed.

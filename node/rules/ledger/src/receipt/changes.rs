@@ -11,6 +11,7 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 
+use super::file::ChangeField;
 use crate::{
     block::{Block, Header},
     federation::Federation,
@@ -21,7 +22,7 @@ use crate::{
     vote::{Certificate, is_quorum},
 };
 
-/// The proof of a change of the validators: the earlier ones have signed the block that makes it.
+/// The proof of a change of the validators: the former validators have signed the block that makes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SetChange {
     /// The validators before the change.
@@ -29,15 +30,15 @@ pub struct SetChange {
     step: Arc<Step>,
 }
 
-/// A change as a receipt has it.
+/// A change of the validators in the form that a receipt contains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Step {
     pub(super) header: Header,
     pub(super) signatures: Signatures,
     /// The validators after the block: the first part of the record.
-    pub(super) next: Arc<ValidatorSet>,
-    /// The hash of the second part.
-    pub(super) rest: Hash,
+    pub(super) next_validators: Arc<ValidatorSet>,
+    /// The hash of the second part of the record.
+    pub(super) rest_hash: Hash,
 }
 
 /// A certificate with names instead of indexes, so that a reader of the file sees who signed.
@@ -57,19 +58,19 @@ pub(super) struct Signer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum SignerKey {
     Consensus(PublicKey),
-    /// In a recovery.
+    /// Members sign a recovery with this key.
     Member(PublicKey),
 }
 
 impl SetChange {
-    /// The proof of what a block changed. `voters` have signed it, `next` is the record after it.
+    /// The proof of the change that a block makes. `voters` have signed the block, and `next` is the record after it.
     pub fn of(block: &Block, voters: &ValidatorSet, next: &Federation) -> Self {
         let step = Step {
             header: block.header.clone(),
-            signatures: Signatures::of(&block.header, &block.certificate, voters)
+            signatures: Signatures::from_certificate(&block.header, &block.certificate, voters)
                 .unwrap_or_default(),
-            next: Arc::clone(next.set()),
-            rest: Hash(Sha256::digest(next.encode_rest()).into()),
+            next_validators: Arc::clone(next.set()),
+            rest_hash: Hash(Sha256::digest(next.encode_rest()).into()),
         };
         Self { voters: Arc::new(voters.clone()), step: Arc::new(step) }
     }
@@ -81,42 +82,48 @@ impl SetChange {
 
     /// The hash of the part of the next record that follows the validators.
     pub fn rest(&self) -> Hash {
-        self.step.rest
+        self.step.rest_hash
     }
 
     /// The proof of the validators after this block, as the `changes` of a receipt: those of the changes
     /// `before` it that a verifier needs, then the block itself. The block need not change anything.
     pub fn proof(&self, before: &[Self]) -> serde_json::Value {
-        let (mut steps, trusted) = needed(before, &self.step.signatures);
+        let TrustPath { mut steps, trusted } = select_steps(before, &self.step.signatures);
         let signatures = self.step.signatures.known_to(trusted.unwrap_or(&self.voters));
         steps.push(Step { signatures, ..Step::clone(&self.step) });
-        steps.iter().map(|step| serde_json::json!(super::file::ChangeField::from(step))).collect()
+        steps.iter().map(|step| serde_json::json!(ChangeField::from(step))).collect()
     }
 }
 
-/// The steps that lead to a block with these signatures, and the validators that a verifier trusts
-/// after them; `None` without changes.
-pub(super) fn needed<'a>(
-    mut changes: &'a [SetChange],
-    last: &Signatures,
-) -> (Vec<Step>, Option<&'a ValidatorSet>) {
-    let Some(first) = changes.first() else { return (Vec::new(), None) };
+/// The changes that a verifier follows to reach a block.
+pub(super) struct TrustPath<'a> {
+    pub(super) steps: Vec<Step>,
+    /// The validators that the verifier trusts after the steps; `None` if the validators have never changed.
+    pub(super) trusted: Option<&'a ValidatorSet>,
+}
+
+/// Selects the changes that a verifier needs to accept a block with the signatures `target`.
+pub(super) fn select_steps<'a>(mut changes: &'a [SetChange], target: &Signatures) -> TrustPath<'a> {
+    let Some(first) = changes.first() else {
+        return TrustPath { steps: Vec::new(), trusted: None };
+    };
     let mut steps = Vec::new();
     let mut trusted = &*first.voters;
     while !changes.is_empty() {
-        let furthest = match (0..changes.len()).find(|at| is_required(&changes[*at..])) {
-            Some(required) => required,
-            None if last.are_quorum_of(trusted) => break,
-            None => changes.len() - 1,
-        };
-        let is_accepted = |it: &SetChange| it.step.signatures.are_quorum_of(trusted);
-        // The trusted validators voted on the first one.
-        let at = changes[..=furthest].iter().rposition(is_accepted).unwrap_or(0);
-        let step = &*changes[at].step;
+        let first_required = (0..changes.len()).find(|index| is_required(&changes[*index..]));
+        if first_required.is_none() && target.are_quorum_of(trusted) {
+            break;
+        }
+        let furthest = first_required.unwrap_or(changes.len() - 1);
+        let is_accepted = |change: &SetChange| change.step.signatures.are_quorum_of(trusted);
+        // The trusted validators have voted on the first change, so a verifier always accepts that one.
+        let index = changes[..=furthest].iter().rposition(is_accepted).unwrap_or(0);
+        let step = &*changes[index].step;
         steps.push(Step { signatures: step.signatures.known_to(trusted), ..step.clone() });
-        (trusted, changes) = (&step.next, &changes[at + 1..]);
+        trusted = &step.next_validators;
+        changes = &changes[index + 1..];
     }
-    (steps, Some(trusted))
+    TrustPath { steps, trusted: Some(trusted) }
 }
 
 /// Whether the first of these changes may not be skipped. Released verifiers compare the keys after a
@@ -131,7 +138,7 @@ fn is_required(changes: &[SetChange]) -> bool {
 
 impl Signatures {
     /// `None` when a signer is not among the voters.
-    pub(super) fn of(
+    pub(super) fn from_certificate(
         header: &Header,
         certificate: &Certificate,
         voters: &ValidatorSet,
@@ -150,23 +157,26 @@ impl Signatures {
 
     /// The signatures whose keys these validators have.
     pub(super) fn known_to(&self, set: &ValidatorSet) -> Self {
-        let known = self.signers.iter().filter(|signer| signer.among(set).is_some());
-        Self { round: self.round, signers: known.cloned().collect() }
+        let signers = self.signers.iter().filter(|signer| signer.find_in(set).is_some());
+        Self { round: self.round, signers: signers.cloned().collect() }
     }
 
     fn are_quorum_of(&self, set: &ValidatorSet) -> bool {
-        let known = self.signers.iter().filter_map(|signer| signer.among(set));
-        is_quorum(known.map(|validator| validator.power).sum(), set.total_power())
+        let validators = self.signers.iter().filter_map(|signer| signer.find_in(set));
+        is_quorum(validators.map(|validator| validator.power).sum(), set.total_power())
     }
 }
 
 impl Signer {
     /// The validator with this name and key.
-    fn among<'a>(&self, set: &'a ValidatorSet) -> Option<&'a Validator> {
-        let at = set.validators().binary_search_by(|it| it.name.cmp(&self.name)).ok()?;
-        Some(&set.validators()[at]).filter(|validator| match self.key {
+    fn find_in<'a>(&self, set: &'a ValidatorSet) -> Option<&'a Validator> {
+        let validators = set.validators();
+        let index = validators.binary_search_by(|validator| validator.name.cmp(&self.name)).ok()?;
+        let validator = &validators[index];
+        let has_key = match self.key {
             SignerKey::Consensus(key) => key == validator.consensus_key,
             SignerKey::Member(key) => key == validator.member_key,
-        })
+        };
+        has_key.then_some(validator)
     }
 }

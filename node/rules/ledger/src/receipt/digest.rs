@@ -12,7 +12,7 @@ use crate::{block::Block, ids::Hash, state::StateHash, validator_set::ValidatorS
 /// The file of `docs/reference/digests.md` for the last block of a chain. `state` is that after the block, and `path`
 /// proves the block's place in the tree. `voters` and `changes` are those of [`super::Receipt::new`].
 ///
-/// `None` if the header commits to no such tree, or the state has not seen the block executed.
+/// `None` if the header commits to no such tree, or if `state` was not computed by executing the block.
 pub fn digest_file(
     block: &Block,
     state: &StateHash,
@@ -20,14 +20,14 @@ pub fn digest_file(
     voters: &ValidatorSet,
     changes: &[SetChange],
 ) -> Option<serde_json::Value> {
-    let state_hash = state.opening(&block.header, path)?;
-    let signatures = Signatures::of(&block.header, &block.certificate, voters)?;
-    let (steps, _) = changes::needed(changes, &signatures);
+    let state_hash = state.sums_before(&block.header, path)?;
+    let signatures = Signatures::from_certificate(&block.header, &block.certificate, voters)?;
+    let steps = changes::select_steps(changes, &signatures).steps;
     Some(json!({
         "format": 1,
         "digest": state.blocks()?.digest(block.header.chain),
         "header": hex::encode(block.header.encode()),
-        "certificate": CertificateField::of(&signatures),
+        "certificate": CertificateField::from(&signatures),
         "voters": hex::encode(voters.encode()),
         "changes": steps.iter().map(ChangeField::from).collect::<Vec<_>>(),
         "state_hash": state_hash,

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use super::{
     Receipt, SetChange,
-    changes::{self, Signatures},
+    changes::{self, Signatures, TrustPath},
 };
 use crate::{
     block::{Block, Header, PartHashes, Parts},
@@ -34,7 +34,7 @@ impl BlockProof {
     pub fn of(block: &Block) -> Self {
         let refusals = (0..).zip(&block.outcomes).filter_map(|(index, outcome)| match outcome {
             Outcome::Committed => None,
-            Outcome::Refused(why) => Some((index, why.clone())),
+            Outcome::Refused(refusal) => Some((index, refusal.clone())),
         });
         let leaves = block.leaves();
         Self {
@@ -48,7 +48,8 @@ impl BlockProof {
 
     /// An estimate of its size in memory, in bytes.
     pub fn size(&self) -> usize {
-        let refusals = self.refusals.values().map(|it| 2 * size_of_val(it) + it.text.len());
+        let refusals =
+            self.refusals.values().map(|refusal| 2 * size_of_val(refusal) + refusal.text.len());
         size_of::<Self>()
             + self.certificate.signatures.len() * size_of::<(u16, [u8; 64])>()
             + 2 * self.transactions * size_of::<Hash>()
@@ -69,28 +70,37 @@ impl BlockProof {
         }
         let refusal = self.refusals.get(&index).cloned();
         let outcome = refusal.map_or(Outcome::Committed, Outcome::Refused);
-        let signatures = Signatures::of(&self.header, &self.certificate, voters)?;
-        let (steps, trusted) = changes::needed(changes, &signatures);
+        let mut signatures = Signatures::from_certificate(&self.header, &self.certificate, voters)?;
+        let TrustPath { steps, trusted } = changes::select_steps(changes, &signatures);
         let link = self.header.federation.as_ref();
         let names_voters = link.is_some_and(|link| link.lineage.is_some());
         // Without the voters, a verifier knows only the keys of the last validators that it trusts.
-        let signatures = match trusted {
-            Some(trusted) if !names_voters => signatures.known_to(trusted),
-            _ => signatures,
-        };
-        let erased = link.and_then(|_| Form::read(&transaction, &outcome));
-        Some(Receipt {
+        if !names_voters && let Some(trusted) = trusted {
+            signatures = signatures.known_to(trusted);
+        }
+        let mut receipt = Receipt {
             chain: voters.chain(),
-            kept_hash: link.and_then(|it| PartHashes::in_block(it, &transaction, &outcome).kept),
-            data_hash: erased.as_ref().map(|form| form.erased.data_hash),
-            transaction: erased.map_or(transaction, |it| Parts::of(&it.text, &outcome).rest.into()),
+            transaction,
+            data_hash: None,
+            kept_hash: None,
             index,
             outcome,
             path: self.tree.path(index as usize),
             header: self.header.clone(),
             signatures,
             voters: names_voters.then(|| voters.encode()),
-            changes: link.map(|_| steps),
-        })
+            changes: None,
+        };
+        // Protocol 1 has neither changes of the validators nor erasures.
+        if let Some(link) = link {
+            receipt.changes = Some(steps);
+            receipt.kept_hash =
+                PartHashes::in_block(link, &receipt.transaction, &receipt.outcome).kept;
+            if let Some(form) = Form::read(&receipt.transaction, &receipt.outcome) {
+                receipt.data_hash = Some(form.erased.data_hash);
+                receipt.transaction = Parts::of(&form.text, &receipt.outcome).rest.into();
+            }
+        }
+        Some(receipt)
     }
 }

@@ -5,6 +5,9 @@ use std::fmt::Display;
 use super::{RecordedRefusal, Refusal};
 use crate::json::truncated;
 
+/// The longest path of a field in a refusal. A path can contain names from the transaction.
+const FIELD_BYTES_MAX: usize = 200;
+
 /// A broken rule. Its value is the number that blocks record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Rule {
@@ -120,7 +123,7 @@ pub enum Rule {
 impl Rule {
     /// The refusal of a field. `why` continues a sentence that begins with the field.
     pub fn at(self, field: impl Display, why: impl Display) -> Refusal {
-        let field = truncated(&field.to_string(), 200).to_owned();
+        let field = truncated(&field.to_string(), FIELD_BYTES_MAX).to_owned();
         Refusal::Rule { rule: self, field, why: why.to_string() }
     }
 }

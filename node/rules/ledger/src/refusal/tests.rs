@@ -1,4 +1,4 @@
-use super::*;
+use super::{codes::CODES, *};
 
 #[test]
 fn numbers_and_codes_never_change() {

@@ -96,6 +96,7 @@ impl RowSum {
     }
 }
 
+/// Hashes a row to one number for each lane.
 fn expand(row: &[u8]) -> [u8; 2 * LANES] {
     let mut expanded = [0; 2 * LANES];
     cairn_simd::blake3_expand(row, &mut expanded);

@@ -96,7 +96,7 @@ impl<'t> Scanner<'t, '_> {
         ]);
         // The hash of a group's member needs the whole tree.
         require(reserved::member(&value).is_none_or(|terms| terms.get("group").is_none()))?;
-        let data_spans = [data_span, metadata_span];
+        let data_spans = DataSpans { asset_data: data_span, metadata: metadata_span };
         Some(Document {
             value,
             canonical: Canonical::in_place(self.text.as_bytes(), id_span, self.fulfillments),
