@@ -41,14 +41,15 @@ pub(super) struct AddressBook {
     me: Peer,
     /// From the chain and the configuration.
     fixed: BTreeMap<Peer, Vec<String>>,
-    changing: Mutex<Changing>,
+    learned: Mutex<LearnedAddresses>,
 }
 
+/// The addresses that change while the mesh runs.
 #[derive(Default)]
-struct Changing {
+struct LearnedAddresses {
     /// From this member's file.
     listed: Addresses,
-    /// What each validator has said of itself, in this epoch or earlier.
+    /// The address that each validator has announced for itself, in this epoch or earlier.
     announced: Addresses,
     /// The last announcement of each peer.
     reported: BTreeMap<Peer, Addresses>,
@@ -58,74 +59,87 @@ struct Changing {
     announcement: Bytes,
 }
 
+/// One line of an announcement.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct ReportedAddress<'a> {
+    name: &'a str,
+    address: &'a str,
+}
+
 impl AddressBook {
     pub(super) fn new(names: Vec<String>, me: Peer, fixed: BTreeMap<Peer, Vec<String>>) -> Self {
-        Self { names, me, fixed, changing: Mutex::default() }
+        Self { names, me, fixed, learned: Mutex::default() }
     }
 
     /// The addresses of a peer that depend on no peer's word.
-    pub(super) fn known(&self, peer: Peer) -> Vec<String> {
-        let mut known = self.fixed.get(&peer).cloned().unwrap_or_default();
-        let changing = self.changing.lock();
-        add_new(&mut known, self.name(peer).and_then(|name| changing.listed.get(name)));
-        known
+    pub(super) fn configured(&self, peer: Peer) -> Vec<String> {
+        let mut configured = self.fixed.get(&peer).cloned().unwrap_or_default();
+        let learned = self.learned.lock();
+        add_new(&mut configured, self.name(peer).and_then(|name| learned.listed.get(name)));
+        configured
     }
 
     /// The addresses at which a peer is dialled, the most trusted first.
     pub(super) fn all(&self, peer: Peer) -> Vec<String> {
-        let mut all = self.known(peer);
+        let mut all = self.configured(peer);
         let Some(name) = self.name(peer) else { return all };
-        let changing = self.changing.lock();
-        add_new(&mut all, changing.announced.get(name));
-        add_new(&mut all, changing.confirmed.get(name));
+        let learned = self.learned.lock();
+        add_new(&mut all, learned.announced.get(name));
+        add_new(&mut all, learned.confirmed.get(name));
         all
     }
 
-    /// Keeps the reported addresses whose reporters are enough.
+    /// Confirms the reported addresses for whose reporters `are_enough` holds, and no others.
     pub(super) fn confirm(&self, are_enough: impl Fn(&[Peer]) -> bool) {
-        let mut changing = self.changing.lock();
-        let mut reporters: BTreeMap<(&String, &String), Vec<Peer>> = BTreeMap::new();
-        for (peer, reported) in &changing.reported {
-            for line in reported {
-                reporters.entry(line).or_default().push(*peer);
+        let mut learned = self.learned.lock();
+        let mut reporters: BTreeMap<ReportedAddress<'_>, Vec<Peer>> = BTreeMap::new();
+        for (peer, reported) in &learned.reported {
+            for (name, address) in reported {
+                reporters.entry(ReportedAddress { name, address }).or_default().push(*peer);
             }
         }
         reporters.retain(|_, peers| are_enough(peers) || planted!(OnePeerConfirmsAddress));
-        let lines = reporters.into_keys().map(|(name, address)| (name.clone(), address.clone()));
-        let confirmed: Addresses = lines.collect();
-        changing.confirmed = confirmed;
+        let mut confirmed = Addresses::new();
+        for ReportedAddress { name, address } in reporters.into_keys() {
+            confirmed.insert(name.to_owned(), address.to_owned());
+        }
+        learned.confirmed = confirmed;
     }
 
     pub(super) fn announced(&self) -> Addresses {
-        self.changing.lock().announced.clone()
+        self.learned.lock().announced.clone()
     }
 
     pub(super) fn announcement(&self) -> Option<Bytes> {
-        Some(self.changing.lock().announcement.clone()).filter(|it| !it.is_empty())
+        let announcement = self.learned.lock().announcement.clone();
+        if announcement.is_empty() { None } else { Some(announcement) }
     }
 
     /// Returns the announcement if it has changed. `remembered` counts for peers that have announced nothing yet.
     pub(super) fn update(&self, listed: &Addresses, remembered: &Addresses) -> Option<Bytes> {
-        let mut changing = self.changing.lock();
-        changing.listed.clone_from(listed);
+        let mut learned = self.learned.lock();
+        learned.listed.clone_from(listed);
         for (name, address) in remembered {
-            changing.announced.entry(name.clone()).or_insert_with(|| address.clone());
+            learned.announced.entry(name.clone()).or_insert_with(|| address.clone());
         }
-        let line = |(peer, name): (Peer, &String)| {
-            let source = if peer == self.me { listed } else { &changing.announced };
-            Some(format!("{name} {}\n", source.get(name)?))
-        };
-        let lines: String = (0..).zip(&self.names).filter_map(line).collect();
+        let mut lines = String::new();
+        for (peer, name) in (0..).zip(&self.names) {
+            let addresses = if self.me == peer { listed } else { &learned.announced };
+            if let Some(address) = addresses.get(name) {
+                lines += &format!("{name} {address}\n");
+            }
+        }
         let announcement = Bytes::from(format!("{TAG}{lines}"));
-        if lines.is_empty() || announcement == changing.announcement {
+        if lines.is_empty() || announcement == learned.announcement {
             return None;
         }
-        changing.announcement = announcement.clone();
+        learned.announcement = announcement.clone();
         Some(announcement)
     }
 
     pub(super) fn is_announcement(frame: &Frame) -> bool {
-        (frame.channel, frame.kind) == (Channel::Blocks, Kind::OneWay)
+        frame.channel == Channel::Blocks
+            && frame.kind == Kind::OneWay
             && frame.payload.starts_with(TAG.as_bytes())
     }
 
@@ -136,16 +150,19 @@ impl AddressBook {
             return;
         }
         let text = String::from_utf8_lossy(announcement);
-        let lines = text.trim_start_matches(TAG).lines().filter_map(|line| line.split_once(' '));
-        let reported: Addresses = lines
-            .filter(|(name, address)| self.names.iter().any(|it| it == name) && is_address(address))
-            .map(|(name, address)| (name.to_owned(), address.to_owned()))
-            .collect();
-        let mut changing = self.changing.lock();
-        if let Some(own) = reported.get(sender) {
-            changing.announced.insert(sender.clone(), own.clone());
+        let mut reported = Addresses::new();
+        for line in text.trim_start_matches(TAG).lines() {
+            let Some((name, address)) = line.split_once(' ') else { continue };
+            let is_validator = self.names.iter().any(|validator| validator == name);
+            if is_validator && is_address(address) {
+                reported.insert(name.to_owned(), address.to_owned());
+            }
         }
-        changing.reported.insert(from, reported);
+        let mut learned = self.learned.lock();
+        if let Some(own_address) = reported.get(sender) {
+            learned.announced.insert(sender.clone(), own_address.clone());
+        }
+        learned.reported.insert(from, reported);
     }
 
     fn name(&self, peer: Peer) -> Option<&String> {
@@ -158,10 +175,10 @@ impl AddressBook {
 pub(super) struct Rotation(Vec<String>);
 
 impl Rotation {
-    /// The address to try, among those of now. A new one comes last, so that a peer that keeps announcing
+    /// The address to try, among `addresses`. A new one comes last, so that a peer that keeps announcing
     /// others cannot take the turn of the right one.
     pub(super) fn current(&mut self, addresses: &[String]) -> Option<String> {
-        self.0.retain(|it| addresses.contains(it));
+        self.0.retain(|address| addresses.contains(address));
         add_new(&mut self.0, addresses);
         self.0.first().cloned()
     }
@@ -179,6 +196,7 @@ pub fn is_address(text: &str) -> bool {
     text.contains(':') && text.len() <= ADDRESS_BYTES_MAX && text.bytes().all(is_allowed)
 }
 
+/// Appends the addresses that the list does not have.
 fn add_new<'a>(list: &mut Vec<String>, addresses: impl IntoIterator<Item = &'a String>) {
     for address in addresses {
         if !list.contains(address) {
@@ -218,7 +236,7 @@ mod tests {
             assert_eq!(book.all(2), ["carol:1"], "one peer's word: {why}");
             book.confirm(|_| true);
             assert_eq!(book.all(2).join(" "), expected, "{why}");
-            assert_eq!(book.known(2), ["carol:1"], "{why}");
+            assert_eq!(book.configured(2), ["carol:1"], "{why}");
             assert_eq!(book.update(&Addresses::new(), &Addresses::new()), None, "{why}");
         }
     }

@@ -10,18 +10,20 @@ use std::{
     time::Duration,
 };
 
+use cairn_base::clock::Stopwatch;
 use parking_lot::Mutex;
 
-use super::Peer;
-use cairn_base::clock::Stopwatch;
+use super::{Peer, credentials::KeyError};
 
-/// The same warning is logged again after this long.
+const LOG_TARGET: &str = "cairn_node::mesh::counters";
+
+/// A warning with the same code and subject is logged again after this long.
 const REPEAT_AFTER: Duration = Duration::from_secs(60);
 
-/// Most different warnings in that time.
+/// Most different warnings in one period of [`REPEAT_AFTER`].
 const WARNINGS_MAX: usize = 64;
 
-/// Counts since the start.
+/// The events of all connections since the mesh started.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
     /// Connections with a hello from a member of this chain.
@@ -40,9 +42,9 @@ pub struct Counters {
     pub dropped: u64,
     /// Requests of peers that were declined because too many were being answered.
     pub overloaded: u64,
-    /// Frames sent.
+    /// Frames that were written to peers, including pings.
     pub frames_sent: u64,
-    /// Frames received.
+    /// Frames that were read from peers, including pings.
     pub frames_received: u64,
     /// Bytes sent, before TLS.
     pub bytes_sent: u64,
@@ -69,9 +71,9 @@ pub(super) struct PeerBytes {
     pub(super) received: AtomicU64,
 }
 
-/// The running counts.
-#[derive(Debug)]
-pub(super) struct Tally {
+/// The atomics behind [`Counters`], which all tasks of a mesh share.
+#[derive(Debug, Default)]
+pub(super) struct LiveCounters {
     pub(super) connects: AtomicU64,
     pub(super) disconnects: AtomicU64,
     unauthenticated: AtomicU64,
@@ -83,29 +85,30 @@ pub(super) struct Tally {
     pub(super) frames_sent: AtomicU64,
     pub(super) frames_received: AtomicU64,
     bytes: Mutex<BTreeMap<Peer, Arc<PeerBytes>>>,
-    logged: Mutex<(Stopwatch, BTreeSet<(&'static str, String)>)>,
+    warnings: Mutex<RecentWarnings>,
 }
 
-impl Tally {
-    pub(super) fn new() -> Self {
-        let zero = || AtomicU64::new(0);
-        Self {
-            connects: zero(),
-            disconnects: zero(),
-            unauthenticated: zero(),
-            handshakes_failed: zero(),
-            hellos_refused: zero(),
-            frames_malformed: zero(),
-            dropped: zero(),
-            overloaded: zero(),
-            frames_sent: zero(),
-            frames_received: zero(),
-            bytes: Mutex::default(),
-            logged: Mutex::new((Stopwatch::start(), BTreeSet::new())),
-        }
-    }
+/// The warnings of one period of [`REPEAT_AFTER`].
+#[derive(Debug)]
+struct RecentWarnings {
+    period: Stopwatch,
+    logged: BTreeSet<Warning>,
+}
 
-    pub(super) fn bytes_of(&self, peer: Peer) -> Arc<PeerBytes> {
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct Warning {
+    code: &'static str,
+    subject: String,
+}
+
+impl Default for RecentWarnings {
+    fn default() -> Self {
+        Self { period: Stopwatch::start(), logged: BTreeSet::new() }
+    }
+}
+
+impl LiveCounters {
+    pub(super) fn peer_bytes(&self, peer: Peer) -> Arc<PeerBytes> {
         Arc::clone(self.bytes.lock().entry(peer).or_default())
     }
 
@@ -122,38 +125,41 @@ impl Tally {
             overloaded: self.overloaded.load(Relaxed),
             frames_sent: self.frames_sent.load(Relaxed),
             frames_received: self.frames_received.load(Relaxed),
-            bytes_sent: bytes.values().map(|it| it.sent.load(Relaxed)).sum(),
-            bytes_received: bytes.values().map(|it| it.received.load(Relaxed)).sum(),
+            bytes_sent: bytes.values().map(|peer| peer.sent.load(Relaxed)).sum(),
+            bytes_received: bytes.values().map(|peer| peer.received.load(Relaxed)).sum(),
         }
     }
 
-    /// A peer authenticated with a key that is not expected.
-    pub(super) fn unauthenticated(&self, fingerprint: &str, why: &str) {
-        self.unauthenticated.fetch_add(1, Relaxed);
-        self.warn_limited("PEER_UNAUTHENTICATED", fingerprint, why);
+    /// Counts and logs a handshake whose key was refused.
+    pub(super) fn report_unauthenticated(&self, key: &str, error: KeyError) {
+        increment(&self.unauthenticated);
+        self.warn_limited("PEER_UNAUTHENTICATED", key, &error.to_string());
     }
 
     /// Logs a warning, or a debug line when the same one was logged within a minute. `code` is stable; `subject`
     /// is a validator, an address or a key.
-    pub(super) fn warn_limited(&self, code: &'static str, subject: &str, detail: &str) {
-        if self.is_new(code, subject) {
-            tracing::warn!(target: "cairn_node::mesh::counters", code, subject, why = detail, "an error in the mesh");
+    pub(super) fn warn_limited(&self, code: &'static str, subject: &str, why: &str) {
+        if self.record_warning(code, subject) {
+            tracing::warn!(target: LOG_TARGET, code, subject, why, "an error in the mesh");
         } else {
-            tracing::debug!(target: "cairn_node::mesh::counters", code, subject, why = detail, "an error in the mesh");
+            tracing::debug!(target: LOG_TARGET, code, subject, why, "an error in the mesh");
         }
     }
 
-    fn is_new(&self, code: &'static str, subject: &str) -> bool {
-        let mut logged = self.logged.lock();
-        if logged.0.elapsed() >= REPEAT_AFTER {
-            *logged = (Stopwatch::start(), BTreeSet::new());
+    /// Returns false if this period has the warning already, or has too many.
+    fn record_warning(&self, code: &'static str, subject: &str) -> bool {
+        let mut warnings = self.warnings.lock();
+        if warnings.period.elapsed() >= REPEAT_AFTER {
+            *warnings = RecentWarnings::default();
         }
-        logged.1.len() < WARNINGS_MAX && logged.1.insert((code, subject.to_owned()))
+        if warnings.logged.len() >= WARNINGS_MAX {
+            return false;
+        }
+        warnings.logged.insert(Warning { code, subject: subject.to_owned() })
     }
 }
 
-/// Adds one.
-pub(super) fn count(counter: &AtomicU64) {
+pub(super) fn increment(counter: &AtomicU64) {
     counter.fetch_add(1, Relaxed);
 }
 
@@ -163,11 +169,11 @@ mod tests {
 
     #[test]
     fn warnings_are_limited_for_each_cause_and_subject_and_in_number() {
-        let tally = Tally::new();
-        assert!(tally.is_new("A", "alice"));
-        assert!(!tally.is_new("A", "alice"), "twice");
-        assert!(tally.is_new("A", "bob") && tally.is_new("B", "alice"));
-        let logged = (0..1000).filter(|n| tally.is_new("A", &n.to_string())).count();
+        let counters = LiveCounters::default();
+        assert!(counters.record_warning("A", "alice"));
+        assert!(!counters.record_warning("A", "alice"), "twice");
+        assert!(counters.record_warning("A", "bob") && counters.record_warning("B", "alice"));
+        let logged = (0..1000).filter(|n| counters.record_warning("A", &n.to_string())).count();
         assert_eq!(logged, WARNINGS_MAX - 3);
     }
 }

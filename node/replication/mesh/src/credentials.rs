@@ -36,33 +36,33 @@ const PKCS8_PREFIX: [u8; 16] = [
 pub struct SharedCredential(Arc<Mutex<Arc<Credential>>>);
 
 impl SharedCredential {
-    /// Shares a credential.
+    /// Shares a member key, or a delegate with its delegation.
     pub fn new(credential: Credential) -> Self {
         Self(Arc::new(Mutex::new(Arc::new(credential))))
     }
 
-    /// Shares the member key itself.
+    /// Shares the member key itself, without a delegate.
     pub fn from_member_key(member: &SigningKey) -> Self {
         Self::new(Credential::of(member))
     }
 
-    /// The newest one.
+    /// The credential after the latest renewal.
     pub fn current(&self) -> Arc<Credential> {
         Arc::clone(&self.0.lock())
     }
 
-    /// Replaces it by another one of the same member. Connections stay.
+    /// Replaces the credential by another one of the same member. Established connections stay.
     pub fn renew(&self, credential: Credential) {
         *self.0.lock() = Arc::new(credential);
     }
 
-    fn certified(&self) -> Arc<CertifiedKey> {
+    fn certified_key(&self) -> Arc<CertifiedKey> {
         let Credential { key, delegation } = &*self.current();
         let pkcs8 = PrivatePkcs8KeyDer::from([&PKCS8_PREFIX[..], &key.seed()].concat());
         let private =
             ring::sign::any_eddsa_type(&pkcs8).expect("every 32-byte seed is an ed25519 key");
         let mut presented = Writer::default();
-        presented.raw(&spki_of(key.public()));
+        presented.raw(&encode_spki(key.public()));
         if let Some(delegation) = delegation {
             delegation.write(&mut presented);
         }
@@ -78,7 +78,7 @@ impl From<SigningKey> for SharedCredential {
 
 impl ResolvesServerCert for SharedCredential {
     fn resolve(&self, _hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        Some(self.certified())
+        Some(self.certified_key())
     }
 
     fn only_raw_public_keys(&self) -> bool {
@@ -88,7 +88,7 @@ impl ResolvesServerCert for SharedCredential {
 
 impl ResolvesClientCert for SharedCredential {
     fn resolve(&self, _hints: &[&[u8]], _schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        Some(self.certified())
+        Some(self.certified_key())
     }
 
     fn only_raw_public_keys(&self) -> bool {
@@ -100,45 +100,56 @@ impl ResolvesClientCert for SharedCredential {
     }
 }
 
+/// Why the key of a handshake is refused.
+#[derive(Clone, Copy, Debug, thiserror::Error)]
+pub(super) enum KeyError {
+    #[error("its key is not the expected member's")]
+    Unexpected,
+    #[error("the member key has not certified its key for this chain")]
+    InvalidDelegation,
+    #[error("its delegation has expired: its signer fails, or a clock is wrong")]
+    ExpiredDelegation,
+}
+
 /// The key that a peer has presented.
-pub(super) struct Presented {
+pub(super) struct PresentedKey {
     key: PublicKey,
     delegation: Option<Delegation>,
 }
 
-impl Presented {
-    pub(super) fn read(bytes: &[u8]) -> Option<Self> {
+impl PresentedKey {
+    pub(super) fn decode(bytes: &[u8]) -> Option<Self> {
         let mut reader = Reader::new("key", bytes.strip_prefix(&SPKI_PREFIX)?);
         let key = PublicKey(reader.array().ok()?);
-        let delegation = (!reader.is_done()).then(|| Delegation::read(&mut reader));
+        let delegation =
+            if reader.is_done() { None } else { Some(Delegation::read(&mut reader).ok()?) };
         reader.finish().ok()?;
-        Some(Self { key, delegation: delegation.transpose().ok()? })
+        Some(Self { key, delegation })
     }
 
     /// The key that signs the handshake.
     pub(super) fn spki(&self) -> Vec<u8> {
-        spki_of(self.key)
+        encode_spki(self.key)
     }
 
-    /// The member key for which it claims to speak.
+    /// The member key for which the peer claims to act.
     pub(super) fn member_key(&self) -> PublicKey {
-        self.delegation.map_or(self.key, |it| it.member_key)
+        self.delegation.map_or(self.key, |delegation| delegation.member_key)
     }
 
-    /// Checks that claim. The error is for the log.
-    pub(super) fn verify(&self, chain: ChainId) -> Result<(), &'static str> {
-        match self.delegation {
-            Some(it) if it.delegate != self.key || !it.holds(chain) => {
-                Err("the member key has not certified its key for this chain")
-            }
-            Some(it) if it.expires <= clock::unix_ms() / 1000 => {
-                Err("its delegation has expired: its signer fails, or a clock is wrong")
-            }
-            Some(_) | None => Ok(()),
+    /// Checks that the presented key may act for [`Self::member_key`].
+    pub(super) fn verify(&self, chain: ChainId) -> Result<(), KeyError> {
+        let Some(delegation) = self.delegation else { return Ok(()) };
+        if delegation.delegate != self.key || !delegation.holds(chain) {
+            return Err(KeyError::InvalidDelegation);
         }
+        if delegation.expires <= clock::unix_ms() / 1000 {
+            return Err(KeyError::ExpiredDelegation);
+        }
+        Ok(())
     }
 }
 
-fn spki_of(key: PublicKey) -> Vec<u8> {
+fn encode_spki(key: PublicKey) -> Vec<u8> {
     [&SPKI_PREFIX[..], &key.0].concat()
 }

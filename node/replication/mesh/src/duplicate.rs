@@ -35,11 +35,11 @@ use super::{
     frame::{self, Frame, Kind},
 };
 
-/// The longest pause before a refused process tries again, in milliseconds.
-pub(super) const REFUSED_MS: u64 = 3000;
+/// The longest pause before a refused process tries again.
+pub(super) const REFUSED_PAUSE: Duration = Duration::from_secs(3);
 
 /// A notice that was not renewed for this long is dropped.
-const EXPIRES_AFTER: Duration = Duration::from_millis(4 * REFUSED_MS);
+const EXPIRES_AFTER: Duration = REFUSED_PAUSE.saturating_mul(4);
 
 /// How long the earlier process may take to answer. One that is slower loses its connection and is
 /// detected when it connects again.
@@ -56,15 +56,15 @@ pub type DuplicateReports = BTreeMap<Peer, IpAddr>;
 
 /// What a peer knows of the other process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Other {
-    /// It has, or may have, the same consensus key.
+pub(super) enum NoticeKind {
+    /// The other process has, or may have, the same consensus key.
     Duplicate,
-    /// It has another consensus key, and the connection.
+    /// The other process has another consensus key, and the connection.
     Preferred,
 }
 
-impl Other {
-    /// What its notice begins with.
+impl NoticeKind {
+    /// The first bytes of the notice's payload.
     fn tag(self) -> &'static [u8; 16] {
         match self {
             Self::Duplicate => b"cairn/duplicate\0",
@@ -73,40 +73,107 @@ impl Other {
     }
 }
 
+/// A peer's message that another process runs as this validator.
+///
+/// It is a one-way message on the channel for blocks, where programs that do not know it ignore it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Notice {
+    pub(super) kind: NoticeKind,
+    /// The address of the other process, as the peer sees it.
+    pub(super) address: IpAddr,
+}
+
+impl Notice {
+    pub(super) fn to_frame(self) -> Frame {
+        let address = match self.address {
+            IpAddr::V4(address) => address.to_ipv6_mapped(),
+            IpAddr::V6(address) => address,
+        };
+        let payload = Bytes::from([&self.kind.tag()[..], &address.octets()].concat());
+        Frame { channel: Channel::Blocks, kind: Kind::OneWay, id: 0, payload }
+    }
+
+    /// The notice in a frame, if it is one.
+    pub(super) fn from_frame(frame: &Frame) -> Option<Self> {
+        if frame.channel != Channel::Blocks || frame.kind != Kind::OneWay {
+            return None;
+        }
+        for kind in [NoticeKind::Duplicate, NoticeKind::Preferred] {
+            if let Some(octets) = frame.payload.strip_prefix(kind.tag()) {
+                let octets = <[u8; 16]>::try_from(octets).ok()?;
+                return Some(Self { kind, address: Ipv6Addr::from(octets).to_canonical() });
+            }
+        }
+        None
+    }
+
+    /// Whether the first bytes that a peer sent match the head of a notice's frame, which is the same for all notices.
+    pub(super) fn may_begin_with(bytes: &[u8]) -> bool {
+        let any = Self { kind: NoticeKind::Duplicate, address: Ipv6Addr::UNSPECIFIED.into() };
+        bytes.iter().zip(any.to_frame().head()).all(|(sent, expected)| *sent == expected)
+    }
+
+    /// Sends the notice to a process that gets no connection, and closes the stream.
+    pub(super) async fn send_and_close(self, mut stream: impl AsyncRead + AsyncWrite + Unpin) {
+        let send = async {
+            self.to_frame().write(&mut stream).await?;
+            stream.shutdown().await?;
+            // Closing a socket with unread bytes resets the connection, which may destroy the notice.
+            tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
+        };
+        let _ = timeout(READ_WITHIN, send).await;
+    }
+
+    /// Reads the notice that a peer may send before it closes the stream.
+    pub(super) async fn receive(mut stream: impl AsyncRead + Unpin) -> Option<Self> {
+        Self::from_frame(&frame::read(&mut stream, NOTICE_BYTES_MAX).await?)
+    }
+}
+
 /// The notices of peers that have not expired.
 #[derive(Default)]
 pub(super) struct Notices {
     duplicate: watch::Sender<DuplicateReports>,
     preferred: watch::Sender<DuplicateReports>,
-    renewed: Mutex<BTreeMap<(Peer, Other), Stopwatch>>,
+    /// The time since each notice last arrived.
+    ages: Mutex<BTreeMap<NoticeKey, Stopwatch>>,
     added: Notify,
 }
 
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct NoticeKey {
+    sender: Peer,
+    kind: NoticeKind,
+}
+
 impl Notices {
-    pub(super) fn of(&self, other: Other) -> &watch::Sender<DuplicateReports> {
-        match other {
-            Other::Duplicate => &self.duplicate,
-            Other::Preferred => &self.preferred,
+    pub(super) fn reports(&self, kind: NoticeKind) -> &watch::Sender<DuplicateReports> {
+        match kind {
+            NoticeKind::Duplicate => &self.duplicate,
+            NoticeKind::Preferred => &self.preferred,
         }
     }
 
-    pub(super) fn add(&self, by: Peer, Notice(other, address): Notice) {
-        let mut renewed = self.renewed.lock();
-        renewed.insert((by, other), Stopwatch::start());
-        self.of(other).send_if_modified(|reports| reports.insert(by, address) != Some(address));
+    /// Adds or renews a notice.
+    pub(super) fn add(&self, sender: Peer, Notice { kind, address }: Notice) {
+        let mut ages = self.ages.lock();
+        ages.insert(NoticeKey { sender, kind }, Stopwatch::start());
+        self.reports(kind).send_if_modified(|reports| {
+            let previous = reports.insert(sender, address);
+            previous != Some(address)
+        });
         self.added.notify_one();
     }
 
-    /// Whether that peer has reported another process of this validator.
-    pub(super) fn has_one_of(&self, peer: Peer) -> bool {
-        self.renewed.lock().keys().any(|(by, _)| *by == peer)
+    pub(super) fn has_notice_from(&self, peer: Peer) -> bool {
+        self.ages.lock().keys().any(|key| key.sender == peer)
     }
 
-    /// Drops each notice when it expires.
+    /// Drops each notice when it expires. Never returns.
     pub(super) async fn expire(&self) {
         loop {
             match self.drop_expired() {
-                Some(next) => sleep(next).await,
+                Some(until_next) => sleep(until_next).await,
                 None => self.added.notified().await,
             }
         }
@@ -114,62 +181,12 @@ impl Notices {
 
     /// Returns the time until the next notice expires.
     fn drop_expired(&self) -> Option<Duration> {
-        let mut renewed = self.renewed.lock();
-        for ((by, other), _) in renewed.extract_if(.., |_, since| since.elapsed() >= EXPIRES_AFTER)
-        {
-            self.of(other).send_if_modified(|reports| reports.remove(&by).is_some());
+        let mut ages = self.ages.lock();
+        for (key, _) in ages.extract_if(.., |_, age| age.elapsed() >= EXPIRES_AFTER) {
+            self.reports(key.kind)
+                .send_if_modified(|reports| reports.remove(&key.sender).is_some());
         }
-        renewed.values().map(|since| EXPIRES_AFTER.saturating_sub(since.elapsed())).min()
-    }
-}
-
-/// A peer's message that another process runs as this validator, at that address.
-///
-/// It is a one-way message on the channel for blocks, where programs that do not know it ignore it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Notice(pub(super) Other, pub(super) IpAddr);
-
-impl Notice {
-    pub(super) fn frame(self) -> Frame {
-        let address = match self.1 {
-            IpAddr::V4(address) => address.to_ipv6_mapped(),
-            IpAddr::V6(address) => address,
-        };
-        let payload = Bytes::from([&self.0.tag()[..], &address.octets()].concat());
-        Frame { channel: Channel::Blocks, kind: Kind::OneWay, id: 0, payload }
-    }
-
-    /// Whether the first bytes that a peer sent are those of a notice.
-    pub(super) fn begins(bytes: &[u8]) -> bool {
-        let head = Self(Other::Duplicate, Ipv6Addr::UNSPECIFIED.into()).frame().head();
-        bytes.iter().zip(head).all(|(sent, expected)| *sent == expected)
-    }
-
-    /// The notice in a frame, if it is one.
-    pub(super) fn read(frame: &Frame) -> Option<Self> {
-        if (frame.channel, frame.kind) != (Channel::Blocks, Kind::OneWay) {
-            return None;
-        }
-        [Other::Duplicate, Other::Preferred].into_iter().find_map(|other| {
-            let address = <[u8; 16]>::try_from(frame.payload.strip_prefix(other.tag())?).ok()?;
-            Some(Self(other, Ipv6Addr::from(address).to_canonical()))
-        })
-    }
-
-    /// Sends the notice to a process that gets no connection, and closes the stream.
-    pub(super) async fn refuse(self, mut stream: impl AsyncRead + AsyncWrite + Unpin) {
-        let refuse = async {
-            self.frame().write(&mut stream).await?;
-            stream.shutdown().await?;
-            // Closing a socket with unread bytes resets the connection, which may destroy the notice.
-            tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
-        };
-        let _ = timeout(READ_WITHIN, refuse).await;
-    }
-
-    /// Reads what a peer sends before it closes the stream: nothing, or a notice.
-    pub(super) async fn await_from(mut stream: impl AsyncRead + Unpin) -> Option<Self> {
-        Self::read(&frame::read(&mut stream, NOTICE_BYTES_MAX).await?)
+        ages.values().map(|age| EXPIRES_AFTER.saturating_sub(age.elapsed())).min()
     }
 }
 
@@ -180,12 +197,13 @@ mod tests {
     #[test]
     fn a_notice_survives_the_wire_and_nothing_else_is_one() {
         for address in ["10.0.0.7", "::1", "2001:db8::7"] {
-            for other in [Other::Duplicate, Other::Preferred] {
-                let notice = Notice(other, address.parse().unwrap());
-                assert_eq!(Notice::read(&notice.frame()), Some(notice));
+            for kind in [NoticeKind::Duplicate, NoticeKind::Preferred] {
+                let notice = Notice { kind, address: address.parse().unwrap() };
+                assert_eq!(Notice::from_frame(&notice.to_frame()), Some(notice));
             }
         }
-        let frame = Notice(Other::Duplicate, IpAddr::V6(Ipv6Addr::LOCALHOST)).frame();
+        let frame =
+            Notice { kind: NoticeKind::Duplicate, address: Ipv6Addr::LOCALHOST.into() }.to_frame();
         #[rustfmt::skip]
         let table = [
             (Frame { channel: Channel::Chain, ..frame.clone() },         "another channel"),
@@ -195,18 +213,18 @@ mod tests {
             (Frame { payload: frame.payload.slice(1..), ..frame },       "without its tag"),
         ];
         for (frame, why) in table {
-            assert_eq!(Notice::read(&frame), None, "{why}");
+            assert_eq!(Notice::from_frame(&frame), None, "{why}");
         }
     }
 
     #[tokio::test]
     async fn a_refused_process_reads_the_notice() {
         let (here, there) = tokio::io::duplex(NOTICE_BYTES_MAX);
-        let notice = Notice(Other::Duplicate, "10.0.0.7".parse().unwrap());
-        let ((), read) = tokio::join!(notice.refuse(here), Notice::await_from(there));
+        let notice = Notice { kind: NoticeKind::Duplicate, address: "10.0.0.7".parse().unwrap() };
+        let ((), read) = tokio::join!(notice.send_and_close(here), Notice::receive(there));
         assert_eq!(read, Some(notice));
         let (here, there) = tokio::io::duplex(NOTICE_BYTES_MAX);
         drop(here);
-        assert_eq!(Notice::await_from(there).await, None, "an older peer closes at once");
+        assert_eq!(Notice::receive(there).await, None, "an older peer closes at once");
     }
 }

@@ -23,7 +23,7 @@ const COPIED_BYTES_MAX: usize = 16 * 1024;
 /// How far the read buffer grows ahead of the bytes received, whatever length a frame claims.
 const READ_AHEAD_BYTES: usize = 256 * 1024;
 
-/// What a frame is.
+/// How the receiver treats a frame. The numbers are part of the wire format.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub(super) enum Kind {
@@ -39,7 +39,7 @@ pub(super) enum Kind {
     Declined = 4,
     /// A request with a packed payload. Only for a receiver that has said that it reads them.
     PackedRequest = 5,
-    /// The same for an answer.
+    /// An answer with a packed payload, under the same condition.
     PackedAnswer = 6,
 }
 
@@ -48,7 +48,7 @@ pub(super) enum Kind {
 pub struct Frame {
     pub(super) channel: Channel,
     pub(super) kind: Kind,
-    /// The same for a request and its answer; flags in a ping; 0 in a one-way message.
+    /// A request and its answer have the same id. A ping has flags here, and a one-way message 0.
     pub(super) id: u64,
     /// The bytes for the service of the channel.
     pub payload: Bytes,
@@ -73,7 +73,26 @@ pub enum FrameError {
     Packed,
 }
 
+impl FrameError {
+    /// The stable code, for logs.
+    pub(super) fn code(self) -> &'static str {
+        match self {
+            Self::Length(_) => "FRAME_LENGTH",
+            Self::Kind { .. } => "FRAME_KIND",
+            Self::Packed => "FRAME_PACKED",
+        }
+    }
+}
+
 impl Frame {
+    /// `None` if the payload is larger than [`PAYLOAD_BYTES_MAX`].
+    pub(super) fn try_new(channel: Channel, kind: Kind, id: u64, payload: Bytes) -> Option<Self> {
+        if payload.len() > PAYLOAD_BYTES_MAX {
+            return None;
+        }
+        Some(Self { channel, kind, id, payload })
+    }
+
     pub(super) fn ping() -> Self {
         Self { channel: Channel::Chain, kind: Kind::Ping, id: READS_PACKED, payload: Bytes::new() }
     }
@@ -98,7 +117,7 @@ impl Frame {
         head
     }
 
-    /// Writes it as the only frame of a stream.
+    /// Writes the frame and flushes the stream.
     pub(super) async fn write(
         &self,
         stream: &mut (impl AsyncWrite + Unpin),
@@ -110,10 +129,10 @@ impl Frame {
 }
 
 /// Reads the first frame of a stream. `None` if the stream ends before, the frame is malformed, or
-/// `most` bytes do not complete it.
-pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), most: usize) -> Option<Frame> {
+/// `max_bytes` do not complete it.
+pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), max_bytes: usize) -> Option<Frame> {
     let mut arrived = BytesMut::new();
-    while arrived.len() < most && stream.read_buf(&mut arrived).await.ok()? > 0 {
+    while arrived.len() < max_bytes && stream.read_buf(&mut arrived).await.ok()? > 0 {
         if let Some(frame) = take(&mut arrived).ok()? {
             return Some(frame);
         }
@@ -130,37 +149,39 @@ pub fn take(arrived: &mut BytesMut) -> Result<Option<Frame>, FrameError> {
         return Ok(None);
     };
     let length = u32::from_be_bytes(*length);
-    let body = usize::try_from(length).unwrap_or(usize::MAX);
-    if !(HEAD_BYTES..=FRAME_BYTES_MAX).contains(&body) {
+    let body_bytes = usize::try_from(length).unwrap_or(usize::MAX);
+    if !(HEAD_BYTES..=FRAME_BYTES_MAX).contains(&body_bytes) {
         return Err(FrameError::Length(length));
     }
-    let whole = LENGTH_BYTES + body;
-    if arrived.len() < whole {
-        arrived.reserve((whole - arrived.len()).min(READ_AHEAD_BYTES));
+    let frame_bytes = LENGTH_BYTES + body_bytes;
+    if arrived.len() < frame_bytes {
+        arrived.reserve((frame_bytes - arrived.len()).min(READ_AHEAD_BYTES));
         return Ok(None);
     }
-    let mut frame = arrived.split_to(whole);
+    let mut frame = arrived.split_to(frame_bytes);
     frame.advance(LENGTH_BYTES);
-    let channel = frame.get_u8();
-    let kind = frame.get_u8();
+    let channel_byte = frame.get_u8();
+    let kind_byte = frame.get_u8();
     let id = frame.get_u64();
-    let (Some(channel), Some(known)) = (channel_of(channel), kind_of(kind)) else {
-        return Err(FrameError::Kind { channel, kind });
+    let (Some(channel), Some(kind)) = (decode_channel(channel_byte), decode_kind(kind_byte)) else {
+        return Err(FrameError::Kind { channel: channel_byte, kind: kind_byte });
     };
     let payload = if frame.len() <= COPIED_BYTES_MAX {
         Bytes::copy_from_slice(&frame)
     } else {
         frame.freeze()
     };
-    Ok(Some(Frame { channel, kind: known, id, payload }))
+    Ok(Some(Frame { channel, kind, id, payload }))
 }
 
-fn channel_of(byte: u8) -> Option<Channel> {
+fn decode_channel(byte: u8) -> Option<Channel> {
     use Channel::{Batches, Blocks, Chain, Order, Reads, Recovery};
-    [Chain, Order, Blocks, Recovery, Batches, Reads].into_iter().find(|c| *c as u8 == byte)
+    [Chain, Order, Blocks, Recovery, Batches, Reads]
+        .into_iter()
+        .find(|channel| *channel as u8 == byte)
 }
 
-fn kind_of(byte: u8) -> Option<Kind> {
+fn decode_kind(byte: u8) -> Option<Kind> {
     use Kind::{Answer, Declined, OneWay, PackedAnswer, PackedRequest, Ping, Request};
     [Ping, OneWay, Request, Answer, Declined, PackedRequest, PackedAnswer]
         .into_iter()

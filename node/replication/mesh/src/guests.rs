@@ -6,27 +6,36 @@ use cairn_ledger::ids::PublicKey;
 
 use super::{Contact, FORMER_MEMBER, Peer};
 
-/// A guest keeps its index while it is admitted. Then the index is free for another guest.
+/// A guest keeps its index until it is removed. Then the index is free for another guest.
 #[derive(Debug, Default)]
 pub(super) struct Guests(BTreeMap<Peer, Contact>);
 
 impl Guests {
-    /// Replaces the guests. Their indexes follow those of `members`, and guests beyond the last index
-    /// are not admitted. Returns the indexes of the guests that are admitted no more.
-    pub(super) fn admit(&mut self, admitted: Vec<Contact>, members: &[PublicKey]) -> Vec<Peer> {
-        let stays = |guest: &Contact| admitted.iter().any(|it| it.member_key == guest.member_key);
-        let gone = self.0.extract_if(.., |_, guest| !stays(guest)).map(|(peer, _)| peer).collect();
-        let first = Peer::try_from(members.len()).unwrap_or(FORMER_MEMBER);
-        for guest in admitted {
-            let key = guest.member_key;
-            if !members.contains(&key)
-                && self.keys().all(|(_, known)| known != key)
-                && let Some(free) = (first..FORMER_MEMBER).find(|it| !self.0.contains_key(it))
-            {
-                self.0.insert(free, guest);
+    /// Replaces the guests, and returns the indexes of the removed ones. The indexes of guests follow those of
+    /// `members`. A guest is left out if no index is free.
+    pub(super) fn replace(&mut self, guests: Vec<Contact>, members: &[PublicKey]) -> Vec<Peer> {
+        let mut removed = Vec::new();
+        for (peer, member_key) in self.keys() {
+            if guests.iter().all(|guest| guest.member_key != member_key) {
+                removed.push(peer);
             }
         }
-        gone
+        for peer in &removed {
+            self.0.remove(peer);
+        }
+        let first_index = Peer::try_from(members.len()).unwrap_or(FORMER_MEMBER);
+        for guest in guests {
+            let has_index = members.contains(&guest.member_key)
+                || self.keys().any(|(_, member_key)| member_key == guest.member_key);
+            if has_index {
+                continue;
+            }
+            let free_index = (first_index..FORMER_MEMBER).find(|index| !self.0.contains_key(index));
+            if let Some(index) = free_index {
+                self.0.insert(index, guest);
+            }
+        }
+        removed
     }
 
     pub(super) fn keys(&self) -> impl Iterator<Item = (Peer, PublicKey)> + '_ {
@@ -52,9 +61,9 @@ mod tests {
     fn no_number_of_proposed_guests_reaches_the_index_of_a_validator() {
         let members = [0, 1, 2, 3].map(|number| guest(number).member_key);
         let mut guests = Guests::default();
-        assert!(guests.admit(vec![guest(4), guest(5), guest(0)], &members).is_empty());
+        assert!(guests.replace(vec![guest(4), guest(5), guest(0)], &members).is_empty());
         for number in 6..70_000 {
-            assert_eq!(guests.admit(vec![guest(number), guest(4)], &members), [5]);
+            assert_eq!(guests.replace(vec![guest(number), guest(4)], &members), [5]);
             let expected = [(4, guest(4).member_key), (5, guest(number).member_key)];
             assert!(guests.keys().eq(expected), "{number}");
         }

@@ -11,14 +11,14 @@ use super::Peer;
 
 const TAG: &[u8; 16] = b"cairn/mesh/hello";
 
-/// The index that says nothing: the two sides may know other validators.
+/// The index of a sender that claims none, because the two sides may know different validators.
 pub(super) const ANY_INDEX: Peer = Peer::MAX;
 
 /// The version that released programs speak.
 pub(super) const VERSION: u16 = 1;
 
-/// The same messages between the validators of a chain whose first protocol released programs overlook. They would
-/// vote by other rules, and refuse this version instead.
+/// Has the messages of [`VERSION`]. It is for a chain whose genesis names a protocol that released programs overlook.
+/// They would vote by other rules, and refuse this version instead.
 pub(super) const VERSION_WITHOUT_RELEASED: u16 = 2;
 
 /// Tag and version, which every version begins with.
@@ -45,13 +45,13 @@ pub(super) enum HelloError {
     #[error("it does not begin with a mesh hello")]
     Tag,
     #[error(
-        "it speaks mesh version {theirs}, this validator {ours}: both need the same genesis file, and a version of Cairn that supports its protocol"
+        "it speaks mesh version {remote}, this validator {local}: both need the same genesis file, and a version of Cairn that supports its protocol"
     )]
-    Version { theirs: u16, ours: u16 },
-    #[error("it is of chain {theirs}, this validator of {ours}")]
-    Chain { theirs: ChainId, ours: ChainId },
-    #[error("it says to be validator {said}, its key is that of {known}")]
-    Index { said: Peer, known: Peer },
+    Version { remote: u16, local: u16 },
+    #[error("it is of chain {remote}, this validator of {local}")]
+    Chain { remote: ChainId, local: ChainId },
+    #[error("it says to be validator {claimed}, its key is that of {proven}")]
+    Index { claimed: Peer, proven: Peer },
     #[error("its proof of the consensus key {0} does not hold")]
     Key(PublicKey),
 }
@@ -70,19 +70,19 @@ impl HelloError {
     }
 }
 
-fn encode(hello: &Hello, version: u16) -> Vec<u8> {
+fn encode(hello: &Hello) -> Vec<u8> {
     let mut writer = Writer::tagged(TAG);
-    writer.u16(version).raw(hello.chain.as_bytes()).u16(hello.index).u64(hello.incarnation);
+    writer.u16(hello.version).raw(hello.chain.as_bytes()).u16(hello.index).u64(hello.incarnation);
     writer.finish()
 }
 
-/// Sends the own hello and reads the peer's. `known` is the validator whose key the peer proved to hold.
+/// Sends the own hello and reads the peer's. `proven` is the validator whose key the peer proved to hold.
 pub(super) async fn exchange(
     stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-    mine: &Hello,
-    known: Peer,
+    own: &Hello,
+    proven: Peer,
 ) -> Result<Hello, HelloError> {
-    stream.write_all(&encode(mine, mine.version)).await?;
+    stream.write_all(&encode(own)).await?;
     stream.flush().await?;
     let mut opening = [0; OPENING_BYTES];
     stream.read_exact(&mut opening).await?;
@@ -91,20 +91,32 @@ pub(super) async fn exchange(
         return Err(HelloError::Tag);
     }
     let version = u16::from_be_bytes([version[0], version[1]]);
-    if version != mine.version {
-        return Err(HelloError::Version { theirs: version, ours: mine.version });
+    if version != own.version {
+        return Err(HelloError::Version { remote: version, local: own.version });
     }
     let mut rest = [0; REST_BYTES];
     stream.read_exact(&mut rest).await?;
-    let theirs = decode(version, &rest);
-    if theirs.chain != mine.chain {
-        return Err(HelloError::Chain { theirs: theirs.chain, ours: mine.chain });
+    let remote = decode(version, &rest);
+    if remote.chain != own.chain {
+        return Err(HelloError::Chain { remote: remote.chain, local: own.chain });
     }
     // A peer that catches up from the genesis names the index that it had there.
-    if theirs.index != known && ![theirs.index, mine.index].contains(&ANY_INDEX) {
-        return Err(HelloError::Index { said: theirs.index, known });
+    let has_fixed_indexes = own.index != ANY_INDEX && remote.index != ANY_INDEX;
+    if has_fixed_indexes && remote.index != proven {
+        return Err(HelloError::Index { claimed: remote.index, proven });
     }
-    Ok(Hello { index: known, ..theirs })
+    Ok(Hello { index: proven, ..remote })
+}
+
+/// Compares only chain and version, for an inquiry or an observer. The sides may know different validators, and
+/// neither votes on such a connection.
+pub(super) async fn exchange_without_index(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    hello: Hello,
+) -> Result<(), HelloError> {
+    let own = Hello { version: VERSION, index: ANY_INDEX, ..hello };
+    exchange(stream, &own, ANY_INDEX).await?;
+    Ok(())
 }
 
 fn decode(version: u16, rest: &[u8; REST_BYTES]) -> Hello {
@@ -126,27 +138,28 @@ mod tests {
         Hello { version: VERSION, chain: ChainId([chain; 32]), index, incarnation: 77 }
     }
 
-    async fn received(theirs: Vec<u8>) -> Result<Hello, HelloError> {
+    async fn received(remote: Vec<u8>) -> Result<Hello, HelloError> {
         let (mut here, mut there) = tokio::io::duplex(1024);
-        there.write_all(&theirs).await.unwrap();
+        there.write_all(&remote).await.unwrap();
         drop(there.shutdown().await);
         exchange(&mut here, &hello(1, 0), 3).await
     }
 
     #[tokio::test]
     async fn only_a_hello_of_the_proven_member_of_this_chain_and_version_is_accepted() {
-        assert_eq!(received(encode(&hello(1, 3), VERSION)).await.unwrap(), hello(1, 3));
-        let mut no_tag = encode(&hello(1, 3), VERSION);
+        assert_eq!(received(encode(&hello(1, 3))).await.unwrap(), hello(1, 3));
+        let mut no_tag = encode(&hello(1, 3));
         no_tag[0] ^= 1;
-        let cut = encode(&hello(1, 3), VERSION)[..40].to_vec();
+        let cut = encode(&hello(1, 3))[..40].to_vec();
+        let of_version = |version| Hello { version, ..hello(1, 3) };
         #[rustfmt::skip]
         let table = [
-            (encode(&hello(2, 3), VERSION),     "HELLO_CHAIN_ID", "another chain"),
-            (encode(&hello(1, 2), VERSION),     "HELLO_INDEX",    "another's index"),
-            (encode(&hello(1, 3), VERSION + 1), "HELLO_VERSION",  "a later version"),
-            (encode(&hello(1, 3), 0),           "HELLO_VERSION",  "an earlier one"),
-            (no_tag,                            "HELLO_TAG",      "another protocol"),
-            (cut,                               "HELLO_BROKEN",   "it closes the stream"),
+            (encode(&hello(2, 3)),             "HELLO_CHAIN_ID", "another chain"),
+            (encode(&hello(1, 2)),             "HELLO_INDEX",    "another's index"),
+            (encode(&of_version(VERSION + 1)), "HELLO_VERSION",  "a later version"),
+            (encode(&of_version(0)),           "HELLO_VERSION",  "an earlier one"),
+            (no_tag,                           "HELLO_TAG",      "another protocol"),
+            (cut,                              "HELLO_BROKEN",   "it closes the stream"),
         ];
         for (bytes, code, why) in table {
             assert_eq!(received(bytes).await.unwrap_err().code(), code, "{why}");
@@ -156,10 +169,10 @@ mod tests {
     #[tokio::test]
     async fn a_chain_without_released_programs_refuses_their_hello() {
         let (mut here, mut there) = tokio::io::duplex(1024);
-        let mine = Hello { version: VERSION_WITHOUT_RELEASED, ..hello(1, 0) };
+        let own = Hello { version: VERSION_WITHOUT_RELEASED, ..hello(1, 0) };
         let released = hello(1, 3);
-        let (ours, theirs) =
-            tokio::join!(exchange(&mut here, &mine, 3), exchange(&mut there, &released, 0));
-        assert_eq!([ours, theirs].map(|it| it.unwrap_err().code()), ["HELLO_VERSION"; 2]);
+        let (local, remote) =
+            tokio::join!(exchange(&mut here, &own, 3), exchange(&mut there, &released, 0));
+        assert_eq!([local, remote].map(|it| it.unwrap_err().code()), ["HELLO_VERSION"; 2]);
     }
 }

@@ -16,6 +16,7 @@ use super::{Peer, hello::HelloError};
 /// Domain tag of the signed bytes.
 const TAG: &[u8] = b"cairn/mesh/key/1";
 
+/// The flag, the public key and the signature.
 const PROOF_BYTES: usize = 1 + 32 + 64;
 
 /// The consensus keys that a mesh proves and expects.
@@ -26,7 +27,7 @@ pub struct ConsensusKeys {
     pub registered: Vec<PublicKey>,
 }
 
-/// The claim of a process to the connection of its validator. The greater one wins.
+/// The claim of a process to the connection of its validator. The greater rank wins.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Rank {
     /// It proved a key that the chain does not know, or has replaced.
@@ -38,7 +39,7 @@ pub(super) enum Rank {
 }
 
 impl Rank {
-    pub(super) fn of(keys: Option<&ConsensusKeys>, peer: Peer, proven: Option<PublicKey>) -> Self {
+    pub(super) fn new(keys: Option<&ConsensusKeys>, peer: Peer, proven: Option<PublicKey>) -> Self {
         let registered = keys.and_then(|keys| keys.registered.get(usize::from(peer)));
         match proven {
             None => Self::Unproven,
@@ -51,10 +52,10 @@ impl Rank {
 /// What the proofs of one connection are bound to.
 pub(super) struct Session {
     pub(super) chain: ChainId,
-    /// See [`tls::secret`](super::tls::secret).
+    /// See [`tls::key_proof_secret`](super::tls::key_proof_secret).
     pub(super) secret: [u8; 32],
     pub(super) own_member_key: PublicKey,
-    pub(super) their_member_key: PublicKey,
+    pub(super) peer_member_key: PublicKey,
 }
 
 impl Session {
@@ -66,28 +67,29 @@ impl Session {
     ) -> Result<Option<PublicKey>, HelloError> {
         stream.write_all(&self.prove(own)).await?;
         stream.flush().await?;
-        let mut theirs = [0; PROOF_BYTES];
-        stream.read_exact(&mut theirs).await?;
-        self.verify(&theirs)
+        let mut proof = [0; PROOF_BYTES];
+        stream.read_exact(&mut proof).await?;
+        self.verify(&proof)
     }
 
     fn prove(&self, own: Option<&SigningKey>) -> Vec<u8> {
         let Some(own) = own else { return vec![0; PROOF_BYTES] };
+        let signature = own.sign(&self.sign_bytes(&self.own_member_key));
         let mut writer = Writer::default();
-        writer.u8(1).raw(&own.public().0).raw(&own.sign(&self.sign_bytes(&self.own_member_key)));
+        writer.u8(1).raw(&own.public().0).raw(&signature);
         writer.finish()
     }
 
     fn verify(&self, proof: &[u8]) -> Result<Option<PublicKey>, HelloError> {
         const FIXED: &str = "the buffer has the layout's exact length";
         let mut reader = Reader::new("proof of a key", proof);
-        if reader.u8().expect(FIXED) == 0 {
+        let is_present = reader.u8().expect(FIXED) != 0;
+        if !is_present {
             return Ok(None);
         }
-        let key = reader.array().expect(FIXED);
+        let key = PublicKey(reader.array().expect(FIXED));
         let signature = reader.array().expect(FIXED);
-        let key = PublicKey(key);
-        let message = self.sign_bytes(&self.their_member_key);
+        let message = self.sign_bytes(&self.peer_member_key);
         let holds = signature::holds(&Claim { key, message: &message, signature });
         if holds { Ok(Some(key)) } else { Err(HelloError::Key(key)) }
     }
@@ -110,7 +112,7 @@ mod tests {
             chain: ChainId([1; 32]),
             secret: [secret; 32],
             own_member_key: key(own).public(),
-            their_member_key: key(their).public(),
+            peer_member_key: key(their).public(),
         };
         let proof = session(7, 1, 2).prove(Some(&key(9)));
         assert_eq!(session(7, 2, 1).verify(&proof).unwrap(), Some(key(9).public()));

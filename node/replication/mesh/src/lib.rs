@@ -6,10 +6,19 @@
 //! Delivery is not guaranteed: a message is queued or dropped, a request is answered or not, and a caller
 //! that needs an answer retries.
 //!
-//! Read in this order: `tls` and `credentials` (authentication), `hello` (chain and version), `key_proof` (consensus keys),
-//! `frame` (wire format), `packing` (packed transactions), `outbox` (send queues), `connection` (one connection), `duplicate` (two processes
-//! as one validator), `guests`, `addresses`, `connections` (dialling and accepting all peers), `inquiry` (a request without a
-//! connection), `observers` (connections that only ask).
+//! The modules, in the order in which to read them:
+//!
+//! | module | subject |
+//! |---|---|
+//! | `tls`, `credentials` | authentication by member keys |
+//! | `hello`, `key_proof` | the chain, the version and the consensus key of the other side |
+//! | `frame`, [`packing`], `error` | the wire format, packed transactions, and declined requests |
+//! | `outbox`, `connection` | the send queues, and one connection |
+//! | `duplicate` | two processes that run as one validator |
+//! | `guests`, `addresses` | who may connect without being a validator, and where peers listen |
+//! | `connections` | dialling and accepting all peers |
+//! | `inquiry` | one request without a connection |
+//! | `observers` | connections on which only one side asks |
 //!
 //! # Connections
 //!
@@ -48,7 +57,7 @@
 //! | packed request or answer | What the same bytes gain unpacked, for at least a sixteenth of the traffic. Limits count unpacked bytes. |
 //! | malformed frame | It loses its connection. |
 //! | notice of a duplicate | None: the receiver needs more than a third of the power. Guests have none. |
-//! | notice of a preferred process | The same; and the receiver asks it for blocks, which it verifies. |
+//! | notice of a preferred process | None, for the same reason. The receiver asks it for blocks, which it verifies. |
 //! | announcement of addresses | Its own address may be any host, which then gets a TLS hello. The address of another validator needs at least a third of the power. Guests have none. |
 //! | inquiry | The answers of [`Channel::Blocks`], one at a time. |
 //! | answer to an inquiry | None, although anybody may give it: it counts by its certificates. |
@@ -68,6 +77,7 @@ mod key_proof;
 mod observers;
 mod outbox;
 pub mod packing;
+mod tasks;
 #[cfg(test)]
 mod tests;
 mod tls;
@@ -92,11 +102,11 @@ use tokio::sync::{broadcast, watch};
 pub use self::frame::{Frame, FrameError, take as take_frame};
 use self::{
     addresses::AddressBook,
-    connections::{Connections, Tasks},
-    counters::count,
-    duplicate::{Notices, Other},
+    connections::Connections,
+    duplicate::{NoticeKind, Notices},
     hello::Hello,
     packing::Payload,
+    tasks::Tasks,
     tls::Identity,
 };
 pub use self::{
@@ -131,14 +141,15 @@ pub enum Channel {
     /// Batches of transactions on the direct path. Only for chains that have it: earlier programs close a
     /// connection on which it is used.
     Batches = 5,
-    /// Signatures for certified reads, on request. Only from protocol 3 on, for the same reason.
+    /// Signatures for certified reads, on request. Only from protocol 3 on: earlier programs close a
+    /// connection on which it is used.
     Reads = 6,
 }
 
 /// Receives the frames of a channel. The task that reads a connection calls it and waits.
 #[async_trait::async_trait]
 pub trait Service: Send + Sync + 'static {
-    /// A one-way message. Must not block: drop what cannot be queued, and count it.
+    /// Takes a one-way message. It must not block: drop a message that cannot be queued, and count it.
     fn notify(&self, from: Peer, message: Bytes);
 
     /// Answers a request, in a task of its own. A [`Decline`] is sent to the peer.
@@ -155,7 +166,7 @@ pub trait Service: Send + Sync + 'static {
 pub struct Contact {
     /// The name of its validator.
     pub name: String,
-    /// The key that it has to prove.
+    /// The key that it has to prove in the TLS handshake.
     pub member_key: PublicKey,
     /// Where it may listen, as host:port. They are tried in turn, and resolved at each attempt to connect.
     pub addresses: Vec<String>,
@@ -178,12 +189,12 @@ impl Contact {
     }
 }
 
-/// What a mesh needs.
+/// The members of a mesh, and the identity of this process among them.
 pub struct MeshConfig<Key = SigningKey> {
-    /// The chain.
+    /// A peer of another chain is refused.
     pub chain: ChainId,
-    /// The validators in their order, and then this member, if it is none of them. The same list on
-    /// all sides is not necessary.
+    /// The validators in their order, and then this member, if it is none of them. The sides of a
+    /// connection may have different lists.
     pub peers: Vec<Contact>,
     /// This member's index among the peers.
     pub me: Peer,
@@ -209,9 +220,6 @@ pub enum PeerEvent {
     Disconnected(Peer),
 }
 
-/// Events kept for a slow receiver. One that lags further gets an error, and reads [`Mesh::connected`].
-const EVENTS: usize = 1024;
-
 /// The receivers of each channel's frames, of announced addresses, and of reports that another process runs as this validator.
 #[derive(Default)]
 struct Services {
@@ -233,7 +241,7 @@ impl Services {
         }
     }
 
-    fn of(&self, channel: Channel) -> Option<&Arc<dyn Service>> {
+    fn get(&self, channel: Channel) -> Option<&Arc<dyn Service>> {
         self.slot(channel).get()
     }
 }
@@ -280,10 +288,10 @@ impl Mesh {
             excludes_released,
         };
         let addresses = (0..).zip(peers).map(|(index, peer)| (index, peer.addresses)).collect();
-        Self::among(members, me, config.member_key.into(), addresses, config.incarnation)
+        Self::with_members(members, me, config.member_key.into(), addresses, config.incarnation)
     }
 
-    fn among(
+    fn with_members(
         members: Members,
         me: Peer,
         credential: SharedCredential,
@@ -306,21 +314,20 @@ impl Mesh {
     /// # Panics
     /// When the channel has a service already.
     pub fn serve(&self, channel: Channel, service: Arc<dyn Service>) {
-        let free = self.connections.services.slot(channel).set(service).is_ok();
-        assert!(free, "{channel:?} is served once");
+        let was_free = self.connections.services.slot(channel).set(service).is_ok();
+        assert!(was_free, "{channel:?} is served once");
     }
 
     /// Passes the connections of observers to a service: before `start`, once.
     pub fn serve_observers(&self, service: Arc<dyn ObserverService>) {
-        assert!(
-            self.connections.services.observers.set(service).is_ok(),
-            "observers are served once"
-        );
+        let was_free = self.connections.services.observers.set(service).is_ok();
+        assert!(was_free, "observers are served once");
     }
 
     /// Sets the consensus keys: before `start`, once. Without them no process is preferred to another.
     pub fn set_consensus_keys(&self, keys: ConsensusKeys) {
-        assert!(self.connections.consensus_keys.set(keys).is_ok(), "the keys are set once");
+        let was_free = self.connections.consensus_keys.set(keys).is_ok();
+        assert!(was_free, "the keys are set once");
     }
 
     /// Answers the inquiries of these keys too, besides those of peers. The service gets them from
@@ -331,12 +338,12 @@ impl Mesh {
 
     /// Listens and connects, until [`Mesh::stop`].
     pub fn start(self: &Arc<Self>, listener: tokio::net::TcpListener) {
-        connections::start(&self.connections, &self.tasks, listener);
+        self.connections.start(&self.tasks, listener);
     }
 
-    /// Lets these members connect as guests from now on, and no others: their connections end.
+    /// Lets these members connect as guests from now on. The connections of all other guests end.
     pub fn set_guests(&self, guests: Vec<Contact>) {
-        self.connections.admit(guests);
+        self.connections.set_guests(guests);
     }
 
     /// The name of a peer's validator.
@@ -346,7 +353,8 @@ impl Mesh {
 
     /// Queues a one-way message; false when the peer is not connected or its queue is full.
     pub fn send(&self, to: Peer, channel: Channel, message: Bytes) -> bool {
-        self.connections.to(to).is_some_and(|connection| connection.send(channel, message))
+        let Some(connection) = self.connections.get(to) else { return false };
+        connection.send(channel, message)
     }
 
     /// Queues a one-way message to every other validator.
@@ -375,7 +383,7 @@ impl Mesh {
         request: Payload,
         within: Duration,
     ) -> Result<Bytes, AskError> {
-        let connection = self.connections.to(to).ok_or(AskError::Disconnected(to))?;
+        let connection = self.connections.get(to).ok_or(AskError::Disconnected(to))?;
         connection.ask(channel, request, within).await
     }
 
@@ -388,7 +396,7 @@ impl Mesh {
         request: Bytes,
         within: Duration,
     ) -> Result<Bytes, AskError> {
-        let connection = self.connections.to_voter(to).ok_or(AskError::Disconnected(to))?;
+        let connection = self.connections.get_voter(to).ok_or(AskError::Disconnected(to))?;
         connection.ask(channel, request.into(), within).await
     }
 
@@ -402,24 +410,24 @@ impl Mesh {
     ) -> Option<InquiryAnswer> {
         let answer =
             inquiry::ask(&self.connections.identity, self.connections.hello, address, request);
-        tokio::time::timeout(within, answer).await.ok()?.ok()
+        tokio::time::timeout(within, answer).await.ok()?
     }
 
     /// The addresses of a peer from the chain and from this member. Those that peers have announced are dialled too.
     pub fn addresses(&self, peer: Peer) -> Vec<String> {
-        self.connections.services.addresses.known(peer)
+        self.connections.services.addresses.configured(peer)
     }
 
     /// Dials the `listed` addresses too, and announces the one with this validator's name. `remembered` are
-    /// earlier results of [`Mesh::announced_addresses`]. What the peers have announced is passed on only by this
-    /// call, so its caller sets the rate.
+    /// earlier results of [`Mesh::announced_addresses`]. Only this call passes on the announcements of
+    /// peers, so its caller sets the rate.
     pub fn update_addresses(&self, listed: &Addresses, remembered: &Addresses) {
         if let Some(announcement) = self.connections.services.addresses.update(listed, remembered) {
             self.broadcast(Channel::Blocks, announcement);
         }
     }
 
-    /// Dials the addresses that peers report for other validators, if `are_enough` accepts those who agree on one.
+    /// Dials the addresses that peers report for other validators, if `are_enough` accepts the peers that agree on one.
     /// Later reports count with the next call.
     pub fn confirm_addresses(&self, are_enough: impl Fn(&[Peer]) -> bool) {
         self.connections.services.addresses.confirm(are_enough);
@@ -432,20 +440,20 @@ impl Mesh {
 
     /// Whether there is a connection to that peer.
     pub fn is_connected(&self, peer: Peer) -> bool {
-        self.connections.to(peer).is_some()
+        self.connections.get(peer).is_some()
     }
 
-    /// The connected peers.
+    /// The connected validators and guests, by ascending index.
     pub fn connected(&self) -> Vec<Peer> {
         self.connections.all().iter().map(|connection| connection.peer).collect()
     }
 
-    /// The connected peers from which bytes came within that time. An idle peer sends a ping every three
+    /// The connected peers from which bytes came within `period`. An idle peer sends a ping every three
     /// seconds; a connection without any bytes is closed after ten.
-    pub fn active_within(&self, lately: Duration) -> Vec<Peer> {
+    pub fn active_within(&self, period: Duration) -> Vec<Peer> {
         let connections = self.connections.all();
-        let heard = connections.iter().filter(|connection| connection.quiet() < lately);
-        heard.map(|connection| connection.peer).collect()
+        let active = connections.iter().filter(|connection| connection.idle_time() < period);
+        active.map(|connection| connection.peer).collect()
     }
 
     /// Changes of connections from now on.
@@ -456,13 +464,13 @@ impl Mesh {
     /// Peers that report that another process runs as this validator, with the same consensus key as far
     /// as they know. A report expires some seconds after one of the two processes has ended.
     pub fn duplicate_reports(&self) -> watch::Receiver<DuplicateReports> {
-        self.connections.services.notices.of(Other::Duplicate).subscribe()
+        self.connections.services.notices.reports(NoticeKind::Duplicate).subscribe()
     }
 
     /// Peers that have lately refused this process, because they are connected to a process of this
     /// validator with another consensus key.
     pub fn refusals(&self) -> DuplicateReports {
-        self.connections.services.notices.of(Other::Preferred).borrow().clone()
+        self.connections.services.notices.reports(NoticeKind::Preferred).borrow().clone()
     }
 
     /// Bytes queued for all peers together.
@@ -479,16 +487,16 @@ impl Mesh {
             .collect()
     }
 
-    /// Counts since the start.
+    /// The events of all connections since the mesh started.
     pub fn counters(&self) -> Counters {
-        self.connections.tally.read()
+        self.connections.counters.read()
     }
 
-    /// Closes everything; nothing is sent or received afterwards.
+    /// Closes the listener and all connections; nothing is sent or received afterwards.
     pub async fn stop(&self) {
         self.tasks.stop().await;
         for connection in self.connections.all() {
-            self.connections.disconnected(&connection);
+            self.connections.remove(&connection);
         }
     }
 }

@@ -11,10 +11,9 @@ use tokio::{
 
 use super::{
     Channel,
-    frame::{Frame, Kind, PAYLOAD_BYTES_MAX},
+    frame::{Frame, PAYLOAD_BYTES_MAX},
 };
 
-/// The bounds of a queue.
 #[derive(Clone, Copy, Debug)]
 struct Bounds {
     frames: usize,
@@ -35,7 +34,7 @@ const DEFERRED_MAX: Duration = Duration::from_millis(20);
 
 /// Why a frame was not queued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Unsent {
+pub(super) enum PushError {
     Full,
     Closed,
 }
@@ -52,10 +51,10 @@ impl Queue {
         Self { frames: VecDeque::new(), bytes: 0, bounds }
     }
 
-    fn push(&mut self, frame: Frame) -> Result<(), Unsent> {
+    fn push(&mut self, frame: Frame) -> Result<(), PushError> {
         let bytes = self.bytes + frame.wire_bytes();
         if self.frames.len() >= self.bounds.frames || bytes > self.bounds.bytes {
-            return Err(Unsent::Full);
+            return Err(PushError::Full);
         }
         self.bytes = bytes;
         self.frames.push_back(frame);
@@ -75,17 +74,24 @@ struct Queues {
     bulk: Queue,
     /// Set while all queued frames are deferred: when the first of them is due.
     deferred_until: Option<Instant>,
-    closed: bool,
+    is_closed: bool,
 }
 
 impl Queues {
-    fn new(closed: bool) -> Self {
-        Self { urgent: Queue::new(URGENT), bulk: Queue::new(BULK), deferred_until: None, closed }
+    fn new() -> Self {
+        Self {
+            urgent: Queue::new(URGENT),
+            bulk: Queue::new(BULK),
+            deferred_until: None,
+            is_closed: false,
+        }
     }
 
-    fn push(&mut self, frame: Frame) -> Result<(), Unsent> {
+    fn push(&mut self, frame: Frame) -> Result<(), PushError> {
+        if self.is_closed {
+            return Err(PushError::Closed);
+        }
         match frame.channel {
-            _ if self.closed => Err(Unsent::Closed),
             Channel::Chain | Channel::Order => self.urgent.push(frame),
             Channel::Blocks | Channel::Recovery | Channel::Batches | Channel::Reads => {
                 self.bulk.push(frame)
@@ -98,21 +104,23 @@ impl Queues {
 #[derive(Debug)]
 pub(super) struct Outbox {
     queues: Mutex<Queues>,
+    /// Wakes the task that pops.
     changed: Notify,
-    ended: watch::Sender<bool>,
+    /// Wakes all tasks that wait in [`Outbox::closed`].
+    closed: watch::Sender<bool>,
 }
 
 impl Outbox {
     pub(super) fn new() -> Self {
         Self {
-            queues: Mutex::new(Queues::new(false)),
+            queues: Mutex::new(Queues::new()),
             changed: Notify::new(),
-            ended: watch::Sender::new(false),
+            closed: watch::Sender::new(false),
         }
     }
 
-    /// Queues a frame, or returns at once why not.
-    pub(super) fn push(&self, frame: Frame) -> Result<(), Unsent> {
+    /// Queues a frame. It never waits for room.
+    pub(super) fn push(&self, frame: Frame) -> Result<(), PushError> {
         {
             let mut queues = self.queues.lock();
             queues.push(frame)?;
@@ -124,7 +132,7 @@ impl Outbox {
 
     /// Queues a frame that leaves with the next one, or after [`DEFERRED_MAX`]. That saves a write here, and
     /// a read at the peer.
-    pub(super) fn push_deferred(&self, frame: Frame) -> Result<(), Unsent> {
+    pub(super) fn push_deferred(&self, frame: Frame) -> Result<(), PushError> {
         let mut queues = self.queues.lock();
         let is_first = queues.urgent.frames.is_empty() && queues.bulk.frames.is_empty();
         queues.push(frame)?;
@@ -152,10 +160,11 @@ impl Outbox {
     /// The next frame to send; `None` when the outbox is closed.
     pub(super) async fn next(&self) -> Option<Frame> {
         loop {
-            let Queues { closed, deferred_until, .. } = *self.queues.lock();
-            if closed {
+            let Queues { is_closed, deferred_until, .. } = *self.queues.lock();
+            if is_closed {
                 return None;
             }
+            // Deferred frames leave at their deadline. Any change before it starts the loop again.
             if let Some(until) = deferred_until
                 && timeout_at(until, self.changed.notified()).await.is_ok()
             {
@@ -164,34 +173,22 @@ impl Outbox {
             if let Some(frame) = self.pop() {
                 return Some(frame);
             }
-            // A push between the look and this wait is not lost: `notify_one` keeps a permit.
+            // A push between the pop and this wait is not lost: `notify_one` keeps a permit.
             self.changed.notified().await;
         }
     }
 
-    /// Nothing goes in or out any more; what waits is let go.
+    /// Drops the queued frames, rejects further ones, and wakes all waiting tasks.
     pub(super) fn close(&self) {
-        *self.queues.lock() = Queues::new(true);
+        *self.queues.lock() = Queues { is_closed: true, ..Queues::new() };
         self.changed.notify_one();
-        self.ended.send_replace(true);
+        self.closed.send_replace(true);
     }
 
-    /// Waits until it is closed.
+    /// Waits until the outbox is closed.
     pub(super) async fn closed(&self) {
         // The sender lives as long as `self`, so this ends only with `true`.
-        let _ = self.ended.subscribe().wait_for(|ended| *ended).await;
-    }
-}
-
-impl Frame {
-    /// A frame of that kind, if its payload fits into one.
-    pub(super) fn fitting(
-        channel: Channel,
-        kind: Kind,
-        id: u64,
-        payload: bytes::Bytes,
-    ) -> Option<Self> {
-        (payload.len() <= PAYLOAD_BYTES_MAX).then_some(Self { channel, kind, id, payload })
+        let _ = self.closed.subscribe().wait_for(|is_closed| *is_closed).await;
     }
 }
 
@@ -200,6 +197,7 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
+    use crate::frame::Kind;
 
     fn frame(channel: Channel, id: u64, size: usize) -> Frame {
         Frame { channel, kind: Kind::OneWay, id, payload: Bytes::from(vec![0; size]) }
@@ -248,7 +246,7 @@ mod tests {
             let outbox = Outbox::new();
             let pushed = (0..).take_while(|n| outbox.push(frame(channel, *n, size)).is_ok());
             assert_eq!(pushed.count(), fit, "{why}");
-            assert_eq!(outbox.push(frame(channel, 0, size)), Err(Unsent::Full), "{why}");
+            assert_eq!(outbox.push(frame(channel, 0, size)), Err(PushError::Full), "{why}");
             outbox.pop().unwrap();
             assert_eq!(outbox.push(frame(channel, 0, size)), Ok(()), "{why}");
         }
@@ -266,7 +264,7 @@ mod tests {
         let outbox = Outbox::new();
         outbox.push(frame(Channel::Chain, 1, 10)).unwrap();
         outbox.close();
-        assert_eq!(outbox.push(frame(Channel::Chain, 2, 10)), Err(Unsent::Closed));
+        assert_eq!(outbox.push(frame(Channel::Chain, 2, 10)), Err(PushError::Closed));
         assert_eq!(outbox.pop(), None);
     }
 }

@@ -17,7 +17,10 @@ use cairn_ledger::{
     limits::STORED_TRANSACTION_BYTES_MAX,
 };
 
-use super::frame::{FrameError, Kind, PAYLOAD_BYTES_MAX};
+use super::{
+    Channel,
+    frame::{Frame, FrameError, Kind, PAYLOAD_BYTES_MAX},
+};
 
 /// The bit of a frame's id by which its sender says that it reads packed frames: in a ping between validators,
 /// and in each request of an observer. Earlier programs ignore the first, and return the second unread.
@@ -40,16 +43,16 @@ const INLINE_BYTES_MAX: usize = 256 * 1024;
 pub struct Payload {
     /// The bytes that services read, and to which all limits apply.
     pub plain: Bytes,
-    /// What [`pack`] has made of them, or what [`unpack`] has read them from.
+    /// The same bytes in the form of [`pack`], if they were packed or arrived packed.
     pub packed: Option<Bytes>,
 }
 
 impl Payload {
-    /// The kind and the bytes of the frame that carries it as an answer.
-    pub(super) fn into_answer(self) -> (Kind, Bytes) {
+    /// The frame that answers the request `id` with this payload, packed if possible. `None` if it is too large.
+    pub(super) fn into_answer(self, channel: Channel, id: u64) -> Option<Frame> {
         match self.packed {
-            Some(packed) => (Kind::PackedAnswer, packed),
-            None => (Kind::Answer, self.plain),
+            Some(packed) => Frame::try_new(channel, Kind::PackedAnswer, id, packed),
+            None => Frame::try_new(channel, Kind::Answer, id, self.plain),
         }
     }
 }
@@ -65,19 +68,24 @@ pub fn pack(plain: &[u8]) -> Option<Bytes> {
     let total = u32::try_from(plain.len()).ok()?;
     let mut next = Some(find_text(plain, 0)?);
     let mut writer = Writer::with_capacity(plain.len() / 2);
-    let mut done = 0;
+    let mut consumed = 0;
     let mut packed = Vec::new();
     writer.u32(total);
     while let Some(text) = next {
         packed.clear();
         cairn_packed::pack(&plain[text.clone()], &mut packed);
-        let length_at = text.start - LENGTH_BYTES;
-        writer.bytes(&plain[done..length_at]).raw(&plain[length_at..text.start]).bytes(&packed);
-        done = text.end;
-        next = find_text(plain, done);
+        let length_start = text.start - LENGTH_BYTES;
+        let other_bytes = &plain[consumed..length_start];
+        let text_length = &plain[length_start..text.start];
+        writer.bytes(other_bytes).raw(text_length).bytes(&packed);
+        consumed = text.end;
+        next = find_text(plain, consumed);
     }
-    writer.bytes(&plain[done..]);
-    is_allowed(plain.len(), writer.len()).then(|| writer.finish().into())
+    writer.bytes(&plain[consumed..]);
+    if !is_allowed(plain.len(), writer.len()) {
+        return None;
+    }
+    Some(writer.finish().into())
 }
 
 /// Restores a payload. Its length is checked before memory is allocated.
@@ -93,10 +101,11 @@ pub fn texts(packed: &[u8]) -> impl Iterator<Item = (Range<usize>, &[u8])> {
     let mut reader = Reader::new("packed payload", packed.get(LENGTH_BYTES..).unwrap_or_default());
     let mut end = 0;
     std::iter::from_fn(move || {
-        let start = end + reader.bytes(PAYLOAD_BYTES_MAX).ok()?.len() + LENGTH_BYTES;
-        let (length, text) = read_text(&mut reader).ok()?;
-        end = start + length;
-        Some((start..end, text))
+        let other_bytes = reader.bytes(PAYLOAD_BYTES_MAX).ok()?;
+        let text = PackedText::read(&mut reader).ok()?;
+        let start = end + other_bytes.len() + LENGTH_BYTES;
+        end = start + text.plain_length;
+        Some((start..end, text.packed))
     })
 }
 
@@ -111,6 +120,7 @@ pub(super) async fn pack_async(plain: Bytes) -> Payload {
     Payload { plain, packed }
 }
 
+/// Whether a receiver accepts a packed form of this size for a payload of that size.
 fn is_allowed(plain_bytes: usize, packed_bytes: usize) -> bool {
     packed_bytes < plain_bytes
         && plain_bytes <= PAYLOAD_BYTES_MAX.min(packed_bytes.saturating_mul(RATIO_MAX))
@@ -119,19 +129,30 @@ fn is_allowed(plain_bytes: usize, packed_bytes: usize) -> bool {
 /// The next bytes that look like a JSON object behind its length. The length begins at `from` or later.
 fn find_text(plain: &[u8], from: usize) -> Option<Range<usize>> {
     let first = from + LENGTH_BYTES;
-    memchr::memchr_iter(b'{', plain.get(first..)?).find_map(|offset| {
+    for offset in memchr::memchr_iter(b'{', plain.get(first..)?) {
         let start = first + offset;
         let length = u32::from_be_bytes(*plain[..start].last_chunk::<LENGTH_BYTES>()?) as usize;
         let is_text = (TEXT_BYTES_MIN..=STORED_TRANSACTION_BYTES_MAX).contains(&length)
             && plain.get(start + length - 1) == Some(&b'}');
-        is_text.then(|| start..start + length)
-    })
+        if is_text {
+            return Some(start..start + length);
+        }
+    }
+    None
 }
 
-/// The length of a text and its packed bytes, which are at most one more.
-fn read_text<'a>(reader: &mut Reader<'a>) -> Result<(usize, &'a [u8]), DecodeError> {
-    let length = reader.count(STORED_TRANSACTION_BYTES_MAX)?;
-    Ok((length, reader.bytes(length + 1)?))
+struct PackedText<'a> {
+    plain_length: usize,
+    packed: &'a [u8],
+}
+
+impl<'a> PackedText<'a> {
+    fn read(reader: &mut Reader<'a>) -> Result<Self, DecodeError> {
+        let plain_length = reader.count(STORED_TRANSACTION_BYTES_MAX)?;
+        // Packing adds at most one byte.
+        let packed = reader.bytes(plain_length + 1)?;
+        Ok(Self { plain_length, packed })
+    }
 }
 
 fn restore(packed: &[u8]) -> Result<Vec<u8>, DecodeError> {
@@ -143,18 +164,19 @@ fn restore(packed: &[u8]) -> Result<Vec<u8>, DecodeError> {
     let mut plain = Writer::with_capacity(total);
     let mut text = Vec::new();
     loop {
-        let other = reader.bytes(total - plain.len())?;
-        plain.raw(other);
+        let other_bytes = reader.bytes(total - plain.len())?;
+        plain.raw(other_bytes);
         if plain.len() == total {
             reader.finish()?;
             return Ok(plain.finish());
         }
-        let (length, bytes) = read_text(&mut reader)?;
+        let PackedText { plain_length, packed } = PackedText::read(&mut reader)?;
+        if plain.len() + LENGTH_BYTES + plain_length > total {
+            return Err(reader.malformed());
+        }
         text.clear();
-        let is_whole = plain.len() + LENGTH_BYTES + length <= total
-            && cairn_packed::unpack(bytes, length, &mut text).is_ok()
-            && text.len() == length;
-        if !is_whole {
+        let unpacked = cairn_packed::unpack(packed, plain_length, &mut text);
+        if unpacked.is_err() || text.len() != plain_length {
             return Err(reader.malformed());
         }
         plain.bytes(&text);

@@ -60,8 +60,8 @@ fn key(n: u8) -> SigningKey {
 }
 
 fn first_identity() -> Identity {
-    let tally = Arc::new(counters::Tally::new());
-    Identity::new(SharedCredential::from_member_key(&key(0)), ChainId([1; 32]), tally)
+    let counters = Arc::new(counters::LiveCounters::default());
+    Identity::new(SharedCredential::from_member_key(&key(0)), ChainId([1; 32]), counters)
 }
 
 fn members(count: u8, chain: u8) -> Members {
@@ -95,7 +95,7 @@ fn node(
 
 fn unstarted(members: Members, me: Peer, key: &SigningKey, at: &[String]) -> Node {
     let others = at.iter().cloned().enumerate().map(|(n, at)| (n as Peer, vec![at]));
-    let mesh = Mesh::among(
+    let mesh = Mesh::with_members(
         members,
         me,
         SharedCredential::from_member_key(key),
@@ -182,7 +182,7 @@ async fn a_full_queue_drops_messages_without_waiting() {
 async fn too_many_requests_at_once_are_declined() {
     let (mut listeners, at) = listeners(2).await;
     let gate = Arc::new(Notify::new());
-    let second = Mesh::among(
+    let second = Mesh::with_members(
         members(2, 1),
         1,
         SharedCredential::from_member_key(&key(1)),
@@ -240,8 +240,13 @@ async fn a_peer_is_found_at_its_second_address_when_a_stranger_has_the_first() {
     other.keys[1] = key(66).public();
     let stranger = node(other, 1, &key(66), listeners.pop().unwrap(), &[]);
     let addresses = BTreeMap::from([(1, at[1..].to_vec())]);
-    let first =
-        Mesh::among(members(2, 1), 0, SharedCredential::from_member_key(&key(0)), addresses, 7);
+    let first = Mesh::with_members(
+        members(2, 1),
+        0,
+        SharedCredential::from_member_key(&key(0)),
+        addresses,
+        7,
+    );
     first.start(listeners.pop().unwrap());
     eventually("connected", || first.connected() == [1]).await;
     assert_eq!(stranger.mesh.counters().connects, 0);
@@ -257,8 +262,8 @@ async fn another_chain_of_the_same_members_is_refused() {
     })
     .await;
     assert_eq!((first.mesh.counters().connects, second.mesh.counters().connects), (0, 0));
-    let ours = ChainId([1; 32]);
-    assert_eq!(HelloError::Chain { theirs: ours, ours }.code(), "HELLO_CHAIN_ID");
+    let local = ChainId([1; 32]);
+    assert_eq!(HelloError::Chain { remote: local, local }.code(), "HELLO_CHAIN_ID");
 }
 
 #[tokio::test]
@@ -276,7 +281,7 @@ async fn junk_and_idle_connections_do_not_keep_members_out() {
     for _ in 0..200 {
         idlers.push(TcpStream::connect(&at[1]).await.unwrap());
     }
-    nodes[0].mesh.connections.to(1).unwrap().close();
+    nodes[0].mesh.connections.get(1).unwrap().close();
     eventually("connected again", || nodes[0].mesh.counters().connects == 2).await;
     eventually("connected again", || nodes[0].mesh.connected() == [1]).await;
     assert_eq!(nodes[1].mesh.counters().unauthenticated, 0);
@@ -446,9 +451,14 @@ async fn an_offer_does_not_replace_the_connection_that_serves() {
     let (nodes, _) = connected(2).await;
     let hello = nodes[1].mesh.connections.hello;
     let address = "127.0.0.1".parse().unwrap();
-    let remote = connection::Remote { hello, key: None, address, began: Stopwatch::start() };
+    let remote = connection::Remote {
+        hello,
+        consensus_key: None,
+        address,
+        handshake_began: Stopwatch::start(),
+    };
     let (here, mut there) = tokio::io::duplex(1024);
-    nodes[0].mesh.connections.accepted(remote, here).await;
+    nodes[0].mesh.connections.serve_incoming(remote, here).await;
     assert_eq!(there.read_to_end(&mut Vec::new()).await.unwrap(), 0, "it is closed unused");
     assert_eq!(nodes[0].mesh.counters().connects, 1);
 }
@@ -493,7 +503,7 @@ async fn two_validators_that_have_moved_find_each_other_and_not_by_one_peers_wor
 async fn a_new_process_that_asks_to_be_dialled_ends_the_connection_to_the_old_one() {
     let (nodes, _) = connected(2).await;
     let connections = &nodes[0].mesh.connections;
-    let known = connections.to(1).unwrap().incarnation;
+    let known = connections.get(1).unwrap().incarnation;
     let theirs = |incarnation| Hello {
         version: hello::VERSION,
         chain: ChainId([1; 32]),
@@ -556,14 +566,20 @@ async fn a_process_that_returns_after_another_took_its_place_is_a_duplicate() {
     eventually("connected", || peer.mesh.connected() == [0]).await;
     let second = node(members(2, 1), 0, &key(0), listeners.pop().unwrap(), &at);
     eventually("the second takes its place", || {
-        peer.mesh.connections.to(0).is_some_and(|connection| connection.incarnation != 7)
+        peer.mesh.connections.get(0).is_some_and(|connection| connection.incarnation != 7)
     })
     .await;
     assert!(reporters(&second).is_empty(), "it may have been a restart");
 
     let returned = paused_process(&at[1], 7).await;
-    let notice = duplicate::Notice::await_from(returned).await;
-    assert_eq!(notice, Some(duplicate::Notice(Other::Duplicate, "127.0.0.1".parse().unwrap())));
+    let notice = duplicate::Notice::receive(returned).await;
+    assert_eq!(
+        notice,
+        Some(duplicate::Notice {
+            kind: NoticeKind::Duplicate,
+            address: "127.0.0.1".parse().unwrap()
+        })
+    );
     eventually("the second is notified", || reporters(&second) == [1]).await;
 }
 
@@ -577,9 +593,12 @@ async fn a_handshake_from_before_the_other_process_connected_proves_nothing() {
     let connections = &nodes[1].mesh.connections;
     for (began, proves) in [(began, false), (Stopwatch::start(), true)] {
         let (here, there) = tokio::io::duplex(1024);
-        let remote = connection::Remote { hello, key: None, address, began };
-        let ((), notice) =
-            tokio::join!(connections.accepted(remote, here), duplicate::Notice::await_from(there));
+        let remote =
+            connection::Remote { hello, consensus_key: None, address, handshake_began: began };
+        let ((), notice) = tokio::join!(
+            connections.serve_incoming(remote, here),
+            duplicate::Notice::receive(there)
+        );
         assert_eq!(notice.is_some(), proves);
         assert_eq!(nodes[0].mesh.counters().disconnects, 0, "the living process stays connected");
     }
@@ -626,7 +645,7 @@ async fn a_peer_is_found_by_its_name() {
 #[tokio::test]
 async fn a_peer_that_does_not_answer_in_time_or_ends_is_silent() {
     let (mut listeners, at) = listeners(2).await;
-    let second = Mesh::among(
+    let second = Mesh::with_members(
         members(2, 1),
         1,
         SharedCredential::from_member_key(&key(1)),
@@ -690,7 +709,10 @@ async fn the_process_with_the_registered_key_wins_and_is_no_duplicate() {
     let holder = start(((1, 101), elsewhere));
     eventually("both peers refuse the other process", || nodes[1].mesh.refusals().len() == 2).await;
     for peer in [0, 2] {
-        assert_eq!(nodes[peer].mesh.connections.to(1).unwrap().key, Some(key(101).public()));
+        assert_eq!(
+            nodes[peer].mesh.connections.get(1).unwrap().consensus_key,
+            Some(key(101).public())
+        );
     }
     assert!(reporters(&holder).is_empty() && reporters(&nodes[1]).is_empty());
     assert!(holder.mesh.refusals().is_empty());
@@ -748,7 +770,7 @@ async fn a_delegate_connects_only_with_a_valid_delegation_of_its_own_key() {
     ] {
         let (mut listeners, at) = listeners(2).await;
         let shared = SharedCredential::new(credential(wrong));
-        let delegate = Mesh::among(members(2, 1), 1, shared.clone(), BTreeMap::new(), 7);
+        let delegate = Mesh::with_members(members(2, 1), 1, shared.clone(), BTreeMap::new(), 7);
         delegate.serve(Channel::Blocks, Arc::new(Echo::default()));
         delegate.start(listeners.remove(1));
         let peer = node(members(2, 1), 0, &key(0), listeners.remove(0), &at).mesh;

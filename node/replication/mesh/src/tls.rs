@@ -28,12 +28,9 @@ use rustls::{
 };
 
 use super::{
-    counters::Tally,
-    credentials::{Presented, SharedCredential},
+    counters::LiveCounters,
+    credentials::{KeyError, PresentedKey, SharedCredential},
 };
-
-/// Why the key of a stranger is refused.
-pub(super) const UNEXPECTED_KEY: &str = "its key is not the expected member's";
 
 /// A connection whose hellos are followed by proofs of consensus keys.
 pub(super) const KEY_PROOF: &[u8] = b"cairn-mesh/2";
@@ -44,7 +41,7 @@ pub(super) const INQUIRY: &[u8] = b"cairn-inquiry/1";
 /// The connection of an observer.
 pub(super) const OBSERVER: &[u8] = b"cairn-observer/1";
 
-/// The label of [`secret`].
+/// The label of [`key_proof_secret`].
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-cairn-key-proof";
 
 /// The key and the algorithms of every handshake.
@@ -52,20 +49,24 @@ pub(super) struct Identity {
     provider: Arc<CryptoProvider>,
     credential: SharedCredential,
     chain: ChainId,
-    tally: Arc<Tally>,
+    counters: Arc<LiveCounters>,
 }
 
 impl Identity {
-    pub(super) fn new(credential: SharedCredential, chain: ChainId, tally: Arc<Tally>) -> Self {
-        Self { provider: Arc::new(ring::default_provider()), credential, chain, tally }
+    pub(super) fn new(
+        credential: SharedCredential,
+        chain: ChainId,
+        counters: Arc<LiveCounters>,
+    ) -> Self {
+        Self { provider: Arc::new(ring::default_provider()), credential, chain, counters }
     }
 
-    /// For accepting connections from any of the `expected` keys.
+    /// The configuration for accepting connections from any of the `expected` keys.
     pub(super) fn server(&self, expected: Vec<PublicKey>) -> Arc<ServerConfig> {
         let mut config = ServerConfig::builder_with_provider(Arc::clone(&self.provider))
             .with_protocol_versions(&[&TLS13])
             .expect("ring speaks TLS 1.3")
-            .with_client_cert_verifier(self.pins(Some(expected)))
+            .with_client_cert_verifier(self.key_verifier(Some(expected)))
             .with_cert_resolver(Arc::new(self.credential.clone()));
         // A connection lasts for days, so resumption would save nothing, and each handshake proves the key.
         config.session_storage = Arc::new(NoServerSessionStorage {});
@@ -74,7 +75,8 @@ impl Identity {
         Arc::new(config)
     }
 
-    /// For connecting to the validator with the key `expected`; without one, to anybody.
+    /// The configuration for connecting to the validator with the key `expected`, or to anybody if that is `None`.
+    /// `protocol` is offered with ALPN.
     pub(super) fn client(
         &self,
         expected: Option<PublicKey>,
@@ -84,7 +86,7 @@ impl Identity {
             .with_protocol_versions(&[&TLS13])
             .expect("ring speaks TLS 1.3")
             .dangerous()
-            .with_custom_certificate_verifier(self.pins(expected.map(|key| vec![key])))
+            .with_custom_certificate_verifier(self.key_verifier(expected.map(|key| vec![key])))
             .with_client_cert_resolver(Arc::new(self.credential.clone()));
         config.resumption = Resumption::disabled();
         config.enable_sni = false;
@@ -92,12 +94,12 @@ impl Identity {
         Arc::new(config)
     }
 
-    fn pins(&self, expected: Option<Vec<PublicKey>>) -> Arc<Pins> {
-        Arc::new(Pins {
+    fn key_verifier(&self, expected: Option<Vec<PublicKey>>) -> Arc<KeyVerifier> {
+        Arc::new(KeyVerifier {
             expected,
             chain: self.chain,
             algorithms: self.provider.signature_verification_algorithms,
-            tally: Arc::clone(&self.tally),
+            counters: Arc::clone(&self.counters),
         })
     }
 }
@@ -108,9 +110,9 @@ pub(super) fn any_name() -> ServerName<'static> {
 }
 
 /// The member key that the peer proved to hold, or to be the delegate of.
-pub(super) fn key_of(connection: &rustls::CommonState) -> Option<PublicKey> {
+pub(super) fn proven_key(connection: &rustls::CommonState) -> Option<PublicKey> {
     let [spki] = connection.peer_certificates()? else { return None };
-    Some(Presented::read(spki)?.member_key())
+    Some(PresentedKey::decode(spki)?.member_key())
 }
 
 pub(super) fn is_inquiry(connection: &rustls::CommonState) -> bool {
@@ -123,32 +125,37 @@ pub(super) fn is_observer(connection: &rustls::CommonState) -> bool {
 
 /// A value that only the two ends of this session know (RFC 8446, 7.5); `None` unless they have
 /// negotiated [`KEY_PROOF`].
-pub(super) fn secret<Side>(connection: &rustls::ConnectionCommon<Side>) -> Option<[u8; 32]> {
-    let secret = connection.export_keying_material([0; 32], EXPORTER_LABEL, None);
-    secret.ok().filter(|_| connection.alpn_protocol() == Some(KEY_PROOF))
+pub(super) fn key_proof_secret<Side>(
+    connection: &rustls::ConnectionCommon<Side>,
+) -> Option<[u8; 32]> {
+    if connection.alpn_protocol() != Some(KEY_PROOF) {
+        return None;
+    }
+    connection.export_keying_material([0; 32], EXPORTER_LABEL, None).ok()
 }
 
-/// Accepts the pinned keys only.
+/// Accepts the expected member keys and their delegates.
 #[derive(Debug)]
-struct Pins {
+struct KeyVerifier {
     /// `None` accepts every key.
     expected: Option<Vec<PublicKey>>,
     chain: ChainId,
     algorithms: WebPkiSupportedAlgorithms,
-    tally: Arc<Tally>,
+    counters: Arc<LiveCounters>,
 }
 
-impl Pins {
+impl KeyVerifier {
     fn check(&self, spki: &CertificateDer<'_>) -> Result<(), Error> {
-        let Some(presented) = Presented::read(spki) else {
-            self.tally.unauthenticated("not an ed25519 key", UNEXPECTED_KEY);
+        let Some(presented) = PresentedKey::decode(spki) else {
+            self.counters.report_unauthenticated("not an ed25519 key", KeyError::Unexpected);
             return Err(CertificateError::BadEncoding.into());
         };
         let key = presented.member_key();
-        let is_expected = self.expected.as_ref().is_none_or(|it| it.contains(&key));
-        let verified = if is_expected { presented.verify(self.chain) } else { Err(UNEXPECTED_KEY) };
-        verified.map_err(|why| {
-            self.tally.unauthenticated(&key.to_string(), why);
+        let is_expected = self.expected.as_ref().is_none_or(|expected| expected.contains(&key));
+        let verified =
+            if is_expected { presented.verify(self.chain) } else { Err(KeyError::Unexpected) };
+        verified.map_err(|error| {
+            self.counters.report_unauthenticated(&key.to_string(), error);
             CertificateError::ApplicationVerificationFailure.into()
         })
     }
@@ -172,7 +179,7 @@ macro_rules! verify_signatures {
             spki: &CertificateDer<'_>,
             signed: &DigitallySignedStruct,
         ) -> Result<HandshakeSignatureValid, Error> {
-            let presented = Presented::read(spki).ok_or(CertificateError::BadEncoding)?;
+            let presented = PresentedKey::decode(spki).ok_or(CertificateError::BadEncoding)?;
             let spki = SubjectPublicKeyInfoDer::from(presented.spki());
             verify_tls13_signature_with_raw_key(message, &spki, signed, &self.algorithms)
         }
@@ -187,7 +194,7 @@ macro_rules! verify_signatures {
     };
 }
 
-impl ServerCertVerifier for Pins {
+impl ServerCertVerifier for KeyVerifier {
     fn verify_server_cert(
         &self,
         spki: &CertificateDer<'_>,
@@ -202,7 +209,7 @@ impl ServerCertVerifier for Pins {
     verify_signatures!();
 }
 
-impl ClientCertVerifier for Pins {
+impl ClientCertVerifier for KeyVerifier {
     fn root_hint_subjects(&self) -> &[DistinguishedName] {
         &[]
     }
