@@ -6,24 +6,27 @@ use tokio::sync::watch;
 
 use crate::{AppendError, Batch, Lead, Order, Ordered, ReadError};
 
-const WHY: &str = "this validator has no log";
+const NO_LOG: &str = "this validator has no log";
 
-/// No log. It takes nothing and has nothing.
+/// Stands for no log: every append and every read fails.
 #[derive(Debug, Default)]
-pub struct Absent(watch::Sender<Position>);
+pub struct Absent {
+    /// The end, which never moves.
+    end: watch::Sender<Position>,
+}
 
 #[async_trait::async_trait]
 impl Order for Absent {
     async fn append(&self, _batch: &Batch) -> Result<Position, AppendError> {
-        Err(AppendError::Unavailable(WHY.to_owned()))
+        Err(AppendError::Unavailable(NO_LOG.to_owned()))
     }
 
     async fn read(&self, _after: Position, _most_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
-        Err(ReadError::Unavailable(WHY.to_owned()))
+        Err(ReadError::Unavailable(NO_LOG.to_owned()))
     }
 
     fn end(&self) -> watch::Receiver<Position> {
-        self.0.subscribe()
+        self.end.subscribe()
     }
 
     async fn release(&self, _up_to: Position) {}
@@ -37,7 +40,7 @@ impl Order for Absent {
     }
 
     fn lead(&self, _reachable: &[Peer]) -> Lead {
-        Lead::Unknown(WHY.to_owned())
+        Lead::Unknown(NO_LOG.to_owned())
     }
 
     fn describe(&self) -> String {

@@ -1,63 +1,66 @@
-//! A log that goes on where an earlier one ended.
+//! A log that goes on where an earlier log ended.
 
 use std::sync::Arc;
 
 use cairn_ledger::ids::Position;
+use cairn_mesh::Peer;
 use tokio::{sync::watch, task::AbortHandle};
 
 use crate::{AppendError, Batch, Lead, Order, Ordered, ReadError};
-use cairn_mesh::Peer;
 
 /// A log whose positions follow those of an earlier log.
 pub struct Continued {
     log: Arc<dyn Order>,
     /// The last position of the earlier log.
-    before: Position,
+    offset: Position,
     end: watch::Receiver<Position>,
+    /// The task that copies the end of `log` to `end`.
     following: AbortHandle,
 }
 
 impl Continued {
-    /// The positions of `log` are counted from `before` on. Must be called within a tokio runtime.
-    pub fn after(before: Position, log: Arc<dyn Order>) -> Self {
+    /// The positions of `log` are counted from `offset` on. Must be called within a tokio runtime.
+    pub fn after(offset: Position, log: Arc<dyn Order>) -> Self {
         let mut ends = log.end();
-        let later = move |end: Position| Position(before.0 + end.0);
-        let (sender, end) = watch::channel(later(*ends.borrow_and_update()));
+        let to_outer = move |end: Position| Position(offset.0 + end.0);
+        let (sender, end) = watch::channel(to_outer(*ends.borrow_and_update()));
         let follow = async move {
             while ends.changed().await.is_ok() {
-                sender.send_replace(later(*ends.borrow_and_update()));
+                sender.send_replace(to_outer(*ends.borrow_and_update()));
             }
         };
         let following = tokio::spawn(follow).abort_handle();
-        Self { log, before, end, following }
+        Self { log, offset, end, following }
     }
 
-    fn own(&self, position: Position) -> Position {
-        Position(position.0.saturating_sub(self.before.0))
+    /// Converts a position of the chain to a position of `log`.
+    fn to_inner(&self, position: Position) -> Position {
+        Position(position.0.saturating_sub(self.offset.0))
     }
 
-    fn later(&self, position: Position) -> Position {
-        Position(position.0 + self.before.0)
+    /// Converts a position of `log` to a position of the chain.
+    fn to_outer(&self, position: Position) -> Position {
+        Position(position.0 + self.offset.0)
     }
 }
 
 #[async_trait::async_trait]
 impl Order for Continued {
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        self.log.append(batch).await.map(|position| self.later(position))
+        self.log.append(batch).await.map(|position| self.to_outer(position))
     }
 
-    async fn read(&self, after: Position, most_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
-        if after < self.before {
-            return Err(ReadError::Released(self.before));
+    async fn read(&self, after: Position, max_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
+        if after < self.offset {
+            return Err(ReadError::Released(self.offset));
         }
-        let read = self.log.read(self.own(after), most_bytes).await;
+        let read = self.log.read(self.to_inner(after), max_bytes).await;
         let mut entries = read.map_err(|error| match error {
-            ReadError::Released(position) => ReadError::Released(self.later(position)),
+            ReadError::Released(position) => ReadError::Released(self.to_outer(position)),
             other @ ReadError::Unavailable(_) => other,
         })?;
         for entry in &mut entries {
-            entry.position = self.later(entry.position);
+            entry.position = self.to_outer(entry.position);
         }
         Ok(entries)
     }
@@ -67,7 +70,7 @@ impl Order for Continued {
     }
 
     async fn release(&self, up_to: Position) {
-        self.log.release(self.own(up_to)).await;
+        self.log.release(self.to_inner(up_to)).await;
     }
 
     fn is_durable_here(&self) -> bool {

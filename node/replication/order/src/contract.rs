@@ -62,7 +62,7 @@ pub(crate) async fn read_up_to(
     view: &Arc<dyn Order>,
     after: Position,
     up_to: Position,
-    most_bytes: usize,
+    max_bytes: usize,
 ) -> Vec<Ordered> {
     reach(view, up_to).await;
     let mut all: Vec<Ordered> = Vec::new();
@@ -71,7 +71,7 @@ pub(crate) async fn read_up_to(
         if after >= up_to {
             return all;
         }
-        let more = view.read(after, most_bytes).await.unwrap();
+        let more = view.read(after, max_bytes).await.unwrap();
         assert!(!more.is_empty(), "a hole after {after}, before {up_to}");
         all.extend(more);
     }

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 use crate::{
     Order,
     contract::{TIMEOUT, batch},
-    forward::{FORWARD, Forwarded},
+    forward::{AppendOutcome, FORWARD},
 };
 
 /// What a leader does with a forwarded batch.
@@ -43,11 +43,11 @@ impl Fault {
                 sleep(within).await;
                 Err(Err(AskError::Silent(to)))
             }
-            Self::Rejects => Err(Ok(Forwarded::Unknown.encode())),
-            Self::Claims(position) => Err(Ok(Forwarded::In(position).encode())),
+            Self::Rejects => Err(Ok(AppendOutcome::Unknown.encode())),
+            Self::Claims(position) => Err(Ok(AppendOutcome::Appended(position).encode())),
             Self::Replaces => {
                 let chain = ChainId(request[..32].try_into().unwrap());
-                Ok(crate::forward::request(&chain, &batch(0, 1, 1).encode()))
+                Ok(crate::forward::encode_request(&chain, &batch(0, 1, 1).encode()))
             }
         }
     }

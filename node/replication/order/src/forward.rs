@@ -8,12 +8,13 @@ use cairn_ledger::{
     ids::{ChainId, Position},
     validator_set::ValidatorSet,
 };
-
-use super::{AppendError, Batch, check_size};
 use cairn_mesh::{AskError, Channel, Mesh, Peer};
+use tokio::time::Instant;
+
+use super::{AppendError, Batch, encode_within_limits};
 
 /// The timeout of an append. After it, the outcome may be unknown.
-pub(super) const APPEND_WITHIN: Duration = Duration::from_secs(5);
+pub(super) const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between attempts while there is no leader.
 pub(super) const PAUSE: Duration = Duration::from_millis(50);
 /// The type of a request that contains a batch to append.
@@ -28,7 +29,7 @@ pub trait Transport: Send + Sync + 'static {
     /// Sends a message to all connected peers, without a guarantee of delivery.
     fn send_to_all(&self, message: Bytes);
 
-    /// Whether a peer may be connected. A transport without connections does not know better.
+    /// Whether a peer may be connected. A transport that tracks no connections assumes that it is.
     fn may_reach(&self, _peer: Peer) -> bool {
         true
     }
@@ -41,9 +42,9 @@ pub trait Transport: Send + Sync + 'static {
 
 /// The connections to a set of validators, on [`Channel::Order`].
 pub struct MeshTransport {
-    /// The connections.
+    /// The mesh of the current epoch.
     pub mesh: Arc<Mesh>,
-    /// The validators, in the order of the mesh.
+    /// The validators with their voting powers, in the order of the mesh.
     pub set: Arc<ValidatorSet>,
 }
 
@@ -66,23 +67,26 @@ impl Transport for MeshTransport {
     }
 }
 
-/// The outcome of a forwarded batch.
+/// The outcome of an append at one validator, and the answer to a forwarded batch.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Forwarded {
-    In(u64),
-    /// It was not appended. The leader is given if it is known.
+pub(crate) enum AppendOutcome {
+    /// The batch has this position, by the leader's word.
+    Appended(u64),
+    /// The batch was not appended. The leader is given if it is known.
     NotLeader(Option<Peer>),
+    /// The batch was not appended, although the receiver may be the leader.
     Unavailable,
+    /// The batch may have been appended.
     Unknown,
 }
 
-impl Forwarded {
+impl AppendOutcome {
     pub(crate) fn encode(&self) -> Bytes {
         let mut writer = Writer::default();
         match self {
-            Self::In(index) => writer.u8(0).u64(*index),
-            // 0 means that no leader is known.
-            Self::NotLeader(leader) => writer.u8(1).u64(leader.map_or(0, |it| u64::from(it) + 1)),
+            Self::Appended(position) => writer.u8(0).u64(*position),
+            Self::NotLeader(None) => writer.u8(1).u64(0),
+            Self::NotLeader(Some(leader)) => writer.u8(1).u64(u64::from(*leader) + 1),
             Self::Unavailable => writer.u8(2),
             Self::Unknown => writer.u8(3),
         };
@@ -91,20 +95,23 @@ impl Forwarded {
 
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("answer to a batch", bytes);
-        let forwarded = match reader.u8()? {
-            0 => Self::In(reader.u64()?),
-            1 => Self::NotLeader(reader.u64()?.checked_sub(1).and_then(|it| it.try_into().ok())),
+        let outcome = match reader.u8()? {
+            0 => Self::Appended(reader.u64()?),
+            1 => match reader.u64()? {
+                0 => Self::NotLeader(None),
+                number => Self::NotLeader(Peer::try_from(number - 1).ok()),
+            },
             2 => Self::Unavailable,
             3 => Self::Unknown,
             _ => return Err(reader.malformed()),
         };
         reader.finish()?;
-        Ok(forwarded)
+        Ok(outcome)
     }
 }
 
 /// The request to append an encoded batch.
-pub(crate) fn request(chain: &ChainId, batch: &[u8]) -> Bytes {
+pub(crate) fn encode_request(chain: &ChainId, batch: &[u8]) -> Bytes {
     let mut writer = Writer::tagged(chain.as_bytes());
     writer.u8(FORWARD).bytes(batch);
     Bytes::from(writer.finish())
@@ -126,8 +133,8 @@ impl Forwarder {
         others.filter(|peer| self.transport.may_reach(*peer)).collect()
     }
 
-    /// Whether this member is a validator, and has more than two thirds of the power with those that
-    /// are connected.
+    /// Whether this member is a validator, and has more than two thirds of the power together with
+    /// the connected validators.
     pub(crate) fn has_quorum(&self) -> bool {
         let power = |peer| u128::from(self.transport.power(peer));
         let connected: u128 = self.reachable().into_iter().chain([self.me]).map(power).sum();
@@ -135,27 +142,27 @@ impl Forwarder {
         self.me < self.validators && 3 * connected > 2 * total
     }
 
-    /// Appends a batch on the leader. `here` tries it on this validator; without it, this validator
-    /// is never the leader.
+    /// Appends a batch on the leader. `append_here` tries the append on this validator. It is `None`
+    /// if this validator is never the leader.
     pub(crate) async fn append<F>(
         &self,
         batch: &Batch,
-        here: Option<impl Fn(Bytes, Duration) -> F + Send + Sync>,
+        append_here: Option<impl Fn(Bytes, Duration) -> F + Send + Sync>,
     ) -> Result<Position, AppendError>
     where
-        F: Future<Output = Forwarded> + Send,
+        F: Future<Output = AppendOutcome> + Send,
     {
-        let encoded = Bytes::from(check_size(batch)?);
+        let encoded = Bytes::from(encode_within_limits(batch)?);
         if self.me >= self.validators {
             return Err(AppendError::Unavailable("this member is not a validator".to_owned()));
         }
-        let deadline = tokio::time::Instant::now() + APPEND_WITHIN;
-        match self.append_until(&encoded, here, deadline).await {
-            Forwarded::In(index) => Ok(Position(index)),
-            Forwarded::NotLeader(_) | Forwarded::Unavailable => {
+        let deadline = Instant::now() + APPEND_TIMEOUT;
+        match self.append_until(&encoded, append_here, deadline).await {
+            AppendOutcome::Appended(position) => Ok(Position(position)),
+            AppendOutcome::NotLeader(_) | AppendOutcome::Unavailable => {
                 Err(AppendError::Unavailable("no leader could be reached".to_owned()))
             }
-            Forwarded::Unknown => Err(AppendError::Unknown(
+            AppendOutcome::Unknown => Err(AppendError::Unknown(
                 "the leader stopped responding or was replaced".to_owned(),
             )),
         }
@@ -165,57 +172,62 @@ impl Forwarder {
     async fn append_until<F>(
         &self,
         batch: &Bytes,
-        here: Option<impl Fn(Bytes, Duration) -> F + Send + Sync>,
-        deadline: tokio::time::Instant,
-    ) -> Forwarded
+        append_here: Option<impl Fn(Bytes, Duration) -> F + Send + Sync>,
+        deadline: Instant,
+    ) -> AppendOutcome
     where
-        F: Future<Output = Forwarded> + Send,
+        F: Future<Output = AppendOutcome> + Send,
     {
-        let mut attempt = 0;
-        let mut leader = None;
+        let mut attempt: u16 = 0;
+        // The leader that the last answer has named.
+        let mut redirect: Option<Peer> = None;
         loop {
-            let within = deadline.saturating_duration_since(tokio::time::Instant::now());
-            let outcome = match &here {
-                Some(here) if leader.is_none_or(|leader| leader == self.me) => {
-                    here(batch.clone(), within).await
-                }
+            let within = deadline.saturating_duration_since(Instant::now());
+            let outcome = match &append_here {
+                Some(append_here) if redirect.is_none() => append_here(batch.clone(), within).await,
                 _ => {
-                    let to = self.whom(attempt, leader);
+                    let to = redirect.unwrap_or_else(|| self.validator_in_turn(attempt));
                     attempt = attempt.wrapping_add(1);
-                    // There is no other validator.
                     if to == self.me {
-                        Forwarded::Unavailable
+                        AppendOutcome::Unavailable
                     } else {
                         self.forward(to, batch, within).await
                     }
                 }
             };
-            leader = match outcome {
-                Forwarded::In(_) | Forwarded::Unknown => return outcome,
-                Forwarded::NotLeader(next) => next.filter(|_| leader.is_none()),
-                Forwarded::Unavailable => None,
+            // A second redirect in a row is not followed, because redirects may form a circle.
+            let may_redirect = redirect.is_none();
+            redirect = match outcome {
+                AppendOutcome::Appended(_) | AppendOutcome::Unknown => return outcome,
+                AppendOutcome::NotLeader(Some(leader))
+                    if may_redirect && leader != self.me && leader < self.validators =>
+                {
+                    Some(leader)
+                }
+                AppendOutcome::NotLeader(_) | AppendOutcome::Unavailable => None,
             };
-            if leader.is_none_or(|leader| leader == self.me || leader >= self.validators) {
-                leader = None;
-                if tokio::time::Instant::now() + PAUSE >= deadline {
-                    return Forwarded::Unavailable;
+            if redirect.is_none() {
+                if Instant::now() + PAUSE >= deadline {
+                    return AppendOutcome::Unavailable;
                 }
                 tokio::time::sleep(PAUSE).await;
             }
         }
     }
 
-    /// The next validator to ask: the leader if it is known, otherwise each in turn.
-    fn whom(&self, attempt: u16, leader: Option<Peer>) -> Peer {
-        leader.unwrap_or_else(|| (self.me + 1 + attempt % self.validators) % self.validators)
+    /// The validator to ask while no leader is known: each in turn, beginning after this validator.
+    fn validator_in_turn(&self, attempt: u16) -> Peer {
+        (self.me + 1 + attempt % self.validators) % self.validators
     }
 
-    async fn forward(&self, to: Peer, batch: &[u8], within: Duration) -> Forwarded {
-        let request = request(&self.chain, batch);
+    async fn forward(&self, to: Peer, batch: &[u8], within: Duration) -> AppendOutcome {
+        let request = encode_request(&self.chain, batch);
         match self.transport.ask(to, request, within).await {
-            Ok(answer) => Forwarded::decode(&answer).unwrap_or(Forwarded::Unknown),
-            Err(AskError::Silent(_)) => Forwarded::Unknown,
-            Err(AskError::Disconnected(_) | AskError::Declined { .. }) => Forwarded::Unavailable,
+            Ok(answer) => AppendOutcome::decode(&answer).unwrap_or(AppendOutcome::Unknown),
+            Err(AskError::Silent(_)) => AppendOutcome::Unknown,
+            Err(AskError::Disconnected(_) | AskError::Declined { .. }) => {
+                AppendOutcome::Unavailable
+            }
         }
     }
 }

@@ -18,9 +18,8 @@ use cairn_ledger::{
     ids::Position,
     limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX, TRANSACTION_BYTES_MAX},
 };
-use tokio::sync::watch;
-
 use cairn_mesh::Peer;
+use tokio::sync::watch;
 
 pub mod absent;
 pub mod continued;
@@ -42,7 +41,7 @@ mod faults;
 /// anything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Batch {
-    /// Each as it was received from a client.
+    /// The bytes of each transaction, as a client has sent them.
     pub transactions: Vec<Arc<[u8]>>,
 }
 
@@ -75,12 +74,12 @@ impl Batch {
 }
 
 /// The encoded form of a batch. Batches that [`Batch::decode`] would reject are an error.
-fn check_size(batch: &Batch) -> Result<Vec<u8>, AppendError> {
+fn encode_within_limits(batch: &Batch) -> Result<Vec<u8>, AppendError> {
     let transactions = batch.transactions.len();
     let encoded = batch.encode();
     let fits = transactions <= BATCH_TRANSACTIONS_MAX
         && encoded.len() <= BATCH_BYTES_MAX
-        && batch.transactions.iter().all(|one| one.len() <= TRANSACTION_BYTES_MAX);
+        && batch.transactions.iter().all(|transaction| transaction.len() <= TRANSACTION_BYTES_MAX);
     if fits {
         Ok(encoded)
     } else {
@@ -91,7 +90,7 @@ fn check_size(batch: &Batch) -> Result<Vec<u8>, AppendError> {
 /// A batch and its position in the log. Only an [`Order`] creates it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Ordered {
-    /// The position.
+    /// The position, which is the same on all validators.
     pub position: Position,
     /// The batch. An entry that cannot be decoded is an empty batch.
     pub batch: Batch,
@@ -122,7 +121,7 @@ pub enum AppendError {
 /// Why a part of the log cannot be read.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
-    /// It was released or skipped. The log begins after this position.
+    /// The part was released or skipped. The log begins after this position.
     #[error("the log begins after position {0}")]
     Released(Position),
     /// This validator has no log, or cannot read it at the moment.
@@ -133,11 +132,11 @@ pub enum ReadError {
 /// The leader of the log, as far as this validator knows.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Lead {
-    /// This validator, as confirmed recently by those whose confirmation it needs.
+    /// This validator, as a majority of Raft or the lease in TiKV has confirmed recently.
     Here,
     /// Another validator, which may be unreachable.
     There(Peer),
-    /// None is known, for this reason.
+    /// No leader is known, for this reason.
     Unknown(String),
 }
 
@@ -151,9 +150,9 @@ pub trait Order: Send + Sync + 'static {
     /// Appends a batch durably and returns its position. Any validator may call it.
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError>;
 
-    /// The batches after a position, in order, with about `most_bytes` in total, but at least one
+    /// The batches after a position, in order, with about `max_bytes` in total, but at least one
     /// if there is one. Empty at the end of the log. Entries that are not batches may be skipped.
-    async fn read(&self, after: Position, most_bytes: usize) -> Result<Vec<Ordered>, ReadError>;
+    async fn read(&self, after: Position, max_bytes: usize) -> Result<Vec<Ordered>, ReadError>;
 
     /// The last position that is known to be committed. Receivers are notified when it changes.
     fn end(&self) -> watch::Receiver<Position>;
@@ -184,8 +183,8 @@ pub trait Order: Send + Sync + 'static {
     /// The leader, given the reachable validators. It uses local information only.
     fn lead(&self, reachable: &[Peer]) -> Lead;
 
-    /// The number of elections as far as this validator knows: the term of Raft, or that of
-    /// the lease in TiKV. 0 without elections.
+    /// The number of elections as far as this validator knows: the term of Raft, or the
+    /// term of the lease in TiKV. 0 without elections.
     fn term(&self) -> u64 {
         0
     }

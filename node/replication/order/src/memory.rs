@@ -1,18 +1,21 @@
 //! The log in memory, for tests, simulation and chains of one validator. Each clone is the view of
 //! another validator: all see what one appends, and each releases entries for itself.
 
-use std::sync::{Arc, Weak};
+use std::{
+    collections::VecDeque,
+    sync::{Arc, Weak},
+};
 
 use cairn_ledger::{ids::Position, limits::BATCH_BYTES_MAX};
+use cairn_mesh::Peer;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
-use super::{AppendError, Batch, Lead, Order, Ordered, ReadError, check_size};
-use cairn_mesh::Peer;
+use super::{AppendError, Batch, Lead, Order, Ordered, ReadError, encode_within_limits};
 
 /// The log that all views share.
 #[derive(Debug)]
-struct Log {
+struct SharedLog {
     entries: Mutex<Entries>,
     end: watch::Sender<Position>,
 }
@@ -21,18 +24,31 @@ struct Log {
 #[derive(Debug, Default)]
 struct Entries {
     /// The position of the last deleted batch.
-    forgotten: u64,
-    /// The batches after it, with their encoded lengths.
-    batches: std::collections::VecDeque<(Batch, usize)>,
+    deleted_up_to: u64,
+    /// The batches after that position.
+    batches: VecDeque<StoredBatch>,
     /// The released position of each view. The log deletes batches that all existing views have
     /// released.
     views: Vec<Weak<Mutex<Position>>>,
 }
 
+#[derive(Debug)]
+struct StoredBatch {
+    batch: Batch,
+    encoded_bytes: usize,
+}
+
+impl Entries {
+    /// The position of the last batch.
+    fn end(&self) -> u64 {
+        self.deleted_up_to + self.batches.len() as u64
+    }
+}
+
 /// The view of one validator.
 #[derive(Debug)]
 pub struct Memory {
-    log: Arc<Log>,
+    log: Arc<SharedLog>,
     released: Arc<Mutex<Position>>,
 }
 
@@ -40,25 +56,25 @@ impl Memory {
     /// An empty log with one view.
     pub fn new() -> Self {
         let (end, _) = watch::channel(Position(0));
-        Self::view(Arc::new(Log { entries: Mutex::default(), end }))
+        Self::add_view(Arc::new(SharedLog { entries: Mutex::default(), end }))
     }
 
     /// An empty log that begins after a position, for a chain whose earlier blocks were ordered by
     /// an earlier process.
     pub fn after(position: Position) -> Self {
-        let entries = Entries { forgotten: position.0, ..Entries::default() };
+        let entries = Entries { deleted_up_to: position.0, ..Entries::default() };
         let (end, _) = watch::channel(position);
-        Self::view(Arc::new(Log { entries: Mutex::new(entries), end }))
+        Self::add_view(Arc::new(SharedLog { entries: Mutex::new(entries), end }))
     }
 
     #[cfg(feature = "testing")]
     pub(crate) fn batches(&self) -> Vec<Batch> {
-        self.log.entries.lock().batches.iter().map(|(batch, _)| batch.clone()).collect()
+        self.log.entries.lock().batches.iter().map(|stored| stored.batch.clone()).collect()
     }
 
-    fn view(log: Arc<Log>) -> Self {
+    fn add_view(log: Arc<SharedLog>) -> Self {
         let mut entries = log.entries.lock();
-        let released = Arc::new(Mutex::new(Position(entries.forgotten)));
+        let released = Arc::new(Mutex::new(Position(entries.deleted_up_to)));
         entries.views.push(Arc::downgrade(&released));
         drop(entries);
         Self { log, released }
@@ -74,39 +90,42 @@ impl Default for Memory {
 /// The view of another validator. Deleted batches are not restored.
 impl Clone for Memory {
     fn clone(&self) -> Self {
-        Self::view(Arc::clone(&self.log))
+        Self::add_view(Arc::clone(&self.log))
     }
 }
 
 #[async_trait::async_trait]
 impl Order for Memory {
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        let encoded = check_size(batch)?;
+        let encoded = encode_within_limits(batch)?;
         let mut entries = self.log.entries.lock();
-        entries.batches.push_back((batch.clone(), encoded.len()));
-        let position = Position(entries.forgotten + entries.batches.len() as u64);
+        entries
+            .batches
+            .push_back(StoredBatch { batch: batch.clone(), encoded_bytes: encoded.len() });
+        let position = Position(entries.end());
         // Under the lock, so that the end never decreases.
         self.log.end.send_replace(position);
         Ok(position)
     }
 
-    async fn read(&self, after: Position, most_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
+    async fn read(&self, after: Position, max_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
         let released = *self.released.lock();
         if after < released {
             return Err(ReadError::Released(released));
         }
         let entries = self.log.entries.lock();
-        let skip = usize::try_from(after.0 - entries.forgotten).unwrap_or(usize::MAX);
-        let mut taken = Vec::new();
+        let skip = usize::try_from(after.0 - entries.deleted_up_to).unwrap_or(usize::MAX);
+        let mut batches = Vec::new();
         let mut bytes = 0_usize;
-        for (position, (batch, length)) in (after.0..).zip(entries.batches.iter().skip(skip)) {
-            bytes = bytes.saturating_add(*length);
-            if bytes > most_bytes && !taken.is_empty() {
+        for (previous, stored) in (after.0..).zip(entries.batches.iter().skip(skip)) {
+            bytes = bytes.saturating_add(stored.encoded_bytes);
+            if bytes > max_bytes && !batches.is_empty() {
                 break;
             }
-            taken.push(Ordered { position: Position(position).next(), batch: batch.clone() });
+            batches
+                .push(Ordered { position: Position(previous).next(), batch: stored.batch.clone() });
         }
-        Ok(taken)
+        Ok(batches)
     }
 
     fn end(&self) -> watch::Receiver<Position> {
@@ -115,17 +134,18 @@ impl Order for Memory {
 
     async fn release(&self, up_to: Position) {
         let mut entries = self.log.entries.lock();
-        let end = entries.forgotten + entries.batches.len() as u64;
+        let end = entries.end();
         {
             let mut released = self.released.lock();
             *released = (*released).max(Position(up_to.0.min(end)));
         }
         entries.views.retain(|view| view.strong_count() > 0);
         let views = entries.views.iter().filter_map(Weak::upgrade);
-        let by_all = views.map(|view| view.lock().0).min().unwrap_or(entries.forgotten);
-        while entries.forgotten < by_all {
-            entries.batches.pop_front();
-            entries.forgotten += 1;
+        let released_by_all =
+            views.map(|view| view.lock().0).min().unwrap_or(entries.deleted_up_to);
+        while entries.deleted_up_to < released_by_all {
+            entries.batches.pop_front().expect("no view releases more than the log has");
+            entries.deleted_up_to += 1;
         }
     }
 

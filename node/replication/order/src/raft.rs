@@ -52,7 +52,7 @@ use self::{
 };
 use super::{
     AppendError, Batch, Lead, Order, Ordered, ReadError,
-    forward::{APPEND_WITHIN, Forwarded, Forwarder, Transport},
+    forward::{APPEND_TIMEOUT, AppendOutcome, Forwarder, Transport},
     supervision::Supervisor,
 };
 
@@ -185,7 +185,7 @@ impl Member {
     }
 
     /// Appends a batch on this node, if it leads.
-    async fn append(&self, batch: Bytes, within: Duration) -> Forwarded {
+    async fn append(&self, batch: Bytes, within: Duration) -> AppendOutcome {
         let (leader, leads, running) = {
             let metrics = self.raft.metrics();
             let metrics = metrics.borrow();
@@ -193,31 +193,31 @@ impl Member {
             (leader, leader == Some(metrics.id), metrics.running_state.is_ok())
         };
         if !running {
-            return Forwarded::Unavailable;
+            return AppendOutcome::Unavailable;
         }
         if leader.and_then(peer_of).is_some_and(|leader| self.supervisor.is_deposed(leader)) {
-            return Forwarded::NotLeader(None);
+            return AppendOutcome::NotLeader(None);
         }
         // Checked even if it does not lead, because it may have been elected just now.
         if self.is_behind_blocks() {
             return if leads {
-                Forwarded::Unavailable
+                AppendOutcome::Unavailable
             } else {
-                Forwarded::NotLeader(leader.and_then(peer_of))
+                AppendOutcome::NotLeader(leader.and_then(peer_of))
             };
         }
         // An isolated leader neither answers nor steps down, so a time limit is needed.
         match tokio::time::timeout(within, self.raft.client_write(Data(batch))).await {
-            Ok(Ok(written)) => Forwarded::In(written.data),
+            Ok(Ok(written)) => AppendOutcome::Appended(written.data),
             Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to)))) => {
                 // A deposed leader returns this error too, for an entry that others may have.
                 if leads {
-                    Forwarded::Unknown
+                    AppendOutcome::Unknown
                 } else {
-                    Forwarded::NotLeader(to.leader_id.and_then(peer_of))
+                    AppendOutcome::NotLeader(to.leader_id.and_then(peer_of))
                 }
             }
-            Ok(Err(_)) | Err(_) => Forwarded::Unknown,
+            Ok(Err(_)) | Err(_) => AppendOutcome::Unknown,
         }
     }
 }
@@ -262,7 +262,7 @@ impl Raft {
             validators: config.validators,
             member: OnceLock::new(),
             leader_contact: LeaderContact::new(),
-            forward_within: APPEND_WITHIN,
+            forward_within: APPEND_TIMEOUT,
         });
         let config = Arc::new(config);
         let RaftConfig { chain, me, validators, .. } = *config;
@@ -455,11 +455,11 @@ impl Order for Raft {
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
         match &self.supervised {
             Some(log) => log.member.supervisor.append(Arc::clone(log) as _, batch).await,
-            None => self.forwarder.append(batch, None::<fn(_, _) -> Ready<Forwarded>>).await,
+            None => self.forwarder.append(batch, None::<fn(_, _) -> Ready<AppendOutcome>>).await,
         }
     }
 
-    async fn read(&self, after: Position, most_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
+    async fn read(&self, after: Position, max_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
         let Some(member) = &self.member else {
             return Err(ReadError::Unavailable("this node is not a raft member".to_owned()));
         };
@@ -469,7 +469,7 @@ impl Order for Raft {
         let before = member.machine.applied().saturating_add(1);
         let mut from = after.0.saturating_add(1);
         loop {
-            let read = member.log.read(from, before, most_bytes).await;
+            let read = member.log.read(from, before, max_bytes).await;
             // Checked after reading, because a purge may have happened meanwhile.
             if let Some(purged) = member.log.purged().filter(|purged| purged.index > after.0) {
                 return Err(ReadError::Released(Position(purged.index)));

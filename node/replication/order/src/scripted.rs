@@ -40,7 +40,7 @@ pub struct ScriptedLog {
 }
 
 impl ScriptedLog {
-    /// An empty log.
+    /// An empty log that follows `script` from its first call.
     pub fn new(script: Script) -> Arc<Self> {
         Arc::new(Self { script: Mutex::new(script), log: Memory::new() })
     }
@@ -55,7 +55,7 @@ impl ScriptedLog {
         self.batches().into_iter().flat_map(|batch| batch.transactions).collect()
     }
 
-    /// Waits until the log has so many batches, and returns all.
+    /// Waits until the log has `count` batches, and returns all batches.
     pub async fn reaches(&self, count: usize) -> Vec<Batch> {
         self.end().wait_for(|end| end.0 >= count as u64).await.expect("the log exists");
         self.batches()
@@ -74,7 +74,9 @@ impl Order for ScriptedLog {
             if script.has_no_leader {
                 return Err(AppendError::Unavailable("there is no leader".to_owned()));
             }
-            script.errors.pop_front().map_or(Ok(()), Err)?;
+            if let Some(error) = script.errors.pop_front() {
+                return Err(error);
+            }
             (script.delays.pop_front().or(script.latency), script.decide.clone())
         };
         if let Some(delay) = delay {
@@ -84,9 +86,9 @@ impl Order for ScriptedLog {
         Ok(decide.map_or(position, |decide| decide(batch)))
     }
 
-    async fn read(&self, after: Position, most_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
+    async fn read(&self, after: Position, max_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
         let late = self.script.lock().appended_during_read.take();
-        let Some(late) = late else { return self.log.read(after, most_bytes).await };
+        let Some(late) = late else { return self.log.read(after, max_bytes).await };
         self.log.append(&late).await.expect("a batch is within the limits");
         Ok(Vec::new())
     }

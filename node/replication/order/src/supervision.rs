@@ -27,7 +27,7 @@ use tokio::{
     time::{Instant, MissedTickBehavior},
 };
 
-use self::rules::{Complaints, PATIENCE, ROUND_TRIP_MAX, Wait};
+use self::rules::{Complaints, PATIENCE, ROUND_TRIP_MAX, UnservedTime};
 use crate::{AppendError, Batch, forward::Forwarder};
 
 pub(crate) mod rules;
@@ -50,17 +50,17 @@ pub(crate) trait Supervised: Send + Sync + 'static {
     /// The end of this member's copy.
     fn end(&self) -> watch::Receiver<Position>;
 
-    /// The encoded batch at a position of this member's copy; `None` if it is no longer at hand.
+    /// The encoded batch at a position of this member's copy; `None` if it was released.
     async fn batch_at(&self, position: Position) -> Option<Bytes>;
 }
 
 /// Completes when an append has failed (false), or is in this member's copy (true).
 type Trial = Pin<Box<dyn Future<Output = bool> + Send>>;
 
-/// The complaints that a member knows. The log asks it who is deposed.
+/// The complaints that a member knows. The log asks it which validators are deposed.
 pub(crate) struct Supervisor {
     forwarder: Forwarder,
-    opened: Instant,
+    opened_at: Instant,
     complaints: Mutex<Complaints>,
     /// The validators about which another member has complained since the last tick.
     accused: Mutex<Vec<Peer>>,
@@ -73,9 +73,9 @@ impl Supervisor {
         let powers = (0..forwarder.validators).map(|peer| forwarder.transport.power(peer));
         let complaints = Mutex::new(Complaints::new(powers.collect()));
         let (trials, receiver) = mpsc::channel(1);
-        let opened = Instant::now();
+        let opened_at = Instant::now();
         let accused = Mutex::default();
-        (Arc::new(Self { forwarder, opened, complaints, accused, trials }), receiver)
+        (Arc::new(Self { forwarder, opened_at, complaints, accused, trials }), receiver)
     }
 
     /// Follows appends and probes the leader, until the task is aborted.
@@ -91,71 +91,72 @@ impl Supervisor {
             let is_idle = watchdog.trial.is_none();
             tokio::select! {
                 biased;
-                is_served = outcome(&mut watchdog.trial) => watchdog.end(is_served),
+                is_served = trial_outcome(&mut watchdog.trial) => watchdog.end_trial(is_served),
                 _ = ticks.tick() => watchdog.tick().await,
-                Some(trial) = trials.recv(), if is_idle => watchdog.begin(trial),
+                Some(trial) = trials.recv(), if is_idle => watchdog.begin_trial(trial),
             }
         }
     }
 
-    /// Appends a batch, and has it followed unless others wait for that.
+    /// Appends a batch. [`Supervisor::run`] follows the append, unless another append is queued for that.
     pub(crate) async fn append(
         &self,
         log: Arc<dyn Supervised>,
         batch: &Batch,
     ) -> Result<Position, AppendError> {
-        let (answer, answered) = oneshot::channel();
-        if let Ok(place) = self.trials.try_reserve() {
-            let appended = async { answered.await.ok() };
-            place.send(trial(Arc::clone(&log), batch.clone(), appended));
+        let (position_sender, position_receiver) = oneshot::channel();
+        if let Ok(permit) = self.trials.try_reserve() {
+            let appended = async { position_receiver.await.ok() };
+            permit.send(follow_append(Arc::clone(&log), batch.clone(), appended));
         }
         let position = log.append(batch).await?;
         // Sending fails if the append is not followed.
-        let _ = answer.send(position);
+        let _ = position_sender.send(position);
         Ok(position)
     }
 
     /// Handles a one-way message if it is a complaint, and returns whether it is one.
     pub(crate) fn receive(&self, from: Peer, message: &[u8]) -> bool {
-        let Ok(leader) = self.decode(message) else { return false };
-        if from.max(leader) < self.forwarder.validators {
+        let Ok(leader) = self.decode_complaint(message) else { return false };
+        let are_validators = from.max(leader) < self.forwarder.validators;
+        if are_validators {
             let mut accused = self.accused.lock();
             if !accused.contains(&leader) {
                 accused.push(leader);
             }
             drop(accused);
-            if self.count(from, leader) {
+            if self.count_complaint(from, leader) {
                 // Some members may have received fewer complaints than this one.
-                self.broadcast(leader);
+                self.broadcast_complaint(leader);
             }
         }
         true
     }
 
     pub(crate) fn is_deposed(&self, peer: Peer) -> bool {
-        self.complaints.lock().is_deposed(peer, self.opened.elapsed())
+        self.complaints.lock().is_deposed(peer, self.opened_at.elapsed())
     }
 
     pub(crate) fn deposed(&self) -> Vec<Peer> {
-        self.complaints.lock().deposed(self.opened.elapsed())
+        self.complaints.lock().deposed(self.opened_at.elapsed())
     }
 
     /// Counts a complaint, and returns whether it deposes the leader.
-    fn count(&self, by: Peer, leader: Peer) -> bool {
-        let ban = self.complaints.lock().add(by, leader, self.opened.elapsed());
-        if let Some(seconds) = ban.map(|ban| ban.as_secs()) {
-            tracing::warn!(target: LOG_TARGET, leader, seconds, "the leader of the log does not serve: it may not lead for a while");
-        }
-        ban.is_some()
+    fn count_complaint(&self, complainant: Peer, leader: Peer) -> bool {
+        let ban = self.complaints.lock().add(complainant, leader, self.opened_at.elapsed());
+        let Some(ban) = ban else { return false };
+        tracing::warn!(target: LOG_TARGET, leader, seconds = ban.as_secs(), "the leader of the log does not serve: it may not lead for a while");
+        true
     }
 
-    fn broadcast(&self, leader: Peer) {
+    fn broadcast_complaint(&self, leader: Peer) {
         let mut writer = Writer::tagged(self.forwarder.chain.as_bytes());
         writer.u8(COMPLAINT).u16(leader);
         self.forwarder.transport.send_to_all(writer.finish().into());
     }
 
-    fn decode(&self, message: &[u8]) -> Result<Peer, DecodeError> {
+    /// Returns the leader that a complaint is about.
+    fn decode_complaint(&self, message: &[u8]) -> Result<Peer, DecodeError> {
         let mut reader = Reader::new("complaint", message);
         if &reader.array::<32>()? != self.forwarder.chain.as_bytes() || reader.u8()? != COMPLAINT {
             return Err(reader.malformed());
@@ -166,10 +167,10 @@ impl Supervisor {
     }
 
     /// Measures the round trip with an empty request, which every program declines at once.
-    async fn round_trip(&self, to: Peer) -> Duration {
-        let begun = Instant::now();
+    async fn measure_round_trip(&self, to: Peer) -> Duration {
+        let started = Instant::now();
         drop(self.forwarder.transport.ask(to, Bytes::new(), ROUND_TRIP_MAX).await);
-        begun.elapsed()
+        started.elapsed()
     }
 }
 
@@ -180,7 +181,7 @@ struct Watchdog<'a> {
     /// The last permitted leader.
     leader: Option<Peer>,
     trial: Option<Trial>,
-    wait: Wait,
+    unserved: UnservedTime,
     /// The round trip to the leader. It is measured once an append is late.
     round_trip: Option<Duration>,
     /// Whether the leader is probed, until it has served an append or this member has complained.
@@ -191,95 +192,109 @@ struct Watchdog<'a> {
 
 impl<'a> Watchdog<'a> {
     fn new(supervisor: &'a Supervisor, log: Arc<dyn Supervised>) -> Self {
-        let wait = Wait::default();
-        let next_suspicion = Instant::now();
         Self {
             supervisor,
             log,
             leader: None,
             trial: None,
-            wait,
+            unserved: UnservedTime::default(),
             round_trip: None,
             is_suspect: false,
-            next_suspicion,
+            next_suspicion: Instant::now(),
         }
     }
 
-    fn begin(&mut self, trial: Trial) {
+    fn begin_trial(&mut self, trial: Trial) {
         self.trial = Some(trial);
-        self.wait.begin();
+        self.unserved.begin();
     }
 
-    fn end(&mut self, is_served: bool) {
+    fn end_trial(&mut self, is_served: bool) {
         self.trial = None;
-        self.wait.end(is_served);
-        self.is_suspect &= !is_served;
+        self.unserved.end(is_served);
+        if is_served {
+            self.is_suspect = false;
+        }
     }
 
     async fn tick(&mut self) {
         let supervisor = self.supervisor;
         let leader = self.log.leader();
-        supervisor.complaints.lock().observe(leader, supervisor.opened.elapsed());
+        supervisor.complaints.lock().observe(leader, supervisor.opened_at.elapsed());
         let accused = std::mem::take(&mut *supervisor.accused.lock());
-        let Some(leader) = leader.filter(|leader| !supervisor.is_deposed(*leader)) else { return };
-        if self.leader.replace(leader) != Some(leader) {
+        let Some(leader) = leader else { return };
+        if supervisor.is_deposed(leader) {
+            return;
+        }
+        if self.leader != Some(leader) {
+            self.leader = Some(leader);
             self.reset();
         }
-        self.wait.pass(TICK);
+        self.unserved.advance(TICK);
         if accused.contains(&leader) && Instant::now() >= self.next_suspicion {
-            (self.is_suspect, self.next_suspicion) = (true, Instant::now() + PATIENCE);
+            self.is_suspect = true;
+            self.next_suspicion = Instant::now() + PATIENCE;
         }
         if self.is_overdue(leader).await {
             self.complain(leader);
         } else if self.is_suspect && self.trial.is_none() {
             let log = Arc::clone(&self.log);
             let appended = async move { log.append(&Batch::default()).await.ok() };
-            self.begin(trial(Arc::clone(&self.log), Batch::default(), appended));
+            self.begin_trial(follow_append(Arc::clone(&self.log), Batch::default(), appended));
         }
     }
 
+    /// Whether the leader has used up its time. The first call after [`PATIENCE`] only measures the
+    /// round trip, which lengthens that time.
     async fn is_overdue(&mut self, leader: Peer) -> bool {
-        if self.wait.unserved() < PATIENCE {
+        if self.unserved.total() < PATIENCE {
             self.round_trip = None;
             return false;
         }
         let Some(round_trip) = self.round_trip else {
-            self.round_trip = Some(self.supervisor.round_trip(leader).await);
+            self.round_trip = Some(self.supervisor.measure_round_trip(leader).await);
             return false;
         };
-        self.wait.unserved() >= rules::patience(round_trip, self.supervisor.deposed().len())
+        self.unserved.total() >= rules::patience(round_trip, self.supervisor.deposed().len())
     }
 
     fn complain(&mut self, leader: Peer) {
         tracing::debug!(target: LOG_TARGET, leader, "complains about the leader of the log");
-        self.supervisor.broadcast(leader);
-        self.supervisor.count(self.supervisor.forwarder.me, leader);
+        self.supervisor.broadcast_complaint(leader);
+        self.supervisor.count_complaint(self.supervisor.forwarder.me, leader);
         self.reset();
     }
 
     /// Forgets the append in progress too: its position may be false, and is no fault of the next leader.
     fn reset(&mut self) {
-        (self.trial, self.is_suspect, self.wait) = (None, false, Wait::default());
+        self.trial = None;
+        self.is_suspect = false;
+        self.unserved = UnservedTime::default();
     }
 }
 
 /// Follows an append that begins now. `appended` gives the position that the leader claims.
-fn trial(
+fn follow_append(
     log: Arc<dyn Supervised>,
     batch: Batch,
     appended: impl Future<Output = Option<Position>> + Send + 'static,
 ) -> Trial {
     let mut end = log.end();
-    let before = *end.borrow();
+    let end_before = *end.borrow();
     Box::pin(async move {
-        let Some(position) = appended.await.filter(|at| *at > before) else { return false };
-        let is_reached = end.wait_for(|end| *end >= position).await.is_ok();
-        is_reached && log.batch_at(position).await.is_none_or(|there| there == batch.encode())
+        let Some(position) = appended.await else { return false };
+        if position <= end_before {
+            return false;
+        }
+        if end.wait_for(|end| *end >= position).await.is_err() {
+            return false;
+        }
+        log.batch_at(position).await.is_none_or(|stored| stored == batch.encode())
     })
 }
 
 /// Never completes without a trial.
-async fn outcome(trial: &mut Option<Trial>) -> bool {
+async fn trial_outcome(trial: &mut Option<Trial>) -> bool {
     match trial {
         Some(trial) => trial.await,
         None => std::future::pending().await,

@@ -311,15 +311,15 @@ impl Log {
         Some(io::Error::new(error.kind(), format!("the log failed: {error}")))
     }
 
-    /// The entries from an index on, up to `most_bytes`, but at least one if there is one.
+    /// The entries from an index on, up to `max_bytes`, but at least one if there is one.
     #[cfg(test)]
     pub(crate) fn entries(
         &self,
         from: u64,
         before: u64,
-        most_bytes: usize,
+        max_bytes: usize,
     ) -> io::Result<Vec<Stored>> {
-        let places = self.places(from, before, most_bytes);
+        let places = self.places(from, before, max_bytes);
         places.into_iter().map(|place| self.fetch(&place)).collect::<io::Result<Vec<_>>>()
     }
 
@@ -328,16 +328,16 @@ impl Log {
         &self,
         from: u64,
         before: u64,
-        most_bytes: usize,
+        max_bytes: usize,
     ) -> io::Result<Vec<Stored>> {
-        let places = self.places(from, before, most_bytes);
+        let places = self.places(from, before, max_bytes);
         let cached = places.iter().all(|place| place.cached.is_some());
         let log = self.clone();
         let fetch = move || places.iter().map(|place| log.fetch(place)).collect();
         if cached { fetch() } else { blocking(fetch).await }
     }
 
-    fn places(&self, from: u64, before: u64, most_bytes: usize) -> Vec<Place> {
+    fn places(&self, from: u64, before: u64, max_bytes: usize) -> Vec<Place> {
         let index = self.0.index.lock();
         let Some(first) = index.first_index() else { return Vec::new() };
         let skip = usize::try_from(from.saturating_sub(first)).unwrap_or(usize::MAX);
@@ -345,7 +345,7 @@ impl Log {
         let mut taken = Vec::new();
         for place in index.places.iter().skip(skip).take_while(|place| place.id.index < before) {
             bytes = bytes.saturating_add(place.length);
-            if bytes > most_bytes && !taken.is_empty() {
+            if bytes > max_bytes && !taken.is_empty() {
                 break;
             }
             taken.push(place.clone());

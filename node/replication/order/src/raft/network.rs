@@ -139,7 +139,7 @@ fn read_append(reader: &mut Reader<'_>) -> Result<AppendEntriesRequest<Types>, D
     for expected in (first..).take(count) {
         let log_id = read_log_id(reader)?;
         let kind = Kind::from_byte(reader.u8()?).ok_or_else(|| reader.malformed())?;
-        let payload = Bytes::copy_from_slice(reader.bytes(kind.most_bytes())?);
+        let payload = Bytes::copy_from_slice(reader.bytes(kind.max_bytes())?);
         let payload = payload_of(kind, payload).ok_or_else(|| reader.malformed())?;
         if log_id.index != expected || log_id.leader_id > vote.leader_id {
             return Err(reader.malformed());

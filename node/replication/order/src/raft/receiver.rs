@@ -40,7 +40,7 @@ use super::{
     succession::{self, LeaderContact},
     types::{LogId, Vote, write_vote},
 };
-use crate::{forward::Forwarded, request_error::RequestError};
+use crate::{forward::AppendOutcome, request_error::RequestError};
 
 /// Elections cannot increase the term by this much.
 pub(super) const TERM_JUMP_MAX: u64 = 1 << 32;
@@ -124,7 +124,7 @@ impl Service for Receiver {
         }
         let Some(member) = self.member.get() else {
             return match request {
-                Request::Forward(_) => Ok(Forwarded::NotLeader(None).encode()),
+                Request::Forward(_) => Ok(AppendOutcome::NotLeader(None).encode()),
                 // A node that is not a member has no log.
                 Request::Recover => Ok(restart::encode_answer(&RecoveryAnswer::default()).into()),
                 Request::Append(request) if request.vote.leader_id.node_id == node_of(from) => {

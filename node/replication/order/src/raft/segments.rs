@@ -163,7 +163,7 @@ impl Segment {
         let term = reader.u64().ok()?;
         let node = reader.u64().ok()?;
         let kind = Kind::from_byte(reader.u8().ok()?)?;
-        if length > kind.most_bytes() {
+        if length > kind.max_bytes() {
             return None;
         }
         let payload = reader.raw(length).ok()?;

@@ -83,7 +83,7 @@ impl Kind {
         })
     }
 
-    pub(crate) fn most_bytes(self) -> usize {
+    pub(crate) fn max_bytes(self) -> usize {
         match self {
             Self::Batch => BATCH_BYTES_MAX,
             Self::Membership => RECORD_BYTES_MAX,

@@ -13,11 +13,11 @@ const ROUND_TRIPS: u32 = 4;
 /// A longer round trip earns a leader no more time.
 pub(super) const ROUND_TRIP_MAX: Duration = Duration::from_millis(500);
 /// A complaint counts for this long.
-const COMPLAINT_LIFE: Duration = Duration::from_secs(10);
-/// The length of a leader's first ban. Each further one is twice as long, up to [`BAN_MAX`].
+const COMPLAINT_LIFETIME: Duration = Duration::from_secs(10);
+/// The length of a leader's first ban. Each further ban is twice as long, up to [`BAN_MAX`].
 pub(crate) const BAN_MIN: Duration = Duration::from_secs(30);
 const BAN_MAX: Duration = Duration::from_secs(960);
-/// A ban that ended this long ago does not lengthen the next one.
+/// A ban that ended this long ago does not lengthen the next ban.
 const BAN_MEMORY: Duration = Duration::from_secs(3600);
 /// All bans end after this time without a permitted leader. An election takes less than half of it.
 const LEADERLESS_MAX: Duration = Duration::from_secs(6);
@@ -37,35 +37,49 @@ pub(super) struct Complaints {
     received: BTreeMap<Peer, BTreeMap<Peer, Duration>>,
     bans: BTreeMap<Peer, Ban>,
     /// The last time with a permitted leader, or of a ban.
-    led: Duration,
+    last_led: Duration,
 }
 
 impl Complaints {
     /// `powers` has the voting power of each validator.
     pub(super) fn new(powers: Vec<u64>) -> Self {
-        Self { powers, received: BTreeMap::new(), bans: BTreeMap::new(), led: Duration::ZERO }
+        Self { powers, received: BTreeMap::new(), bans: BTreeMap::new(), last_led: Duration::ZERO }
     }
 
     /// Counts a complaint. Returns the length of the ban, if it deposes the leader.
-    pub(super) fn add(&mut self, by: Peer, leader: Peer, now: Duration) -> Option<Duration> {
-        if usize::from(by.max(leader)) >= self.powers.len() || self.is_deposed(leader, now) {
+    pub(super) fn add(
+        &mut self,
+        complainant: Peer,
+        leader: Peer,
+        now: Duration,
+    ) -> Option<Duration> {
+        let are_validators = usize::from(complainant.max(leader)) < self.powers.len();
+        if !are_validators || self.is_deposed(leader, now) {
             return None;
         }
         let received = self.received.entry(leader).or_default();
-        received.insert(by, now);
-        received.retain(|_, at| now < *at + COMPLAINT_LIFE);
-        let power: u128 = received.keys().map(|by| u128::from(self.powers[usize::from(*by)])).sum();
-        let total: u128 = self.powers.iter().copied().map(u128::from).sum();
-        (3 * power > total && self.powers.len() > 1).then(|| self.ban(leader, now))
+        received.insert(complainant, now);
+        received.retain(|_, received_at| now < *received_at + COMPLAINT_LIFETIME);
+        let complaining_power: u128 =
+            received.keys().map(|peer| u128::from(self.powers[usize::from(*peer)])).sum();
+        let total_power: u128 = self.powers.iter().copied().map(u128::from).sum();
+        let has_successor = self.powers.len() > 1;
+        if 3 * complaining_power > total_power && has_successor {
+            Some(self.ban(leader, now))
+        } else {
+            None
+        }
     }
 
     /// Records that the log has a leader at this time, or none. A deposed leader counts as none.
     pub(super) fn observe(&mut self, leader: Option<Peer>, now: Duration) {
         if leader.is_some_and(|leader| !self.is_deposed(leader, now)) {
-            self.led = now;
-        } else if now >= self.led + LEADERLESS_MAX {
+            self.last_led = now;
+        } else if now >= self.last_led + LEADERLESS_MAX {
             // The others may be down, use another order, or lack entries.
-            self.bans.values_mut().for_each(|ban| ban.until = ban.until.min(now));
+            for ban in self.bans.values_mut() {
+                ban.until = ban.until.min(now);
+            }
         }
     }
 
@@ -73,27 +87,30 @@ impl Complaints {
         self.bans.get(&peer).is_some_and(|ban| now < ban.until)
     }
 
-    /// The validators that may not lead. These are never all.
+    /// The validators that may not lead. At least one validator always may.
     pub(super) fn deposed(&self, now: Duration) -> Vec<Peer> {
         self.bans.keys().copied().filter(|peer| self.is_deposed(*peer, now)).collect()
     }
 
+    /// Bans a leader, and returns the length of the ban.
     fn ban(&mut self, leader: Peer, now: Duration) -> Duration {
-        if self.deposed(now).len() + 1 == self.powers.len() {
+        let is_last_permitted = self.deposed(now).len() + 1 == self.powers.len();
+        if is_last_permitted {
             let running = self.bans.values_mut().filter(|ban| now < ban.until);
-            running.min_by_key(|ban| ban.until).expect("there is another validator").until = now;
+            let first_to_end = running.min_by_key(|ban| ban.until);
+            first_to_end.expect("there is another validator").until = now;
         }
         let last = self.bans.get(&leader).filter(|ban| now < ban.until + BAN_MEMORY);
         let length = last.map_or(BAN_MIN, |ban| (2 * ban.length).min(BAN_MAX));
         self.bans.insert(leader, Ban { until: now + length, length });
         self.received.remove(&leader);
-        self.led = now;
+        self.last_led = now;
         length
     }
 }
 
 /// The time that a leader has for an append. It grows with the number of deposed leaders, so that a
-/// load which no leader can serve does not depose one after the other.
+/// load which no leader can serve does not depose one leader after the other.
 pub(super) fn patience(round_trip: Duration, deposed: usize) -> Duration {
     let leaders = u32::try_from(deposed + 1).unwrap_or(u32::MAX);
     (PATIENCE + ROUND_TRIPS * round_trip.min(ROUND_TRIP_MAX)).saturating_mul(leaders)
@@ -101,38 +118,38 @@ pub(super) fn patience(round_trip: Duration, deposed: usize) -> Duration {
 
 /// How long one leader has left a member's appends unserved. Time without a leader does not count.
 #[derive(Debug, Default)]
-pub(super) struct Wait {
+pub(super) struct UnservedTime {
     /// The age of the append in progress.
-    pending: Option<Duration>,
+    pending_age: Option<Duration>,
     /// The time since the first of the appends that have failed in a row began.
-    failing: Option<Duration>,
-    /// The value of `failing` at the last failure. The leader may have been idle since.
-    failed: Duration,
+    failing_for: Option<Duration>,
+    /// The value of `failing_for` at the last failure. The leader may have been idle since.
+    failing_at_last_failure: Duration,
 }
 
-impl Wait {
-    /// Lets time pass under the leader.
-    pub(super) fn pass(&mut self, time: Duration) {
-        for age in [&mut self.pending, &mut self.failing].into_iter().flatten() {
+impl UnservedTime {
+    /// Adds time during which the leader was in office.
+    pub(super) fn advance(&mut self, time: Duration) {
+        for age in [&mut self.pending_age, &mut self.failing_for].into_iter().flatten() {
             *age += time;
         }
     }
 
     /// Records that an append begins.
     pub(super) fn begin(&mut self) {
-        self.pending = Some(Duration::ZERO);
+        self.pending_age = Some(Duration::ZERO);
     }
 
     /// Records that the append is in this member's copy of the log, or that it has failed.
     pub(super) fn end(&mut self, is_served: bool) {
-        let pending = self.pending.take();
-        self.failing = self.failing.max(pending).filter(|_| !is_served);
-        self.failed = self.failing.unwrap_or_default();
+        let age = self.pending_age.take();
+        self.failing_for = if is_served { None } else { self.failing_for.max(age) };
+        self.failing_at_last_failure = self.failing_for.unwrap_or_default();
     }
 
     /// The time for which the leader is known to have served no append.
-    pub(super) fn unserved(&self) -> Duration {
-        self.pending.unwrap_or_default().max(self.failed)
+    pub(super) fn total(&self) -> Duration {
+        self.pending_age.unwrap_or_default().max(self.failing_at_last_failure)
     }
 }
 
@@ -247,15 +264,15 @@ mod tests {
             ("(..!(.)(.!", 1, "a served append ends the row"),
         ];
         for (script, seconds, why) in table {
-            let mut wait = Wait::default();
+            let mut wait = UnservedTime::default();
             for step in script.bytes() {
                 match step {
                     b'(' => wait.begin(),
                     b')' | b'!' => wait.end(step == b')'),
-                    _ => wait.pass(at(1)),
+                    _ => wait.advance(at(1)),
                 }
             }
-            assert_eq!(wait.unserved(), at(seconds), "{why}");
+            assert_eq!(wait.total(), at(seconds), "{why}");
         }
     }
 }

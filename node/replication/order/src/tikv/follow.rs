@@ -1,139 +1,156 @@
 //! Reads the log as it grows, until this validator holds the lease.
 
-use std::sync::Arc;
+use std::time::Duration;
 
 use cairn_tikv::CallError;
 use tokio::time::Instant;
 
 use super::{
-    Hint, Inner,
+    keys::SetOutcome,
     lease::{self, Lease, ObservedLease},
-    read::{damaged, gone},
     retention,
-    slot::{self, NUMBER_MAX, Slot},
+    slot::{self, NUMBER_MAX, Slot, describe_damaged, describe_missing},
+    state::{KnownWriter, SharedState},
 };
 
-/// The maximum number of slots per read, which usually have 4 MiB.
-const PAGE: u32 = 16;
-/// A lease that this validator has acquired, and the time before the call that acquired it.
-pub(super) type AcquiredLease = (Lease, Instant);
+/// The maximum number of slots per read. So many full slots have 4 MiB.
+const SLOTS_PER_READ: u32 = 16;
+/// The number of different delays with which followers acquire an expired lease.
+const STAGGER_STEPS: u16 = 8;
+
+/// A lease that this validator has acquired.
+pub(super) struct AcquiredLease {
+    pub(super) lease: Lease,
+    /// The time before the call that acquired the lease.
+    pub(super) since: Instant,
+}
 
 /// Follows the log. Returns the lease after this validator has acquired it and has read the log to
 /// its end, or `None` when the validator stops.
-pub(super) async fn until_lease_acquired(inner: &Arc<Inner>) -> Option<AcquiredLease> {
-    let mut stopping = inner.stopping.subscribe();
+pub(super) async fn until_lease_acquired(shared: &SharedState) -> Option<AcquiredLease> {
+    let mut stopping = shared.stopping.subscribe();
     let mut follower = Follower {
-        inner,
+        shared,
         observed: ObservedLease::default(),
-        looked: None,
-        placed: false,
-        lost: None,
-        rolled_back: 0,
+        lease_checked_at: None,
+        is_located: false,
+        blocks_beyond_log: None,
+        rollback_term: 0,
     };
-    let mut grew = Instant::now();
-    let poll = inner.tuning.poll;
+    let mut grown_at = Instant::now();
     loop {
-        let before = inner.view.next();
-        let taken = tokio::select! {
+        let next_before = shared.view.next();
+        let outcome = tokio::select! {
             biased;
             _ = stopping.wait_for(|stopping| *stopping) => return None,
-            taken = follower.round() => taken,
+            outcome = follower.poll() => outcome,
         };
-        match taken {
-            Ok(Some(taken)) => return Some(taken),
-            // A round without calls does not show that TiKV responds.
+        match outcome {
+            Ok(Some(acquired)) => return Some(acquired),
+            // No success is recorded, because a poll without calls does not show that TiKV responds.
             Ok(None) => {}
-            Err(error) => drop(inner.record_result::<()>(Err(error))),
+            Err(error) => shared.record_error(&error),
         }
-        if inner.view.next() > before {
-            grew = Instant::now();
+        if shared.view.next() > next_before {
+            grown_at = Instant::now();
         }
-        let pause = match () {
-            () if inner.last_error.lock().is_some() || inner.view.alarm().is_some() => poll.idle,
-            () if !follower.is_silent() => poll.idle,
-            () if grew.elapsed() < poll.active => poll.short,
-            () => poll.long,
-        };
+        let pause = follower.poll_interval(grown_at);
         tokio::select! {
             biased;
             _ = stopping.wait_for(|stopping| *stopping) => return None,
-            () = inner.hinted.notified() => {}
+            () = shared.hinted.notified() => {}
             () = tokio::time::sleep(pause) => {}
         }
     }
 }
 
 struct Follower<'a> {
-    inner: &'a Inner,
+    shared: &'a SharedState,
     observed: ObservedLease,
-    looked: Option<Instant>,
+    lease_checked_at: Option<Instant>,
     /// Whether the view's next position is known to be the beginning of a slot.
-    placed: bool,
+    is_located: bool,
     /// The last position in this validator's blocks, if the log in TiKV ends before it.
-    lost: Option<u64>,
+    blocks_beyond_log: Option<u64>,
     /// The term whose first slot showed that the log was rolled back.
-    rolled_back: u64,
+    rollback_term: u64,
 }
 
 impl Follower<'_> {
-    fn hint(&self) -> Hint {
-        *self.inner.hint.lock()
+    fn is_writer_silent(&self) -> bool {
+        !self.shared.hint().is_younger_than(self.shared.tuning.poll.silent_after)
     }
 
-    fn is_silent(&self) -> bool {
-        self.hint().at.is_none_or(|at| at.elapsed() >= self.inner.tuning.poll.silent)
+    /// The pause before the next poll. `grown_at` is the time of the last new slot.
+    fn poll_interval(&self, grown_at: Instant) -> Duration {
+        let poll = &self.shared.tuning.poll;
+        if self.shared.problem().is_some() || !self.is_writer_silent() {
+            poll.idle
+        } else if grown_at.elapsed() < poll.growing_for {
+            poll.short
+        } else {
+            poll.long
+        }
     }
 
     /// Makes the reads that are due. Returns the lease if it was acquired.
-    async fn round(&mut self) -> Result<Option<AcquiredLease>, CallError> {
-        let view = &self.inner.view;
-        // Nothing of the log is known yet, or its next slot cannot be read.
-        if self.inner.is_independent && (!self.placed && view.next() == 1 || view.alarm().is_some())
-        {
+    async fn poll(&mut self) -> Result<Option<AcquiredLease>, CallError> {
+        let shared = self.shared;
+        let view = &shared.view;
+        let knows_no_slot = !self.is_located && view.next() == 1;
+        if shared.is_independent && (knows_no_slot || view.alarm().is_some()) {
             self.skip_to_end().await?;
         }
-        if !self.placed || view.released() >= view.next() {
-            self.placed = self.locate(view.released()).await?;
-            if !self.placed {
+        if !self.is_located || view.is_released_beyond_end() {
+            self.is_located = self.locate(view.released()).await?;
+            if !self.is_located {
                 return Ok(None);
             }
             self.catch_up().await?;
         }
-        let hint = self.hint();
-        let another = hint.term > self.inner.known.lock().term;
-        if another
-            || self.looked.is_none_or(|looked| looked.elapsed() >= self.inner.tuning.poll.look)
-        {
-            let looked = self.check_lease().await;
-            self.inner.record_result(looked)?;
+        let hint = shared.hint();
+        let has_new_writer = hint.term > shared.writer().term;
+        if has_new_writer || self.is_lease_check_due() {
+            shared.record_result(self.check_lease().await)?;
         }
         // A hint causes only one read beyond the end, because it may be false.
-        if hint.end >= view.next() || self.is_silent() {
-            self.inner.record_result(self.catch_up().await)?;
+        if hint.end >= view.next() || self.is_writer_silent() {
+            shared.record_result(self.catch_up().await)?;
         }
-        let tuning = &self.inner.tuning;
-        let expires_after = tuning.lease + tuning.poll.stagger * u32::from(self.inner.me() % 8);
-        let is_free = self.observed.is_free(self.inner.me(), expires_after, Instant::now());
-        if (is_free || self.is_holder_deposed()) && self.inner.unfit_because().is_none() {
+        if self.may_acquire_lease() {
             return self.acquire_lease().await;
         }
         Ok(None)
     }
 
-    /// A deposed writer may go on renewing. Taking its lease is safe, because its next key is taken.
+    fn is_lease_check_due(&self) -> bool {
+        let interval = self.shared.tuning.poll.lease_check;
+        self.lease_checked_at.is_none_or(|checked_at| checked_at.elapsed() >= interval)
+    }
+
+    fn may_acquire_lease(&self) -> bool {
+        let me = self.shared.me();
+        let tuning = &self.shared.tuning;
+        let expires_after = tuning.lease + tuning.poll.stagger * u32::from(me % STAGGER_STEPS);
+        let is_free = self.observed.is_free(me, expires_after, Instant::now());
+        (is_free || self.is_holder_deposed()) && self.shared.ineligibility().is_none()
+    }
+
+    /// A deposed writer may go on renewing. Taking its lease is safe, because it then finds the key
+    /// of its next slot taken.
     fn is_holder_deposed(&self) -> bool {
         let holder = self.observed.lease().and_then(|lease| lease.holder);
-        holder.is_some_and(|holder| self.inner.supervisor.is_deposed(holder))
+        holder.is_some_and(|holder| self.shared.supervisor.is_deposed(holder))
     }
 
     /// Releases an independent log up to its end in TiKV, unless the last slot is damaged.
     async fn skip_to_end(&self) -> Result<(), CallError> {
-        let Inner { keys, view, .. } = self.inner;
-        let last = keys.last(slot::key(view.next()), slot::key(NUMBER_MAX)).await?;
-        let decode = |(key, value): (Vec<u8>, _)| {
-            Slot::decode(self.inner.chain(), slot::position(&key)?, value).ok()
-        };
-        if let Some(slot) = last.and_then(decode) {
+        let SharedState { keys, view, .. } = self.shared;
+        let last_pair = keys.last_pair(slot::key(view.next()), slot::key(NUMBER_MAX)).await?;
+        if let Some((key, value)) = last_pair
+            && let Some(first) = slot::position(&key)
+            && let Ok(slot) = Slot::decode(self.shared.chain(), first, value)
+        {
             view.release(slot.last());
         }
         Ok(())
@@ -141,34 +158,43 @@ impl Follower<'_> {
 
     /// Reads the lease and the next slot in one call.
     async fn check_lease(&mut self) -> Result<(), CallError> {
-        let next = self.inner.view.next();
-        let keys = vec![lease::KEY.to_vec(), slot::key(next)];
-        let mut found = self.inner.keys.get(keys).await?;
+        let next = self.shared.view.next();
+        let mut values = self.shared.keys.get(vec![lease::KEY.to_vec(), slot::key(next)]).await?;
         let now = Instant::now();
-        self.observed.observe(found.remove(lease::KEY), now);
-        self.looked = Some(now);
-        *self.inner.renewal.lock() = self.observed.since();
+        self.observed.observe(values.remove(lease::KEY), now);
+        self.lease_checked_at = Some(now);
+        self.shared.set_lease_changed_at(self.observed.since());
         if let Some(lease) = self.observed.lease() {
-            self.inner.set_writer(lease.holder, lease.term, false);
-            self.check_first_slot(&lease).await?;
+            let writer = KnownWriter { holder: lease.holder, term: lease.term, is_writing: false };
+            self.shared.set_writer(writer);
+            self.check_for_rollback(&lease).await?;
         }
-        // If there is one, more may follow.
-        let came = found.remove(&slot::key(next)).is_some_and(|value| self.take(next, value));
-        if came { self.catch_up().await } else { Ok(()) }
+        let Some(value) = values.remove(&slot::key(next)) else { return Ok(()) };
+        if self.accept_slot(next, value) {
+            // More slots may follow.
+            self.catch_up().await?;
+        }
+        Ok(())
     }
 
-    /// The first slot of a writer is behind all existing ones. If it is before the end that was
+    /// The first slot of a writer follows all existing slots. If it lies before the end that was
     /// seen here, TiKV was rolled back, and the entries that are not in blocks are read again.
-    async fn check_first_slot(&mut self, lease: &Lease) -> Result<(), CallError> {
-        let view = &self.inner.view;
-        let seen = view.term().max(self.rolled_back);
-        if (1..lease.term).contains(&seen) && (1..view.next()).contains(&lease.began) {
-            let end = view.next() - 1;
-            let began = lease.began;
-            let term = lease.term;
-            tracing::error!(target: "cairn_node::order::tikv::follow", end, began, epoch = term, "the log in TiKV was rolled back below its end");
-            self.rolled_back = lease.term;
-            self.placed = self.locate(view.released()).await?;
+    async fn check_for_rollback(&mut self, lease: &Lease) -> Result<(), CallError> {
+        let view = &self.shared.view;
+        // 0 stands for an unknown term, and for a first slot that is not written yet.
+        let seen_term = view.term().max(self.rollback_term);
+        let is_later_term = (1..lease.term).contains(&seen_term);
+        let begins_before_end = (1..view.next()).contains(&lease.first_position);
+        if is_later_term && begins_before_end {
+            tracing::error!(
+                target: "cairn_node::order::tikv::follow",
+                end = view.next() - 1,
+                began = lease.first_position,
+                epoch = lease.term,
+                "the log in TiKV was rolled back below its end"
+            );
+            self.rollback_term = lease.term;
+            self.is_located = self.locate(view.released()).await?;
         }
         Ok(())
     }
@@ -176,119 +202,129 @@ impl Follower<'_> {
     /// Acquires the lease if the log could be read to its end.
     async fn acquire_lease(&mut self) -> Result<Option<AcquiredLease>, CallError> {
         self.catch_up().await?;
-        let Inner { keys, view, .. } = self.inner;
-        if let Some(after) = self.lost.filter(|after| view.next() == after + 1) {
+        let SharedState { keys, view, .. } = self.shared;
+        if let Some(in_blocks) = self.blocks_beyond_log
+            && view.next() == in_blocks + 1
+        {
             // The positions that blocks contain must not be written again.
-            retention::raise_floor(&**keys, after).await?;
+            retention::raise_floor(&**keys, in_blocks).await?;
         } else if view.alarm().is_some() {
             return Ok(None);
         }
-        let there = self.observed.value();
-        let lease = Lease::after(self.observed.lease().as_ref(), view.term(), self.inner.me());
+        let expected = self.observed.value();
+        let lease =
+            Lease::succeeding(self.observed.lease().as_ref(), view.term(), self.shared.me());
         if lease.term > NUMBER_MAX {
             return Ok(None);
         }
-        let begun = Instant::now();
-        match keys.replace(lease::KEY.to_vec(), there, lease.encode()).await? {
-            Ok(()) => Ok(Some((lease, begun))),
-            Err(other) => {
-                self.observed.observe(other, Instant::now());
+        let since = Instant::now();
+        match keys.compare_and_set(lease::KEY.to_vec(), expected, lease.encode()).await? {
+            SetOutcome::Set => Ok(Some(AcquiredLease { lease, since })),
+            SetOutcome::Mismatch(actual) => {
+                self.observed.observe(actual, Instant::now());
                 Ok(None)
             }
         }
     }
 
-    /// Reads the slots after the last known one.
+    /// Reads the slots after the last known slot.
     async fn catch_up(&self) -> Result<(), CallError> {
+        let SharedState { keys, view, .. } = self.shared;
         loop {
-            let next = self.inner.view.next();
-            let to = slot::key(NUMBER_MAX);
-            let pairs = self.inner.keys.scan(slot::key(next), to, PAGE).await?;
-            let all = pairs.len() < PAGE as usize;
-            if pairs.is_empty() && self.lost.is_none() {
-                // An invalid slot was removed.
-                self.inner.view.clear_alarm();
+            let from = slot::key(view.next());
+            let pairs = keys.scan(from, slot::key(NUMBER_MAX), SLOTS_PER_READ).await?;
+            let is_last_page = pairs.len() < SLOTS_PER_READ as usize;
+            if pairs.is_empty() && self.blocks_beyond_log.is_none() {
+                // If the next slot was invalid, it has been removed.
+                view.clear_alarm();
             }
             for (key, value) in pairs {
-                let next = self.inner.view.next();
-                if slot::position(&key).is_some_and(|first| first < next) {
+                let next = view.next();
+                match slot::position(&key) {
                     // The slot was received from the writer in the meantime.
-                    continue;
+                    Some(first) if first < next => continue,
+                    Some(first) if first == next => {}
+                    _ => return self.handle_gap(next).await,
                 }
-                if slot::position(&key) != Some(next) {
-                    return self.handle_gap(next).await;
-                }
-                if !self.take(next, value) {
+                if !self.accept_slot(next, value) {
                     return Ok(());
                 }
             }
-            if all {
+            if is_last_page {
                 return Ok(());
             }
         }
     }
 
-    /// Adds the slot at the next position, if it is valid.
-    fn take(&self, next: u64, value: Vec<u8>) -> bool {
-        match Slot::decode(self.inner.chain(), next, value) {
-            Ok(slot) => self.inner.view.take(slot),
+    /// Adds the slot at the next position to the view, if it is valid. Returns whether it was added.
+    fn accept_slot(&self, next: u64, value: Vec<u8>) -> bool {
+        match Slot::decode(self.shared.chain(), next, value) {
+            Ok(slot) => self.shared.view.push(slot),
             Err(error) => {
-                self.inner.alarm(damaged(next, &error));
+                self.shared.raise_alarm(describe_damaged(next, &error));
                 false
             }
         }
     }
 
-    /// The next slot is missing, but later ones exist.
+    /// Handles a scan that has found later slots, but not the slot at `next`.
     async fn handle_gap(&self, next: u64) -> Result<(), CallError> {
-        let keys = vec![slot::key(next), retention::FLOOR.to_vec()];
-        if self.inner.keys.get(keys).await?.contains_key(&slot::key(next)) {
+        let SharedState { keys, view, .. } = self.shared;
+        let values = keys.get(vec![slot::key(next), retention::FLOOR_KEY.to_vec()]).await?;
+        if values.contains_key(&slot::key(next)) {
             return Ok(());
         }
-        let floor = retention::floor(&*self.inner.keys).await?;
-        if self.inner.view.next() != next {
+        let floor = retention::read_floor(&**keys).await?;
+        if view.next() != next {
             return Ok(());
         }
         if floor >= next {
-            // It was deleted while this validator was not running.
-            self.inner.view.restart_at(floor + 1, 0);
+            // The slot was deleted while this validator was not running.
+            view.restart_at(floor + 1, 0);
         } else {
-            self.inner.alarm(gone(next));
+            self.shared.raise_alarm(describe_missing(next));
         }
         Ok(())
     }
 
-    /// Finds the place to continue after a position that blocks contain: the slot with the next
-    /// position, or the place for a new one. Returns false if it cannot be determined.
-    async fn locate(&mut self, after: u64) -> Result<bool, CallError> {
-        let Inner { keys, view, .. } = self.inner;
-        self.lost = None;
-        let floor = retention::floor(&**keys).await?;
-        let last = keys.last(slot::key(floor + 1), slot::key(after + 2)).await?;
+    /// Restarts the view after the `released` position: at the slot that has the next position, or at
+    /// the place for a new slot. Returns false if a damaged slot hides that place.
+    async fn locate(&mut self, released: u64) -> Result<bool, CallError> {
+        let SharedState { keys, view, .. } = self.shared;
+        self.blocks_beyond_log = None;
+        let floor = retention::read_floor(&**keys).await?;
+        // The last slot that begins at `released + 1` or earlier.
+        let last_pair = keys.last_pair(slot::key(floor + 1), slot::key(released + 2)).await?;
         let mut end = floor;
         let mut term = 0;
-        if let Some((key, value)) = last {
+        if let Some((key, value)) = last_pair {
             let first = slot::position(&key).unwrap_or(0);
-            match Slot::decode(self.inner.chain(), first, value) {
-                Ok(slot) if slot.last() > after => {
+            match Slot::decode(self.shared.chain(), first, value) {
+                Ok(slot) if slot.last() > released => {
                     // Blocks may contain a part of the slot, which is read completely.
                     view.restart_at(slot.first, 0);
                     return Ok(true);
                 }
-                Ok(slot) => (end, term) = (slot.last(), slot.term),
+                Ok(slot) => {
+                    end = slot.last();
+                    term = slot.term;
+                }
                 Err(error) => {
                     // Its last position is unknown until blocks contain it.
-                    self.inner.alarm(damaged(first, &error));
+                    self.shared.raise_alarm(describe_damaged(first, &error));
                     return Ok(false);
                 }
             }
         }
-        view.restart_at(end.max(after) + 1, term);
-        let later = async || keys.names(slot::key(after + 1), slot::key(NUMBER_MAX), 1).await;
-        if end < after && later().await?.is_empty() {
-            self.lost = Some(after);
-            self.inner
-                .alarm(format!("the log in TiKV ends at {end}, blocks have it up to {after}"));
+        view.restart_at(end.max(released) + 1, term);
+        if end < released {
+            let later = keys.scan_keys(slot::key(released + 1), slot::key(NUMBER_MAX), 1).await?;
+            if later.is_empty() {
+                self.blocks_beyond_log = Some(released);
+                let alarm =
+                    format!("the log in TiKV ends at {end}, blocks have it up to {released}");
+                self.shared.raise_alarm(alarm);
+            }
         }
         Ok(true)
     }

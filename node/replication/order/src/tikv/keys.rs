@@ -7,35 +7,46 @@ use cairn_tikv::{CallError, ClaimError, Inserted, Pair, Space, Write};
 
 use super::Prefix;
 
-/// The keys of the log. The guarantees are those of [`cairn_tikv::Client`].
+/// The keys of the log, with the guarantees of [`cairn_tikv::Client`]. Ranges exclude `to`.
 #[async_trait::async_trait]
-pub(super) trait Keys: Send + Sync + 'static {
+pub(super) trait LogKeys: Send + Sync + 'static {
     /// The values of some keys, from one consistent snapshot.
     async fn get(&self, keys: Vec<Vec<u8>>) -> Result<HashMap<Vec<u8>, Vec<u8>>, CallError>;
 
     /// The first pairs in a range.
-    async fn scan(&self, from: Vec<u8>, to: Vec<u8>, most: u32) -> Result<Vec<Pair>, CallError>;
+    async fn scan(&self, from: Vec<u8>, to: Vec<u8>, limit: u32) -> Result<Vec<Pair>, CallError>;
 
     /// The last pair in a range.
-    async fn last(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Option<Pair>, CallError>;
+    async fn last_pair(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Option<Pair>, CallError>;
 
     /// The first keys in a range, without their values.
-    async fn names(&self, from: Vec<u8>, to: Vec<u8>, most: u32)
-    -> Result<Vec<Vec<u8>>, CallError>;
+    async fn scan_keys(
+        &self,
+        from: Vec<u8>,
+        to: Vec<u8>,
+        limit: u32,
+    ) -> Result<Vec<Vec<u8>>, CallError>;
 
     /// Writes a key that has no value. Returns the existing value otherwise.
     async fn insert(&self, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, CallError>;
 
-    /// Replaces the value of a key if it equals `expected`. Returns the existing value otherwise.
-    async fn replace(
+    /// Replaces the value of a key if it equals `expected`.
+    async fn compare_and_set(
         &self,
         key: Vec<u8>,
         expected: Option<Vec<u8>>,
         value: Vec<u8>,
-    ) -> Result<Result<(), Option<Vec<u8>>>, CallError>;
+    ) -> Result<SetOutcome, CallError>;
 
     /// Writes several keys atomically.
     async fn write(&self, writes: Vec<Write>) -> Result<(), CallError>;
+}
+
+/// The result of a compare-and-set.
+pub(super) enum SetOutcome {
+    Set,
+    /// The key has this value instead of the expected value.
+    Mismatch(Option<Vec<u8>>),
 }
 
 /// The keys of a chain in a TiKV cluster. The log uses a part of them.
@@ -58,34 +69,34 @@ impl ChainKeys {
 }
 
 #[async_trait::async_trait]
-impl Keys for ChainKeys {
+impl LogKeys for ChainKeys {
     async fn get(&self, keys: Vec<Vec<u8>>) -> Result<HashMap<Vec<u8>, Vec<u8>>, CallError> {
         let space = self.space().await?;
         let keys = keys.iter().map(|key| space.key(key)).collect();
-        let found = space.client().get_many(keys).await?;
-        Ok(found.into_iter().filter_map(|pair| below(&space, pair)).collect())
+        let values = space.client().get_many(keys).await?;
+        Ok(values.into_iter().filter_map(|pair| strip_prefix(&space, pair)).collect())
     }
 
-    async fn scan(&self, from: Vec<u8>, to: Vec<u8>, most: u32) -> Result<Vec<Pair>, CallError> {
+    async fn scan(&self, from: Vec<u8>, to: Vec<u8>, limit: u32) -> Result<Vec<Pair>, CallError> {
         let space = self.space().await?;
-        let pairs = space.client().scan(space.key(&from)..space.key(&to), most, false).await?;
-        Ok(pairs.into_iter().filter_map(|pair| below(&space, pair)).collect())
+        let pairs = space.client().scan(space.key(&from)..space.key(&to), limit, false).await?;
+        Ok(pairs.into_iter().filter_map(|pair| strip_prefix(&space, pair)).collect())
     }
 
-    async fn last(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Option<Pair>, CallError> {
+    async fn last_pair(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Option<Pair>, CallError> {
         let space = self.space().await?;
         let pairs = space.client().scan(space.key(&from)..space.key(&to), 1, true).await?;
-        Ok(pairs.into_iter().find_map(|pair| below(&space, pair)))
+        Ok(pairs.into_iter().find_map(|pair| strip_prefix(&space, pair)))
     }
 
-    async fn names(
+    async fn scan_keys(
         &self,
         from: Vec<u8>,
         to: Vec<u8>,
-        most: u32,
+        limit: u32,
     ) -> Result<Vec<Vec<u8>>, CallError> {
         let space = self.space().await?;
-        let keys = space.client().scan_keys(space.key(&from)..space.key(&to), most).await?;
+        let keys = space.client().scan_keys(space.key(&from)..space.key(&to), limit).await?;
         Ok(keys.iter().filter_map(|key| space.strip_prefix(key).map(<[u8]>::to_vec)).collect())
     }
 
@@ -94,40 +105,42 @@ impl Keys for ChainKeys {
         space.client().insert(space.key(&key), value).await
     }
 
-    async fn replace(
+    async fn compare_and_set(
         &self,
         key: Vec<u8>,
         expected: Option<Vec<u8>>,
         value: Vec<u8>,
-    ) -> Result<Result<(), Option<Vec<u8>>>, CallError> {
+    ) -> Result<SetOutcome, CallError> {
         let space = self.space().await?;
         let key = space.key(&key);
-        space
-            .client()
-            .update(vec![key.clone()], move |found| {
-                let found = found.first().cloned().flatten();
-                // An earlier attempt of the same call may have written it.
-                if found.as_ref() == Some(&value) {
-                    Ok((Vec::new(), ()))
-                } else if found == expected {
-                    Ok((vec![Write::Put(key.clone(), value.clone())], ()))
-                } else {
-                    Err(found)
-                }
-            })
-            .await
+        let read_keys = vec![key.clone()];
+        let decide = move |values: &[Option<Vec<u8>>]| {
+            let actual = values.first().cloned().flatten();
+            // An earlier attempt of the same call may have written the value.
+            if actual.as_ref() == Some(&value) {
+                Ok((Vec::new(), ()))
+            } else if actual == expected {
+                Ok((vec![Write::Put(key.clone(), value.clone())], ()))
+            } else {
+                Err(actual)
+            }
+        };
+        match space.client().update(read_keys, decide).await? {
+            Ok(()) => Ok(SetOutcome::Set),
+            Err(actual) => Ok(SetOutcome::Mismatch(actual)),
+        }
     }
 
     async fn write(&self, writes: Vec<Write>) -> Result<(), CallError> {
         let space = self.space().await?;
-        let ours = writes.into_iter().map(|write| match write {
+        let prefixed = writes.into_iter().map(|write| match write {
             Write::Put(key, value) => Write::Put(space.key(&key), value),
             Write::Delete(key) => Write::Delete(space.key(&key)),
         });
-        space.client().write(ours.collect()).await
+        space.client().write(prefixed.collect()).await
     }
 }
 
-fn below(space: &Space, (key, value): Pair) -> Option<Pair> {
+fn strip_prefix(space: &Space, (key, value): Pair) -> Option<Pair> {
     space.strip_prefix(&key).map(|rest| (rest.to_vec(), value))
 }

@@ -8,44 +8,46 @@
 
 use std::time::Duration;
 
+use cairn_base::clock;
 use cairn_ledger::encoding::{DecodeError, Reader, Writer};
+use cairn_mesh::Peer;
 use tokio::time::Instant;
 
 use super::slot::NUMBER_MAX;
-use cairn_base::clock;
-use cairn_mesh::Peer;
 
 /// The key of the lease.
 pub(super) const KEY: &[u8] = b"lease";
 /// The version of the layout.
 const VERSION: u8 = 1;
 
-/// The record.
+/// The value of [`KEY`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Lease {
     /// Increases with each holder.
     pub(super) term: u64,
-    /// `None` after it was released.
+    /// `None` after the lease was released.
     pub(super) holder: Option<Peer>,
-    /// A random id of the process that holds it.
+    /// A random id of the holder's process.
     pub(super) process: [u8; 16],
     /// Increases with each renewal.
     pub(super) renewals: u64,
     /// The position of the holder's first slot; 0 before it was written.
-    pub(super) began: u64,
+    pub(super) first_position: u64,
 }
 
 impl Lease {
-    /// The next lease, with a term above that of the current one and above all terms in the log.
-    pub(super) fn after(there: Option<&Self>, term: u64, me: Peer) -> Self {
-        let term = there.map_or(0, |lease| lease.term).max(term) + 1;
-        Self { term, holder: Some(me), process: clock::random(), renewals: 0, began: 0 }
+    /// The next lease, with a term above the current lease's, and above the last term in the log.
+    pub(super) fn succeeding(current: Option<&Self>, log_term: u64, me: Peer) -> Self {
+        let term = current.map_or(0, |lease| lease.term).max(log_term) + 1;
+        Self { term, holder: Some(me), process: clock::random(), renewals: 0, first_position: 0 }
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
-        writer.u8(VERSION).u64(self.term).u16(self.holder.map_or(0, |it| it.saturating_add(1)));
-        writer.raw(&self.process).u64(self.renewals).u64(self.began);
+        // 0 stands for no holder.
+        let holder = self.holder.map_or(0, |holder| holder.saturating_add(1));
+        writer.u8(VERSION).u64(self.term).u16(holder);
+        writer.raw(&self.process).u64(self.renewals).u64(self.first_position);
         writer.finish()
     }
 
@@ -59,9 +61,12 @@ impl Lease {
             holder: reader.u16()?.checked_sub(1),
             process: reader.array()?,
             renewals: reader.u64()?,
-            began: reader.u64()?,
+            first_position: reader.u64()?,
         };
-        if [lease.term, lease.renewals, lease.began].iter().any(|number| *number > NUMBER_MAX) {
+        if [lease.term, lease.renewals, lease.first_position]
+            .iter()
+            .any(|number| *number > NUMBER_MAX)
+        {
             return Err(reader.malformed());
         }
         reader.finish()?;
@@ -80,7 +85,8 @@ impl ObservedLease {
     /// Records the current value of the key.
     pub(super) fn observe(&mut self, value: Option<Vec<u8>>, now: Instant) {
         if self.since.is_none() || self.value != value {
-            (self.value, self.since) = (value, Some(now));
+            self.value = value;
+            self.since = Some(now);
         }
     }
 
@@ -103,11 +109,11 @@ impl ObservedLease {
     /// process.
     pub(super) fn is_free(&self, me: Peer, expires_after: Duration, now: Instant) -> bool {
         let Some(since) = self.since else { return false };
-        let given_up = match self.lease() {
+        let is_released = match self.lease() {
             Some(lease) => lease.holder.is_none_or(|holder| holder == me),
             None => self.value.is_none(),
         };
-        given_up || now.duration_since(since) >= expires_after
+        is_released || now.duration_since(since) >= expires_after
     }
 }
 
@@ -117,7 +123,8 @@ mod tests {
 
     #[test]
     fn only_valid_records_are_decoded() {
-        let lease = Lease { term: 7, holder: Some(3), process: [5; 16], renewals: 9, began: 70 };
+        let lease =
+            Lease { term: 7, holder: Some(3), process: [5; 16], renewals: 9, first_position: 70 };
         let value = lease.encode();
         assert_eq!(Lease::decode(&value), Ok(lease.clone()));
         let nobody = Lease { holder: None, ..lease };
@@ -135,7 +142,7 @@ mod tests {
     fn a_lease_is_free_if_missing_released_own_or_expired() {
         let expires_after = Duration::from_secs(3);
         let held = |holder, renewals| {
-            let lease = Lease { term: 1, holder, process: [0; 16], renewals, began: 0 };
+            let lease = Lease { term: 1, holder, process: [0; 16], renewals, first_position: 0 };
             Some(lease.encode())
         };
         let mut now = Instant::now();
@@ -159,7 +166,11 @@ mod tests {
         }
         now += expires_after / 2;
         assert!(observed.is_free(0, expires_after, now));
-        assert_eq!(Lease::after(observed.lease().as_ref(), 0, 2).term, 2);
-        assert_eq!(Lease::after(observed.lease().as_ref(), 8, 2).term, 9, "the log has seen more");
+        assert_eq!(Lease::succeeding(observed.lease().as_ref(), 0, 2).term, 2);
+        assert_eq!(
+            Lease::succeeding(observed.lease().as_ref(), 8, 2).term,
+            9,
+            "the log has seen more"
+        );
     }
 }

@@ -8,12 +8,12 @@ use std::{collections::BTreeMap, time::Duration};
 use cairn_mesh::Peer;
 use tokio::time::Instant;
 
-/// For so many leases the hints have to go on. Those of a former writer of this log end within one.
+/// The hints must go on for so many leases. A former writer of this log stops within one lease.
 const LEASES_MIN: u32 = 3;
 
 /// Hints of one validator, without a pause as long as a lease.
 #[derive(Clone, Copy, Debug)]
-struct Hints {
+struct HintStreak {
     first: Instant,
     last: Instant,
 }
@@ -22,7 +22,7 @@ struct Hints {
 #[derive(Debug)]
 pub(super) struct OtherWriters {
     lease: Duration,
-    hints: BTreeMap<Peer, Hints>,
+    hints: BTreeMap<Peer, HintStreak>,
 }
 
 impl OtherWriters {
@@ -30,23 +30,27 @@ impl OtherWriters {
         Self { lease, hints: BTreeMap::new() }
     }
 
-    /// Records a hint. `writer` is the validator that renews the lease of this log, if one is known to.
+    /// Records a hint. `writer` is the validator that renews the lease of this log, if it is known.
     pub(super) fn record(&mut self, from: Peer, writer: Option<Peer>, now: Instant) {
-        let before = self.hints.remove(&from).filter(|it| self.is_recent(it, now));
+        let streak = self.hints.remove(&from).filter(|streak| self.is_recent(streak, now));
         if writer.is_some_and(|writer| writer != from) {
-            let first = before.map_or(now, |it| it.first);
-            self.hints.insert(from, Hints { first, last: now });
+            let first = streak.map_or(now, |streak| streak.first);
+            self.hints.insert(from, HintStreak { first, last: now });
         }
     }
 
     /// The validators that write another log, by their own word.
-    pub(super) fn at(&self, now: Instant) -> Vec<Peer> {
-        let has_lasted = |hints: &Hints| hints.last - hints.first >= self.lease * LEASES_MIN;
-        let others = self.hints.iter().filter(|(_, it)| self.is_recent(it, now) && has_lasted(it));
+    pub(super) fn peers(&self, now: Instant) -> Vec<Peer> {
+        let has_lasted =
+            |streak: &HintStreak| streak.last - streak.first >= self.lease * LEASES_MIN;
+        let others = self
+            .hints
+            .iter()
+            .filter(|(_, streak)| self.is_recent(streak, now) && has_lasted(streak));
         others.map(|(peer, _)| *peer).collect()
     }
 
-    fn is_recent(&self, hints: &Hints, now: Instant) -> bool {
-        now - hints.last < self.lease
+    fn is_recent(&self, streak: &HintStreak, now: Instant) -> bool {
+        now - streak.last < self.lease
     }
 }

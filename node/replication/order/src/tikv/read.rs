@@ -1,40 +1,46 @@
-//! Reads parts of the log: the last slots from memory, older ones from TiKV. Every slot is checked.
+//! Reads parts of the log: the last slots from memory, older slots from TiKV. Every slot is checked.
 
-use std::sync::Arc;
+use std::{fmt::Display, sync::Arc};
 
 use cairn_ledger::ids::Position;
+use cairn_tikv::{CallError, Pair};
 
 use super::{
-    Inner, retention,
-    slot::{self, Slot},
+    retention,
+    slot::{self, Slot, describe_damaged, describe_missing},
+    state::SharedState,
 };
 use crate::{Batch, Ordered, ReadError};
 
 /// The maximum number of slots per read.
-const FETCH: u32 = 8;
+const SLOTS_PER_READ: u32 = 8;
 
-impl Inner {
+impl SharedState {
+    /// Implements [`crate::Order::read`].
     pub(super) async fn read(
         &self,
         after: Position,
-        most_bytes: usize,
+        max_bytes: usize,
     ) -> Result<Vec<Ordered>, ReadError> {
         let released = self.view.released();
         if after.0 < released {
             return Err(ReadError::Released(Position(released)));
         }
-        let end = self.view.end().borrow().0;
+        let end = self.view.end().0;
         if after.0 >= end {
-            // No more slots can follow until the damage was repaired.
-            return self.view.alarm().map_or_else(|| Ok(Vec::new()), |it| Err(unreadable(it)));
+            return match self.view.alarm() {
+                // No more slots can follow until the damage is repaired.
+                Some(alarm) => Err(unavailable(alarm)),
+                None => Ok(Vec::new()),
+            };
         }
         let mut next = after.0 + 1;
         let mut bytes = 0_usize;
-        let mut taken = Vec::new();
+        let mut batches = Vec::new();
         while next <= end {
-            let slot = match self.slot_of(next, end).await {
+            let slot = match self.load_slot(next, end).await {
                 Ok(slot) => slot,
-                Err(_) if !taken.is_empty() => break,
+                Err(_) if !batches.is_empty() => break,
                 Err(error) => return Err(error),
             };
             for (position, batch) in (slot.first..).zip(&slot.batches) {
@@ -42,81 +48,74 @@ impl Inner {
                     continue;
                 }
                 bytes = bytes.saturating_add(batch.len());
-                if bytes > most_bytes && !taken.is_empty() {
-                    return Ok(taken);
+                if bytes > max_bytes && !batches.is_empty() {
+                    return Ok(batches);
                 }
-                // All validators treat an invalid batch as an empty one.
+                // All validators treat an invalid batch as an empty batch.
                 let batch = Batch::decode(batch).unwrap_or_default();
-                taken.push(Ordered { position: Position(position), batch });
+                batches.push(Ordered { position: Position(position), batch });
             }
             next = slot.last() + 1;
         }
-        Ok(taken)
+        Ok(batches)
     }
 
-    /// The slot with a position.
-    async fn slot_of(&self, position: u64, end: u64) -> Result<Arc<Slot>, ReadError> {
+    /// The slot that contains a position. The slots that TiKV returns with it stay in the view for
+    /// the next read.
+    async fn load_slot(&self, position: u64, end: u64) -> Result<Arc<Slot>, ReadError> {
         if let Some(slot) = self.view.find(position) {
             return Ok(slot);
         }
-        let from = slot::key(position);
-        let to = slot::key(end + 1);
-        let scanned = self.record_result(self.keys.scan(from.clone(), to, FETCH).await);
-        let mut pairs = scanned.map_err(unreadable)?;
-        // Readers usually continue at the beginning of a slot. Otherwise the slot begins earlier.
-        if pairs.first().is_none_or(|(key, _)| *key != from) {
-            let last = self.record_result(self.keys.last(slot::key(0), from).await);
-            pairs = last.map_err(unreadable)?.into_iter().collect();
-        }
         let mut slots: Vec<Arc<Slot>> = Vec::new();
-        let mut expected = None;
-        for (key, value) in pairs {
-            let first = slot::position(&key).filter(|it| expected.is_none_or(|next| next == *it));
-            let Some(first) = first else { break };
+        for (key, value) in self.fetch_pairs(position, end).await.map_err(unavailable)? {
+            let Some(first) = slot::position(&key) else { break };
+            let follows_gap = slots.last().is_some_and(|previous| previous.last() + 1 != first);
+            if follows_gap {
+                break;
+            }
             match Slot::decode(self.chain(), first, value) {
-                Ok(slot) => {
-                    expected = Some(slot.last() + 1);
-                    slots.push(Arc::new(slot));
-                }
+                Ok(slot) => slots.push(Arc::new(slot)),
                 Err(_) if !slots.is_empty() => break,
-                Err(error) => return Err(self.missing(position, &damaged(first, &error)).await),
+                Err(error) => {
+                    let damage = describe_damaged(first, &error);
+                    return Err(self.explain_unreadable(position, &damage).await);
+                }
             }
         }
-        let found = slots.first().filter(|it| it.first <= position && position <= it.last());
-        let Some(found) = found.cloned() else {
-            return Err(self.missing(position, &gone(position)).await);
+        let Some(slot) = slots.first().filter(|slot| slot.contains(position)).cloned() else {
+            return Err(self.explain_unreadable(position, &describe_missing(position)).await);
         };
         self.view.keep_reread(slots);
-        Ok(found)
+        Ok(slot)
     }
 
-    /// Why a position cannot be read: it was deleted regularly, or the log was damaged.
-    async fn missing(&self, position: u64, why: &str) -> ReadError {
-        match self.record_result(retention::floor(&*self.keys).await) {
-            Ok(floor) if floor >= position => ReadError::Released(Position(floor)),
-            Ok(_) => {
-                tracing::error!(target: "cairn_node::order::tikv::read", alarm = why, "the log in TiKV is not what was written");
-                if self.is_independent {
-                    ReadError::Released(*self.view.end().borrow())
-                } else {
-                    unreadable(why)
-                }
-            }
-            Err(error) => unreadable(error),
+    /// Reads the slots from a position on. If no slot begins there, reads the slot before it.
+    async fn fetch_pairs(&self, position: u64, end: u64) -> Result<Vec<Pair>, CallError> {
+        let from = slot::key(position);
+        let scanned = self.keys.scan(from.clone(), slot::key(end + 1), SLOTS_PER_READ).await;
+        let pairs = self.record_result(scanned)?;
+        // Readers usually continue at the beginning of a slot.
+        if pairs.first().is_some_and(|(key, _)| *key == from) {
+            return Ok(pairs);
         }
+        let earlier = self.record_result(self.keys.last_pair(slot::key(0), from).await)?;
+        Ok(earlier.into_iter().collect())
+    }
+
+    /// Why a position cannot be read: it was deleted regularly, or the log has this damage.
+    async fn explain_unreadable(&self, position: u64, damage: &str) -> ReadError {
+        let floor = match self.record_result(retention::read_floor(&*self.keys).await) {
+            Ok(floor) => floor,
+            Err(error) => return unavailable(error),
+        };
+        if floor >= position {
+            return ReadError::Released(Position(floor));
+        }
+        tracing::error!(target: "cairn_node::order::tikv::read", alarm = damage, "the log in TiKV is not what was written");
+        if self.is_independent { ReadError::Released(self.view.end()) } else { unavailable(damage) }
     }
 }
 
-/// The message for an invalid slot.
-pub(super) fn damaged(first: u64, why: &dyn std::fmt::Display) -> String {
-    format!("TiKV key log/s {first} was changed: {why}")
-}
-
-/// The message for a missing slot.
-pub(super) fn gone(position: u64) -> String {
-    format!("the TiKV key of the slot log/s {position} is gone")
-}
-
-fn unreadable(why: impl std::fmt::Display) -> ReadError {
+fn unavailable(why: impl Display) -> ReadError {
     ReadError::Unavailable(why.to_string())
 }

@@ -10,9 +10,9 @@ use super::slot::{self, Slot, SlotError};
 pub enum SlotState {
     /// A slot of this chain and position.
     Intact,
-    /// Anything else.
+    /// Any other value. It has been deleted.
     Damaged,
-    /// Nothing.
+    /// The key has no value.
     Missing,
 }
 
@@ -27,15 +27,18 @@ pub async fn delete_damaged_slot(
 ) -> Result<SlotState, CallError> {
     let key = log.key(&slot::key(position));
     let Some(value) = log.client().get(key.clone()).await? else { return Ok(SlotState::Missing) };
-    // A slot of another version has a right checksum.
+    // A slot of another version has a correct checksum, so it is not damaged.
     if let Ok(_) | Err(SlotError::Version(_)) = Slot::decode(&chain, position, value.clone()) {
         return Ok(SlotState::Intact);
     }
     // The writer takes the key as soon as it is free, so only the damaged value is deleted.
     let keys = vec![key.clone()];
-    let delete = move |now: &[Option<Vec<u8>>]| {
-        let is_unchanged = now[0].as_ref() == Some(&value);
-        is_unchanged.then(|| (vec![Write::Delete(key.clone())], ())).ok_or(())
+    let delete = move |values: &[Option<Vec<u8>>]| {
+        if values[0].as_ref() == Some(&value) {
+            Ok((vec![Write::Delete(key.clone())], ()))
+        } else {
+            Err(())
+        }
     };
     log.client().update(keys, delete).await.map(|_| SlotState::Damaged)
 }

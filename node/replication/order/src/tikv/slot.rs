@@ -1,5 +1,5 @@
 //! A slot, which is the value of one key of the log. Slots follow one another without gaps. Each
-//! takes as many positions as it has batches; an empty one takes one position. The header of a slot
+//! takes as many positions as it has batches; an empty slot takes one position. The header of a slot
 //! is not compressed; the batches are compressed together.
 
 use bytes::Bytes;
@@ -8,28 +8,27 @@ use cairn_ledger::{
     ids::ChainId,
     limits::BATCH_BYTES_MAX,
 };
-use cairn_tikv::{pack, unpack};
-
 use cairn_mesh::Peer;
+use cairn_tikv::{pack, unpack};
 
 /// The version of the layout.
 const VERSION: u8 = 2;
-/// Batches are collected up to this size. A larger one has a slot of its own.
-pub(super) const SLOT_BYTES: usize = 256 << 10;
+/// Batches are collected up to this size. A larger batch has a slot of its own.
+pub(super) const SLOT_BYTES_TARGET: usize = 256 << 10;
 /// The maximum number of batches in a slot.
 pub(super) const SLOT_BATCHES_MAX: usize = 1024;
-/// Version, term, entry, first position, writer, count.
-const HEAD_BYTES: usize = 1 + 8 + 16 + 8 + 2 + 4;
+/// Version, term, nonce, first position, writer, count.
+const HEADER_BYTES: usize = 1 + 8 + 16 + 8 + 2 + 4;
 /// The maximum size of all batches of a slot with their lengths.
 const BODY_BYTES_MAX: usize = BATCH_BYTES_MAX + 4 * SLOT_BATCHES_MAX;
 /// The maximum size of a slot: incompressible data needs one more byte, and there is a checksum.
-pub(super) const SLOT_BYTES_MAX: usize = HEAD_BYTES + 1 + BODY_BYTES_MAX + 4;
+pub(super) const SLOT_BYTES_MAX: usize = HEADER_BYTES + 1 + BODY_BYTES_MAX + 4;
 /// The limit for positions and terms. It excludes overflows, and no log reaches it.
 pub(super) const NUMBER_MAX: u64 = 1 << 56;
 
 // TiKV accepts entries of up to 8 MiB by default, and the client values of up to 6 MiB.
 const _: () = assert!(SLOT_BYTES_MAX <= 2 << 20);
-const _: () = assert!(SLOT_BYTES <= BATCH_BYTES_MAX);
+const _: () = assert!(SLOT_BYTES_TARGET <= BATCH_BYTES_MAX);
 
 /// Batches that were written together.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -37,7 +36,7 @@ pub(super) struct Slot {
     /// The term of the lease under which it was written. It never decreases.
     pub(super) term: u64,
     /// A random id, which distinguishes attempts to write the same position.
-    pub(super) entry: [u8; 16],
+    pub(super) nonce: [u8; 16],
     /// The position of the first batch.
     pub(super) first: u64,
     /// The validator that wrote it.
@@ -56,7 +55,7 @@ pub(super) enum SlotError {
     #[error("it has version {0}, this program knows {VERSION}")]
     Version(u8),
     #[error("it contains the number of slot {0}")]
-    Elsewhere(u64),
+    WrongPosition(u64),
 }
 
 impl Slot {
@@ -65,9 +64,13 @@ impl Slot {
         self.first + (self.batches.len() as u64).max(1) - 1
     }
 
+    pub(super) fn contains(&self, position: u64) -> bool {
+        (self.first..=self.last()).contains(&position)
+    }
+
     /// The size in memory.
     pub(super) fn bytes(&self) -> usize {
-        HEAD_BYTES + self.batches.iter().map(|batch| batch.len() + 4).sum::<usize>()
+        HEADER_BYTES + self.batches.iter().map(|batch| batch.len() + 4).sum::<usize>()
     }
 
     /// The key in the key space of the log.
@@ -79,7 +82,7 @@ impl Slot {
     /// invalid.
     pub(super) fn encode(&self, chain: &ChainId) -> Vec<u8> {
         let mut writer = Writer::default();
-        writer.u8(VERSION).u64(self.term).raw(&self.entry).u64(self.first).u16(self.writer);
+        writer.u8(VERSION).u64(self.term).raw(&self.nonce).u64(self.first).u16(self.writer);
         writer.u32(u32::try_from(self.batches.len()).expect("SLOT_BATCHES_MAX is far below"));
         let mut body = Writer::default();
         for batch in &self.batches {
@@ -93,8 +96,9 @@ impl Slot {
 
     /// Decodes and verifies the value of a key.
     pub(super) fn decode(chain: &ChainId, first: u64, value: Vec<u8>) -> Result<Self, SlotError> {
-        let Some((covered, sum)) = value.split_last_chunk::<4>().filter(|_| fits(&value)) else {
-            return Err(Reader::new("slot", &value).malformed().into());
+        let (covered, sum) = match value.split_last_chunk::<4>() {
+            Some(parts) if value.len() <= SLOT_BYTES_MAX => parts,
+            _ => return Err(Reader::new("slot", &value).malformed().into()),
         };
         let mut reader = Reader::new("slot", covered);
         if checksum(chain, covered) != u32::from_be_bytes(*sum) {
@@ -105,17 +109,17 @@ impl Slot {
             return Err(SlotError::Version(version));
         }
         let term = reader.u64()?;
-        let entry = reader.array()?;
-        let found = reader.u64()?;
+        let nonce = reader.array()?;
+        let stored_first = reader.u64()?;
         let writer = reader.u16()?;
-        if found != first {
-            return Err(SlotError::Elsewhere(found));
+        if stored_first != first {
+            return Err(SlotError::WrongPosition(stored_first));
         }
         if term > NUMBER_MAX || first > NUMBER_MAX {
             return Err(reader.malformed().into());
         }
         let count = reader.count(SLOT_BATCHES_MAX)?;
-        let body = unpack(&covered[HEAD_BYTES..], BODY_BYTES_MAX).ok_or(reader.malformed())?;
+        let body = unpack(&covered[HEADER_BYTES..], BODY_BYTES_MAX).ok_or(reader.malformed())?;
         let body = Bytes::from(body);
         let mut reader = Reader::new("batches of a slot", &body);
         let mut batches = Vec::with_capacity(count);
@@ -123,12 +127,8 @@ impl Slot {
             batches.push(body.slice_ref(reader.bytes(BATCH_BYTES_MAX)?));
         }
         reader.finish()?;
-        Ok(Self { term, entry, first, writer, batches })
+        Ok(Self { term, nonce, first, writer, batches })
     }
-}
-
-fn fits(value: &[u8]) -> bool {
-    value.len() <= SLOT_BYTES_MAX
 }
 
 fn checksum(chain: &ChainId, body: &[u8]) -> u32 {
@@ -151,6 +151,16 @@ pub(super) fn position(key: &[u8]) -> Option<u64> {
     Some(u64::from_be_bytes(position))
 }
 
+/// The alarm for an invalid slot.
+pub(super) fn describe_damaged(first: u64, error: &SlotError) -> String {
+    format!("TiKV key log/s {first} was changed: {error}")
+}
+
+/// The alarm for a missing slot.
+pub(super) fn describe_missing(position: u64) -> String {
+    format!("the TiKV key of the slot log/s {position} is gone")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -159,7 +169,7 @@ mod tests {
 
     fn slot(batches: &[&'static [u8]]) -> Slot {
         let batches = batches.iter().map(|batch| Bytes::from_static(batch)).collect();
-        Slot { term: 3, entry: [9; 16], first: 41, writer: 2, batches }
+        Slot { term: 3, nonce: [9; 16], first: 41, writer: 2, batches }
     }
 
     #[test]
@@ -194,8 +204,8 @@ mod tests {
     #[test]
     fn a_slot_with_a_truncated_header_is_malformed() {
         let mut head = slot(&[]).encode(&CHAIN);
-        for length in 0..HEAD_BYTES {
-            head.truncate(HEAD_BYTES);
+        for length in 0..HEADER_BYTES {
+            head.truncate(HEADER_BYTES);
             // Some checksums would be valid counts.
             for entry in 0..2000_u32 {
                 head[9..13].copy_from_slice(&entry.to_be_bytes());
@@ -211,7 +221,7 @@ mod tests {
     fn a_slot_of_another_place_chain_or_version_is_rejected() {
         let value = slot(&[b"one"]).encode(&CHAIN);
         let elsewhere = Slot::decode(&CHAIN, 42, value.clone());
-        assert_eq!(elsewhere, Err(SlotError::Elsewhere(41)));
+        assert_eq!(elsewhere, Err(SlotError::WrongPosition(41)));
         let foreign = Slot::decode(&ChainId([8; 32]), 41, value.clone());
         assert_eq!(foreign, Err(SlotError::Checksum));
         let mut newer = value[..value.len() - 4].to_vec();
@@ -223,7 +233,7 @@ mod tests {
     #[test]
     fn a_false_count_allocates_no_memory() {
         let mut body = slot(&[]).encode(&CHAIN);
-        let rest = body.split_off(HEAD_BYTES - 4);
+        let rest = body.split_off(HEADER_BYTES - 4);
         for (count, why) in [
             (u32::MAX, "more than a slot may hold"),
             (SLOT_BATCHES_MAX as u32, "more than there is"),

@@ -5,25 +5,25 @@ use cairn_ledger::ids::Position;
 use cairn_mesh::Peer;
 use tokio::sync::watch;
 
-use super::Inner;
+use super::state::SharedState;
 use crate::{AppendError, Batch, supervision::Supervised};
 
 #[async_trait::async_trait]
-impl Supervised for Inner {
+impl Supervised for SharedState {
     /// The holder of a lease that is being renewed. No writer is blamed while TiKV is away.
     fn leader(&self) -> Option<Peer> {
-        let known = *self.known.lock();
-        let is_renewed = self.renewal.lock().is_some_and(|at| at.elapsed() < self.tuning.lease / 2);
-        known.holder.filter(|_| is_renewed && self.problem().is_none())
+        let holder = self.writer().holder?;
+        let is_renewed = self.has_lease_changed_within(self.tuning.lease / 2);
+        (is_renewed && self.problem().is_none()).then_some(holder)
     }
 
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        let here = |batch, within| self.append_here(batch, within);
-        self.forwarder.append(batch, Some(here)).await
+        let append_here = |batch, within| self.append_here(batch, within);
+        self.forwarder.append(batch, Some(append_here)).await
     }
 
     fn end(&self) -> watch::Receiver<Position> {
-        self.view.end().subscribe()
+        self.view.watch_end()
     }
 
     async fn batch_at(&self, Position(position): Position) -> Option<Bytes> {

@@ -5,13 +5,18 @@ use std::{
 };
 
 use bytes::Bytes;
-use cairn_ledger::ids::{ChainId, Position};
+use cairn_ledger::{
+    encoding::Writer,
+    ids::{ChainId, Position},
+};
 use parking_lot::Mutex;
 
 use self::fake_keys::FakeKeys;
 use super::{
     super::contract::{self, TIMEOUT, append, batch, reach, read_up_to},
-    keys::Keys,
+    messages::{HINT, SLOT},
+    tuning::PollIntervals,
+    view::LogView,
     *,
 };
 use crate::faults::Fault;
@@ -31,17 +36,17 @@ const CHAIN: ChainId = ChainId([7; 32]);
 /// Shorter durations in similar proportions.
 const FAST: Tuning = Tuning {
     lease: Duration::from_millis(400),
-    renew: Duration::from_millis(80),
-    retention: Duration::from_millis(30),
-    age_min: Duration::from_millis(2_500),
+    renewal_interval: Duration::from_millis(80),
+    retention_interval: Duration::from_millis(30),
+    slot_age_min: Duration::from_millis(2_500),
     trusted_insert: Duration::from_millis(800),
     poll: PollIntervals {
         short: Duration::from_millis(5),
         long: Duration::from_millis(20),
         idle: Duration::from_millis(50),
-        active: Duration::from_millis(200),
-        silent: Duration::from_millis(250),
-        look: Duration::from_millis(50),
+        growing_for: Duration::from_millis(200),
+        silent_after: Duration::from_millis(250),
+        lease_check: Duration::from_millis(50),
         stagger: Duration::from_millis(10),
     },
     ..TUNING
@@ -50,7 +55,7 @@ const FAST: Tuning = Tuning {
 /// Delivers messages between validators in one process, except disconnected ones.
 #[derive(Default)]
 struct Router {
-    services: Mutex<BTreeMap<Peer, Arc<Receiver>>>,
+    services: Mutex<BTreeMap<Peer, Arc<TikvService>>>,
     cut: Mutex<BTreeSet<Peer>>,
     /// Known to be disconnected.
     closed: Mutex<BTreeSet<Peer>>,
@@ -60,7 +65,7 @@ struct Router {
 }
 
 impl Router {
-    fn between(&self, from: Peer, to: Peer) -> Option<Arc<Receiver>> {
+    fn between(&self, from: Peer, to: Peer) -> Option<Arc<TikvService>> {
         let cut = self.cut.lock();
         let service = || self.services.lock().get(&to).cloned();
         if cut.contains(&from) || cut.contains(&to) { None } else { service() }
@@ -122,11 +127,16 @@ impl Nodes {
         Self { router: Arc::default(), validators, tuning, nodes: BTreeMap::new() }
     }
 
-    fn start(&mut self, me: Peer, keys: Box<dyn Keys>, after: u64) -> Arc<dyn Order> {
+    fn start(&mut self, me: Peer, keys: Box<dyn LogKeys>, after: u64) -> Arc<dyn Order> {
         self.open(me, keys, Some(Position(after)))
     }
 
-    fn open(&mut self, me: Peer, keys: Box<dyn Keys>, blocks: Option<Position>) -> Arc<dyn Order> {
+    fn open(
+        &mut self,
+        me: Peer,
+        keys: Box<dyn LogKeys>,
+        blocks: Option<Position>,
+    ) -> Arc<dyn Order> {
         let transport = Arc::new(RouterTransport { router: Arc::clone(&self.router), me });
         let forwarder = Forwarder { chain: CHAIN, me, validators: self.validators, transport };
         let (tikv, receiver) = Tikv::open_tuned(keys, forwarder, blocks, self.tuning);
@@ -140,7 +150,7 @@ impl Nodes {
         self.router.services.lock().remove(&me);
         let tikv = self.nodes.remove(&me).unwrap();
         tikv.tasks.try_lock().unwrap().abort_all();
-        tikv.inner.append_queue.close();
+        tikv.shared.append_queue.close();
     }
 
     fn views(&self) -> Vec<Arc<dyn Order>> {
@@ -152,7 +162,7 @@ impl Nodes {
     }
 
     fn writer(&self) -> Option<Peer> {
-        self.nodes.iter().find(|(_, node)| node.inner.known.lock().leading).map(|(me, _)| *me)
+        self.nodes.iter().find(|(_, node)| node.shared.writer().is_writing).map(|(me, _)| *me)
     }
 
     /// Appends small batches at the first node, one after the other.
@@ -271,7 +281,7 @@ async fn appends_fail_while_tikv_is_unreachable() {
 #[tokio::test(start_paused = true)]
 async fn released_slots_are_deleted() {
     let fake_keys = FakeKeys::new(5);
-    let mut nodes = Nodes::new(2, Tuning { age_min: Duration::from_millis(50), ..FAST });
+    let mut nodes = Nodes::new(2, Tuning { slot_age_min: Duration::from_millis(50), ..FAST });
     nodes.start(0, fake_keys.line(0), 0);
     nodes.start(1, fake_keys.line(1), 0);
     let positions = nodes.append_batches(20).await;
@@ -293,7 +303,7 @@ async fn released_slots_are_deleted() {
 async fn a_validator_that_is_down_does_not_block_deletion() {
     let mine = slot::Slot {
         term: 1,
-        entry: [0; 16],
+        nonce: [0; 16],
         first: 1,
         writer: 0,
         batches: vec![Bytes::from(batch(0, 1, 100).encode())],
@@ -304,7 +314,7 @@ async fn a_validator_that_is_down_does_not_block_deletion() {
         ("bytes", Tuning { retained_bytes, ..FAST }),
     ] {
         let fake_keys = FakeKeys::new(9);
-        let mut nodes = Nodes::new(4, Tuning { age_min: Duration::from_millis(50), ..tuning });
+        let mut nodes = Nodes::new(4, Tuning { slot_age_min: Duration::from_millis(50), ..tuning });
         for me in 0..4 {
             nodes.start(me, fake_keys.line(me), 0);
         }
@@ -382,9 +392,10 @@ fn messages_of_another_chain_and_of_guests_are_rejected() {
         let mut nodes = Nodes::new(2, FAST);
         nodes.start(0, fake_keys.line(0), 0);
         let service = nodes.router.services.lock()[&0].clone();
-        let foreign = super::super::forward::request(&ChainId([8; 32]), &batch(1, 1, 1).encode());
+        let foreign =
+            super::super::forward::encode_request(&ChainId([8; 32]), &batch(1, 1, 1).encode());
         assert!(service.answer(1, foreign.clone()).await.is_err());
-        let ours = super::super::forward::request(&CHAIN, &batch(1, 1, 1).encode());
+        let ours = super::super::forward::encode_request(&CHAIN, &batch(1, 1, 1).encode());
         for length in 0..ours.len() {
             assert!(service.answer(1, ours.slice(..length)).await.is_err(), "{length} bytes");
         }
@@ -394,6 +405,6 @@ fn messages_of_another_chain_and_of_guests_are_rejected() {
         hint.u8(HINT).u64(9).u64(9);
         service.notify(2, hint.finish().into());
         service.notify(1, foreign);
-        assert!(nodes.nodes[&0].inner.hint.lock().at.is_none());
+        assert!(nodes.nodes[&0].shared.hint().received_at.is_none());
     });
 }

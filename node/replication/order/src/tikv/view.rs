@@ -10,22 +10,23 @@ use super::slot::Slot;
 
 /// The maximum size of the slots in memory.
 const RECENT_BYTES_MAX: usize = 32 << 20;
-/// This many released slots stay in memory, in which a validator looks for its own appends.
-const RELEASED_KEPT: usize = 16;
+/// This many released slots stay in memory, because supervision looks for appends in them.
+const RELEASED_SLOTS_KEPT: usize = 16;
 /// The maximum number of slots whose sizes are recorded. It is greater than the number that is
 /// retained.
 const SIZES_MAX: usize = 1 << 16;
 
 #[derive(Debug, Default)]
-struct State {
+struct ViewState {
     /// The first position of the next slot.
     next: u64,
     /// The term of the last slot.
     term: u64,
+    /// The last slots, without gaps.
     recent: VecDeque<Arc<Slot>>,
     recent_bytes: usize,
-    /// The last position and the size of each known slot.
-    sizes: VecDeque<(u64, usize)>,
+    /// The sizes of the known slots, oldest first.
+    sizes: VecDeque<SlotSize>,
     /// Older slots that were read again from TiKV.
     reread: Vec<Arc<Slot>>,
     /// This validator's blocks contain the log up to this position.
@@ -34,23 +35,44 @@ struct State {
     alarm: Option<String>,
 }
 
+impl ViewState {
+    /// Removes the oldest of at least two recent slots.
+    fn evict_oldest(&mut self) {
+        let oldest = self.recent.pop_front().expect("the caller has seen a slot");
+        assert!(self.recent_bytes > oldest.bytes(), "the remaining slots are counted");
+        self.recent_bytes -= oldest.bytes();
+    }
+}
+
+#[derive(Debug)]
+struct SlotSize {
+    /// The last position of the slot.
+    last: u64,
+    bytes: usize,
+}
+
 /// Shared by the follower, the writer and readers.
 #[derive(Debug)]
 pub(super) struct LogView {
-    state: Mutex<State>,
+    state: Mutex<ViewState>,
     end: watch::Sender<Position>,
 }
 
 impl LogView {
     /// Begins after a position that blocks contain.
     pub(super) fn after(released: u64) -> Self {
-        let state = State { next: released + 1, released, ..State::default() };
+        let state = ViewState { next: released + 1, released, ..ViewState::default() };
         let (end, _) = watch::channel(Position(released));
         Self { state: Mutex::new(state), end }
     }
 
-    pub(super) fn end(&self) -> &watch::Sender<Position> {
-        &self.end
+    /// The last position of the last known slot.
+    pub(super) fn end(&self) -> Position {
+        *self.end.borrow()
+    }
+
+    pub(super) fn watch_end(&self) -> watch::Receiver<Position> {
+        self.end.subscribe()
     }
 
     pub(super) fn next(&self) -> u64 {
@@ -65,37 +87,44 @@ impl LogView {
         self.state.lock().released
     }
 
+    /// Whether blocks contain positions that this view has not reached.
+    pub(super) fn is_released_beyond_end(&self) -> bool {
+        let state = self.state.lock();
+        state.released >= state.next
+    }
+
     pub(super) fn alarm(&self) -> Option<String> {
         self.state.lock().alarm.clone()
     }
 
-    /// Adds the next slot. Returns false if the slot is not the next one.
-    pub(super) fn take(&self, slot: Slot) -> bool {
+    /// Adds the next slot. Returns false if the slot does not begin at the next position.
+    pub(super) fn push(&self, slot: Slot) -> bool {
         let mut state = self.state.lock();
         if slot.first != state.next {
             return false;
         }
+        let follows_recent = state.recent.back().is_none_or(|last| last.last() + 1 == state.next);
+        assert!(follows_recent, "the recent slots end at the next position");
         state.next = slot.last() + 1;
         state.term = state.term.max(slot.term);
         state.alarm = None;
         let bytes = slot.bytes();
-        state.sizes.push_back((slot.last(), bytes));
+        state.sizes.push_back(SlotSize { last: slot.last(), bytes });
         if state.sizes.len() > SIZES_MAX {
             state.sizes.pop_front();
         }
         state.recent_bytes += bytes;
         state.recent.push_back(Arc::new(slot));
         while state.recent_bytes > RECENT_BYTES_MAX && state.recent.len() > 1 {
-            let oldest = state.recent.pop_front().expect("there are two");
-            state.recent_bytes -= oldest.bytes();
+            state.evict_oldest();
         }
         // Under the lock, so that the end never decreases.
         self.end.send_replace(Position(state.next - 1));
         true
     }
 
-    /// Continues at the beginning of another slot. `term` is that of the slot before it, if it is
-    /// known.
+    /// Continues at the beginning of another slot. `term` is the term of the slot before it, or 0
+    /// if that is unknown.
     pub(super) fn restart_at(&self, next: u64, term: u64) {
         let mut state = self.state.lock();
         state.term = term;
@@ -109,11 +138,11 @@ impl LogView {
     }
 
     /// Records that no more slots can be read. Returns whether the reason is new.
-    pub(super) fn raise_alarm(&self, alarm: String) -> bool {
+    pub(super) fn set_alarm(&self, alarm: String) -> bool {
         let mut state = self.state.lock();
-        let news = state.alarm.as_ref() != Some(&alarm);
+        let is_new = state.alarm.as_ref() != Some(&alarm);
         state.alarm = Some(alarm);
-        news
+        is_new
     }
 
     /// Records that the invalid slot was removed, so that the log can be read again.
@@ -123,24 +152,22 @@ impl LogView {
         }
     }
 
-    /// Blocks contain the log up to this position.
+    /// Records that blocks contain the log up to a position.
     pub(super) fn release(&self, up_to: u64) {
         let mut state = self.state.lock();
         state.released = state.released.max(up_to);
-        while state.recent.get(RELEASED_KEPT).is_some_and(|slot| slot.last() <= up_to) {
-            let oldest = state.recent.pop_front().expect("it is at the front");
-            state.recent_bytes -= oldest.bytes();
+        while state.recent.get(RELEASED_SLOTS_KEPT).is_some_and(|slot| slot.last() <= up_to) {
+            state.evict_oldest();
         }
         state.reread.retain(|slot| slot.last() > up_to);
     }
 
-    /// The slot with a position, if it is in memory.
+    /// The slot that contains a position, if it is in memory.
     pub(super) fn find(&self, position: u64) -> Option<Arc<Slot>> {
         let state = self.state.lock();
-        let at = state.recent.partition_point(|slot| slot.last() < position);
-        let holds = |slot: &&Arc<Slot>| slot.first <= position && position <= slot.last();
-        let reread = || state.reread.iter().find(holds);
-        state.recent.get(at).filter(holds).or_else(reread).cloned()
+        let index = state.recent.partition_point(|slot| slot.last() < position);
+        let mut candidates = state.recent.get(index).into_iter().chain(&state.reread);
+        candidates.find(|slot| slot.contains(position)).cloned()
     }
 
     /// Replaces the slots that were read again.
@@ -150,13 +177,16 @@ impl LogView {
 
     /// The last position of the slots that are more than this number of bytes or positions before
     /// the end.
-    pub(super) fn exceeding(&self, bytes: usize, positions: u64) -> u64 {
+    pub(super) fn end_of_excess(&self, bytes: usize, positions: u64) -> u64 {
         let state = self.state.lock();
-        let mut sum = 0_usize;
-        let by_bytes = state.sizes.iter().rev().find_map(|(last, size)| {
-            sum = sum.saturating_add(*size);
-            (sum > bytes).then_some(*last)
-        });
-        by_bytes.unwrap_or(0).max((state.next - 1).saturating_sub(positions))
+        let by_positions = (state.next - 1).saturating_sub(positions);
+        let mut total_bytes = 0_usize;
+        for size in state.sizes.iter().rev() {
+            total_bytes = total_bytes.saturating_add(size.bytes);
+            if total_bytes > bytes {
+                return size.last.max(by_positions);
+            }
+        }
+        by_positions
     }
 }

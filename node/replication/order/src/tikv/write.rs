@@ -4,265 +4,277 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use cairn_base::clock;
 use cairn_tikv::{Inserted, Write};
 use parking_lot::Mutex;
-use tokio::{sync::watch, task::JoinSet, time::Instant};
+use tokio::{
+    sync::watch,
+    task::JoinSet,
+    time::{Instant, timeout_at},
+};
 
 use super::{
-    Inner,
-    append_queue::Append,
+    append_queue::QueuedAppend,
     follow::AcquiredLease,
+    keys::SetOutcome,
     lease::{self, Lease},
-    read::damaged,
     retention,
-    slot::Slot,
+    slot::{Slot, describe_damaged},
+    state::{KnownWriter, SharedState},
 };
-use crate::forward::{APPEND_WITHIN, Forwarded};
-use cairn_base::clock;
+use crate::forward::{APPEND_TIMEOUT, AppendOutcome};
 
 /// The interval between attempts to insert the same slot.
-const PAUSE: Duration = Duration::from_millis(50);
+const RETRY_PAUSE: Duration = Duration::from_millis(50);
 
 /// The time between acquiring and losing the lease.
 struct Term {
-    inner: Arc<Inner>,
+    shared: Arc<SharedState>,
     number: u64,
     /// The time before the last successful renewal.
-    renewed: Mutex<Instant>,
-    began: watch::Sender<u64>,
-    over: watch::Sender<bool>,
+    renewed_at: Mutex<Instant>,
+    /// The position of the term's first slot; 0 until it is written.
+    first_position: watch::Sender<u64>,
+    is_over: watch::Sender<bool>,
 }
 
 impl Term {
     /// Whether no other validator can have acquired the lease.
-    fn holds(&self) -> bool {
-        !*self.over.borrow() && self.renewed.lock().elapsed() < self.inner.tuning.lease
+    fn holds_lease(&self) -> bool {
+        !*self.is_over.borrow() && self.renewed_at.lock().elapsed() < self.shared.tuning.lease
     }
 
     /// Ends the term. Batches in the queue are reported as not appended.
     fn end(&self, why: &str) {
-        if !self.over.send_replace(true) {
+        let was_over = self.is_over.send_replace(true);
+        if !was_over {
             tracing::info!(target: "cairn_node::order::tikv::write", epoch = self.number, why, "writes the log no more");
         }
-        self.inner.append_queue.close();
+        self.shared.append_queue.close();
     }
 }
 
 /// Writes until the lease is lost or the validator stops.
-pub(super) async fn lead(inner: &Arc<Inner>, (lease, since): AcquiredLease) {
+pub(super) async fn write_while_leased(shared: &Arc<SharedState>, acquired: AcquiredLease) {
+    let AcquiredLease { lease, since } = acquired;
     let term = Arc::new(Term {
-        inner: Arc::clone(inner),
+        shared: Arc::clone(shared),
         number: lease.term,
-        renewed: Mutex::new(since),
-        began: watch::Sender::new(0),
-        over: watch::Sender::new(false),
+        renewed_at: Mutex::new(since),
+        first_position: watch::Sender::new(0),
+        is_over: watch::Sender::new(false),
     });
     tracing::info!(target: "cairn_node::order::tikv::write", epoch = lease.term, "writes the log");
-    inner.set_writer(lease.holder, lease.term, true);
+    shared.set_writer(KnownWriter { holder: lease.holder, term: lease.term, is_writing: true });
     // The task is aborted when this function returns.
-    let mut keeping = JoinSet::new();
-    keeping.spawn(renew_lease(Arc::clone(&term), lease));
-    write(&term).await;
+    let mut renewing = JoinSet::new();
+    renewing.spawn(renew_lease(Arc::clone(&term), lease));
+    write_queued_batches(&term).await;
     term.end("stopped or deposed");
-    inner.set_writer(None, term.number, false);
-    // A released lease is free immediately.
-    if *inner.stopping.borrow() {
-        while keeping.join_next().await.is_some() {}
+    shared.set_writer(KnownWriter { holder: None, term: term.number, is_writing: false });
+    // The task releases the lease, so that the next writer need not wait until it expires.
+    if *shared.stopping.borrow() {
+        while renewing.join_next().await.is_some() {}
     }
 }
 
 /// Renews the lease until it is lost or released.
 async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
-    let Inner { keys, tuning, .. } = &*term.inner;
-    let mut over = term.over.subscribe();
-    let mut began = term.began.subscribe();
-    let mut there = lease.encode();
+    let shared = &*term.shared;
+    let mut is_over = term.is_over.subscribe();
+    let mut first_position = term.first_position.subscribe();
+    let mut stored = lease.encode();
     loop {
-        let done = tokio::select! {
+        let has_ended = tokio::select! {
             biased;
-            _ = over.wait_for(|over| *over) => true,
-            // The record contains the first position.
-            _ = began.changed() => false,
-            () = tokio::time::sleep(tuning.renew) => false,
+            _ = is_over.wait_for(|is_over| *is_over) => true,
+            // Followers need the first position at once, to detect a rollback.
+            _ = first_position.changed() => false,
+            () = tokio::time::sleep(shared.tuning.renewal_interval) => false,
         };
         lease.renewals += 1;
-        lease.began = *term.began.borrow();
-        let unfit = term.inner.unfit_because();
-        if done || unfit.is_some() {
+        lease.first_position = *term.first_position.borrow();
+        let ineligibility = shared.ineligibility();
+        if has_ended || ineligibility.is_some() {
             lease.holder = None;
         }
-        let renewing = Instant::now();
+        let started = Instant::now();
         let value = lease.encode();
-        let asked = keys.replace(lease::KEY.to_vec(), Some(there.clone()), value.clone());
-        if done {
+        let setting =
+            shared.keys.compare_and_set(lease::KEY.to_vec(), Some(stored.clone()), value.clone());
+        if has_ended {
             // The result is ignored: without a release the lease expires.
-            let _ = asked.await;
+            let _ = setting.await;
             return;
         }
-        let until = *term.renewed.lock() + tuning.lease;
-        if let Some(why) = unfit {
+        let expiry = *term.renewed_at.lock() + shared.tuning.lease;
+        if let Some(why) = ineligibility {
             // The end of the term aborts this task, so the release comes first.
-            drop(tokio::time::timeout_at(until, asked).await);
+            drop(timeout_at(expiry, setting).await);
             return term.end(why);
         }
-        // After a timeout, the next attempt finds out whether the lease was renewed.
-        if let Ok(Ok(answer)) =
-            tokio::time::timeout_at(until, asked).await.map(|it| term.inner.record_result(it))
+        // After a timeout or an error, the next attempt finds out whether the lease was renewed.
+        if let Ok(result) = timeout_at(expiry, setting).await
+            && let Ok(outcome) = shared.record_result(result)
         {
-            match answer {
-                Ok(()) => {
-                    (there, *term.renewed.lock()) = (value, renewing);
-                    *term.inner.renewal.lock() = Some(renewing);
+            match outcome {
+                SetOutcome::Set => {
+                    stored = value;
+                    *term.renewed_at.lock() = started;
+                    shared.set_lease_changed_at(Some(started));
                 }
-                Err(Some(other)) if is_of(&other, &lease) => there = other,
-                Err(_) => return term.end("another took the lease"),
+                SetOutcome::Mismatch(Some(actual)) if is_own_record(&actual, &lease) => {
+                    stored = actual;
+                }
+                SetOutcome::Mismatch(_) => return term.end("another took the lease"),
             }
         }
-        if !term.holds() {
+        if !term.holds_lease() {
             return term.end("the lease could not be renewed");
         }
-        term.inner.broadcast_hint(term.number);
+        shared.broadcast_hint(term.number);
     }
 }
 
 /// Whether a record belongs to this term, from a renewal whose response was lost.
-fn is_of(record: &[u8], lease: &Lease) -> bool {
-    Lease::decode(record).is_ok_and(|other| other.process == lease.process)
+fn is_own_record(record: &[u8], lease: &Lease) -> bool {
+    Lease::decode(record).is_ok_and(|stored| stored.process == lease.process)
 }
 
-async fn write(term: &Term) {
-    let inner = &*term.inner;
-    let mut over = term.over.subscribe();
-    let mut stopping = inner.stopping.subscribe();
-    let WriteOutcome::At(first) = write_slot(term, Vec::new()).await else { return };
-    term.began.send_replace(first);
-    inner.broadcast_hint(term.number);
-    inner.append_queue.open();
+/// Writes an empty slot, which fences the previous writer, and then the batches of the queue.
+async fn write_queued_batches(term: &Term) {
+    let shared = &*term.shared;
+    let mut is_over = term.is_over.subscribe();
+    let mut stopping = shared.stopping.subscribe();
+    let WriteOutcome::Written { first } = write_slot(term, Vec::new()).await else { return };
+    term.first_position.send_replace(first);
+    shared.broadcast_hint(term.number);
+    shared.append_queue.open();
     loop {
-        let group = tokio::select! {
+        let appends = tokio::select! {
             biased;
-            _ = over.wait_for(|over| *over) => return,
+            _ = is_over.wait_for(|is_over| *is_over) => return,
             _ = stopping.wait_for(|stopping| *stopping) => return,
-            group = inner.append_queue.next() => group,
+            appends = shared.append_queue.next_group() => appends,
         };
-        if !write_batches(term, group).await {
+        let batches = appends.iter().map(|append| append.batch.clone()).collect();
+        let outcome = write_slot(term, batches).await;
+        answer_appends(appends, outcome);
+        if !matches!(outcome, WriteOutcome::Written { .. }) {
             return;
         }
     }
 }
 
-/// Writes batches and reports the outcome to the callers. Returns false if this validator must stop
-/// writing.
-async fn write_batches(term: &Term, group: Vec<Append>) -> bool {
-    let batches = group.iter().map(|append| append.batch.clone()).collect();
-    let placed = write_slot(term, batches).await;
-    for (index, append) in (0..).zip(group) {
-        let answer = match placed {
-            WriteOutcome::At(first) => Forwarded::In(first + index),
-            WriteOutcome::NotWritten => Forwarded::NotLeader(None),
-            WriteOutcome::Unknown => Forwarded::Unknown,
+fn answer_appends(appends: Vec<QueuedAppend>, outcome: WriteOutcome) {
+    for (index, append) in (0..).zip(appends) {
+        let answer = match outcome {
+            WriteOutcome::Written { first } => AppendOutcome::Appended(first + index),
+            WriteOutcome::NotWritten => AppendOutcome::NotLeader(None),
+            WriteOutcome::Unknown => AppendOutcome::Unknown,
         };
         // A caller that gave up has assumed an unknown outcome.
         let _ = append.answer.send(answer);
     }
-    matches!(placed, WriteOutcome::At(_))
 }
 
-/// The outcome of writing a slot.
+/// The outcome of writing a slot. This validator goes on writing only after `Written`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum WriteOutcome {
-    At(u64),
-    /// It was not written, and this validator must stop writing.
+    Written { first: u64 },
     NotWritten,
     Unknown,
 }
 
 /// Writes batches to the next free slot.
 async fn write_slot(term: &Term, batches: Vec<Bytes>) -> WriteOutcome {
-    let inner = &*term.inner;
-    if inner.view.released() >= inner.view.next() {
-        // Blocks go beyond the log. What is written at their positions would be skipped: the next writer continues after them.
+    let shared = &*term.shared;
+    if shared.view.is_released_beyond_end() {
+        // Readers would skip positions that blocks contain. The next writer continues after them.
         return WriteOutcome::NotWritten;
     }
     loop {
         let slot = Slot {
             term: term.number,
-            entry: clock::random(),
-            first: inner.view.next(),
-            writer: inner.me(),
+            nonce: clock::random(),
+            first: shared.view.next(),
+            writer: shared.me(),
             batches: batches.clone(),
         };
-        let there = match insert_slot(term, &slot).await {
-            InsertOutcome::Inserted(value) => {
-                let first = slot.first;
-                if !inner.view.take(slot) {
+        let first = slot.first;
+        let other_value = match insert_slot(term, &slot).await {
+            InsertOutcome::Inserted { value } => {
+                if !shared.view.push(slot) {
                     return WriteOutcome::Unknown;
                 }
-                inner.broadcast_slot(first, &value);
-                return WriteOutcome::At(first);
+                shared.broadcast_slot(first, &value);
+                return WriteOutcome::Written { first };
             }
-            InsertOutcome::Taken(there) => there,
+            InsertOutcome::Taken { other_value } => other_value,
             InsertOutcome::NotAttempted => return WriteOutcome::NotWritten,
             InsertOutcome::Unknown => return WriteOutcome::Unknown,
         };
-        match Slot::decode(inner.chain(), slot.first, there) {
-            Ok(other) => {
-                let newer = other.term >= term.number;
-                inner.view.take(other);
-                if newer {
-                    return WriteOutcome::NotWritten;
-                }
-                // The last slot of an earlier writer. This one follows it.
-            }
+        let other_slot = match Slot::decode(shared.chain(), first, other_value) {
+            Ok(other_slot) => other_slot,
             Err(error) => {
-                inner.alarm(damaged(slot.first, &error));
+                shared.raise_alarm(describe_damaged(first, &error));
                 return WriteOutcome::NotWritten;
             }
+        };
+        // A slot of an earlier term is a late insert of the previous writer. The batches follow it.
+        let is_fenced = other_slot.term >= term.number;
+        shared.view.push(other_slot);
+        if is_fenced {
+            return WriteOutcome::NotWritten;
         }
     }
 }
 
-/// The outcome of an insert.
 enum InsertOutcome {
-    /// The key has this value.
-    Inserted(Vec<u8>),
-    Taken(Vec<u8>),
+    /// The key has the slot, which is encoded as `value`.
+    Inserted {
+        value: Vec<u8>,
+    },
+    Taken {
+        other_value: Vec<u8>,
+    },
+    /// The lease may have expired.
     NotAttempted,
     Unknown,
 }
 
 /// Inserts a slot, and retries until its outcome is known.
 async fn insert_slot(term: &Term, slot: &Slot) -> InsertOutcome {
-    let inner = &*term.inner;
+    let shared = &*term.shared;
     // Measured before the lease is checked, so that the check below covers any pause of the
     // process.
-    let begun = Instant::now();
-    if !term.holds() {
+    let started = Instant::now();
+    if !term.holds_lease() {
         return InsertOutcome::NotAttempted;
     }
     let key = slot.key();
-    let value = slot.encode(inner.chain());
+    let value = slot.encode(shared.chain());
     loop {
-        match inner.record_result(inner.keys.insert(key.clone(), value.clone()).await) {
+        match shared.record_result(shared.keys.insert(key.clone(), value.clone()).await) {
             Ok(Inserted::Written) => break,
-            Ok(Inserted::Taken(there)) => return InsertOutcome::Taken(there),
+            Ok(Inserted::Taken(other_value)) => return InsertOutcome::Taken { other_value },
             // No caller waits any more, and the next writer will find out.
-            Err(_) if !term.holds() && begun.elapsed() >= APPEND_WITHIN => {
+            Err(_) if !term.holds_lease() && started.elapsed() >= APPEND_TIMEOUT => {
                 return InsertOutcome::Unknown;
             }
-            Err(_) => tokio::time::sleep(PAUSE).await,
+            Err(_) => tokio::time::sleep(RETRY_PAUSE).await,
         }
     }
-    if begun.elapsed() < inner.tuning.trusted_insert {
-        return InsertOutcome::Inserted(value);
+    if started.elapsed() < shared.tuning.trusted_insert {
+        return InsertOutcome::Inserted { value };
     }
     // After a long time, another slot may have been written at this key and deleted again.
-    match inner.record_result(retention::floor(&*inner.keys).await) {
-        Ok(floor) if floor < slot.first => InsertOutcome::Inserted(value),
+    match shared.record_result(retention::read_floor(&*shared.keys).await) {
+        Ok(floor) if floor < slot.first => InsertOutcome::Inserted { value },
         Ok(_) => {
             // The slot is below the deleted positions. It is removed, because it would look like a
             // part of the log.
-            let _ = inner.record_result(inner.keys.write(vec![Write::Delete(key)]).await);
+            let _ = shared.record_result(shared.keys.write(vec![Write::Delete(key)]).await);
             InsertOutcome::Unknown
         }
         Err(_) => InsertOutcome::Unknown,

@@ -21,7 +21,7 @@ async fn a_follower_uses_slots_from_the_writer() {
 async fn a_slot_received_during_a_read_is_no_gap() {
     let fake_keys = FakeKeys::new(22);
     // It reads continuously, and slowly.
-    let poll = PollIntervals { silent: Duration::ZERO, ..FAST.poll };
+    let poll = PollIntervals { silent_after: Duration::ZERO, ..FAST.poll };
     let mut nodes = Nodes::new(2, Tuning { poll, ..FAST });
     for me in 0..2 {
         nodes.start(me, fake_keys.line(me), 0);
@@ -53,9 +53,9 @@ async fn only_the_next_slot_of_the_writer_is_accepted() {
     let third = (writer + 2) % 3;
     let view = nodes.view(follower);
     reach(&view, last).await;
-    let term = nodes.nodes[&writer].inner.known.lock().term;
+    let term = nodes.nodes[&writer].shared.writer().term;
     until("it knows the writer", || {
-        let known = *nodes.nodes[&follower].inner.known.lock();
+        let known = nodes.nodes[&follower].shared.writer();
         (known.holder, known.term) == (Some(writer), term)
     })
     .await;
@@ -67,7 +67,7 @@ async fn only_the_next_slot_of_the_writer_is_accepted() {
         view.end().borrow().0
     };
     let batches = vec![Bytes::from(batch(2, 1, 100).encode())];
-    let next = Slot { term, entry: [3; 16], first: last.0 + 1, writer, batches };
+    let next = Slot { term, nonce: [3; 16], first: last.0 + 1, writer, batches };
     for (from, slot, why) in [
         (third, Slot { writer: third, ..next.clone() }, "of another validator"),
         (third, next.clone(), "of the writer, sent by another validator"),

@@ -12,7 +12,8 @@ use cairn_tikv::{CallError, Inserted, Pair, Write};
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
-use super::{Keys, Peer, slot};
+use super::{LogKeys, Peer, slot};
+use crate::tikv::keys::SetOutcome;
 
 /// The probabilities of faults, in thousandths.
 #[derive(Clone, Copy, Debug, Default)]
@@ -86,7 +87,7 @@ impl FakeKeys {
     }
 
     /// The connection of one validator.
-    pub(super) fn line(self: &Arc<Self>, me: Peer) -> Box<dyn Keys> {
+    pub(super) fn line(self: &Arc<Self>, me: Peer) -> Box<dyn LogKeys> {
         Box::new(Connection { fake_keys: Arc::clone(self), me })
     }
 
@@ -218,7 +219,7 @@ impl Connection {
 }
 
 #[async_trait::async_trait]
-impl Keys for Connection {
+impl LogKeys for Connection {
     async fn get(&self, keys: Vec<Vec<u8>>) -> Result<HashMap<Vec<u8>, Vec<u8>>, CallError> {
         let first = keys.first().cloned().unwrap_or_default();
         self.call("get", &first, |state| {
@@ -228,15 +229,15 @@ impl Keys for Connection {
         .await
     }
 
-    async fn scan(&self, from: Vec<u8>, to: Vec<u8>, most: u32) -> Result<Vec<Pair>, CallError> {
+    async fn scan(&self, from: Vec<u8>, to: Vec<u8>, limit: u32) -> Result<Vec<Pair>, CallError> {
         self.call("scan", &from.clone(), |state| {
             let range = if from < to { state.rows.range(from..to) } else { Default::default() };
-            range.take(most as usize).map(|(key, value)| (key.clone(), value.clone())).collect()
+            range.take(limit as usize).map(|(key, value)| (key.clone(), value.clone())).collect()
         })
         .await
     }
 
-    async fn last(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Option<Pair>, CallError> {
+    async fn last_pair(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Option<Pair>, CallError> {
         self.call("last", &from.clone(), |state| {
             let mut range = if from < to { state.rows.range(from..to) } else { Default::default() };
             range.next_back().map(|(key, value)| (key.clone(), value.clone()))
@@ -244,13 +245,13 @@ impl Keys for Connection {
         .await
     }
 
-    async fn names(
+    async fn scan_keys(
         &self,
         from: Vec<u8>,
         to: Vec<u8>,
-        most: u32,
+        limit: u32,
     ) -> Result<Vec<Vec<u8>>, CallError> {
-        let pairs = self.scan(from, to, most).await?;
+        let pairs = self.scan(from, to, limit).await?;
         Ok(pairs.into_iter().map(|(key, _)| key).collect())
     }
 
@@ -295,19 +296,19 @@ impl Keys for Connection {
         answer
     }
 
-    async fn replace(
+    async fn compare_and_set(
         &self,
         key: Vec<u8>,
         expected: Option<Vec<u8>>,
         value: Vec<u8>,
-    ) -> Result<Result<(), Option<Vec<u8>>>, CallError> {
+    ) -> Result<SetOutcome, CallError> {
         self.call("replace", &key.clone(), |state| {
             let there = state.rows.get(&key).cloned();
             if there == expected || there.as_ref() == Some(&value) {
                 state.rows.insert(key, value);
-                Ok(())
+                SetOutcome::Set
             } else {
-                Err(there)
+                SetOutcome::Mismatch(there)
             }
         })
         .await

@@ -205,14 +205,14 @@ fn the_excess_is_counted_in_bytes_and_positions() {
     let view = LogView::after(0);
     let slot = |first: u64| slot::Slot {
         term: 1,
-        entry: [0; 16],
+        nonce: [0; 16],
         first,
         writer: 0,
         batches: vec![Bytes::from_static(&[0; 100])],
     };
     let one = slot(1).bytes();
     for first in 1..=5 {
-        assert!(view.take(slot(first)));
+        assert!(view.push(slot(first)));
     }
     #[rustfmt::skip]
     let table = [ // bytes, positions, the end of what exceeds them
@@ -225,6 +225,6 @@ fn the_excess_is_counted_in_bytes_and_positions() {
         (2 * one,       1, 4, "whichever asks for more"),
     ];
     for (bytes, positions, expected, why) in table {
-        assert_eq!(view.exceeding(bytes, positions), expected, "{why}");
+        assert_eq!(view.end_of_excess(bytes, positions), expected, "{why}");
     }
 }

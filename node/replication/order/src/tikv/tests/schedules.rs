@@ -232,7 +232,7 @@ async fn inject_faults(world: Arc<World>) {
             }
             3 => {
                 let mut nodes = world.nodes.lock();
-                let after = nodes.nodes[&whom].inner.view.released();
+                let after = nodes.nodes[&whom].shared.view.released();
                 nodes.kill(whom);
                 nodes.start(whom, world.fake_keys.line(whom), after);
             }

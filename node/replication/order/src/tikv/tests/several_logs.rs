@@ -65,8 +65,8 @@ async fn a_liar_gets_only_itself_named_and_only_while_it_lies() {
     let writer = nodes.writer().unwrap();
     let liar = (writer + 1) % 4;
     for _ in 0..50 {
-        nodes.nodes[&liar].inner.broadcast_hint(99);
-        tokio::time::sleep(FAST.renew).await;
+        nodes.nodes[&liar].shared.broadcast_hint(99);
+        tokio::time::sleep(FAST.renewal_interval).await;
     }
     for (me, node) in nodes.nodes.iter().filter(|(me, _)| **me != liar) {
         assert_eq!(node.other_writers(), [liar], "at {me}");
