@@ -2,8 +2,8 @@
 //!
 //! * An entry is one batch, and its position is the index of the entry. Blank entries and
 //!   membership entries are skipped.
-//! * [`log`] stores entries in reused segment files, with one sync for each append. [`slots`]
-//!   stores the vote.
+//! * [`log`] stores entries in reused segment files, with one sync for each append.
+//!   [`hard_state`] stores the vote.
 //! * [`machine`] holds only the applied position, because the state is in the chain's blocks.
 //!   Entries that are in blocks are released. A follower that needs a released entry gets a pointer
 //!   to that position, and fetches blocks.
@@ -26,50 +26,44 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
 use cairn_ledger::ids::{ChainId, Position};
 use cairn_mesh::{Peer, Service};
 use cairn_metrics::{Counter, Histogram};
-use openraft::{
-    Config, SnapshotPolicy,
-    error::{ClientWriteError, Fatal, RaftError},
-};
 use tokio::{sync::watch, task::AbortHandle};
 
 use self::{
-    directory::Opened,
     divergence::Divergence,
-    log::{Log, Sizes},
-    machine::Machine,
-    network::{Acknowledged, Network},
-    others::Others,
-    receiver::Receiver,
-    recovery::Recovery,
-    restart::{Inquiry, Participation},
-    succession::{Candidate, LeaderContact, UntilReplaced},
+    log::{LogSizes, run_blocking},
+    machine::Compactable,
+    member::{Member, StartedMember},
+    receiver::RaftService,
+    succession::{LeaderContact, UntilReplaced},
     supervised::SupervisedMember,
-    types::{Data, Kind, NUMBER_MAX, Types},
+    types::RecordKind,
 };
 use super::{
     AppendError, Batch, Lead, Order, Ordered, ReadError,
-    forward::{APPEND_TIMEOUT, AppendOutcome, Forwarder, Transport},
+    forward::{AppendOutcome, Forwarder, Transport},
     supervision::Supervisor,
 };
 
 mod after_blocks;
 mod directory;
 mod divergence;
+mod hard_state;
 mod high_water;
 mod log;
 mod machine;
+mod member;
 mod network;
 mod others;
 mod plausible;
+mod pointer;
 mod receiver;
 pub mod recovery;
 mod restart;
+mod sealed;
 mod segments;
-mod slots;
 mod succession;
 mod supervised;
 mod types;
@@ -78,9 +72,9 @@ mod types;
 mod tests;
 
 /// A leader that no majority has answered for this long is no longer reported as the leader. It
-/// does not step down by itself, but the others have most likely elected another one. Longer than
-/// the sync of a disk may stall.
-const ANSWERED_WITHIN: Duration = Duration::from_secs(3);
+/// does not step down by itself, but the others have most likely elected another leader. The time is
+/// longer than the sync of a disk may stall.
+const LEADER_SILENCE_MAX: Duration = Duration::from_secs(3);
 
 /// A validator's id in the Raft group. 0 is openraft's default, and no validator has it.
 pub(crate) fn node_of(peer: Peer) -> u64 {
@@ -128,96 +122,22 @@ pub enum OrderOpenError {
 
 /// Settings that tests change.
 #[derive(Clone, Copy, Debug)]
-struct Tuning {
-    sizes: Sizes,
+struct RaftTuning {
+    sizes: LogSizes,
     /// The released bytes and entries after which the beginning of the log is deleted.
-    cut_bytes: u64,
-    cut_entries: u64,
+    compact_bytes: u64,
+    compact_entries: u64,
     /// The number of released entries that are kept for followers that were disconnected briefly.
-    keep_entries: u64,
+    kept_entries: u64,
 }
 
-impl Default for Tuning {
+impl Default for RaftTuning {
     fn default() -> Self {
-        Self { sizes: Sizes::default(), cut_bytes: 32 << 20, cut_entries: 10_000, keep_entries: 64 }
-    }
-}
-
-/// The state of a member.
-struct Member {
-    raft: openraft::Raft<Types>,
-    log: Log,
-    machine: Machine,
-    leader_contact: LeaderContact,
-    participation: Participation,
-    acknowledged: Arc<Acknowledged>,
-    supervisor: Arc<Supervisor>,
-    /// Set if the log is independent of blocks.
-    divergence: Option<Divergence>,
-    /// The reader of an independent log begins after this position.
-    skipped: u64,
-}
-
-impl Member {
-    fn is_independent(&self) -> bool {
-        self.divergence.is_some()
-    }
-
-    /// Whether the log ends before the blocks do, so that new entries would get positions that
-    /// blocks already contain.
-    fn is_behind_blocks(&self) -> bool {
-        let in_blocks = self.machine.in_blocks();
-        let last = self.log.last();
-        !self.is_independent()
-            && in_blocks > last.map_or(0, |last| last.index)
-            && in_blocks < NUMBER_MAX
-    }
-
-    /// Waits until openraft ends. `None` if it was asked to.
-    async fn stopped_because(&self) -> Option<String> {
-        let mut metrics = self.raft.metrics();
-        let ended = metrics.wait_for(|it| it.running_state.is_err()).await;
-        match ended.map(|it| it.running_state.clone().err()) {
-            Ok(None | Some(Fatal::Stopped)) => None,
-            Ok(Some(fatal)) => Some(fatal.to_string()),
-            Err(_) => Some("a task of the log has panicked".to_owned()),
-        }
-    }
-
-    /// Appends a batch on this node, if it leads.
-    async fn append(&self, batch: Bytes, within: Duration) -> AppendOutcome {
-        let (leader, leads, running) = {
-            let metrics = self.raft.metrics();
-            let metrics = metrics.borrow();
-            let leader = metrics.current_leader;
-            (leader, leader == Some(metrics.id), metrics.running_state.is_ok())
-        };
-        if !running {
-            return AppendOutcome::Unavailable;
-        }
-        if leader.and_then(peer_of).is_some_and(|leader| self.supervisor.is_deposed(leader)) {
-            return AppendOutcome::NotLeader(None);
-        }
-        // Checked even if it does not lead, because it may have been elected just now.
-        if self.is_behind_blocks() {
-            return if leads {
-                AppendOutcome::Unavailable
-            } else {
-                AppendOutcome::NotLeader(leader.and_then(peer_of))
-            };
-        }
-        // An isolated leader neither answers nor steps down, so a time limit is needed.
-        match tokio::time::timeout(within, self.raft.client_write(Data(batch))).await {
-            Ok(Ok(written)) => AppendOutcome::Appended(written.data),
-            Ok(Err(RaftError::APIError(ClientWriteError::ForwardToLeader(to)))) => {
-                // A deposed leader returns this error too, for an entry that others may have.
-                if leads {
-                    AppendOutcome::Unknown
-                } else {
-                    AppendOutcome::NotLeader(to.leader_id.and_then(peer_of))
-                }
-            }
-            Ok(Err(_)) | Err(_) => AppendOutcome::Unknown,
+        Self {
+            sizes: LogSizes::default(),
+            compact_bytes: 32 << 20,
+            compact_entries: 10_000,
+            kept_entries: 64,
         }
     }
 }
@@ -225,19 +145,20 @@ impl Member {
 /// The log on openraft.
 pub struct Raft {
     forwarder: Forwarder,
-    tuning: Tuning,
+    tuning: RaftTuning,
     directory: PathBuf,
+    /// `None` on a node that is not a member, as is `supervised`.
     member: Option<Arc<Member>>,
     supervised: Option<Arc<SupervisedMember>>,
-    receiver: Arc<Receiver>,
+    service: Arc<RaftService>,
     /// The tasks that ask the other members after the start, stand for election, and supervise.
     tasks: Vec<AbortHandle>,
     /// The end of the log on a node that is not a member.
-    nothing: watch::Sender<Position>,
+    end_without_log: watch::Sender<Position>,
 }
 
-/// Checks the log of a member that does not run. One that cannot be read is renamed, so that the
-/// next start fetches it from the other members. Returns what was done.
+/// Checks the log of a member that does not run. A log that cannot be read is renamed, so that
+/// the next start fetches it from the other members. Returns what was done.
 ///
 /// # Errors
 /// When the directory cannot be read or renamed.
@@ -249,63 +170,77 @@ impl Raft {
     /// Opens the log, and joins the group unless `is_member` is false. The returned service handles
     /// the mesh's [`cairn_mesh::Channel::Order`], and must be registered before the mesh starts.
     pub async fn open(config: RaftConfig) -> Result<(Arc<Self>, Arc<dyn Service>), OrderOpenError> {
-        let (raft, receiver) = Self::open_tuned(config, Tuning::default()).await?;
-        Ok((raft, receiver))
+        let (raft, service) = Self::open_tuned(config, RaftTuning::default()).await?;
+        Ok((raft, service))
     }
 
     async fn open_tuned(
         config: RaftConfig,
-        tuning: Tuning,
-    ) -> Result<(Arc<Self>, Arc<Receiver>), OrderOpenError> {
-        let receiver = Arc::new(Receiver {
-            chain: config.chain,
-            validators: config.validators,
+        tuning: RaftTuning,
+    ) -> Result<(Arc<Self>, Arc<RaftService>), OrderOpenError> {
+        let RaftConfig { chain, me, validators, .. } = config;
+        let service = Arc::new(RaftService {
+            chain,
+            validators,
             member: OnceLock::new(),
             leader_contact: LeaderContact::new(),
-            forward_within: APPEND_TIMEOUT,
         });
-        let config = Arc::new(config);
-        let RaftConfig { chain, me, validators, .. } = *config;
-        let transport = Arc::clone(&config.transport);
-        let mut forwarder = Forwarder { chain, me, validators, transport };
-        let (member, supervised, tasks) = if config.is_member {
-            let (supervisor, trials) = Supervisor::new(forwarder.clone());
-            let attempt = || join(&config, tuning, Arc::clone(&supervisor));
-            let (member, mut tasks) = match attempt().await {
-                Err(OrderOpenError::Raft(why)) if config.in_blocks.is_none() => {
-                    report_discarded(&why);
-                    let directory = config.directory.clone();
-                    log::blocking(move || directory::discard(&directory)).await;
-                    attempt().await?
-                }
-                joined => joined?,
-            };
-            // The cell is new, so it is empty.
-            drop(receiver.member.set(Arc::clone(&member)));
-            let transport = forwarder.transport;
-            let raft = member.raft.clone();
-            forwarder.transport = Arc::new(UntilReplaced { transport, raft });
-            let log =
-                SupervisedMember { member: Arc::clone(&member), forwarder: forwarder.clone() };
-            let log = Arc::new(log);
-            tasks.push(tokio::spawn(supervisor.run(Arc::clone(&log) as _, trials)).abort_handle());
-            (Some(member), Some(log), tasks)
-        } else {
-            (None, None, Vec::new())
-        };
-        let (nothing, _) = watch::channel(Position(0));
-        let directory = config.directory.clone();
-        let raft = Self {
-            forwarder,
+        let mut raft = Self {
+            forwarder: Forwarder {
+                chain,
+                me,
+                validators,
+                transport: Arc::clone(&config.transport),
+            },
             tuning,
-            directory,
-            member,
-            supervised,
-            receiver: Arc::clone(&receiver),
-            tasks,
-            nothing,
+            directory: config.directory.clone(),
+            member: None,
+            supervised: None,
+            service: Arc::clone(&service),
+            tasks: Vec::new(),
+            end_without_log: watch::Sender::new(Position(0)),
         };
-        Ok((Arc::new(raft), receiver))
+        if config.is_member {
+            raft.join_group(Arc::new(config)).await?;
+        }
+        Ok((Arc::new(raft), service))
+    }
+
+    /// Starts the member and its supervision. An independent log that openraft cannot use is
+    /// replaced by an empty log.
+    async fn join_group(&mut self, config: Arc<RaftConfig>) -> Result<(), OrderOpenError> {
+        let (supervisor, trials) = Supervisor::new(self.forwarder.clone());
+        let tuning = self.tuning;
+        let start = || Member::start(&config, tuning, Arc::clone(&supervisor));
+        let StartedMember { member, tasks } = match start().await {
+            Err(OrderOpenError::Raft(why)) if config.in_blocks.is_none() => {
+                report_discarded(&why);
+                self.discard_files().await;
+                start().await?
+            }
+            started => started?,
+        };
+        // The cell is new, so it is empty.
+        drop(self.service.member.set(Arc::clone(&member)));
+        self.forwarder.transport = Arc::new(UntilReplaced {
+            transport: Arc::clone(&config.transport),
+            raft: member.raft.clone(),
+        });
+        let supervised = Arc::new(SupervisedMember {
+            member: Arc::clone(&member),
+            forwarder: self.forwarder.clone(),
+        });
+        let supervising = tokio::spawn(supervisor.run(Arc::clone(&supervised) as _, trials));
+        self.tasks = tasks;
+        self.tasks.push(supervising.abort_handle());
+        self.member = Some(member);
+        self.supervised = Some(supervised);
+        Ok(())
+    }
+
+    async fn discard_files(&self) {
+        let directory = self.directory.clone();
+        run_blocking(move || directory::discard(&directory)).await;
     }
 
     /// Observes the duration of each sync of the log in a histogram, in seconds.
@@ -315,32 +250,32 @@ impl Raft {
         }
     }
 
-    /// Reads all files of the log once in each period. Returns when one is damaged or missing, and
-    /// says which. Opening the log again repairs it, from the other members if necessary. Never
-    /// returns on a node that is not a member.
+    /// Reads all files of the log once in each period. Returns a description of the first
+    /// damaged or missing file. Opening the log again repairs it, from the other members if
+    /// necessary. Never returns on a node that is not a member.
     pub async fn wait_for_damage(&self, period: Duration) -> String {
-        while let Some(member) = &self.member {
+        let Some(member) = &self.member else { return std::future::pending().await };
+        let find_damage = || {
+            let directory = self.directory.clone();
+            let log = member.log.clone();
+            run_blocking(move || directory::find_damage(&directory, &log))
+        };
+        loop {
             tokio::time::sleep(period).await;
-            let look = || {
-                let directory = self.directory.clone();
-                let log = member.log.clone();
-                log::blocking(move || directory::damage(&directory, &log))
-            };
-            // A small file may be read while it is written, but not twice.
-            if look().await.is_some()
-                && let Some(damage) = look().await
+            // A check may read a small file while it is written, so a second check must confirm it.
+            if find_damage().await.is_some()
+                && let Some(damage) = find_damage().await
             {
                 return damage;
             }
         }
-        std::future::pending().await
     }
 
-    /// Waits until an independent log must be discarded, because the leader has another one.
+    /// Waits until an independent log must be discarded, because the leader has another log.
     /// [`Order::stop`] then removes its files.
     pub async fn wait_for_divergence(&self) {
         match self.member.as_ref().and_then(|member| member.divergence.as_ref()) {
-            Some(divergence) => divergence.due().await,
+            Some(divergence) => divergence.wait_until_due().await,
             None => std::future::pending().await,
         }
     }
@@ -349,19 +284,18 @@ impl Raft {
     /// log is damaged and can be opened again. A failed write is never retried: the process must
     /// end. Never returns after [`Order::stop`], or on a node that is not a member.
     ///
-    /// An independent log fails only by its disk. Any other cause may be a lie, and ends [`Raft::wait_for_divergence`].
+    /// An independent log fails only by its disk. Any other cause may be a lie, and ends
+    /// [`Raft::wait_for_divergence`].
     pub async fn wait_for_failure(&self) -> io::Error {
         if let Some(member) = &self.member
-            && let Some(why) = member.stopped_because().await
+            && let Some(why) = member.wait_for_fatal_error().await
         {
-            match (member.log.failure(), &member.divergence) {
-                (Some(error), _) => return error,
-                (None, None) => return io::Error::other(why),
-                (None, Some(divergence)) => {
-                    report_discarded(&why);
-                    divergence.set_found();
-                }
+            if let Some(error) = member.log.failure() {
+                return error;
             }
+            let Some(divergence) = &member.divergence else { return io::Error::other(why) };
+            report_discarded(&why);
+            divergence.set_found();
         }
         std::future::pending().await
     }
@@ -371,91 +305,17 @@ fn report_discarded(why: &str) {
     tracing::warn!(target: "cairn_node::order::raft", why, "raft cannot use its log: blocks go on, and an empty log replaces it");
 }
 
-fn raft_config(tuning: &Tuning) -> Result<Arc<Config>, OrderOpenError> {
-    let config = Config {
-        cluster_name: "cairn".to_owned(),
-        // Also the time limit of a message with entries, including the follower's sync.
-        heartbeat_interval: 400,
-        // `succession` decides which member stands for election, and when. The longest timeout is
-        // also openraft's lease of a leader.
-        enable_elect: false,
-        election_timeout_min: 401,
-        election_timeout_max: succession::OPENRAFT_LEASE.as_millis() as u64,
-        install_snapshot_timeout: 5_000,
-        snapshot_policy: SnapshotPolicy::Never,
-        max_in_snapshot_log_to_keep: tuning.keep_entries,
-        ..Config::default()
-    };
-    let config = config.validate().map_err(|error| OrderOpenError::Raft(error.to_string()))?;
-    Ok(Arc::new(config))
-}
-
-/// Joins the group, and starts the background tasks of a member.
-async fn join(
-    config: &Arc<RaftConfig>,
-    tuning: Tuning,
-    supervisor: Arc<Supervisor>,
-) -> Result<(Arc<Member>, Vec<AbortHandle>), OrderOpenError> {
-    let raft_config = raft_config(&tuning)?;
-    let opening = Arc::clone(config);
-    let opened = log::blocking(move || directory::open(&opening, tuning.sizes)).await?;
-    let Opened { log, machine, has_record, had, loss } = opened;
-    machine.release(config.in_blocks.unwrap_or_default().0);
-    let is_independent = config.in_blocks.is_none();
-    let is_empty = log.last().is_none_or(|last| last.index == 0);
-    let committed = log.slots().committed().min(log.last());
-    if let Some(why) = &loss {
-        restart::report_loss(&config.recoveries, why);
-    }
-    let RaftConfig { chain, me, validators, .. } = **config;
-    let acknowledged = Arc::default();
-    let network = Network {
-        chain,
-        transport: Arc::clone(&config.transport),
-        acknowledged: Arc::clone(&acknowledged),
-        supervisor: Arc::clone(&supervisor),
-    };
-    let storage = log.clone();
-    let state = machine.clone();
-    // In a task of its own, because openraft panics at some logs that a liar can cause.
-    let raft = tokio::spawn(openraft::Raft::new(node_of(me), raft_config, network, storage, state));
-    let raft = raft.await.unwrap_or(Err(Fatal::Panicked));
-    if raft.is_err() {
-        log.close().await;
-    }
-    let member = Arc::new(Member {
-        raft: raft.map_err(|error| OrderOpenError::Raft(error.to_string()))?,
-        log,
-        machine,
-        leader_contact: LeaderContact::new(),
-        participation: Participation::new(Recovery::new(validators, has_record, had)),
-        acknowledged,
-        supervisor,
-        divergence: is_independent.then(|| Divergence::new(is_empty)),
-        skipped: committed.filter(|_| is_independent).map_or(0, |id| id.index),
-    });
-    let others = Others { chain, transport: Arc::clone(&config.transport), me, validators };
-    let inquiry = Inquiry {
-        member: Arc::clone(&member),
-        others: others.clone(),
-        recoveries: config.recoveries.clone(),
-        is_counted: loss.is_some(),
-        is_new: is_independent && is_empty && loss.is_none(),
-    };
-    let candidate = Candidate { member: Arc::clone(&member), others };
-    let tasks = vec![
-        tokio::spawn(inquiry.run()).abort_handle(),
-        tokio::spawn(candidate.stand_in_turn()).abort_handle(),
-    ];
-    Ok((member, tasks))
-}
-
 #[async_trait::async_trait]
 impl Order for Raft {
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
         match &self.supervised {
-            Some(log) => log.member.supervisor.append(Arc::clone(log) as _, batch).await,
-            None => self.forwarder.append(batch, None::<fn(_, _) -> Ready<AppendOutcome>>).await,
+            Some(supervised) => {
+                supervised.member.supervisor.append(Arc::clone(supervised) as _, batch).await
+            }
+            None => {
+                let append_here: Option<fn(_, _) -> Ready<AppendOutcome>> = None;
+                self.forwarder.append(batch, append_here).await
+            }
         }
     }
 
@@ -463,23 +323,25 @@ impl Order for Raft {
         let Some(member) = &self.member else {
             return Err(ReadError::Unavailable("this node is not a raft member".to_owned()));
         };
-        if after.0 < member.skipped {
-            return Err(ReadError::Released(Position(member.skipped)));
+        if after.0 < member.history_end {
+            return Err(ReadError::Released(Position(member.history_end)));
         }
-        let before = member.machine.applied().saturating_add(1);
+        let before = member.machine.applied_index().saturating_add(1);
         let mut from = after.0.saturating_add(1);
         loop {
-            let read = member.log.read(from, before, max_bytes).await;
+            let records = member.log.read(from..before, max_bytes).await;
             // Checked after reading, because a purge may have happened meanwhile.
-            if let Some(purged) = member.log.purged().filter(|purged| purged.index > after.0) {
+            if let Some(purged) = member.log.purged()
+                && purged.index > after.0
+            {
                 return Err(ReadError::Released(Position(purged.index)));
             }
-            let stored = read.map_err(|error| ReadError::Unavailable(error.to_string()))?;
-            let Some(last) = stored.last() else { return Ok(Vec::new()) };
+            let records = records.map_err(|error| ReadError::Unavailable(error.to_string()))?;
+            let Some(last) = records.last() else { return Ok(Vec::new()) };
             from = last.id.index + 1;
-            let batches: Vec<_> = stored
+            let batches: Vec<_> = records
                 .iter()
-                .filter(|entry| entry.kind == Kind::Batch)
+                .filter(|entry| entry.kind == RecordKind::Batch)
                 .map(|entry| Ordered {
                     position: Position(entry.id.index),
                     batch: Batch::decode(&entry.payload).unwrap_or_default(),
@@ -492,18 +354,22 @@ impl Order for Raft {
     }
 
     fn end(&self) -> watch::Receiver<Position> {
-        self.member.as_ref().map_or_else(|| self.nothing.subscribe(), |it| it.machine.end())
+        match &self.member {
+            Some(member) => member.machine.watch_end(),
+            None => self.end_without_log.subscribe(),
+        }
     }
 
     async fn release(&self, up_to: Position) {
         let Some(member) = &self.member else { return };
-        if !member.machine.release(up_to.0) {
+        let has_advanced = member.machine.release(up_to.0);
+        if !has_advanced {
             return;
         }
-        let (released, pointed) = member.machine.released();
-        let enough = released - pointed >= self.tuning.cut_entries
-            || member.log.bytes_between(pointed, released) >= self.tuning.cut_bytes;
-        if enough && let Err(fatal) = member.raft.trigger().snapshot().await {
+        let Compactable { after, up_to } = member.machine.compactable();
+        let is_worth_it = up_to - after >= self.tuning.compact_entries
+            || member.log.bytes_between(after, up_to) >= self.tuning.compact_bytes;
+        if is_worth_it && let Err(fatal) = member.raft.trigger().snapshot().await {
             tracing::warn!(target: "cairn_node::order::raft", error = %fatal, "the log cannot be cut");
         }
     }
@@ -519,48 +385,19 @@ impl Order for Raft {
 
     fn lead(&self, reachable: &[Peer]) -> Lead {
         let Some(member) = &self.member else {
-            let leader = self.receiver.leader_contact.leader(ANSWERED_WITHIN);
-            return leader.map_or_else(
-                || Lead::Unknown("the log has no known leader".to_owned()),
-                Lead::There,
-            );
+            return match self.service.leader_contact.leader(LEADER_SILENCE_MAX) {
+                Some(leader) => Lead::There(leader),
+                None => Lead::Unknown("the log has no known leader".to_owned()),
+            };
         };
-        let all = usize::from(self.forwarder.validators);
-        let here = reachable.len() + 1;
-        if here <= all / 2 {
+        let validators = usize::from(self.forwarder.validators);
+        let present = reachable.len() + 1;
+        if present <= validators / 2 {
             return Lead::Unknown(format!(
-                "{here} of {all} validators are not a majority for the log"
+                "{present} of {validators} validators are not a majority for the log"
             ));
         }
-        let metrics = member.raft.metrics();
-        if metrics.has_changed().is_err() || metrics.borrow().running_state.is_err() {
-            return Lead::Unknown(
-                "raft has stopped, and starts again within ten minutes".to_owned(),
-            );
-        }
-        let metrics = metrics.borrow();
-        let is_deposed = |node| peer_of(node).is_some_and(|it| member.supervisor.is_deposed(it));
-        match metrics.current_leader.filter(|leader| !is_deposed(*leader)) {
-            Some(leader) if leader == metrics.id => {
-                // openraft updates this value at each heartbeat, whether it is answered or not.
-                let answered = metrics.millis_since_quorum_ack.map(Duration::from_millis);
-                if answered.is_some_and(|since| since < ANSWERED_WITHIN) {
-                    Lead::Here
-                } else {
-                    Lead::Unknown(
-                        "this validator leads the log, and no majority responds".to_owned(),
-                    )
-                }
-            }
-            // Without a majority no election replaces a leader that has left the log.
-            leader => leader
-                .and_then(peer_of)
-                .filter(|it| {
-                    !reachable.contains(it)
-                        || member.leader_contact.leader(ANSWERED_WITHIN).is_some()
-                })
-                .map_or_else(|| Lead::Unknown("the log has no leader".to_owned()), Lead::There),
-        }
+        member.lead(reachable)
     }
 
     fn term(&self) -> u64 {
@@ -580,22 +417,22 @@ impl Order for Raft {
         let last = metrics.last_log_index.unwrap_or(0);
         let state = format!("{:?}", metrics.state).to_lowercase();
         let term = metrics.current_term;
-        let waits = member.participation.describe(member.log.last());
-        let waits = waits.map(|why| format!(", {why}")).unwrap_or_default();
-        format!("raft {state}, leader {leader}, term {term}, last index {last}{waits}")
+        let restriction = member.participation.describe(member.log.last());
+        let restriction = restriction.map(|why| format!(", {why}")).unwrap_or_default();
+        format!("raft {state}, leader {leader}, term {term}, last index {last}{restriction}")
     }
 
     async fn stop(&self) {
-        if let Some(member) = &self.member {
-            self.tasks.iter().for_each(AbortHandle::abort);
-            if let Err(error) = member.raft.shutdown().await {
-                tracing::warn!(target: "cairn_node::order::raft", %error, "raft did not stop in order");
-            }
-            member.log.close().await;
-            if member.divergence.as_ref().is_some_and(Divergence::was_found) {
-                let directory = self.directory.clone();
-                log::blocking(move || directory::discard(&directory)).await;
-            }
+        let Some(member) = &self.member else { return };
+        for task in &self.tasks {
+            task.abort();
+        }
+        if let Err(error) = member.raft.shutdown().await {
+            tracing::warn!(target: "cairn_node::order::raft", %error, "raft did not stop in order");
+        }
+        member.log.close().await;
+        if member.divergence.as_ref().is_some_and(Divergence::was_found) {
+            self.discard_files().await;
         }
     }
 }

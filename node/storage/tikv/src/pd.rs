@@ -22,12 +22,12 @@ use crate::{
 /// A PD cluster. After a failed request, the next request looks for the leader again.
 pub(crate) struct Pd {
     settings: Settings,
-    leader: Mutex<Option<Member>>,
+    leader: Mutex<Option<PdMember>>,
 }
 
 /// A member of PD that has answered.
 #[derive(Clone)]
-struct Member {
+struct PdMember {
     url: String,
     channel: Channel,
     cluster_id: u64,
@@ -50,7 +50,7 @@ impl Pd {
     }
 
     /// Asks all endpoints at once, so that a silent one costs no time. The error has the cause for each.
-    async fn find_leader(&self) -> Result<Member, AttemptError> {
+    async fn find_leader(&self) -> Result<PdMember, AttemptError> {
         let settings = Arc::new(self.settings.clone());
         let ask = |endpoint: &String| connect_to_leader(endpoint.clone(), Arc::clone(&settings));
         let mut asking: JoinSet<_> = settings.pd.iter().map(ask).collect();
@@ -144,7 +144,7 @@ impl Pd {
 async fn connect_to_leader(
     endpoint: String,
     settings: Arc<Settings>,
-) -> Result<Member, AttemptError> {
+) -> Result<PdMember, AttemptError> {
     let mut failure =
         AttemptError::new(RetryAction::Later, format!("PD at {endpoint} has no leader"));
     for url in connect(endpoint, &settings).await?.leader_urls {
@@ -157,7 +157,7 @@ async fn connect_to_leader(
 }
 
 /// Reads the TLS files each time, so that a renewed certificate needs no restart.
-async fn connect(url: String, settings: &Settings) -> Result<Member, AttemptError> {
+async fn connect(url: String, settings: &Settings) -> Result<PdMember, AttemptError> {
     let connecting = async {
         let security = match &settings.tls {
             Some(tls) => SecurityManager::load(&tls.authority, &tls.certificate, &tls.key)?,
@@ -173,7 +173,7 @@ async fn connect(url: String, settings: &Settings) -> Result<Member, AttemptErro
                 return Err(failure);
             }
         };
-        Ok(Member {
+        Ok(PdMember {
             url: url.clone(),
             channel,
             cluster_id: members.header.cluster_id,

@@ -7,9 +7,9 @@
 //! and all of them are in blocks.
 //!
 //! This is not decided by a majority. If such a leader is replaced before the others have its
-//! pointer, the next one creates another pointer, and the first member has a different entry at a
+//! pointer, the next leader creates another pointer, and the first member has a different entry at a
 //! committed position than its leader. Raft excludes this, and openraft stops when it happens. All
-//! entries up to there are in blocks, so [`follow`] and [`install`] treat them as equal.
+//! entries up to there are in blocks, so [`append_entries`] and [`install_pointer`] treat them as equal.
 
 use openraft::{
     error::RaftError,
@@ -18,14 +18,14 @@ use openraft::{
 
 use super::{
     Member,
-    types::{LogId, Pointer, Snapshot, SnapshotMeta, Types, Vote, log_id},
+    types::{LogId, Snapshot, SnapshotMeta, SnapshotPointer, TypeConfig, Vote, log_id},
 };
 
 /// An id that no member has. A member uses it as the sender of the pointer to itself.
 const NO_MEMBER: u64 = 0;
 
 /// Lets the leader of `term` start its log again after the last block. It does not lead after that.
-pub(super) async fn begin(member: &Member, term: u64) -> Result<(), RaftError<u64>> {
+pub(super) async fn restart_log(member: &Member, term: u64) -> Result<(), RaftError<u64>> {
     let last = log_id(term + 1, NO_MEMBER, member.machine.in_blocks());
     tracing::warn!(
         target: "cairn_node::order::raft", entry = last.index,
@@ -36,32 +36,33 @@ pub(super) async fn begin(member: &Member, term: u64) -> Result<(), RaftError<u6
         last_membership: (*member.raft.metrics().borrow().membership_config).clone(),
         snapshot_id: last.to_string(),
     };
-    let pointer = Snapshot { meta, snapshot: Box::new(Pointer) };
+    let pointer = Snapshot { meta, snapshot: Box::new(SnapshotPointer) };
     let vote = Vote::new_committed(term + 1, NO_MEMBER);
-    member.machine.begins_after(Some(last));
+    member.machine.set_restart_after(Some(last));
     let answer = member.raft.install_full_snapshot(vote, pointer).await?;
     if answer.vote != vote {
         // Another member was elected in the meantime.
-        member.machine.begins_after(None);
+        member.machine.set_restart_after(None);
     }
     Ok(())
 }
 
 /// The member's last applied entry, if the leader has a different entry at its position, or a newer
-/// one before it.
-fn replaced(member: &Member, ids: impl Iterator<Item = LogId>) -> Option<LogId> {
+/// entry before it.
+fn find_replaced_entry(member: &Member, ids: impl Iterator<Item = LogId>) -> Option<LogId> {
     let applied = member.machine.applied_id()?;
-    let theirs = ids.take_while(|id| id.index <= applied.index).last()?;
-    (theirs > applied).then_some(applied)
+    let leaders_id = ids.take_while(|id| id.index <= applied.index).last()?;
+    (leaders_id > applied).then_some(applied)
 }
 
-/// Handles a leader's entries.
-pub(super) async fn follow(
+/// Handles a leader's entries. Those at applied positions count as this member's own.
+pub(super) async fn append_entries(
     member: &Member,
-    mut request: AppendEntriesRequest<Types>,
+    mut request: AppendEntriesRequest<TypeConfig>,
 ) -> Result<AppendEntriesResponse<u64>, RaftError<u64>> {
-    let ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
-    if let Some(applied) = replaced(member, ids) {
+    let ids =
+        request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
+    if let Some(applied) = find_replaced_entry(member, ids) {
         request.entries.retain(|entry| entry.log_id.index > applied.index);
         request.prev_log_id = Some(applied);
         request.leader_commit = request.leader_commit.filter(|id| id.index > applied.index);
@@ -70,13 +71,13 @@ pub(super) async fn follow(
 }
 
 /// Handles a leader's pointer. Returns the member's vote.
-pub(super) async fn install(
+pub(super) async fn install_pointer(
     member: &Member,
     vote: Vote,
     mut snapshot: Snapshot,
 ) -> Result<Vote, RaftError<u64>> {
-    if let (Some(last), Some(applied)) =
-        (&mut snapshot.meta.last_log_id, member.machine.applied_id())
+    if let Some(last) = &mut snapshot.meta.last_log_id
+        && let Some(applied) = member.machine.applied_id()
         && last.index > applied.index
         && *last < applied
     {
@@ -85,14 +86,15 @@ pub(super) async fn install(
         last.leader_id = applied.leader_id;
     }
     let last = snapshot.meta.last_log_id;
-    if replaced(member, last.into_iter()).is_none() {
-        member.machine.begins_after(last);
+    if find_replaced_entry(member, last.into_iter()).is_none() {
+        member.machine.set_restart_after(last);
         let answer = member.raft.install_full_snapshot(vote, snapshot).await?;
         if answer.vote != vote {
-            member.machine.begins_after(None);
+            member.machine.set_restart_after(None);
         }
         return Ok(answer.vote);
     }
+    // The pointer would replace applied entries, so it counts only as a heartbeat.
     let request =
         AppendEntriesRequest { vote, prev_log_id: None, entries: Vec::new(), leader_commit: None };
     match member.raft.append_entries(request).await? {

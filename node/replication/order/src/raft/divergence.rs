@@ -1,9 +1,9 @@
 //! Finds out that an independent log contradicts that of its leader.
 //!
 //! A majority that changes its `order` and returns begins a new, empty log. A member that was away
-//! meanwhile still has the old one, with other committed entries at the same positions. Raft excludes
+//! meanwhile still has the old log, with other committed entries at the same positions. Raft excludes
 //! this, and openraft stops when it happens. So the member declines such a leader, discards its
-//! own log, and begins again with an empty one. It does the same when a lie has stopped openraft.
+//! own log, and begins again with an empty log. It also does so when a lie has stopped openraft.
 
 use std::time::Duration;
 
@@ -16,18 +16,19 @@ use super::{
 use crate::request_error::RequestError;
 
 /// A log that began empty is kept at least this long, so that a liar rarely has it opened again.
-const KEPT_AT_LEAST: Duration = Duration::from_secs(600);
+const EMPTY_LOG_LIFETIME_MIN: Duration = Duration::from_secs(600);
 
 /// Whether a leader has contradicted this member's committed entries.
 pub(super) struct Divergence {
     found: watch::Sender<bool>,
+    /// The earliest time at which the log may be discarded.
     not_before: Instant,
 }
 
 impl Divergence {
     pub(super) fn new(is_empty: bool) -> Self {
-        let kept = if is_empty { KEPT_AT_LEAST } else { Duration::ZERO };
-        Self { found: watch::Sender::new(false), not_before: Instant::now() + kept }
+        let lifetime = if is_empty { EMPTY_LOG_LIFETIME_MIN } else { Duration::ZERO };
+        Self { found: watch::Sender::new(false), not_before: Instant::now() + lifetime }
     }
 
     pub(super) fn set_found(&self) {
@@ -39,7 +40,7 @@ impl Divergence {
     }
 
     /// Waits until the log is to be discarded.
-    pub(super) async fn due(&self) {
+    pub(super) async fn wait_until_due(&self) {
         // The sender is a field of `self`, so waiting cannot fail.
         drop(self.found.subscribe().wait_for(|found| *found).await);
         tokio::time::sleep_until(self.not_before).await;
@@ -52,10 +53,8 @@ pub(super) fn check(
     leader: &Vote,
     mut ids: impl Iterator<Item = LogId>,
 ) -> Result<(), RequestError> {
-    let (Some(divergence), Some(applied)) = (&member.divergence, member.machine.applied_id())
-    else {
-        return Ok(());
-    };
+    let Some(divergence) = &member.divergence else { return Ok(()) };
+    let Some(applied) = member.machine.applied_id() else { return Ok(()) };
     // An earlier leader may have entries that were never committed. openraft rejects them.
     let is_current = leader.leader_id >= member.raft.server_metrics().borrow().vote.leader_id;
     if is_current && ids.any(|id| contradicts(id, applied, member.log.id_at(id.index))) {
@@ -65,12 +64,15 @@ pub(super) fn check(
     Ok(())
 }
 
-/// Whether no log can have both `theirs` and the committed entry `applied`. `ours` is this member's
-/// entry at the position of `theirs`, unless it was deleted.
-fn contradicts(theirs: LogId, applied: LogId, ours: Option<LogId>) -> bool {
-    if theirs.index > applied.index {
-        return theirs < applied;
+/// Whether no log can have both `leaders_id` and the committed entry `applied`. `own_id` is this member's
+/// entry at the position of `leaders_id`, unless it was deleted.
+fn contradicts(leaders_id: LogId, applied: LogId, own_id: Option<LogId>) -> bool {
+    if leaders_id.index > applied.index {
+        return leaders_id < applied;
     }
-    let ours = ours.or(Some(applied).filter(|it| it.index == theirs.index));
-    ours.map_or(theirs > applied, |ours| ours != theirs)
+    match own_id {
+        Some(own_id) => leaders_id != own_id,
+        None if leaders_id.index == applied.index => leaders_id != applied,
+        None => leaders_id > applied,
+    }
 }

@@ -19,16 +19,19 @@ use cairn_ledger::{
 use parking_lot::Mutex;
 
 use super::{
-    slots::{seal, unseal},
-    types::{LogId, Vote, read_optional, read_vote, write_optional, write_vote},
+    sealed::{seal, unseal},
+    types::{
+        LogId, Vote, missing_entry, read_optional_log_id, read_vote, write_optional_log_id,
+        write_vote,
+    },
 };
 
-/// The size of the file, which is larger than any record.
-const BYTES: usize = 128;
+/// More than any record needs.
+const BODY_BYTES_MAX: usize = 128;
 
 /// The newest vote and entry that a log had.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Newest {
+pub(crate) struct HighWater {
     pub(crate) vote: Vote,
     pub(crate) entry: Option<LogId>,
 }
@@ -38,14 +41,21 @@ pub(crate) struct Newest {
 pub(crate) struct HighWaterMark {
     chain: ChainId,
     file: File,
-    state: Mutex<State>,
+    state: Mutex<MarkState>,
 }
 
 #[derive(Debug, Default)]
-struct State {
-    newest: Newest,
+struct MarkState {
+    newest: HighWater,
     /// An entry that the log lost and has not received again yet.
     lost: Option<LogId>,
+}
+
+impl MarkState {
+    /// What the file contains: a lost entry counts as if the log still had it.
+    fn recorded(&self) -> HighWater {
+        HighWater { vote: self.newest.vote, entry: self.newest.entry.max(self.lost) }
+    }
 }
 
 /// The path of the record for a log's directory.
@@ -53,62 +63,69 @@ pub(crate) fn path(directory: &Path) -> PathBuf {
     directory.with_extension("newest")
 }
 
-fn decode(bytes: &[u8]) -> Result<Newest, DecodeError> {
+fn decode(bytes: &[u8]) -> Result<HighWater, DecodeError> {
     let mut reader = Reader::new("newest entry", bytes);
-    let newest = Newest { vote: read_vote(&mut reader)?, entry: read_optional(&mut reader)? };
+    let newest =
+        HighWater { vote: read_vote(&mut reader)?, entry: read_optional_log_id(&mut reader)? };
     reader.finish()?;
     Ok(newest)
 }
 
 /// Reads the record. `None` if it is missing or damaged.
-pub(crate) fn read(path: &Path, chain: &ChainId) -> Option<Newest> {
-    decode(unseal(chain, &fs::read(path).ok()?, BYTES)?).ok()
+pub(crate) fn read(path: &Path, chain: &ChainId) -> Option<HighWater> {
+    decode(unseal(chain, &fs::read(path).ok()?, BODY_BYTES_MAX)?).ok()
 }
 
 impl HighWaterMark {
-    /// Opens the record for writing. Its content stays until the first change.
+    /// Opens the record for writing. Its content stays until the first change. Anything at the path
+    /// that is no file is replaced.
     pub(crate) fn open(path: &Path, chain: ChainId) -> io::Result<Self> {
         let open = || File::options().write(true).create(true).truncate(false).open(path);
-        // Anything else at this path is replaced. But a file without write permission may have been
-        // unreadable too, and its content matters.
-        let file = open().or_else(|error| match error.kind() {
-            io::ErrorKind::PermissionDenied => Err(in_file(path)(error)),
-            _ => fs::remove_file(path).and_then(|()| open()),
-        })?;
+        let file = match open() {
+            Ok(file) => file,
+            // Such a file may have been unreadable too, and its content matters.
+            Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
+                return Err(in_file(path)(error));
+            }
+            Err(_) => {
+                fs::remove_file(path)?;
+                open()?
+            }
+        };
         Ok(Self { chain, file, state: Mutex::default() })
     }
 
-    /// Records that the log lost an entry, until the log has a newer one or the entry is given up.
+    /// Records that the log lost an entry, until the log has a newer entry or the entry is given up.
     pub(crate) fn set_lost(&self, entry: Option<LogId>) -> io::Result<()> {
-        self.change(|state| state.lost = entry)
+        self.update(|state| state.lost = entry)
     }
 
     /// Records the last entry of the log, which is synced.
     pub(crate) fn set_entry(&self, entry: Option<LogId>) -> io::Result<()> {
-        self.change(|state| {
-            state.lost = state.lost.filter(|lost| Some(*lost) > entry);
+        self.update(|state| {
+            state.lost = missing_entry(state.lost, entry);
             state.newest.entry = entry;
         })
     }
 
     /// Records the newest vote, which is synced.
     pub(crate) fn set_vote(&self, vote: Vote) -> io::Result<()> {
-        self.change(|state| state.newest.vote = vote)
+        self.update(|state| state.newest.vote = vote)
     }
 
     /// Whether the file at this path has what was written last.
     pub(crate) fn is_intact(&self, path: &Path) -> bool {
         let state = self.state.lock();
-        let Newest { vote, entry } = state.newest;
-        read(path, &self.chain) == Some(Newest { vote, entry: entry.max(state.lost) })
+        read(path, &self.chain) == Some(state.recorded())
     }
 
-    fn change(&self, change: impl FnOnce(&mut State)) -> io::Result<()> {
+    fn update(&self, update: impl FnOnce(&mut MarkState)) -> io::Result<()> {
         let mut state = self.state.lock();
-        change(&mut state);
+        update(&mut state);
         let mut writer = Writer::default();
-        write_vote(&mut writer, &state.newest.vote);
-        write_optional(&mut writer, state.newest.entry.max(state.lost).as_ref());
+        let HighWater { vote, entry } = state.recorded();
+        write_vote(&mut writer, &vote);
+        write_optional_log_id(&mut writer, entry.as_ref());
         self.file.write_all_at(&seal(&self.chain, &writer.finish()), 0)
     }
 }
@@ -129,7 +146,7 @@ mod tests {
         mark.set_vote(Vote::new(3, 2)).unwrap();
         mark.set_entry(entry(2, 9)).unwrap();
         // Entries were lost, and are replicated again.
-        assert_eq!(had(), Some(Newest { vote: Vote::new(3, 2), entry: entry(2, 9) }));
+        assert_eq!(had(), Some(HighWater { vote: Vote::new(3, 2), entry: entry(2, 9) }));
         mark.set_lost(entry(2, 9)).unwrap();
         mark.set_entry(entry(2, 5)).unwrap();
         assert_eq!(had().unwrap().entry, entry(2, 9), "still lost");

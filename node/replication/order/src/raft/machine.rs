@@ -13,69 +13,88 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use super::{
-    log::{Log, blocking},
-    segments::OpenError,
-    slots::{read_pointer, write_pointer},
-    types::{Entry, LogId, Pointer, Snapshot, SnapshotMeta, StorageError, StoredMembership, Types},
+    log::{RaftLog, run_blocking},
+    pointer,
+    segments::LogOpenError,
+    types::{
+        Entry, LogId, Snapshot, SnapshotMeta, SnapshotPointer, StorageError, StoredMembership,
+        TypeConfig,
+    },
 };
 
 #[derive(Debug, Default)]
-struct State {
+struct AppliedState {
     applied: Option<LogId>,
     /// The entry after which the log starts again. openraft counts it as committed before it is
     /// applied.
-    began_after: Option<LogId>,
+    restart_after: Option<LogId>,
     membership: StoredMembership,
     pointer: Option<SnapshotMeta>,
+    /// The entries up to this position are applied and in blocks, so they may be deleted.
     released: u64,
     /// The last position that is in a block. This copy of the log may end before it.
     in_blocks: u64,
 }
 
+impl AppliedState {
+    fn pointer_id(&self) -> Option<LogId> {
+        self.pointer.as_ref()?.last_log_id
+    }
+}
+
+/// The released entries that no snapshot covers yet.
+pub(crate) struct Compactable {
+    pub(crate) after: u64,
+    pub(crate) up_to: u64,
+}
+
 #[derive(Debug)]
-struct Inner {
+struct MachineInner {
     directory: PathBuf,
     chain: ChainId,
-    log: Log,
+    log: RaftLog,
     end: watch::Sender<Position>,
-    state: Mutex<State>,
+    state: Mutex<AppliedState>,
 }
 
 /// The applied position. Clones share it.
 #[derive(Clone, Debug)]
-pub(crate) struct Machine(Arc<Inner>);
+pub(crate) struct StateMachine(Arc<MachineInner>);
 
-impl Machine {
-    pub(crate) fn open(directory: PathBuf, chain: ChainId, log: Log) -> Result<Self, OpenError> {
-        let pointer = read_pointer(&directory, &chain)?;
-        let mut state = State::default();
-        if let Some(meta) = pointer {
+impl StateMachine {
+    pub(crate) fn open(
+        directory: PathBuf,
+        chain: ChainId,
+        log: RaftLog,
+    ) -> Result<Self, LogOpenError> {
+        let mut state = AppliedState::default();
+        if let Some(meta) = pointer::read(&directory, &chain)? {
             state.applied = meta.last_log_id;
             state.membership = meta.last_membership.clone();
             state.released = meta.last_log_id.map_or(0, |id| id.index);
             state.pointer = Some(meta);
         }
         let (end, _) = watch::channel(Position(state.released));
-        Ok(Self(Arc::new(Inner { directory, chain, log, end, state: Mutex::new(state) })))
+        Ok(Self(Arc::new(MachineInner { directory, chain, log, end, state: Mutex::new(state) })))
     }
 
-    pub(crate) fn end(&self) -> watch::Receiver<Position> {
+    pub(crate) fn watch_end(&self) -> watch::Receiver<Position> {
         self.0.end.subscribe()
     }
 
-    pub(crate) fn applied(&self) -> u64 {
+    pub(crate) fn applied_index(&self) -> u64 {
         self.0.end.borrow().0
     }
 
     /// The last applied entry, or the entry after which the log is about to start again.
     pub(crate) fn applied_id(&self) -> Option<LogId> {
         let state = self.0.state.lock();
-        state.applied.max(state.began_after)
+        state.applied.max(state.restart_after)
     }
 
     /// Sets the entry after which the log is about to start again. `None` if it does not.
-    pub(crate) fn begins_after(&self, last: Option<LogId>) {
-        self.0.state.lock().began_after = last;
+    pub(crate) fn set_restart_after(&self, last: Option<LogId>) {
+        self.0.state.lock().restart_after = last;
     }
 
     /// Records that blocks contain the log up to a position. Returns whether more entries are
@@ -84,21 +103,19 @@ impl Machine {
         let mut state = self.0.state.lock();
         state.in_blocks = state.in_blocks.max(up_to);
         let up_to = up_to.min(state.applied.map_or(0, |id| id.index));
-        let news = up_to > state.released;
+        let has_advanced = up_to > state.released;
         state.released = state.released.max(up_to);
-        news
+        has_advanced
     }
 
-    /// The last released position, and that of the last snapshot pointer.
-    pub(crate) fn released(&self) -> (u64, u64) {
+    pub(crate) fn compactable(&self) -> Compactable {
         let state = self.0.state.lock();
-        let pointed = state.pointer.as_ref().and_then(|meta| meta.last_log_id);
-        (state.released, pointed.map_or(0, |id| id.index))
+        Compactable { after: state.pointer_id().map_or(0, |id| id.index), up_to: state.released }
     }
 
     /// The entry to which the snapshot pointer refers.
-    pub(crate) fn pointed(&self) -> Option<LogId> {
-        self.0.state.lock().pointer.as_ref().and_then(|meta| meta.last_log_id)
+    pub(crate) fn pointer_id(&self) -> Option<LogId> {
+        self.0.state.lock().pointer_id()
     }
 
     /// The last position that is in a block of this node.
@@ -108,9 +125,9 @@ impl Machine {
 
     async fn save_pointer(&self, meta: SnapshotMeta) -> Result<(), StorageError> {
         let machine = self.clone();
-        blocking(move || {
+        run_blocking(move || {
             let inner = &machine.0;
-            inner.log.unless_closed(|| write_pointer(&inner.directory, &inner.chain, &meta))?;
+            inner.log.unless_closed(|| pointer::write(&inner.directory, &inner.chain, &meta))?;
             inner.state.lock().pointer = Some(meta);
             Ok(())
         })
@@ -121,14 +138,13 @@ impl Machine {
     }
 }
 
-impl RaftSnapshotBuilder<Types> for Machine {
-    /// Points to the last released entry, not to the last applied one, because only entries in this
+impl RaftSnapshotBuilder<TypeConfig> for StateMachine {
+    /// Points to the last released entry, not to the last applied entry, because only entries in this
     /// node's blocks may be deleted.
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         let meta = {
             let state = self.0.state.lock();
-            let pointed = state.pointer.as_ref().and_then(|meta| meta.last_log_id);
-            let last = self.0.log.id_at(state.released).max(pointed);
+            let last = self.0.log.id_at(state.released).max(state.pointer_id());
             SnapshotMeta {
                 last_log_id: last,
                 last_membership: state.membership.clone(),
@@ -136,11 +152,11 @@ impl RaftSnapshotBuilder<Types> for Machine {
             }
         };
         self.save_pointer(meta.clone()).await?;
-        Ok(Snapshot { meta, snapshot: Box::new(Pointer) })
+        Ok(Snapshot { meta, snapshot: Box::new(SnapshotPointer) })
     }
 }
 
-impl RaftStateMachine<Types> for Machine {
+impl RaftStateMachine<TypeConfig> for StateMachine {
     type SnapshotBuilder = Self;
 
     async fn applied_state(&mut self) -> Result<(Option<LogId>, StoredMembership), StorageError> {
@@ -153,33 +169,33 @@ impl RaftStateMachine<Types> for Machine {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let mut answers = Vec::new();
+        let mut indices = Vec::new();
         let mut state = self.0.state.lock();
         for entry in entries {
             if let EntryPayload::Membership(membership) = entry.payload {
                 state.membership = StoredMembership::new(Some(entry.log_id), membership);
             }
             state.applied = Some(entry.log_id);
-            answers.push(entry.log_id.index);
+            indices.push(entry.log_id.index);
         }
-        if let Some(last) = answers.last() {
+        if let Some(last) = indices.last() {
             self.0.end.send_replace(Position(*last));
         }
-        Ok(answers)
+        Ok(indices)
     }
 
     async fn get_snapshot_builder(&mut self) -> Self {
         self.clone()
     }
 
-    async fn begin_receiving_snapshot(&mut self) -> Result<Box<Pointer>, StorageError> {
-        Ok(Box::new(Pointer))
+    async fn begin_receiving_snapshot(&mut self) -> Result<Box<SnapshotPointer>, StorageError> {
+        Ok(Box::new(SnapshotPointer))
     }
 
     async fn install_snapshot(
         &mut self,
         meta: &SnapshotMeta,
-        _pointer: Box<Pointer>,
+        _pointer: Box<SnapshotPointer>,
     ) -> Result<(), StorageError> {
         self.save_pointer(meta.clone()).await?;
         let mut state = self.0.state.lock();
@@ -193,6 +209,6 @@ impl RaftStateMachine<Types> for Machine {
 
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
         let pointer = self.0.state.lock().pointer.clone();
-        Ok(pointer.map(|meta| Snapshot { meta, snapshot: Box::new(Pointer) }))
+        Ok(pointer.map(|meta| Snapshot { meta, snapshot: Box::new(SnapshotPointer) }))
     }
 }

@@ -7,7 +7,7 @@ use cairn_ledger::ids::ChainId;
 use cairn_mesh::{AskError, Peer};
 use tokio::task::JoinSet;
 
-use super::network::Request;
+use super::network::RaftRequest;
 use crate::forward::Transport;
 
 /// The time limit of a request. Members answer from memory, but may be on another continent.
@@ -30,7 +30,7 @@ pub(super) struct Reply {
 
 impl Others {
     /// Sends one request to all other members. The answers arrive in any order.
-    pub(super) fn ask_all(&self, request: &Request) -> JoinSet<Reply> {
+    pub(super) fn ask_all(&self, request: &RaftRequest) -> JoinSet<Reply> {
         let request = request.encode(&self.chain);
         let mut asking = JoinSet::new();
         for peer in (0..self.validators).filter(|peer| *peer != self.me) {

@@ -7,25 +7,26 @@ use openraft::{EmptyNode, EntryPayload, Membership, raft::AppendEntriesRequest};
 
 use super::{
     node_of,
-    types::{NUMBER_MAX, SnapshotMeta, Types, Vote},
+    types::{NUMBER_MAX, SnapshotMeta, TypeConfig, Vote},
 };
 use crate::request_error::RequestError;
 
-/// A snapshot may end so many entries after a member's log and blocks. No log could continue one that ends near
+/// A snapshot may end so many entries after a member's log and blocks. No log could continue a snapshot that ends near
 /// the greatest index.
 const INDEX_JUMP_MAX: u64 = 1 << 36;
 
 /// Rejects entries that no log can have, and limits the commit to the entries that the request vouches for.
-pub(super) fn append(
-    request: &mut AppendEntriesRequest<Types>,
+pub(super) fn check_append(
+    request: &mut AppendEntriesRequest<TypeConfig>,
     validators: u16,
 ) -> Result<(), RequestError> {
     for entry in &request.entries {
         if let EntryPayload::Membership(membership) = &entry.payload {
-            members(membership, validators)?;
+            check_members(membership, validators)?;
         }
     }
-    let mut ids = request.prev_log_id.into_iter().chain(request.entries.iter().map(|it| it.log_id));
+    let mut ids =
+        request.prev_log_id.into_iter().chain(request.entries.iter().map(|entry| entry.log_id));
     let is_sorted = ids.clone().is_sorted();
     let last = ids.next_back();
     let commit = request.leader_commit.min(last);
@@ -36,29 +37,33 @@ pub(super) fn append(
     Ok(())
 }
 
-/// Rejects a snapshot that changes the members, or that no log can continue. `known` is the last position
+/// Rejects a snapshot that changes the members, or that no log can continue. `own_end` is the last position
 /// of this member.
-pub(super) fn snapshot(
+pub(super) fn check_snapshot(
     meta: &SnapshotMeta,
     leader: &Vote,
-    known: u64,
+    own_end: u64,
     validators: u16,
 ) -> Result<(), RequestError> {
     let is_impossible = meta.last_log_id.is_some_and(|id| {
         id.leader_id > leader.leader_id
             || id.leader_id.node_id > NUMBER_MAX
-            || id.index > known.saturating_add(INDEX_JUMP_MAX).min(NUMBER_MAX)
+            || id.index > own_end.saturating_add(INDEX_JUMP_MAX).min(NUMBER_MAX)
     });
     if is_impossible {
         return Err(RequestError::ImpossibleSnapshot);
     }
-    members(meta.last_membership.membership(), validators)
+    check_members(meta.last_membership.membership(), validators)
 }
 
-/// Other validators get another log, so the members of one never change.
-fn members(membership: &Membership<u64, EmptyNode>, validators: u16) -> Result<(), RequestError> {
-    let all: BTreeSet<u64> = (0..validators).map(node_of).collect();
-    if membership.nodes().map(|(id, _)| id).eq(&all) && *membership.get_joint_config() == [all] {
+/// Other validators get another log, so the members of a log never change.
+fn check_members(
+    membership: &Membership<u64, EmptyNode>,
+    validators: u16,
+) -> Result<(), RequestError> {
+    let nodes: BTreeSet<u64> = (0..validators).map(node_of).collect();
+    let has_all_nodes = membership.nodes().map(|(id, _)| id).eq(&nodes);
+    if has_all_nodes && *membership.get_joint_config() == [nodes] {
         Ok(())
     } else {
         Err(RequestError::OtherMembers)

@@ -18,10 +18,7 @@
 //! | answer to `Recover` | It can keep a restarted member waiting for entries that nobody has. |
 //! | answer to `Forward` | A false position or leader delays a batch, and counts as not served. |
 
-use std::{
-    sync::{Arc, OnceLock},
-    time::Duration,
-};
+use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
 use cairn_ledger::{encoding::Writer, ids::ChainId};
@@ -33,20 +30,23 @@ use openraft::{
 
 use super::{
     Member, after_blocks, divergence,
-    network::{Request, encode_append_answer, encode_vote_answer},
+    network::{RaftRequest, encode_append_answer, encode_vote_answer},
     node_of, plausible,
     recovery::{RecoveryAnswer, VoteId},
     restart,
     succession::{self, LeaderContact},
-    types::{LogId, Vote, write_vote},
+    types::{LogId, Vote, missing_entry, write_vote},
 };
-use crate::{forward::AppendOutcome, request_error::RequestError};
+use crate::{
+    forward::{APPEND_TIMEOUT, AppendOutcome},
+    request_error::RequestError,
+};
 
 /// Elections cannot increase the term by this much.
 pub(super) const TERM_JUMP_MAX: u64 = 1 << 32;
 
 /// The receiving side of [`cairn_mesh::Channel::Order`].
-pub(crate) struct Receiver {
+pub(super) struct RaftService {
     pub(super) chain: ChainId,
     pub(super) validators: u16,
     /// Empty until the log is open, and on a node that is not a member.
@@ -54,20 +54,19 @@ pub(crate) struct Receiver {
     /// The last contact with the leader, on a node that is not a member. Leaders send entries to it
     /// nevertheless.
     pub(super) leader_contact: LeaderContact,
-    pub(super) forward_within: Duration,
 }
 
 /// Rejects requests in the name of another member, and those with a term that is too high. After
 /// accepting such a term, no further election would be possible.
-fn vouch(from: Peer, vote: &Vote, current: u64) -> Result<(), RequestError> {
+fn check_sender(from: Peer, vote: &Vote, current_term: u64) -> Result<(), RequestError> {
     if vote.leader_id.node_id != node_of(from) {
         return Err(RequestError::Impersonation(from));
     }
-    if vote.leader_id.term > current.saturating_add(TERM_JUMP_MAX) {
+    if vote.leader_id.term > current_term.saturating_add(TERM_JUMP_MAX) {
         tracing::error!(
             target: "cairn_node::order::raft::network", from,
             term = vote.leader_id.term,
-            current,
+            current = current_term,
             "a term that is too high was rejected"
         );
         return Err(RequestError::TermTooHigh);
@@ -75,11 +74,12 @@ fn vouch(from: Peer, vote: &Vote, current: u64) -> Result<(), RequestError> {
     Ok(())
 }
 
-fn may_follow(member: &Member, leader: Peer) -> Result<(), RequestError> {
+fn check_may_follow(member: &Member, leader: Peer) -> Result<(), RequestError> {
     if member.participation.may_follow(leader) { Ok(()) } else { Err(RequestError::Recovering) }
 }
 
-async fn vote(
+/// Refuses the vote without asking openraft if the candidate lacks entries that this member has lost.
+async fn answer_vote(
     member: &Member,
     from: Peer,
     request: VoteRequest<u64>,
@@ -95,85 +95,94 @@ async fn vote(
     Ok(answer)
 }
 
-/// The entries of another member that this one knows.
-fn knows(member: &Member, of: Peer) -> RecoveryAnswer<LogId> {
+/// What this member knows of its own log, and of the log of a member that has started.
+fn report_for_recovery(member: &Member, asker: Peer) -> RecoveryAnswer<LogId> {
     let vote = member.raft.server_metrics().borrow().vote.leader_id;
-    let written = member.log.last_of(node_of(of));
+    let written = member.log.last_written_by(node_of(asker));
     let last = member.log.last();
     RecoveryAnswer {
         last,
-        lost: member.participation.newest_had().filter(|had| Some(*had) > last),
-        asker_had: written.max(member.acknowledged.by(of)),
+        lost: missing_entry(member.participation.newest_had(), last),
+        asker_had: written.max(member.acknowledged.newest_by(asker)),
         vote: VoteId { term: vote.term, candidate: vote.node_id },
     }
 }
 
+impl RaftService {
+    fn answer_as_non_member(&self, from: Peer, request: RaftRequest) -> Result<Bytes, Decline> {
+        match request {
+            RaftRequest::Forward(_) => Ok(AppendOutcome::NotLeader(None).encode()),
+            // A node that is not a member has no log.
+            RaftRequest::Recover => Ok(restart::encode_answer(&RecoveryAnswer::default()).into()),
+            RaftRequest::Append(request) if request.vote.leader_id.node_id == node_of(from) => {
+                self.leader_contact.record(from);
+                Err(RequestError::NotMember.into())
+            }
+            _ => Err(RequestError::NotMember.into()),
+        }
+    }
+}
+
 #[async_trait::async_trait]
-impl Service for Receiver {
+impl Service for RaftService {
     fn notify(&self, from: Peer, message: Bytes) {
-        if self.member.get().is_some_and(|member| !member.supervisor.receive(from, &message)) {
+        let Some(member) = self.member.get() else { return };
+        let is_complaint = member.supervisor.receive(from, &message);
+        if !is_complaint {
             tracing::debug!(target: "cairn_node::order::raft::network", from, "a one-way message is no complaint");
         }
     }
 
     async fn answer(&self, from: Peer, request: Bytes) -> Result<Bytes, Decline> {
-        let request = Request::decode(&self.chain, &request)?;
+        let request = RaftRequest::decode(&self.chain, &request)?;
         // Guests of the mesh have greater indexes than the members of the log.
         if from >= self.validators {
             return Err(RequestError::NotMember.into());
         }
         let Some(member) = self.member.get() else {
-            return match request {
-                Request::Forward(_) => Ok(AppendOutcome::NotLeader(None).encode()),
-                // A node that is not a member has no log.
-                Request::Recover => Ok(restart::encode_answer(&RecoveryAnswer::default()).into()),
-                Request::Append(request) if request.vote.leader_id.node_id == node_of(from) => {
-                    self.leader_contact.record(from);
-                    Err(RequestError::NotMember.into())
-                }
-                _ => Err(RequestError::NotMember.into()),
-            };
+            return self.answer_as_non_member(from, request);
         };
-        let raft = &member.raft;
-        let current = raft.metrics().borrow().current_term;
+        let current_term = member.raft.metrics().borrow().current_term;
         match request {
-            Request::Append(_)
-            | Request::Snapshot(..)
-            | Request::Vote(_)
-            | Request::WouldVote(_)
+            RaftRequest::Append(_)
+            | RaftRequest::Snapshot(..)
+            | RaftRequest::Vote(_)
+            | RaftRequest::WouldVote(_)
                 if member.supervisor.is_deposed(from) =>
             {
                 Err(RequestError::Deposed.into())
             }
-            Request::Append(mut request) => {
-                vouch(from, &request.vote, current)?;
-                plausible::append(&mut request, self.validators)?;
-                may_follow(member, from)?;
+            RaftRequest::Append(mut request) => {
+                check_sender(from, &request.vote, current_term)?;
+                plausible::check_append(&mut request, self.validators)?;
+                check_may_follow(member, from)?;
                 let ids = request.entries.iter().map(|entry| entry.log_id);
                 divergence::check(member, &request.vote, ids.chain(request.prev_log_id))?;
-                if request.vote.leader_id.term >= current {
+                if request.vote.leader_id.term >= current_term {
                     member.leader_contact.record(from);
                 }
-                Ok(encode_append_answer(&after_blocks::follow(member, request).await?))
+                Ok(encode_append_answer(&after_blocks::append_entries(member, request).await?))
             }
-            Request::Vote(request) => {
-                vouch(from, &request.vote, current)?;
-                Ok(encode_vote_answer(&vote(member, from, request).await?))
+            RaftRequest::Vote(request) => {
+                check_sender(from, &request.vote, current_term)?;
+                Ok(encode_vote_answer(&answer_vote(member, from, request).await?))
             }
-            Request::Snapshot(vote, snapshot) => {
-                vouch(from, &vote, current)?;
-                let known = member.machine.applied().max(member.machine.in_blocks());
-                plausible::snapshot(&snapshot.meta, &vote, known, self.validators)?;
-                may_follow(member, from)?;
+            RaftRequest::Snapshot(vote, snapshot) => {
+                check_sender(from, &vote, current_term)?;
+                let own_end = member.machine.applied_index().max(member.machine.in_blocks());
+                plausible::check_snapshot(&snapshot.meta, &vote, own_end, self.validators)?;
+                check_may_follow(member, from)?;
                 divergence::check(member, &vote, snapshot.meta.last_log_id.into_iter())?;
-                let vote = after_blocks::install(member, vote, *snapshot).await?;
+                let vote = after_blocks::install_pointer(member, vote, *snapshot).await?;
                 let mut writer = Writer::default();
                 write_vote(&mut writer, &vote);
                 Ok(Bytes::from(writer.finish()))
             }
-            Request::Forward(batch) => Ok(member.append(batch, self.forward_within).await.encode()),
-            Request::WouldVote(last) => Ok(succession::answer(member, from, last)),
-            Request::Recover => Ok(restart::encode_answer(&knows(member, from)).into()),
+            RaftRequest::Forward(batch) => Ok(member.append(batch, APPEND_TIMEOUT).await.encode()),
+            RaftRequest::WouldVote(last) => Ok(succession::answer_pre_vote(member, from, last)),
+            RaftRequest::Recover => {
+                Ok(restart::encode_answer(&report_for_recovery(member, from)).into())
+            }
         }
     }
 }

@@ -14,13 +14,13 @@ use tokio::time::{Instant, sleep};
 use super::{
     Member,
     directory::describe_lost_entries,
-    network::Request,
+    network::RaftRequest,
     others::{Others, Reply},
     receiver::TERM_JUMP_MAX,
     recovery::{Recovery, RecoveryAnswer, VoteId, WAIT_FOR_ALL},
     types::{
-        LogId, NUMBER_MAX, Vote, log_id, missing_entry, read_optional, read_vote, write_optional,
-        write_vote,
+        LogId, NUMBER_MAX, Vote, log_id, missing_entry, read_optional_log_id, read_vote,
+        write_optional_log_id, write_vote,
     },
 };
 
@@ -96,7 +96,7 @@ pub(super) fn encode_answer(answer: &RecoveryAnswer<LogId>) -> Vec<u8> {
     let mut writer = Writer::default();
     write_vote(&mut writer, &Vote::new(answer.vote.term, answer.vote.candidate));
     for entry in [&answer.last, &answer.lost, &answer.asker_had] {
-        write_optional(&mut writer, entry.as_ref());
+        write_optional_log_id(&mut writer, entry.as_ref());
     }
     writer.finish()
 }
@@ -105,9 +105,9 @@ fn decode_answer(bytes: &[u8]) -> Result<RecoveryAnswer<LogId>, DecodeError> {
     let mut reader = Reader::new("raft answer", bytes);
     let leader_id = read_vote(&mut reader)?.leader_id;
     let vote = VoteId { term: leader_id.term, candidate: leader_id.node_id };
-    let last = read_optional(&mut reader)?;
-    let lost = read_optional(&mut reader)?;
-    let asker_had = read_optional(&mut reader)?;
+    let last = read_optional_log_id(&mut reader)?;
+    let lost = read_optional_log_id(&mut reader)?;
+    let asker_had = read_optional_log_id(&mut reader)?;
     reader.finish()?;
     Ok(RecoveryAnswer { last, lost, asker_had, vote })
 }
@@ -148,7 +148,7 @@ impl Inquiry {
 
     /// Sends a request to all other members. A member that has answered may have lost entries since.
     async fn ask_all(&self) {
-        let mut asking = self.others.ask_all(&Request::Recover);
+        let mut asking = self.others.ask_all(&RaftRequest::Recover);
         while let Some(joined) = asking.join_next().await {
             let Ok(Reply { peer, answer }) = joined else { continue };
             let answer = match answer {

@@ -1,11 +1,11 @@
 //! Log records in segment files of fixed size, which are allocated in advance and reused: a sync
-//! after overwriting allocated blocks is ten to a hundred times faster than one after growing a
+//! after overwriting allocated blocks is ten to a hundred times faster than a sync after growing a
 //! file.
 //!
 //! The checksum of a record is seeded with the chain and the number of the segment, so that remains
-//! of an earlier use of the file are never read as new records. Each record also holds the position
+//! of an earlier use of the file are never read as new records. Each record also holds the offset
 //! up to which its segment was synced when the record was written. An invalid record before that
-//! position is damage; one after it is a torn write, which was never acknowledged.
+//! offset is damage; an invalid record after it is a torn write, which was never acknowledged.
 
 use std::{
     fs::{File, OpenOptions},
@@ -21,25 +21,29 @@ use cairn_ledger::{
     ids::ChainId,
 };
 
-use super::types::{Kind, LogId, log_id};
+use super::types::{LogId, RecordKind, log_id};
 
-/// The position of a segment's first record.
-pub(crate) const HEADER: usize = 64;
+/// The offset of a segment's first record.
+pub(crate) const SEGMENT_HEADER_BYTES: usize = 64;
 /// Marker, checksum, length, synced, index, term, node, kind.
-pub(crate) const RECORD_HEADER: usize = 4 * 4 + 3 * 8 + 1;
+pub(crate) const RECORD_HEADER_BYTES: usize = 4 * 4 + 3 * 8 + 1;
 const MAGIC: &[u8; 8] = b"CAIRNRL1";
 const MARKER: u32 = 0xca1e_0a27;
 
 /// The log is damaged: synced data differs from what was written.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("RAFT_LOG_CORRUPT: {file} at byte {at}: {what}")]
-pub(crate) struct Corrupt {
-    /// The path of the file.
+#[error("RAFT_LOG_CORRUPT: {file} at byte {offset}: {description}")]
+pub(crate) struct Corruption {
     pub(crate) file: String,
-    /// The position in the file, in bytes.
-    pub(crate) at: u64,
-    /// A description of the damage.
-    pub(crate) what: String,
+    pub(crate) offset: u64,
+    pub(crate) description: String,
+}
+
+impl Corruption {
+    pub(crate) fn new(path: &Path, offset: usize, description: &str) -> Self {
+        let file = path.display().to_string();
+        Self { file, offset: offset as u64, description: description.to_owned() }
+    }
 }
 
 /// One file of the log.
@@ -51,19 +55,20 @@ pub(crate) struct Segment {
     seed: u32,
 }
 
-/// A record that was read.
+/// A record with its place in a segment.
 #[derive(Clone, Debug)]
-pub(crate) struct Record {
+pub(crate) struct SegmentRecord {
     pub(crate) id: LogId,
-    pub(crate) kind: Kind,
-    pub(crate) at: usize,
+    pub(crate) kind: RecordKind,
+    pub(crate) offset: usize,
+    /// The offset up to which the segment was synced when the record was written.
     pub(crate) synced: usize,
     pub(crate) payload: Bytes,
 }
 
-impl Record {
+impl SegmentRecord {
     pub(crate) fn end(&self) -> usize {
-        self.at + RECORD_HEADER + self.payload.len()
+        self.offset + RECORD_HEADER_BYTES + self.payload.len()
     }
 }
 
@@ -87,14 +92,14 @@ fn checksum(seed: u32, parts: &[&[u8]]) -> u32 {
 pub(crate) fn preallocate(path: &Path, bytes: usize) -> io::Result<()> {
     let file = OpenOptions::new().write(true).create(true).truncate(true).open(path)?;
     let zeros = vec![0; 256 * 1024];
-    let mut at = 0;
-    while at < bytes {
-        let piece = zeros.len().min(bytes - at);
-        file.write_all_at(&zeros[..piece], at as u64)?;
+    let mut offset = 0;
+    while offset < bytes {
+        let piece_bytes = zeros.len().min(bytes - offset);
+        file.write_all_at(&zeros[..piece_bytes], offset as u64)?;
         // Syncs after each piece. A file system that keeps writes in order would otherwise write
         // the whole file during the sync of an append.
         file.sync_data()?;
-        at += piece;
+        offset += piece_bytes;
     }
     file.sync_all()
 }
@@ -110,7 +115,7 @@ impl Segment {
     }
 
     /// Writes the header, with the end of the previous segment.
-    pub(crate) fn begin(&self, previous_end: usize) -> io::Result<()> {
+    pub(crate) fn write_header(&self, previous_end: usize) -> io::Result<()> {
         self.file.write_all_at(&self.header(previous_end), 0)?;
         self.file.sync_data()
     }
@@ -119,132 +124,137 @@ impl Segment {
         let mut writer = Writer::tagged(MAGIC);
         writer.u64(self.number).u64(previous_end as u64);
         let mut header = writer.finish();
-        let sum = checksum(self.seed, &[&header]);
-        header.extend_from_slice(&sum.to_be_bytes());
+        let header_checksum = checksum(self.seed, &[&header]);
+        header.extend_from_slice(&header_checksum.to_be_bytes());
         header
     }
 
-    /// The end of the previous segment, from this one's header; `None` if the header is damaged.
+    /// The end of the previous segment, from this segment's header; `None` if the header is damaged.
     pub(crate) fn previous_end(&self, bytes: &[u8]) -> Option<usize> {
-        let stated = u64::from_be_bytes(bytes.get(16..24)?.try_into().ok()?);
-        let stated = usize::try_from(stated).ok()?;
-        bytes.starts_with(&self.header(stated)).then_some(stated)
+        // The magic and the number of the segment come first.
+        let previous_end = u64::from_be_bytes(bytes.get(16..24)?.try_into().ok()?);
+        let previous_end = usize::try_from(previous_end).ok()?;
+        bytes.starts_with(&self.header(previous_end)).then_some(previous_end)
     }
 
-    pub(crate) fn encode(
-        &self,
-        into: &mut Vec<u8>,
-        synced: usize,
-        id: &LogId,
-        kind: Kind,
-        payload: &[u8],
-    ) {
+    /// Appends the bytes of a record to `buffer`.
+    pub(crate) fn encode(&self, record: &SegmentRecord, buffer: &mut Vec<u8>) {
+        let SegmentRecord { id, kind, synced, ref payload, .. } = *record;
         let mut writer = Writer::default();
         writer.u32(u32::try_from(payload.len()).expect("a payload is far below 4 GiB"));
         writer.u32(u32::try_from(synced).expect("a segment is far below 4 GiB"));
         writer.u64(id.index).u64(id.leader_id.term).u64(id.leader_id.node_id).u8(kind as u8);
-        let head = writer.finish();
-        into.extend_from_slice(&MARKER.to_be_bytes());
-        into.extend_from_slice(&checksum(self.seed, &[&head, payload]).to_be_bytes());
-        into.extend_from_slice(&head);
-        into.extend_from_slice(payload);
+        let fields = writer.finish();
+        buffer.extend_from_slice(&MARKER.to_be_bytes());
+        buffer.extend_from_slice(&checksum(self.seed, &[&fields[..], &payload[..]]).to_be_bytes());
+        buffer.extend_from_slice(&fields);
+        buffer.extend_from_slice(payload);
     }
 
-    /// Decodes the record at a position, if it is complete.
-    pub(crate) fn decode(&self, bytes: &[u8], at: usize) -> Option<Record> {
-        let mut reader = Reader::new("log record", bytes.get(at..)?);
+    /// Decodes the record at an offset, if it is complete.
+    pub(crate) fn decode(&self, bytes: &[u8], offset: usize) -> Option<SegmentRecord> {
+        let mut reader = Reader::new("log record", bytes.get(offset..)?);
         if reader.u32().ok()? != MARKER {
             return None;
         }
-        let sum = reader.u32().ok()?;
+        let stored_checksum = reader.u32().ok()?;
         let length = reader.u32().ok()? as usize;
         let synced = reader.u32().ok()? as usize;
         let index = reader.u64().ok()?;
         let term = reader.u64().ok()?;
         let node = reader.u64().ok()?;
-        let kind = Kind::from_byte(reader.u8().ok()?)?;
+        let kind = RecordKind::from_byte(reader.u8().ok()?)?;
         if length > kind.max_bytes() {
             return None;
         }
         let payload = reader.raw(length).ok()?;
-        let head = &bytes[at + 8..at + RECORD_HEADER];
-        if checksum(self.seed, &[head, payload]) != sum {
+        // The marker and the checksum come first.
+        let fields = &bytes[offset + 8..offset + RECORD_HEADER_BYTES];
+        if checksum(self.seed, &[fields, payload]) != stored_checksum {
             return None;
         }
         let payload = Bytes::copy_from_slice(payload);
-        Some(Record { id: log_id(term, node, index), kind, at, synced, payload })
+        Some(SegmentRecord { id: log_id(term, node, index), kind, offset, synced, payload })
     }
 
     /// Reads a record from the disk; `None` if it is missing or damaged.
-    pub(crate) fn read(&self, at: usize, length: usize) -> io::Result<Option<Record>> {
-        let mut bytes = vec![0; RECORD_HEADER + length];
-        self.file.read_exact_at(&mut bytes, at as u64)?;
+    pub(crate) fn read(&self, offset: usize, length: usize) -> io::Result<Option<SegmentRecord>> {
+        let mut bytes = vec![0; RECORD_HEADER_BYTES + length];
+        self.file.read_exact_at(&mut bytes, offset as u64)?;
         Ok(self.decode(&bytes, 0))
     }
 
-    /// All complete records after a position, also between damaged data.
-    fn survivors<'a>(&'a self, bytes: &'a [u8], from: usize) -> impl Iterator<Item = Record> + 'a {
+    /// All complete records after an offset, also between damaged data.
+    fn intact_records<'a>(
+        &'a self,
+        bytes: &'a [u8],
+        from: usize,
+    ) -> impl Iterator<Item = SegmentRecord> + 'a {
         let marker = MARKER.to_be_bytes();
-        let starts = bytes.get(from..bytes.len().saturating_sub(RECORD_HEADER - 1));
+        let starts = bytes.get(from..bytes.len().saturating_sub(RECORD_HEADER_BYTES - 1));
         memchr::memchr_iter(marker[0], starts.unwrap_or_default())
-            .map(move |at| from + at)
-            .filter(move |at| bytes[*at..].starts_with(&marker))
-            .filter_map(|at| self.decode(bytes, at))
+            .map(move |offset| from + offset)
+            .filter(move |offset| bytes[*offset..].starts_with(&marker))
+            .filter_map(|offset| self.decode(bytes, offset))
     }
 
     /// Whether the segment has any complete record.
     pub(crate) fn has_records(&self, bytes: &[u8]) -> bool {
-        self.survivors(bytes, HEADER).next().is_some()
+        self.intact_records(bytes, SEGMENT_HEADER_BYTES).next().is_some()
     }
 
-    pub(crate) fn corrupt(&self, at: usize, what: &str) -> Corrupt {
-        Corrupt { file: self.path.display().to_string(), at: at as u64, what: what.to_owned() }
+    pub(crate) fn corruption(&self, offset: usize, description: &str) -> Corruption {
+        Corruption::new(&self.path, offset, description)
     }
 
-    /// Returns all records and their end. `sealed_at` is the end of this segment according to the
-    /// next one; a segment is synced up to there before the next one starts. The last segment may
-    /// end with a torn write. It is overwritten with zeros, so that its remains are never read
-    /// after a later record.
+    /// Returns all records. `sealed_end` is the end of this segment according to the next segment; a
+    /// segment is synced up to there before the next segment starts. It is `None` for the last
+    /// segment, which may end with a torn write.
     pub(crate) fn scan(
         &self,
         bytes: &[u8],
-        sealed_at: Option<usize>,
-    ) -> Result<(Vec<Record>, usize), OpenError> {
+        sealed_end: Option<usize>,
+    ) -> Result<Vec<SegmentRecord>, LogOpenError> {
         let mut records = Vec::new();
-        let mut at = HEADER;
-        while let Some(record) = self.decode(bytes, at) {
-            at = record.end();
+        let mut end = SEGMENT_HEADER_BYTES;
+        while let Some(record) = self.decode(bytes, end) {
+            end = record.end();
             records.push(record);
-            if Some(at) == sealed_at {
+            if Some(end) == sealed_end {
                 break;
             }
         }
-        if let Some(sealed) = sealed_at {
-            if at == sealed {
-                return Ok((records, at));
-            }
-            return Err(self.corrupt(at, "a synced record is damaged").into());
+        match sealed_end {
+            Some(sealed_end) if sealed_end == end => {}
+            Some(_) => return Err(self.corruption(end, "a synced record is damaged").into()),
+            None => self.erase_torn_write(bytes, end)?,
         }
-        let mut torn = false;
-        for survivor in self.survivors(bytes, at) {
-            torn = true;
-            if survivor.synced > at {
-                return Err(self.corrupt(at, "a synced record is damaged").into());
+        Ok(records)
+    }
+
+    /// Overwrites the remains of a torn write after `end` with zeros, so that they are never read
+    /// after a later record. Fails if one of these records shows that the gap before it was synced.
+    fn erase_torn_write(&self, bytes: &[u8], end: usize) -> Result<(), LogOpenError> {
+        let mut has_remains = false;
+        for record in self.intact_records(bytes, end) {
+            if record.synced > end {
+                return Err(self.corruption(end, "a synced record is damaged").into());
             }
+            has_remains = true;
         }
-        if torn {
-            self.file.write_all_at(&vec![0; bytes.len() - at], at as u64)?;
+        if has_remains {
+            self.file.write_all_at(&vec![0; bytes.len() - end], end as u64)?;
             self.file.sync_data()?;
         }
-        Ok((records, at))
+        Ok(())
     }
 }
 
 /// Why the log could not be opened.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum OpenError {
+pub(crate) enum LogOpenError {
     #[error(transparent)]
-    Corrupt(#[from] Corrupt),
+    Corrupt(#[from] Corruption),
     #[error(transparent)]
     Io(#[from] io::Error),
 }

@@ -4,7 +4,7 @@
 //! election, and depose a leader that all others can reach. So openraft's own timers are off. A
 //! member stands for election when most members report that they have no contact with a leader
 //! either, and their logs are not longer (Ongaro, "Consensus: Bridging Theory and Practice", 9.6).
-//! Members stand one after the other, beginning with the one after the last leader.
+//! Members stand one after the other, beginning with the member after the last leader.
 
 use std::{sync::Arc, time::Duration};
 
@@ -16,11 +16,11 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     Member, after_blocks,
-    network::Request,
+    network::RaftRequest,
     node_of,
     others::{Others, Reply},
     peer_of,
-    types::{LogId, Types},
+    types::{LogId, TypeConfig},
 };
 use crate::forward::Transport;
 
@@ -30,14 +30,14 @@ pub(super) const LEASE: Duration = Duration::from_millis(1200);
 /// leader.
 pub(super) const OPENRAFT_LEASE: Duration = Duration::from_millis(402);
 /// A connected leader may be silent for this long, because the sync of a disk may stall.
-const STALL: Duration = Duration::from_secs(2);
+const STALL_MAX: Duration = Duration::from_secs(2);
 /// The others may have received the leader's last message later than this node by this much.
 const MARGIN: Duration = Duration::from_millis(60);
 /// The interval between the turns of two members. An election is usually over by then, so that
 /// votes are not split.
-const STEP: Duration = Duration::from_millis(150);
+const TURN_INTERVAL: Duration = Duration::from_millis(150);
 /// This many members have turns of their own. The others wait for a random time.
-const IN_TURN: u16 = 8;
+const FIXED_TURNS: u16 = 8;
 /// The pause between requests to the others.
 const PAUSE: Duration = Duration::from_millis(100);
 
@@ -46,29 +46,35 @@ const YES: &[u8] = &[0];
 /// The answer of a member that leads, or has contact with a leader.
 const IS_LED: &[u8] = &[1];
 /// The answer of a member whose log has, or had, more entries. It would not vote for the candidate,
-/// and an election that cannot be won delays the next one.
+/// and an election that cannot be won delays the next election.
 const HAS_MORE: &[u8] = &[2];
 
 /// The last contact with a leader, or with a candidate that this member voted for.
 pub(super) struct LeaderContact {
-    begun: Instant,
-    last: Mutex<Option<(Instant, Peer)>>,
+    started: Instant,
+    last: Mutex<Option<Contact>>,
+}
+
+#[derive(Clone, Copy)]
+struct Contact {
+    leader: Peer,
+    time: Instant,
 }
 
 impl LeaderContact {
     pub(super) fn new() -> Self {
-        Self { begun: Instant::now(), last: Mutex::new(None) }
+        Self { started: Instant::now(), last: Mutex::new(None) }
     }
 
     /// Records a message of a leader, or a vote for a candidate.
     pub(super) fn record(&self, from: Peer) {
-        *self.last.lock() = Some((Instant::now(), from));
+        *self.last.lock() = Some(Contact { leader: from, time: Instant::now() });
     }
 
     /// The leader, if its last message is not older than this.
     pub(super) fn leader(&self, within: Duration) -> Option<Peer> {
-        let last = *self.last.lock();
-        last.filter(|(last, _)| last.elapsed() < within).map(|(_, leader)| leader)
+        let contact = (*self.last.lock())?;
+        (contact.time.elapsed() < within).then_some(contact.leader)
     }
 
     /// Records that there is no leader any more.
@@ -79,32 +85,38 @@ impl LeaderContact {
     /// The time since the last contact. A process that has just started has none, and need not wait
     /// for a lease.
     fn elapsed(&self) -> Duration {
-        let last = *self.last.lock();
-        last.map_or_else(|| LEASE + self.begun.elapsed(), |(last, _)| last.elapsed())
+        match *self.last.lock() {
+            Some(contact) => contact.time.elapsed(),
+            None => LEASE + self.started.elapsed(),
+        }
     }
 
     /// Whether a candidate has to wait for the leader's lease. A leader that stands for election
     /// again was restarted, so its own lease is short.
     fn is_led(&self, candidate: Peer) -> bool {
-        let last = *self.last.lock();
-        last.is_some_and(|(last, leader)| {
-            last.elapsed() < if leader == candidate { OPENRAFT_LEASE + MARGIN } else { LEASE }
-        })
+        let Some(contact) = *self.last.lock() else { return false };
+        let lease = if contact.leader == candidate { OPENRAFT_LEASE + MARGIN } else { LEASE };
+        contact.time.elapsed() < lease
     }
 }
 
 /// Answers whether this member would vote for a candidate whose log ends at `last`.
-pub(super) fn answer(member: &Member, from: Peer, last: Option<LogId>) -> Bytes {
+pub(super) fn answer_pre_vote(member: &Member, from: Peer, last: Option<LogId>) -> Bytes {
     let metrics = member.raft.data_metrics();
     let metrics = metrics.borrow();
     // Only a leader has this value: the time since most members answered.
-    let leads = metrics.millis_since_quorum_ack.map(Duration::from_millis);
-    let is_led = leads.map_or_else(|| member.leader_contact.is_led(from), |since| since < LEASE);
-    Bytes::from_static(match () {
-        () if is_led => IS_LED,
-        () if metrics.last_log > last || !member.participation.permits(last) => HAS_MORE,
-        () => YES,
-    })
+    let is_led = match metrics.millis_since_quorum_ack {
+        Some(millis) => Duration::from_millis(millis) < LEASE,
+        None => member.leader_contact.is_led(from),
+    };
+    let answer = if is_led {
+        IS_LED
+    } else if metrics.last_log > last || !member.participation.permits(last) {
+        HAS_MORE
+    } else {
+        YES
+    };
+    Bytes::from_static(answer)
 }
 
 /// Stands for election when it is this member's turn.
@@ -121,7 +133,7 @@ impl Candidate {
         // After a start, the last vote is the best guess.
         let mut leader = peer_of(raft.server_metrics().borrow().vote.leader_id.node_id);
         loop {
-            let (now, term) = {
+            let (current_leader, term) = {
                 let metrics = raft.metrics();
                 let metrics = metrics.borrow();
                 if metrics.running_state.is_err() {
@@ -129,11 +141,11 @@ impl Candidate {
                 }
                 (metrics.current_leader, metrics.current_term)
             };
-            leader = now.and_then(peer_of).or(leader);
-            if now == Some(node_of(me)) {
+            leader = current_leader.and_then(peer_of).or(leader);
+            if current_leader == Some(node_of(me)) {
                 leader_contact.record(me);
                 if self.member.is_behind_blocks() {
-                    if after_blocks::begin(&self.member, term).await.is_err() {
+                    if after_blocks::restart_log(&self.member, term).await.is_err() {
                         return;
                     }
                     leader_contact.clear();
@@ -142,11 +154,11 @@ impl Candidate {
             // Without a previous leader, the first member comes first. A restarted leader does not
             // wait.
             let place = place_after(leader.unwrap_or(validators - 1), me, validators);
-            let turn = if leader == Some(me) { Duration::ZERO } else { turn(place) };
-            let early = (LEASE + turn).saturating_sub(leader_contact.elapsed());
-            if !early.is_zero() {
-                sleep(early).await;
-            } else if self.most_agree(leader, STALL + turn).await {
+            let delay = if leader == Some(me) { Duration::ZERO } else { turn_delay(place) };
+            let until_turn = (LEASE + delay).saturating_sub(leader_contact.elapsed());
+            if !until_turn.is_zero() {
+                sleep(until_turn).await;
+            } else if self.wins_pre_vote(leader, STALL_MAX + delay).await {
                 // Logs the last known leader, and not the guess from which turns are counted.
                 let last = raft.metrics().borrow().current_leader.and_then(peer_of);
                 tracing::info!(target: "cairn_node::order::raft::succession", leader = last, "no leader of the log responds: stands for election");
@@ -161,45 +173,47 @@ impl Candidate {
     }
 
     /// Waits until there is a leader in a later term, or the election has failed.
-    async fn wait_for_leader(&self, before: u64) {
+    async fn wait_for_leader(&self, old_term: u64) {
         let wait = self.member.raft.wait(Some(LEASE));
-        let leads = wait.metrics(
-            |metrics| metrics.current_term > before && metrics.current_leader.is_some(),
+        let has_leader = wait.metrics(
+            |metrics| metrics.current_term > old_term && metrics.current_leader.is_some(),
             "a leader",
         );
         // Without a leader, the loop asks the others again.
-        drop(leads.await);
+        drop(has_leader.await);
     }
 
-    /// Whether most members would vote for this one, and the last leader is unreachable, denies
+    /// Whether most members would vote for this member, and the last leader is unreachable, denies
     /// that it leads, is deposed, or was silent for `timeout`.
-    async fn most_agree(&self, leader: Option<Peer>, timeout: Duration) -> bool {
+    async fn wins_pre_vote(&self, leader: Option<Peer>, timeout: Duration) -> bool {
         let Member { raft, leader_contact, participation, supervisor, .. } = &*self.member;
         let last = raft.data_metrics().borrow().last_log;
         if !participation.permits(last) || supervisor.is_deposed(self.others.me) {
             return false;
         }
-        let mut asking = self.others.ask_all(&Request::WouldVote(last));
-        let mut free = leader.is_none_or(|it| it == self.others.me || supervisor.is_deposed(it))
+        let mut asking = self.others.ask_all(&RaftRequest::WouldVote(last));
+        let mut is_leader_gone = leader
+            .is_none_or(|leader| leader == self.others.me || supervisor.is_deposed(leader))
             || leader_contact.elapsed() >= timeout;
-        let mut agree = 1;
+        let mut votes = 1;
         loop {
-            if free && agree > self.others.validators / 2 {
+            if is_leader_gone && votes > self.others.validators / 2 {
                 return true;
             }
-            match asking.join_next().await {
-                Some(Ok(Reply { peer, answer: Ok(answer) })) if *answer != *IS_LED => {
-                    agree += u16::from(*answer == *YES);
-                    free |= Some(peer) == leader;
+            let Some(joined) = asking.join_next().await else { return false };
+            let Ok(Reply { peer, answer }) = joined else { continue };
+            let does_not_lead = match answer {
+                Ok(answer) => {
+                    if *answer == *YES {
+                        votes += 1;
+                    }
+                    *answer != *IS_LED
                 }
-                Some(Ok(Reply {
-                    peer,
-                    answer: Err(AskError::Disconnected(_) | AskError::Declined { .. }),
-                })) => {
-                    free |= Some(peer) == leader;
-                }
-                Some(_) => {}
-                None => return false,
+                Err(AskError::Disconnected(_) | AskError::Declined { .. }) => true,
+                Err(AskError::Silent(_)) => false,
+            };
+            if does_not_lead && Some(peer) == leader {
+                is_leader_gone = true;
             }
         }
     }
@@ -209,16 +223,17 @@ impl Candidate {
 /// may hang.
 pub(super) struct UntilReplaced {
     pub(super) transport: Arc<dyn Transport>,
-    pub(super) raft: openraft::Raft<Types>,
+    pub(super) raft: openraft::Raft<TypeConfig>,
 }
 
 impl UntilReplaced {
-    async fn another_leads(&self, than: Peer) {
+    async fn wait_for_other_leader(&self, addressee: Peer) {
         let mut metrics = self.raft.server_metrics();
-        let before = metrics.borrow_and_update().current_leader;
-        let another =
-            |now: Option<u64>| now.is_some() && now != before && now != Some(node_of(than));
-        if metrics.wait_for(|metrics| another(metrics.current_leader)).await.is_err() {
+        let old_leader = metrics.borrow_and_update().current_leader;
+        let is_other = |leader: Option<u64>| {
+            leader.is_some() && leader != old_leader && leader != Some(node_of(addressee))
+        };
+        if metrics.wait_for(|metrics| is_other(metrics.current_leader)).await.is_err() {
             // The log has stopped. The request has its own time limit.
             std::future::pending().await
         }
@@ -230,7 +245,7 @@ impl Transport for UntilReplaced {
     async fn ask(&self, to: Peer, request: Bytes, within: Duration) -> Result<Bytes, AskError> {
         tokio::select! {
             answer = self.transport.ask(to, request, within) => answer,
-            () = self.another_leads(to) => Err(AskError::Silent(to)),
+            () = self.wait_for_other_leader(to) => Err(AskError::Silent(to)),
         }
     }
 
@@ -248,13 +263,17 @@ impl Transport for UntilReplaced {
 }
 
 /// The time from the end of the lease to the turn of a member.
-fn turn(place: u16) -> Duration {
-    let dice = f64::from(u16::from_be_bytes(clock::random())) / f64::from(u16::MAX);
-    let lot = if place < IN_TURN { Duration::ZERO } else { (STEP * IN_TURN.into()).mul_f64(dice) };
-    MARGIN + STEP * place.min(IN_TURN).into() + lot
+fn turn_delay(place: u16) -> Duration {
+    let fraction = f64::from(u16::from_be_bytes(clock::random())) / f64::from(u16::MAX);
+    let jitter = if place < FIXED_TURNS {
+        Duration::ZERO
+    } else {
+        (TURN_INTERVAL * FIXED_TURNS.into()).mul_f64(fraction)
+    };
+    MARGIN + TURN_INTERVAL * place.min(FIXED_TURNS).into() + jitter
 }
 
-/// The number of members whose turn is before that of `me`, beginning with the one after `leader`.
+/// The number of members whose turn is before that of `me`, beginning with the member after `leader`.
 fn place_after(leader: Peer, me: Peer, validators: u16) -> u16 {
     (me + validators - leader - 1) % validators
 }
@@ -273,8 +292,11 @@ mod tests {
 
     #[test]
     fn turns_follow_one_another_and_end_soon_in_a_large_federation() {
-        let turns: Vec<_> = (0..128).map(turn).collect();
-        assert!(turns[..=usize::from(IN_TURN)].is_sorted_by(|one, next| *one + STEP <= *next));
-        assert!(turns.iter().all(|turn| *turn <= MARGIN + 2 * STEP * IN_TURN.into()));
+        let turns: Vec<_> = (0..128).map(turn_delay).collect();
+        assert!(
+            turns[..=usize::from(FIXED_TURNS)]
+                .is_sorted_by(|one, next| *one + TURN_INTERVAL <= *next)
+        );
+        assert!(turns.iter().all(|turn| *turn <= MARGIN + 2 * TURN_INTERVAL * FIXED_TURNS.into()));
     }
 }

@@ -7,10 +7,10 @@ use cairn_ledger::ids::Position;
 use cairn_mesh::Peer;
 use tokio::sync::watch;
 
-use super::{Member, peer_of, types::Kind};
+use super::{Member, peer_of, types::RecordKind};
 use crate::{AppendError, Batch, forward::Forwarder, supervision::Supervised};
 
-/// A member and its way to the leader.
+/// A member, and the forwarder that takes its batches to the leader.
 pub(super) struct SupervisedMember {
     pub(super) member: Arc<Member>,
     pub(super) forwarder: Forwarder,
@@ -18,26 +18,26 @@ pub(super) struct SupervisedMember {
 
 #[async_trait::async_trait]
 impl Supervised for SupervisedMember {
-    /// A leader that is gone is left to the election, and one without a majority cannot serve.
+    /// A leader that is gone is left to the election, and a leader without a majority cannot serve.
     fn leader(&self) -> Option<Peer> {
         let leader = peer_of(self.member.raft.server_metrics().borrow().current_leader?)?;
-        let mut here = self.forwarder.reachable();
-        here.push(self.forwarder.me);
-        let is_majority = here.len() > usize::from(self.forwarder.validators / 2);
-        (is_majority && here.contains(&leader)).then_some(leader)
+        let mut present = self.forwarder.reachable();
+        present.push(self.forwarder.me);
+        let is_majority = present.len() > usize::from(self.forwarder.validators / 2);
+        (is_majority && present.contains(&leader)).then_some(leader)
     }
 
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError> {
-        let here = |batch, within| self.member.append(batch, within);
-        self.forwarder.append(batch, Some(here)).await
+        let append_here = |batch, within| self.member.append(batch, within);
+        self.forwarder.append(batch, Some(append_here)).await
     }
 
     fn end(&self) -> watch::Receiver<Position> {
-        self.member.machine.end()
+        self.member.machine.watch_end()
     }
 
     async fn batch_at(&self, Position(index): Position) -> Option<Bytes> {
-        let entry = self.member.log.read(index, index + 1, 0).await.ok()?.pop()?;
-        Some(if entry.kind == Kind::Batch { entry.payload } else { Bytes::new() })
+        let entry = self.member.log.read(index..index + 1, 0).await.ok()?.pop()?;
+        Some(if entry.kind == RecordKind::Batch { entry.payload } else { Bytes::new() })
     }
 }

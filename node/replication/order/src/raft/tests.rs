@@ -8,15 +8,20 @@ use std::{
     path::Path,
 };
 
+use bytes::Bytes;
 use cairn_testing::Scratch;
 use parking_lot::Mutex;
 
 use super::{
     super::contract::{self, append, batch, reach, read_up_to},
     high_water::HighWaterMark,
-    network::Request,
-    segments::OpenError,
-    types::{Entry, LogId, SnapshotMeta, StoredMembership, Vote, log_id},
+    log::RaftLog,
+    network::RaftRequest,
+    segments::LogOpenError,
+    types::{
+        EncodedBatch, Entry, LogId, LogRecord, NUMBER_MAX, SnapshotMeta, StoredMembership,
+        TypeConfig, Vote, log_id,
+    },
     *,
 };
 use crate::{contract::TIMEOUT, faults::Fault, forward::PAUSE};
@@ -28,17 +33,17 @@ mod lies;
 mod losses;
 
 const CHAIN: ChainId = ChainId([7; 32]);
-const SMALL: Tuning = Tuning {
-    sizes: Sizes { segment: 3 << 20, cache: 100_000, message: 200_000 },
-    cut_bytes: u64::MAX,
-    cut_entries: 1,
-    keep_entries: 0,
+const SMALL: RaftTuning = RaftTuning {
+    sizes: LogSizes { segment: 3 << 20, cache: 100_000, message: 200_000 },
+    compact_bytes: u64::MAX,
+    compact_entries: 1,
+    kept_entries: 0,
 };
 
 /// Carries requests between nodes of one process, unless the test disconnects them.
 #[derive(Default)]
 struct Router {
-    services: Mutex<BTreeMap<Peer, Arc<Receiver>>>,
+    services: Mutex<BTreeMap<Peer, Arc<RaftService>>>,
     cut: Mutex<BTreeSet<Peer>>,
     /// Connected, but silent.
     hung: Mutex<BTreeSet<Peer>>,
@@ -65,7 +70,9 @@ impl Transport for Line {
             tokio::time::sleep(round_trip).await;
         }
         let higher = self.router.higher_votes.lock().get(&to).copied();
-        if let (Some(vote), Ok(Request::Append(_))) = (higher, Request::decode(&CHAIN, &request)) {
+        if let (Some(vote), Ok(RaftRequest::Append(_))) =
+            (higher, RaftRequest::decode(&CHAIN, &request))
+        {
             let answer = openraft::raft::AppendEntriesResponse::HigherVote(vote);
             return Ok(network::encode_append_answer(&answer));
         }
@@ -89,7 +96,8 @@ impl Transport for Line {
         let Some(service) = service.filter(|_| !cut(&self.router)) else {
             return Err(AskError::Disconnected(to));
         };
-        let has_entries = matches!(Request::decode(&CHAIN, &request), Ok(Request::Append(_)));
+        let has_entries =
+            matches!(RaftRequest::decode(&CHAIN, &request), Ok(RaftRequest::Append(_)));
         let stalled_until = self.router.stalled_until.lock().filter(|_| has_entries);
         let answering = async {
             let answer = service.answer(self.me, request).await;
@@ -106,7 +114,8 @@ impl Transport for Line {
     }
 
     fn send_to_all(&self, message: Bytes) {
-        let (services, cut) = (self.router.services.lock().clone(), self.router.cut.lock().clone());
+        let services = self.router.services.lock().clone();
+        let cut = self.router.cut.lock().clone();
         for (to, service) in services {
             if to != self.me && !cut.contains(&to) && !cut.contains(&self.me) {
                 service.notify(self.me, message.clone());
@@ -332,7 +341,7 @@ async fn a_node_that_is_no_member_appends_through_the_others_and_hears_their_lea
     assert!(matches!(guest.read(Position(0), 1).await, Err(ReadError::Unavailable(_))));
     assert_eq!((*guest.end().borrow(), guest.is_durable_here()), (Position(0), false));
     let vote = openraft::raft::VoteRequest::new(Vote::new(1, 1), None);
-    assert!(receiver.answer(0, Request::Vote(vote).encode(&CHAIN)).await.is_err());
+    assert!(receiver.answer(0, RaftRequest::Vote(vote).encode(&CHAIN)).await.is_err());
     cluster.router.services.lock().insert(2, receiver);
     let hears_leader = async {
         while !matches!(guest.lead(&[0, 1]), Lead::There(0 | 1)) {
@@ -347,60 +356,62 @@ async fn a_node_that_is_no_member_appends_through_the_others_and_hears_their_lea
 async fn strangers_and_nonsense_are_refused() {
     let cluster = Cluster::new(1).await;
     let service = cluster.router.services.lock()[&0].clone();
-    let vote =
-        |term, node| Request::Vote(openraft::raft::VoteRequest::new(Vote::new(term, node), None));
+    let vote = |term, node| {
+        RaftRequest::Vote(openraft::raft::VoteRequest::new(Vote::new(term, node), None))
+    };
     let cases = [
         ("another chain", 1, vote(2, 2).encode(&ChainId([8; 32]))),
         ("for another", 1, vote(2, 1).encode(&CHAIN)),
         ("the last term", 1, vote(u64::MAX, 2).encode(&CHAIN)),
         ("a term too far", 1, vote(1 << 40, 2).encode(&CHAIN)),
-        ("a batch of a guest", 9, Request::Forward(Bytes::new()).encode(&CHAIN)),
+        ("a batch of a guest", 9, RaftRequest::Forward(Bytes::new()).encode(&CHAIN)),
         ("nothing", 1, Bytes::new()),
         ("a tag alone", 1, Bytes::copy_from_slice(CHAIN.as_bytes())),
     ];
     for (what, from, request) in cases {
         assert!(service.answer(from, request).await.is_err(), "{what}");
     }
-    let whole = Request::Append(openraft::raft::AppendEntriesRequest {
+    let whole = RaftRequest::Append(openraft::raft::AppendEntriesRequest {
         vote: Vote::new_committed(3, 2),
         prev_log_id: Some(log_id(1, 1, 4)),
         entries: vec![entry(log_id(3, 2, 5), b"batch")],
         leader_commit: None,
     });
     let whole = whole.encode(&CHAIN);
-    assert!(Request::decode(&CHAIN, &whole).is_ok());
+    assert!(RaftRequest::decode(&CHAIN, &whole).is_ok());
     for length in 0..whole.len() {
-        assert!(Request::decode(&CHAIN, &whole.slice(..length)).is_err(), "{length} bytes");
+        assert!(RaftRequest::decode(&CHAIN, &whole.slice(..length)).is_err(), "{length} bytes");
     }
     for at in 0..whole.len() {
         let mut junk = whole.to_vec();
         junk[at] ^= 0xff;
-        drop(Request::decode(&CHAIN, &Bytes::from(junk)));
+        drop(RaftRequest::decode(&CHAIN, &Bytes::from(junk)));
     }
     cluster.stop().await;
 }
 
 fn entry(log_id: LogId, bytes: &[u8]) -> Entry {
-    let data = Data(Bytes::copy_from_slice(bytes));
+    let data = EncodedBatch(Bytes::copy_from_slice(bytes));
     Entry { log_id, payload: openraft::EntryPayload::Normal(data) }
 }
 
-const TINY: Sizes = Sizes { segment: 4_096, cache: 1_000, message: 1_000 };
+const TINY: LogSizes = LogSizes { segment: 4_096, cache: 1_000, message: 1_000 };
 
-fn open(directory: &Scratch) -> Result<Log, OpenError> {
+fn open(directory: &Scratch) -> Result<RaftLog, LogOpenError> {
     let newest = HighWaterMark::open(&directory.0.join("newest"), CHAIN)?;
-    Log::open(&directory.0, CHAIN, TINY, newest)
+    RaftLog::open(&directory.0, CHAIN, TINY, newest)
 }
 
-fn put(log: &Log, indices: std::ops::Range<u64>, term: u64) {
+fn put(log: &RaftLog, indices: std::ops::Range<u64>, term: u64) {
     for index in indices {
         let payload = Bytes::from(vec![u8::try_from(index % 251).unwrap(); 300]);
-        log.write(vec![(log_id(term, 1, index), Kind::Batch, payload)]).unwrap();
+        log.write(vec![LogRecord { id: log_id(term, 1, index), kind: RecordKind::Batch, payload }])
+            .unwrap();
     }
 }
 
-fn read_all(log: &Log) -> Vec<(u64, u64, u8)> {
-    let stored = log.entries(0, u64::MAX, usize::MAX).unwrap();
+fn read_all(log: &RaftLog) -> Vec<(u64, u64, u8)> {
+    let stored = log.read_blocking(0..u64::MAX).unwrap();
     stored.iter().map(|it| (it.id.index, it.id.leader_id.term, it.payload[0])).collect()
 }
 
@@ -410,9 +421,9 @@ fn last_segment(directory: &Path) -> PathBuf {
 }
 
 /// The size of the entries in the files, after one index and up to another.
-fn bytes_between(log: &Log, after: u64, up_to: u64) -> u64 {
-    let stored = log.entries(after + 1, up_to + 1, usize::MAX).unwrap();
-    stored.iter().map(|it| (it.payload.len() + segments::RECORD_HEADER) as u64).sum()
+fn bytes_between(log: &RaftLog, after: u64, up_to: u64) -> u64 {
+    let stored = log.read_blocking(after + 1..up_to + 1).unwrap();
+    stored.iter().map(|it| (it.payload.len() + segments::RECORD_HEADER_BYTES) as u64).sum()
 }
 
 #[test]
@@ -420,7 +431,7 @@ fn segments_truncations_and_purges_read_back() {
     let directory = Scratch::new("order");
     let log = open(&directory).unwrap();
     put(&log, 0..40, 1);
-    log.write(vec![(log_id(1, 1, 25), Kind::Truncate, Bytes::new())]).unwrap();
+    log.write(vec![LogRecord::without_payload(log_id(1, 1, 25), RecordKind::Truncate)]).unwrap();
     put(&log, 25..60, 2);
     let expected = read_all(&log);
     assert_eq!(expected.len(), 60);
@@ -430,7 +441,7 @@ fn segments_truncations_and_purges_read_back() {
     assert_eq!(read_all(&log), expected);
     for round in 0..5 {
         let up_to = 30 + round * 30;
-        log.forget(log.id_at(up_to).unwrap()).unwrap();
+        log.purge_and_recycle(log.id_at(up_to).unwrap()).unwrap();
         put(&log, 60 + round * 30..90 + round * 30, 3);
     }
     let expected = read_all(&log);
@@ -444,7 +455,7 @@ fn segments_truncations_and_purges_read_back() {
     let log = open(&directory).unwrap();
     assert_eq!(read_all(&log), expected);
     // After the end, as when a pointer is installed.
-    log.forget(log_id(4, 2, 500)).unwrap();
+    log.purge_and_recycle(log_id(4, 2, 500)).unwrap();
     assert_eq!(read_all(&log), vec![]);
     put(&log, 501..503, 4);
     drop(log);
@@ -459,8 +470,8 @@ fn a_torn_tail_is_dropped_at_every_byte() {
     drop(log);
     let path = last_segment(&directory.0);
     let whole = fs::read(&path).unwrap();
-    let record = segments::RECORD_HEADER + 300;
-    let last_at = segments::HEADER + 2 * record;
+    let record = segments::RECORD_HEADER_BYTES + 300;
+    let last_at = segments::SEGMENT_HEADER_BYTES + 2 * record;
     for torn_at in last_at..last_at + record {
         let mut torn = whole.clone();
         torn[torn_at..last_at + record].fill(0xee);
@@ -505,19 +516,19 @@ fn damage_to_synced_records_is_named_not_dropped() {
 #[test]
 fn the_vote_survives_a_torn_write() {
     let directory = Scratch::new("order");
-    let slots = slots::Slots::open(&directory.0, &CHAIN).unwrap();
+    let hard_state = hard_state::HardState::open(&directory.0, &CHAIN).unwrap();
     for term in 1..5 {
-        slots.save_vote(&Vote::new(term, 2)).unwrap();
+        hard_state.save_vote(&Vote::new(term, 2)).unwrap();
     }
-    drop(slots);
+    drop(hard_state);
     let path = directory.0.join("vote");
     let mut bytes = fs::read(&path).unwrap();
     bytes[10] ^= 1;
     fs::write(&path, &bytes).unwrap();
-    let slots = slots::Slots::open(&directory.0, &CHAIN).unwrap();
-    assert_eq!(slots.vote(), Some(Vote::new(3, 2)));
-    drop(slots);
+    let hard_state = hard_state::HardState::open(&directory.0, &CHAIN).unwrap();
+    assert_eq!(hard_state.vote(), Some(Vote::new(3, 2)));
+    drop(hard_state);
     bytes[4_096 + 10] ^= 1;
     fs::write(&path, &bytes).unwrap();
-    assert!(slots::Slots::open(&directory.0, &CHAIN).is_err());
+    assert!(hard_state::HardState::open(&directory.0, &CHAIN).is_err());
 }

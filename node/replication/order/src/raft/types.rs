@@ -9,20 +9,20 @@ use openraft::{CommittedLeaderId, EmptyNode, EntryPayload, LeaderId};
 
 openraft::declare_raft_types!(
     /// An entry is an encoded batch. The response to a write is the entry's index.
-    pub(crate) Types:
-        D = Data,
+    pub(crate) TypeConfig:
+        D = EncodedBatch,
         R = u64,
         NodeId = u64,
         Node = EmptyNode,
-        SnapshotData = Pointer,
+        SnapshotData = SnapshotPointer,
 );
 
-pub(crate) type Entry = openraft::Entry<Types>;
+pub(crate) type Entry = openraft::Entry<TypeConfig>;
 pub(crate) type LogId = openraft::LogId<u64>;
 pub(crate) type Vote = openraft::Vote<u64>;
 pub(crate) type StoredMembership = openraft::StoredMembership<u64, EmptyNode>;
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<u64, EmptyNode>;
-pub(crate) type Snapshot = openraft::Snapshot<Types>;
+pub(crate) type Snapshot = openraft::Snapshot<TypeConfig>;
 pub(crate) type StorageError = openraft::StorageError<u64>;
 
 /// Maximum size of a membership or snapshot record, as JSON. 128 members need a tenth of it.
@@ -33,21 +33,21 @@ pub(crate) const NUMBER_MAX: u64 = 1 << 56;
 
 /// An encoded batch. openraft requires the serde traits; Cairn's formats do not use them.
 #[derive(Clone, Default, PartialEq, Eq)]
-pub(crate) struct Data(pub(crate) Bytes);
+pub(crate) struct EncodedBatch(pub(crate) Bytes);
 
-impl std::fmt::Debug for Data {
+impl std::fmt::Debug for EncodedBatch {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "Data({} bytes)", self.0.len())
     }
 }
 
-impl serde::Serialize for Data {
+impl serde::Serialize for EncodedBatch {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_bytes(&self.0)
     }
 }
 
-impl<'de> serde::Deserialize<'de> for Data {
+impl<'de> serde::Deserialize<'de> for EncodedBatch {
     fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Vec::deserialize(deserializer).map(|bytes| Self(Bytes::from(bytes)))
     }
@@ -56,22 +56,22 @@ impl<'de> serde::Deserialize<'de> for Data {
 /// The data of a snapshot, which is empty. Its metadata contains the last position that is in
 /// blocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Pointer;
+pub(crate) struct SnapshotPointer;
 
 /// The type of an entry or record, on disk and in messages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub(crate) enum Kind {
+pub(crate) enum RecordKind {
     Blank = 0,
     Batch = 1,
     Membership = 2,
     /// Only on disk: removes the entries from this index on.
     Truncate = 3,
-    /// Only on disk: removes the entries up to this one.
+    /// Only on disk: removes the entries up to this index.
     Purge = 4,
 }
 
-impl Kind {
+impl RecordKind {
     pub(crate) fn from_byte(byte: u8) -> Option<Self> {
         Some(match byte {
             0 => Self::Blank,
@@ -83,6 +83,7 @@ impl Kind {
         })
     }
 
+    /// The maximum size of the payload.
     pub(crate) fn max_bytes(self) -> usize {
         match self {
             Self::Batch => BATCH_BYTES_MAX,
@@ -92,25 +93,44 @@ impl Kind {
     }
 }
 
-/// Encodes an entry's payload.
-pub(crate) fn payload_bytes(payload: &EntryPayload<Types>) -> (Kind, Bytes) {
-    match payload {
-        EntryPayload::Blank => (Kind::Blank, Bytes::new()),
-        EntryPayload::Normal(data) => (Kind::Batch, data.0.clone()),
-        EntryPayload::Membership(membership) => {
-            let json = serde_json::to_vec(membership).expect("a membership is plain data");
-            (Kind::Membership, Bytes::from(json))
-        }
-    }
+/// An entry with its payload encoded, or a truncation or purge.
+#[derive(Clone, Debug)]
+pub(crate) struct LogRecord {
+    pub(crate) id: LogId,
+    pub(crate) kind: RecordKind,
+    pub(crate) payload: Bytes,
 }
 
-/// Decodes an entry's payload; `None` if it is invalid.
-pub(crate) fn payload_of(kind: Kind, bytes: Bytes) -> Option<EntryPayload<Types>> {
-    match kind {
-        Kind::Blank => bytes.is_empty().then_some(EntryPayload::Blank),
-        Kind::Batch => Some(EntryPayload::Normal(Data(bytes))),
-        Kind::Membership => serde_json::from_slice(&bytes).ok().map(EntryPayload::Membership),
-        Kind::Truncate | Kind::Purge => None,
+impl LogRecord {
+    pub(crate) fn from_entry(entry: &Entry) -> Self {
+        let id = entry.log_id;
+        match &entry.payload {
+            EntryPayload::Blank => Self::without_payload(id, RecordKind::Blank),
+            EntryPayload::Normal(batch) => {
+                Self { id, kind: RecordKind::Batch, payload: batch.0.clone() }
+            }
+            EntryPayload::Membership(membership) => {
+                let json = serde_json::to_vec(membership).expect("a membership is plain data");
+                Self { id, kind: RecordKind::Membership, payload: Bytes::from(json) }
+            }
+        }
+    }
+
+    pub(crate) fn without_payload(id: LogId, kind: RecordKind) -> Self {
+        Self { id, kind, payload: Bytes::new() }
+    }
+
+    /// `None` if the payload is invalid, or the record is no entry.
+    pub(crate) fn into_entry(self) -> Option<Entry> {
+        let payload = match self.kind {
+            RecordKind::Blank if self.payload.is_empty() => EntryPayload::Blank,
+            RecordKind::Batch => EntryPayload::Normal(EncodedBatch(self.payload)),
+            RecordKind::Membership => {
+                EntryPayload::Membership(serde_json::from_slice(&self.payload).ok()?)
+            }
+            RecordKind::Blank | RecordKind::Truncate | RecordKind::Purge => return None,
+        };
+        Some(Entry { log_id: self.id, payload })
     }
 }
 
@@ -137,14 +157,14 @@ pub(crate) fn read_log_id(reader: &mut Reader<'_>) -> Result<LogId, DecodeError>
     Ok(log_id(term, node, index))
 }
 
-pub(crate) fn write_optional(writer: &mut Writer, id: Option<&LogId>) {
+pub(crate) fn write_optional_log_id(writer: &mut Writer, id: Option<&LogId>) {
     writer.u8(u8::from(id.is_some()));
     if let Some(id) = id {
         write_log_id(writer, id);
     }
 }
 
-pub(crate) fn read_optional(reader: &mut Reader<'_>) -> Result<Option<LogId>, DecodeError> {
+pub(crate) fn read_optional_log_id(reader: &mut Reader<'_>) -> Result<Option<LogId>, DecodeError> {
     match reader.u8()? {
         0 => Ok(None),
         1 => read_log_id(reader).map(Some),

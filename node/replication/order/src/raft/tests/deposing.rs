@@ -47,8 +47,8 @@ async fn a_deposed_leader_gains_nothing_by_higher_terms_until_its_ban_ends() {
     let vote = Vote::new_committed(term + 5, node_of(liar));
     let append =
         AppendEntriesRequest { vote, prev_log_id: None, entries: vec![], leader_commit: None };
-    let append = Request::Append(append).encode(&CHAIN);
-    let stand = Request::Vote(VoteRequest::new(vote, None)).encode(&CHAIN);
+    let append = RaftRequest::Append(append).encode(&CHAIN);
+    let stand = RaftRequest::Vote(VoteRequest::new(vote, None)).encode(&CHAIN);
     let service = cluster.router.services.lock()[&others[0]].clone();
     for request in [&append, &stand] {
         assert!(service.answer(liar, request.clone()).await.is_err());

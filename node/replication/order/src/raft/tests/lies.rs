@@ -3,14 +3,14 @@
 use openraft::{EntryPayload, Membership, raft::AppendEntriesRequest};
 
 use super::{
-    super::types::{Pointer, Snapshot},
+    super::types::{Snapshot, SnapshotPointer},
     *,
 };
 
 const LIAR: Peer = 2;
 
 /// Three members with an independent log, and an entry of the liar that continues the log of the first.
-async fn with_entry() -> (Cluster, AppendEntriesRequest<Types>) {
+async fn with_entry() -> (Cluster, AppendEntriesRequest<TypeConfig>) {
     let cluster = Cluster::with(3, None).await;
     cluster.works(&[0, 1, 2], 1).await;
     let last = cluster.nodes[0].as_ref().unwrap().member.as_ref().unwrap().log.last().unwrap();
@@ -41,13 +41,16 @@ async fn impossible_requests_are_declined() {
     };
     let last = SnapshotMeta { last_log_id: Some(log_id(99, 1, NUMBER_MAX)), ..meta.clone() };
     let [snapshot, last] =
-        [meta, last].map(|meta| Box::new(Snapshot { meta, snapshot: Box::new(Pointer) }));
+        [meta, last].map(|meta| Box::new(Snapshot { meta, snapshot: Box::new(SnapshotPointer) }));
     let service = cluster.router.services.lock()[&0].clone();
     for (request, why) in [
-        (Request::Append(commits), "a later entry has an earlier term"),
-        (Request::Append(takes_over), "the members of the log are not the validators"),
-        (Request::Snapshot(sound.vote, snapshot), "the members of the log are not the validators"),
-        (Request::Snapshot(sound.vote, last), "the snapshot ends at an impossible entry"),
+        (RaftRequest::Append(commits), "a later entry has an earlier term"),
+        (RaftRequest::Append(takes_over), "the members of the log are not the validators"),
+        (
+            RaftRequest::Snapshot(sound.vote, snapshot),
+            "the members of the log are not the validators",
+        ),
+        (RaftRequest::Snapshot(sound.vote, last), "the snapshot ends at an impossible entry"),
     ] {
         assert_eq!(service.answer(LIAR, request.encode(&CHAIN)).await, Err(Decline::new(why)));
     }
@@ -63,7 +66,7 @@ async fn a_lie_that_stops_openraft_costs_only_the_log() {
         let victim = cluster.nodes[0].clone().unwrap();
         let member = victim.member.as_ref().unwrap();
         drop(member.raft.append_entries(request).await);
-        assert!(member.stopped_because().await.is_some());
+        assert!(member.wait_for_fatal_error().await.is_some());
         assert!(matches!(victim.lead(&[1, 2]), Lead::Unknown(_)));
         if is_noticed {
             cluster.kill(1).await;

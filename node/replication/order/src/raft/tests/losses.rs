@@ -240,7 +240,8 @@ async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders()
         append_surely(&cluster.view(0), &batch(2, 1, 1)).await;
         cluster.kill(2).await;
         fs::remove_dir_all(&cluster.directories[2].0).unwrap();
-        let leaders = cluster.nodes[0].as_ref().unwrap().member.as_ref().unwrap().machine.pointed();
+        let leaders =
+            cluster.nodes[0].as_ref().unwrap().member.as_ref().unwrap().machine.pointer_id();
         let later = leaders.unwrap().leader_id.term;
         let (term, node) = if its_blocks < 20 { (later, 1) } else { (1, 0) };
 
@@ -252,7 +253,7 @@ async fn a_log_that_one_member_began_after_its_blocks_gives_way_to_its_leaders()
             last_membership: StoredMembership::default(),
             snapshot_id: String::new(),
         };
-        slots::write_pointer(&directory, &CHAIN, &pointer).unwrap();
+        pointer::write(&directory, &CHAIN, &pointer).unwrap();
         cluster.blocks = Some(Position(its_blocks));
         cluster.start(2, true).await;
         let mut last = Position(0);

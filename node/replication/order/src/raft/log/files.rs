@@ -1,0 +1,282 @@
+//! The segment files of the log, and the spare files that become its next segments.
+
+use std::{
+    collections::VecDeque,
+    fs,
+    io::{self, Read as _},
+    os::unix::fs::FileExt,
+    path::{Path, PathBuf},
+    sync::Arc,
+};
+
+use cairn_base::{
+    clock::Stopwatch,
+    files::{check_room, open_uncached, sync_directory},
+};
+use cairn_ledger::ids::ChainId;
+
+use super::{LogInner, index::EntryIndex};
+use crate::raft::{
+    segments::{
+        Corruption, LogOpenError, RECORD_HEADER_BYTES, SEGMENT_HEADER_BYTES, Segment,
+        SegmentRecord, preallocate, segment_path,
+    },
+    types::LogRecord,
+};
+
+/// Maximum number of unused files that are kept for reuse. It is more than one purge empties, so a
+/// busy log does not have to fill new files with zeros.
+const SPARES_MAX: usize = 6;
+
+#[derive(Debug)]
+pub(super) struct LogFiles {
+    /// Oldest first, with consecutive numbers.
+    pub(super) segments: VecDeque<Arc<Segment>>,
+    /// The offset of the next record in the last segment. The segment is synced up to there.
+    end: usize,
+    pub(super) spares: Vec<PathBuf>,
+    last_spare_number: u64,
+    /// The error of a failed write. No write is possible after it.
+    pub(super) failure: Option<String>,
+}
+
+impl LogFiles {
+    /// Opens the files in a directory, and applies all their records to `index`.
+    pub(super) fn open(
+        directory: &Path,
+        chain: &ChainId,
+        index: &mut EntryIndex,
+    ) -> Result<Self, LogOpenError> {
+        let Listing { segment_numbers, spares } = list_files(directory)?;
+        let mut segments = VecDeque::new();
+        for number in segment_numbers {
+            segments.push_back(Segment::open(segment_path(directory, number), chain, number)?);
+        }
+        let end = replay_segments(&mut segments, index)?;
+        let last_spare_number = spares.iter().filter_map(|path| file_number(path)).max();
+        let last_spare_number = last_spare_number.unwrap_or(0);
+        Ok(Self { segments, end, spares, last_spare_number, failure: None })
+    }
+
+    pub(super) fn next_spare_number(&mut self) -> u64 {
+        self.last_spare_number += 1;
+        self.last_spare_number
+    }
+
+    fn last_segment(&self) -> &Arc<Segment> {
+        self.segments.back().expect("a log has a segment")
+    }
+}
+
+impl LogInner {
+    /// Writes and syncs records, and applies them to the index.
+    pub(super) fn write(&self, files: &mut LogFiles, records: Vec<LogRecord>) -> io::Result<()> {
+        let mut buffer = Vec::new();
+        for LogRecord { id, kind, payload } in records {
+            let record_end = files.end + buffer.len() + RECORD_HEADER_BYTES + payload.len();
+            if record_end > self.sizes.segment {
+                self.flush(files, &mut buffer)?;
+                self.rotate(files)?;
+            }
+            let offset = files.end + buffer.len();
+            let record = SegmentRecord { id, kind, offset, synced: files.end, payload };
+            let segment = files.last_segment();
+            segment.encode(&record, &mut buffer);
+            assert_eq!(files.end + buffer.len(), record.end(), "the index locates what is written");
+            let has_no_gap = self.index.lock().apply(segment, &record);
+            assert!(has_no_gap, "an entry before {id} is missing");
+        }
+        self.flush(files, &mut buffer)
+    }
+
+    fn flush(&self, files: &mut LogFiles, buffer: &mut Vec<u8>) -> io::Result<()> {
+        if buffer.is_empty() {
+            return Ok(());
+        }
+        let file = &files.last_segment().file;
+        file.write_all_at(buffer, files.end as u64)?;
+        let stopwatch = Stopwatch::start();
+        file.sync_data()?;
+        if let Some(sync_seconds) = self.sync_seconds.get() {
+            sync_seconds.observe(stopwatch.seconds());
+        }
+        files.end += buffer.len();
+        buffer.clear();
+        Ok(())
+    }
+
+    /// Begins the next segment, in a spare file.
+    pub(super) fn rotate(&self, files: &mut LogFiles) -> io::Result<()> {
+        let number = files.segments.back().map_or(1, |last| last.number + 1);
+        let spare = match files.spares.pop() {
+            Some(path) => path,
+            None => self.create_spare(files.next_spare_number())?,
+        };
+        let path = segment_path(&self.directory, number);
+        fs::rename(spare, &path)?;
+        sync_directory(&self.directory)?;
+        let segment = Segment::open(path, &self.chain, number)?;
+        segment.write_header(files.end)?;
+        files.segments.push_back(segment);
+        files.end = SEGMENT_HEADER_BYTES;
+        Ok(())
+    }
+
+    pub(super) fn create_spare(&self, number: u64) -> io::Result<PathBuf> {
+        let path = self.directory.join(format!("{number:016x}.spare"));
+        let temporary = path.with_extension("making");
+        check_room(&self.directory, self.sizes.segment as u64)?;
+        preallocate(&temporary, self.sizes.segment)?;
+        fs::rename(temporary, &path)?;
+        Ok(path)
+    }
+
+    /// Turns the segments before the first entry into spare files.
+    pub(super) fn recycle_purged_segments(&self) -> io::Result<()> {
+        let mut files = self.files.lock();
+        let first_used = self.index.lock().first().map_or(u64::MAX, |first| first.segment.number);
+        // The last segment stays even without entries, because it takes the next record.
+        while files.segments.len() > 1 && files.segments[0].number < first_used {
+            let segment = files.segments.pop_front().expect("there is more than one");
+            if files.spares.len() >= SPARES_MAX {
+                fs::remove_file(&segment.path)?;
+            } else {
+                let path = self.directory.join(format!("{:016x}-used.spare", segment.number));
+                fs::rename(&segment.path, &path)?;
+                files.spares.push(path);
+            }
+        }
+        sync_directory(&self.directory)
+    }
+
+    /// Compares the segments with what was written, newest first. Returns the first damage.
+    pub(super) fn find_damage(&self) -> Option<Corruption> {
+        let files = self.files.lock();
+        let segments = files.segments.clone();
+        let mut end = files.end;
+        drop(files);
+        for segment in segments.iter().rev() {
+            let mut bytes = Vec::new();
+            let read =
+                open_uncached(&segment.path).and_then(|mut file| file.read_to_end(&mut bytes));
+            let mut offset = SEGMENT_HEADER_BYTES;
+            while offset < end
+                && let Some(record) = segment.decode(&bytes, offset)
+            {
+                offset = record.end();
+            }
+            if offset == end
+                && let Some(previous_end) = segment.previous_end(&bytes)
+            {
+                end = previous_end;
+                continue;
+            }
+            // A purge may have recycled the segment meanwhile, and then all earlier segments too.
+            let is_in_use =
+                self.files.lock().segments.iter().any(|other| other.number == segment.number);
+            if !is_in_use {
+                return None;
+            }
+            return Some(match read {
+                Ok(_) => segment.corruption(offset, "a synced record is damaged"),
+                Err(error) => segment.corruption(offset, &error.to_string()),
+            });
+        }
+        None
+    }
+}
+
+struct Listing {
+    /// In ascending order.
+    segment_numbers: Vec<u64>,
+    spares: Vec<PathBuf>,
+}
+
+/// Lists the files of the log, and removes the temporary files that a crash has left.
+fn list_files(directory: &Path) -> io::Result<Listing> {
+    let mut segment_numbers = Vec::new();
+    let mut spares = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let path = entry?.path();
+        match path.extension().and_then(|extension| extension.to_str()) {
+            Some("log") => segment_numbers.extend(file_number(&path)),
+            Some("spare") => spares.push(path),
+            Some("making") => fs::remove_file(&path)?,
+            _ => {}
+        }
+    }
+    segment_numbers.sort_unstable();
+    Ok(Listing { segment_numbers, spares })
+}
+
+/// The hexadecimal number that is the stem of a file's name.
+fn file_number(path: &Path) -> Option<u64> {
+    u64::from_str_radix(path.file_stem()?.to_str()?, 16).ok()
+}
+
+/// Applies the records of all segments to the index. Returns the end of the last segment.
+fn replay_segments(
+    segments: &mut VecDeque<Arc<Segment>>,
+    index: &mut EntryIndex,
+) -> Result<usize, LogOpenError> {
+    let mut contents = Vec::new();
+    for segment in segments.iter() {
+        contents.push(fs::read(&segment.path)?);
+    }
+    remove_unfinished_segment(segments, &mut contents)?;
+    let mut end = SEGMENT_HEADER_BYTES;
+    for (nth, segment) in segments.iter().enumerate() {
+        let sealed_end = match segments.get(nth + 1) {
+            Some(next) => Some(read_sealed_end(segment, next, &contents[nth + 1])?),
+            None => None,
+        };
+        let records = segment.scan(&contents[nth], sealed_end)?;
+        for record in &records {
+            if !index.apply(segment, record) {
+                let gap = segment.corruption(record.offset, "an entry is missing before it");
+                return Err(gap.into());
+            }
+        }
+        end = records.last().map_or(SEGMENT_HEADER_BYTES, SegmentRecord::end);
+    }
+    let expected_first = index.purged().map_or(0, |purged| purged.index + 1);
+    if index.first().is_some_and(|first| first.id.index > expected_first)
+        && let Some(segment) = segments.front()
+    {
+        return Err(segment
+            .corruption(SEGMENT_HEADER_BYTES, "entries before it are missing")
+            .into());
+    }
+    Ok(end)
+}
+
+/// The end of `segment`, according to the header of the `next` segment.
+fn read_sealed_end(
+    segment: &Segment,
+    next: &Segment,
+    next_content: &[u8],
+) -> Result<usize, Corruption> {
+    if next.number != segment.number + 1 {
+        return Err(next.corruption(0, "the segment before it is missing"));
+    }
+    next.previous_end(next_content).ok_or_else(|| next.corruption(0, "the header is damaged"))
+}
+
+/// Removes the last segment if a crash has interrupted the write of its header.
+fn remove_unfinished_segment(
+    segments: &mut VecDeque<Arc<Segment>>,
+    contents: &mut Vec<Vec<u8>>,
+) -> Result<(), LogOpenError> {
+    let (Some(last), Some(content)) = (segments.back(), contents.last()) else { return Ok(()) };
+    if last.previous_end(content).is_some() {
+        return Ok(());
+    }
+    // Records are written only after the header is synced.
+    if last.has_records(content) {
+        return Err(last.corruption(0, "the header is damaged").into());
+    }
+    fs::remove_file(&last.path)?;
+    segments.pop_back();
+    contents.pop();
+    Ok(())
+}

@@ -1,0 +1,49 @@
+//! The file with the snapshot pointer: openraft's metadata of the last snapshot, as JSON.
+
+use std::{
+    fs::{self, File},
+    io,
+    os::unix::fs::FileExt,
+    path::Path,
+};
+
+use cairn_base::files::sync_directory;
+use cairn_ledger::ids::ChainId;
+
+use super::{
+    sealed::{seal, unseal},
+    segments::{Corruption, LogOpenError},
+    types::{RECORD_BYTES_MAX, SnapshotMeta},
+};
+
+pub(super) const FILE: &str = "pointer";
+
+/// Reads the pointer; `None` before the first snapshot.
+pub(super) fn read(
+    directory: &Path,
+    chain: &ChainId,
+) -> Result<Option<SnapshotMeta>, LogOpenError> {
+    let path = directory.join(FILE);
+    let bytes = match fs::read(&path) {
+        Ok(bytes) => bytes,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        Err(error) => return Err(error.into()),
+    };
+    let body = unseal(chain, &bytes, RECORD_BYTES_MAX);
+    match body.and_then(|body| serde_json::from_slice(body).ok()) {
+        Some(meta) => Ok(Some(meta)),
+        None => Err(Corruption::new(&path, 0, "the snapshot pointer is damaged").into()),
+    }
+}
+
+/// Replaces the pointer, atomically and durably.
+pub(super) fn write(directory: &Path, chain: &ChainId, meta: &SnapshotMeta) -> io::Result<()> {
+    let body = serde_json::to_vec(meta)?;
+    let path = directory.join(FILE);
+    let temporary = path.with_extension("making");
+    let file = File::create(&temporary)?;
+    file.write_all_at(&seal(chain, &body), 0)?;
+    file.sync_all()?;
+    fs::rename(temporary, path)?;
+    sync_directory(directory)
+}
