@@ -32,7 +32,7 @@ use self::{
 };
 use super::{QuorumHeight, error::ApiError, submit::Wait};
 use cairn_mempool::{ClientId, Mempool, Prerequisite, checks::Lane};
-use cairn_query::Query;
+use cairn_query::{LastChange, Query};
 use cairn_telemetry::metrics::Metrics;
 
 /// Maximum number of requests that wait until this validator has reached the quorum's height.
@@ -307,7 +307,7 @@ impl Admission {
     /// Catches up, and returns what remains uncertain.
     async fn doubts(&self) -> Result<Doubts, ApiError> {
         let state = self.catch_up().await?.err();
-        let (height, changed) = self.query.last_change();
+        let LastChange { height, changed } = self.query.last_change();
         let status = self.status.borrow();
         let protocol = match state {
             _ if self.query.history().tip().changed() < changed => Some(Behind::Changing),

@@ -25,7 +25,7 @@ pub(super) async fn blocks(State(admin): State<Arc<Admin>>, uri: Uri) -> Respons
     };
     let query = Arc::clone(query);
     let validators = genesis.validators().len();
-    let read = move || query.records(Height(from), validators, BYTES);
+    let read = move || query.export_blocks(Height(from), validators, BYTES);
     match tokio::task::spawn_blocking(read).await {
         Ok(Ok(read)) => {
             let kind = HeaderValue::from_static("application/octet-stream");

@@ -98,7 +98,7 @@ impl World {
         let query = Query::new(Arc::clone(&store) as Arc<dyn Store>, genesis);
         let query = Arc::new(query.with_list_max(LIST_MAX));
         let status = watch::Sender::new(NodeStatus::default());
-        let search = Arc::new(Search::over(Arc::clone(&store) as Arc<dyn Store>));
+        let search = Arc::new(Search::without_index(Arc::clone(&store) as Arc<dyn Store>));
         let accounts = Accounts::open(AccountsSettings::default(), store.clone(), metrics.clone());
         let status_read = status.subscribe();
         let others = Arc::new(Others(Mutex::new(Some(Height(0)))));

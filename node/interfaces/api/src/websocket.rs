@@ -138,7 +138,7 @@ impl StreamConnection {
         stop: &StreamStop,
     ) -> StreamEnd {
         if self.format == MessageFormat::V2 {
-            let here = events::progress_json(event_stream.passed());
+            let here = events::progress_json(event_stream.last_passed());
             if let Err(end) = self.send(vec![here]).await {
                 return end;
             }
@@ -178,7 +178,7 @@ impl StreamConnection {
     ) -> Result<(), StreamEnd> {
         match (next_update, self.format) {
             (StreamUpdate::Events(_), MessageFormat::V1)
-                if event_stream.behind() > self.limits.behind =>
+                if event_stream.blocks_behind() > self.limits.behind =>
             {
                 Err(StreamEnd::ByServer(DisconnectReason::Behind))
             }

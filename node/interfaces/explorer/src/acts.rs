@@ -157,9 +157,9 @@ pub(super) fn newest<'s>(
     let query = reader.query();
     let mut found = Vec::new();
     for series in all {
-        let last = query.last_numbered(series, reader.height)?.map_or(0, |it| it.number);
+        let last = query.last_series_entry(series, reader.height)?.map_or(0, |it| it.number);
         for number in (1..=last).rev().take(NEWEST) {
-            found.extend(query.numbered(series, number, reader.height)?);
+            found.extend(query.series_entry(series, number, reader.height)?);
         }
     }
     found.sort_by_key(|it| std::cmp::Reverse((it.place.height, it.place.index)));

@@ -78,7 +78,7 @@ pub(super) fn asset(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
     let last = reader
         .rules(id)?
         .records
-        .then(|| reader.query().last_numbered(Series::Revisions(*id), reader.height));
+        .then(|| reader.query().last_series_entry(Series::Revisions(*id), reader.height));
     let last = last.transpose()?.flatten().filter(|it| it.number > 1);
     let who = html! {
         "Issued by " (reader.keys(&asset.issuers))
@@ -111,7 +111,7 @@ pub(super) fn line(what: &Markup, who: &Markup, time_ms: u64, id: &TransactionId
 pub(super) fn latest(query: &Query, tip: Height, most: usize) -> Result<Vec<Place>, StoreError> {
     let mut places = Vec::new();
     for height in (query.pruned_to().0 + 1..=tip.0).rev().take(most).map(Height) {
-        let Some(block) = query.decided(height)? else { break };
+        let Some(block) = query.uncached_block(height)? else { break };
         let committed = (0..).zip(&block.outcomes).filter(|(_, it)| **it == Outcome::Committed);
         let committed: Vec<_> = committed.map(|(index, _)| Place { height, index }).collect();
         places.extend(committed.into_iter().rev().take(most - places.len()));

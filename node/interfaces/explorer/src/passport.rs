@@ -104,7 +104,7 @@ pub(super) fn facts(
     standing: &Standing,
 ) -> Result<Markup, ApiError> {
     let revised =
-        reader.query().numbered(Series::Revisions(*id), standing.revision, reader.height)?;
+        reader.query().series_entry(Series::Revisions(*id), standing.revision, reader.height)?;
     Ok(html! {
         @if let Some(expires_ms) = standing.expires_ms { dt { "Valid until" } dd { (end_of_validity(expires_ms)) } }
         @if let Some(last) = revised {

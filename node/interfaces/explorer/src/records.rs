@@ -53,7 +53,7 @@ pub(super) fn revision(
 }
 
 fn place_of(reader: &Reader, record: TransactionId, number: u32) -> Result<Place, ApiError> {
-    let entry = reader.query().numbered(Series::Revisions(record), number, reader.height)?;
+    let entry = reader.query().series_entry(Series::Revisions(record), number, reader.height)?;
     Ok(entry.ok_or(ApiError::NotFound)?.place)
 }
 
@@ -62,7 +62,7 @@ pub(super) fn count(reader: &Reader, id: TransactionId, height: Height) -> Resul
     if !reader.rules(&id)?.records {
         return Ok(0);
     }
-    Ok(reader.query().last_numbered(Series::Revisions(id), height)?.map_or(0, |it| it.number))
+    Ok(reader.query().last_series_entry(Series::Revisions(id), height)?.map_or(0, |it| it.number))
 }
 
 /// The same up to a place.

@@ -217,7 +217,7 @@ fn refused(
             dt { "Time" } dd { (layout::time(query.time_of(place.height)?)) }
             dt { "Reason" } dd { (data::with_links(&why.text)) }
         }
-        @if let Some(mark) = mark { (erased::notice(reader, &query.explain(mark))) }
+        @if let Some(mark) = mark { (erased::notice(reader, &query.explain_mark(mark))) }
         (receipt(id))
     })
 }

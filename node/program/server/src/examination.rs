@@ -145,7 +145,7 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
         let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
         // A missing block delays the search index, but not the check of its files.
         let has_all = damaged.is_empty() && store.incomplete_because().is_none();
-        while search.nearly().is_none() || search.height().is_err() && has_all {
+        while search.read_height().is_none() || search.height().is_err() && has_all {
             std::thread::sleep(Duration::from_millis(20));
         }
         search.stop();

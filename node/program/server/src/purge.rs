@@ -88,7 +88,11 @@ impl Purger {
 
     /// Those of these transactions whose words the search index may have.
     pub(crate) fn searchable(&self, places: Vec<Place>) -> Result<Vec<Place>, PurgeError> {
-        if self.removes_search() { Ok(Vec::new()) } else { Ok(self.search.unerased(places)?) }
+        if self.removes_search() {
+            Ok(Vec::new())
+        } else {
+            Ok(self.search.filter_unerased(places)?)
+        }
     }
 
     /// The number of purges that have found words in the search index.

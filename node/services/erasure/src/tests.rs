@@ -236,7 +236,7 @@ async fn an_erasure_is_confirmed_only_while_no_copy_exists() {
     let mark = world.erase(Ground::Issuer, ann.id);
     assert!(!world.confirms(mark).await && world.stores("Ann Lee"));
     let served = world.eraser.query.transaction(&ann.id).unwrap().found.unwrap();
-    assert_eq!(world.eraser.query.erased(&served).unwrap().unwrap().signers, [key(1).public()]);
+    assert_eq!(world.eraser.query.erasure_of(&served).unwrap().unwrap().signers, [key(1).public()]);
     *world.host.obstacle.lock() = Some("an index is busy".to_owned());
     world.work();
     assert!(!world.confirms(mark).await);

@@ -161,7 +161,7 @@ pub struct PageToken(pub Vec<u8>);
 
 impl PageToken {
     /// The end of a page of outputs in the order of the chain.
-    pub fn of_output(place: OutputPlace) -> Self {
+    pub fn after_output(place: OutputPlace) -> Self {
         order::Position::of_output(place).page_token()
     }
 
@@ -174,9 +174,6 @@ impl PageToken {
         Ok(order::Position::read(self, &order)?.output_place())
     }
 }
-
-/// The released name of [`PageToken`].
-pub use PageToken as Mark;
 
 /// One row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -202,7 +199,7 @@ pub struct Page {
     /// The start of the next page, if there may be one.
     pub next: Option<PageToken>,
     /// How the page was found.
-    pub explained: Explained,
+    pub explanation: Explanation,
 }
 
 /// The transactions that a text search found, the best first.
@@ -225,7 +222,7 @@ impl Matches {
 
 /// How a page was found.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
-pub struct Explained {
+pub struct Explanation {
     /// The index that was used: `fields`, `owners`, `assets` (the transactions of one asset), or
     /// `chain`.
     pub index: &'static str,
@@ -276,7 +273,7 @@ impl std::fmt::Debug for Search {
 
 impl Search {
     /// Searches without an index, by reading all blocks. This is correct and slow.
-    pub fn over(store: Arc<dyn StoreReader>) -> Self {
+    pub fn without_index(store: Arc<dyn StoreReader>) -> Self {
         Self { store, index: None, off: None }
     }
 
@@ -334,7 +331,7 @@ impl Search {
 
     /// The height that [`Search::reaches`] can soon reach: the last block that the index has read.
     /// `None` while the index is checked at the start, and if searches are off.
-    pub fn nearly(&self) -> Option<Height> {
+    pub fn read_height(&self) -> Option<Height> {
         match &self.index {
             Some(index) => index.has_read(),
             None => self.height().ok(),
@@ -364,7 +361,7 @@ impl Search {
     }
 
     /// While the returned value exists, the index makes new blocks searchable sooner.
-    pub fn wait(&self) -> Option<impl Send + use<>> {
+    pub fn register_waiter(&self) -> Option<impl Send + use<>> {
         self.index.as_ref().map(index::Index::wait)
     }
 
@@ -375,7 +372,7 @@ impl Search {
         if *heights.borrow() >= height {
             return true;
         }
-        let _waiting = self.wait();
+        let _waiting = self.register_waiter();
         let reached = heights.wait_for(|complete| *complete >= height);
         matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_)))
     }
@@ -414,7 +411,7 @@ impl Search {
 
     /// Advice for a selection with a path such as `asset.data.colour`, as refusals name a field, if only
     /// `asset.colour` exists. Data may have a member `data`, so the text alone does not tell. Blocks the thread.
-    pub fn misspelled_path(&self, selection: &Selection) -> Result<Option<String>, SearchError> {
+    pub fn advise_on_paths(&self, selection: &Selection) -> Result<Option<String>, SearchError> {
         let mut paths = Vec::new();
         selection.filter.iter().for_each(|it| it.0.add_paths(&mut paths));
         if let SortBy::Field(path) = &selection.sort {
@@ -482,7 +479,7 @@ impl Search {
     ///
     /// # Errors
     /// While the index cannot be searched.
-    pub fn unerased(&self, places: Vec<Place>) -> Result<Vec<Place>, StoreError> {
+    pub fn filter_unerased(&self, places: Vec<Place>) -> Result<Vec<Place>, StoreError> {
         self.index.as_ref().map_or(Ok(Vec::new()), |index| index.unerased(places))
     }
 

@@ -15,7 +15,7 @@ use cairn_ledger::{
 };
 
 use super::{
-    Collection, Explained, Page, Row, Rows, SearchError, Selection,
+    Collection, Explanation, Page, Row, Rows, SearchError, Selection,
     document::{Document, Transaction},
     order::{Order, Position},
     records,
@@ -93,8 +93,8 @@ pub(super) fn select(
     rows.truncate(selection.most);
     let next = rows.last().filter(|_| more).map(|(position, _)| position.page_token());
     let steps = vec!["every transaction of the chain is read".to_owned()];
-    let explained = Explained { index: "chain", steps, examined };
-    Ok(Page { rows: rows.into_iter().map(|(_, row)| row).collect(), next, explained })
+    let explanation = Explanation { index: "chain", steps, examined };
+    Ok(Page { rows: rows.into_iter().map(|(_, row)| row).collect(), next, explanation })
 }
 
 struct Scan<'s> {

@@ -7,7 +7,7 @@ use cairn_ledger::{
     ids::{Height, TransactionId},
     register::Series,
 };
-use cairn_query::registers::{entry_of, last_of};
+use cairn_query::registers::{read_entry, read_last_entry};
 use cairn_store::{StoreError, StoreReader};
 
 use crate::{Collection, document::Transaction};
@@ -43,7 +43,7 @@ pub(super) fn last_place(
     as_of: Height,
 ) -> Result<Option<Place>, StoreError> {
     let end = Place { height: as_of, index: u32::MAX };
-    Ok(last_of(store, Series::Revisions(record), end)?.map(|it| it.place))
+    Ok(read_last_entry(store, Series::Revisions(record), end)?.map(|it| it.place))
 }
 
 /// The place of a revision.
@@ -52,7 +52,7 @@ pub(super) fn place_of(
     record: TransactionId,
     number: u32,
 ) -> Result<Option<Place>, StoreError> {
-    Ok(entry_of(store, Series::Revisions(record), number)?.map(|it| it.place))
+    Ok(read_entry(store, Series::Revisions(record), number)?.map(|it| it.place))
 }
 
 /// The revision whose data a record has at a place, where its owner changes.
@@ -61,6 +61,6 @@ pub(super) fn revision_at(
     record: TransactionId,
     place: Place,
 ) -> Result<Option<Arc<[u8]>>, StoreError> {
-    last_of(store, Series::Revisions(record), place)?
+    read_last_entry(store, Series::Revisions(record), place)?
         .map_or(Ok(None), |it| store.transaction(it.place))
 }

@@ -13,7 +13,7 @@ use cairn_ledger::{
 };
 
 use super::{
-    Explained, Page, Row, Rows, SearchError, Selection,
+    Explanation, Page, Row, Rows, SearchError, Selection,
     document::{Document, Transaction},
     index::Index,
     newest::NewestBlocks,
@@ -63,8 +63,8 @@ pub(super) fn page(
         None => reading.named()?,
         Some((index, snapshot)) => {
             let filtered = selection.filter.is_some() || selection.sort != super::SortBy::Chain;
-            reading.explained.index = if filtered { "fields" } else { "chain" };
-            reading.explained.steps = index.explain(&snapshot, selection)?;
+            reading.explanation.index = if filtered { "fields" } else { "chain" };
+            reading.explanation.steps = index.explain(&snapshot, selection)?;
             let mut rows = reading.unindexed(&unindexed)?;
             rows.extend(reading.indexed(index, &snapshot)?);
             rows
@@ -79,13 +79,13 @@ pub(super) fn page(
     let mut page = Page {
         rows: rows.into_iter().map(|(_, row)| row).collect(),
         next,
-        explained: reading.explained.clone(),
+        explanation: reading.explanation.clone(),
     };
     // With a condition on `spent`, the spenders are known already.
     if selection.spent.is_none() {
         reading.tell_spenders(page.rows.iter_mut())?;
     }
-    page.explained.steps.push(format!("{} transactions were read", page.explained.examined));
+    page.explanation.steps.push(format!("{} transactions were read", page.explanation.examined));
     Ok(At { height, found: page })
 }
 
@@ -118,7 +118,7 @@ pub(super) struct Reading<'s> {
     pub(super) as_of: Height,
     /// Cache: the transactions that created the assets of the rows.
     assets: HashMap<TransactionId, Arc<[u8]>>,
-    pub(super) explained: Explained,
+    pub(super) explanation: Explanation,
     /// The number of bytes of transactions that may still be returned with their rows.
     room: usize,
     /// Where reading ended although the page is not full.
@@ -135,7 +135,7 @@ impl<'s> Reading<'s> {
             after: None,
             as_of: selection.as_of.min(height),
             assets: HashMap::new(),
-            explained: Explained::default(),
+            explanation: Explanation::default(),
             room: 0,
             ended_at: None,
         }
@@ -162,12 +162,13 @@ impl<'s> Reading<'s> {
         let outputs =
             outputs.filter(|it| it.len() <= EXAMINED_MAX || self.selection.asset.is_none());
         if let Some(outputs) = outputs {
-            self.explained.index = if self.selection.owner.is_some() { "owners" } else { "assets" };
+            self.explanation.index =
+                if self.selection.owner.is_some() { "owners" } else { "assets" };
             self.few(
                 outputs.len(),
                 "the owner has too many outputs to sort them by a field: leave out `sort`",
             )?;
-            self.explained.steps.push(format!("{} outputs are sorted", outputs.len()));
+            self.explanation.steps.push(format!("{} outputs are sorted", outputs.len()));
             let mut by_transaction: BTreeMap<TransactionId, Vec<u32>> = BTreeMap::new();
             for OutputReference { transaction, index } in outputs {
                 by_transaction.entry(transaction).or_default().push(index);
@@ -183,10 +184,10 @@ impl<'s> Reading<'s> {
                 rows.extend(self.rows_of(place, Some(&outputs))?);
             }
         } else if let Some(asset) = &self.selection.asset {
-            self.explained.index = "assets";
+            self.explanation.index = "assets";
             let places = self.store.transactions_of(asset, EXAMINED_MAX + 1)?;
             self.few(places.len(), "the asset has too many transactions to sort its outputs by a field: leave out `sort`")?;
-            self.explained.steps.push(format!("the asset has {} transactions", places.len()));
+            self.explanation.steps.push(format!("the asset has {} transactions", places.len()));
             self.prefetch(places.iter().copied());
             for place in places {
                 rows.extend(self.rows_of(place, None)?);
@@ -206,7 +207,9 @@ impl<'s> Reading<'s> {
             rows.extend(self.rows_of(*place, None)?);
         }
         if !places.is_empty() {
-            self.explained.steps.push(format!("{} transactions are not indexed yet", places.len()));
+            self.explanation
+                .steps
+                .push(format!("{} transactions are not indexed yet", places.len()));
         }
         self.settled(rows)
     }
@@ -240,7 +243,7 @@ impl<'s> Reading<'s> {
         while rows.len() <= selection.most {
             let found = index.documents(snapshot, selection, from.as_ref(), ask)?;
             if from == self.after {
-                self.explained.steps.push(format!("{} documents may match", found.matched));
+                self.explanation.steps.push(format!("{} documents may match", found.matched));
             }
             let last = found.documents.len() < ask;
             from = found.documents.last().cloned();
@@ -260,7 +263,7 @@ impl<'s> Reading<'s> {
                 break;
             }
             done = from.as_ref().map(|document| document.place);
-            if rows.len() <= selection.most && self.explained.examined > EXAMINED_MAX as u64 {
+            if rows.len() <= selection.most && self.explanation.examined > EXAMINED_MAX as u64 {
                 return Err(SearchError::TooMuch(format!(
                     "more than {EXAMINED_MAX} transactions would have to be read: add a condition with =, or ask for a shorter page"
                 )));
@@ -302,7 +305,7 @@ impl<'s> Reading<'s> {
         if !self.is_selected(place.height) {
             return Ok(Vec::new());
         }
-        self.explained.examined += 1;
+        self.explanation.examined += 1;
         let Some(bytes) = self.store.transaction(place)? else { return Ok(Vec::new()) };
         let Some(read) = Transaction::read(&bytes) else { return Ok(Vec::new()) };
         let (id, Some(asset)) = (read.id(), read.asset()) else { return Ok(Vec::new()) };

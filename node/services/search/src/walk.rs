@@ -48,7 +48,7 @@ impl Reading<'_> {
 
     fn along_unspent(&mut self, list: UnspentList) -> Result<Vec<Placed>, SearchError> {
         let selection = self.selection;
-        self.explained.index = if selection.owner.is_some() { "owners" } else { "assets" };
+        self.explanation.index = if selection.owner.is_some() { "owners" } else { "assets" };
         let needs_text = selection.filter.is_some() || !selection.labels.is_empty();
         let mut range = UnspentRange {
             list,
@@ -81,7 +81,7 @@ impl Reading<'_> {
             }
             (range.after, range.most) = (Some(end), range.most.max(PART));
         }
-        self.explained
+        self.explanation
             .steps
             .push(format!("{seen} outputs were looked at to find the unspent ones"));
         Ok(rows)
@@ -93,7 +93,7 @@ impl Reading<'_> {
     }
 
     fn along_owner(&mut self, owner: PublicKey) -> Result<Vec<Placed>, SearchError> {
-        self.explained.index = "owners";
+        self.explanation.index = "owners";
         let descending = self.order.descending;
         let after = self.after.as_ref().map(|after| after.place.height);
         let (mut first, mut last) = match after {
@@ -122,7 +122,7 @@ impl Reading<'_> {
                 first = end.next();
             }
         }
-        self.explained.steps.push(format!("{seen} outputs of the owner were looked at"));
+        self.explanation.steps.push(format!("{seen} outputs of the owner were looked at"));
         Ok(rows)
     }
 
@@ -160,7 +160,7 @@ impl Reading<'_> {
     }
 
     fn along_asset(&mut self, asset: TransactionId) -> Result<Vec<Placed>, SearchError> {
-        self.explained.index = "assets";
+        self.explanation.index = "assets";
         let newest_first = self.order.descending;
         // The transaction at the page token may have further outputs.
         let mut after = self.after.as_ref().map(|after| beside(after.place, newest_first));
@@ -178,7 +178,7 @@ impl Reading<'_> {
             }
             after = Some(end);
         }
-        self.explained.steps.push(format!("{seen} transactions of the asset were looked at"));
+        self.explanation.steps.push(format!("{seen} transactions of the asset were looked at"));
         Ok(rows)
     }
 
@@ -207,7 +207,7 @@ impl Reading<'_> {
 
     /// Whether the page has to end here, because much was read for it.
     fn is_long(&mut self, seen: usize, reached: Place) -> bool {
-        let long = seen >= OUTPUTS_MAX || self.explained.examined >= EXAMINED_MAX as u64;
+        let long = seen >= OUTPUTS_MAX || self.explanation.examined >= EXAMINED_MAX as u64;
         if long {
             let output = if self.order.descending { 0 } else { u32::MAX };
             self.ended_at = Some(Position { key: Key::None, place: reached, output });

@@ -53,13 +53,13 @@ impl<'c, 'r> Checks<'c, 'r> {
     }
 
     /// Checks a transaction that is alone. A member of a group is refused.
-    pub fn alone(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+    pub fn check_alone(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         self.within_steps(|rules| rules.check(view, transaction))??;
-        self.admits(transaction)
+        self.check_admissible(transaction)
     }
 
     /// Checks the limits of the federation, and the targets of an erasure.
-    pub fn admits(&self, transaction: &Parsed) -> Result<(), Refusal> {
+    pub fn check_admissible(&self, transaction: &Parsed) -> Result<(), Refusal> {
         if let Some(Declaration::Erasure(erasure)) = transaction.declaration() {
             self.query.check_targets(erasure)?;
         }
@@ -74,7 +74,10 @@ impl Query {
         transactions: impl IntoIterator<Item = &'a Parsed> + Clone,
     ) -> Result<Vec<Result<(), Refusal>>, StoreError> {
         self.with_checks(transactions.clone(), |view, checks| {
-            transactions.into_iter().map(|transaction| checks.alone(view, transaction)).collect()
+            transactions
+                .into_iter()
+                .map(|transaction| checks.check_alone(view, transaction))
+                .collect()
         })
     }
 

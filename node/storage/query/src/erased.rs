@@ -36,12 +36,12 @@ pub(crate) struct ErasedReads {
 
 impl Query {
     /// When and on whose word a committed transaction was erased.
-    pub fn erased(&self, bytes: &[u8]) -> Result<Option<Erased>, StoreError> {
-        Ok(mark_of(bytes, &Outcome::Committed).map(|mark| self.explain(mark)))
+    pub fn erasure_of(&self, bytes: &[u8]) -> Result<Option<Erased>, StoreError> {
+        Ok(mark_of(bytes, &Outcome::Committed).map(|mark| self.explain_mark(mark)))
     }
 
     /// A mark, with the ground and the signers of its erasure if that can be read here.
-    pub fn explain(&self, mark: Mark) -> Erased {
+    pub fn explain_mark(&self, mark: Mark) -> Erased {
         let cached = self.erased.explained.lock().get(&mark).cloned();
         let (ground, signers) = cached.or_else(|| self.authority_of(mark)).unzip();
         let Mark { erasure, height, time_ms } = mark;

@@ -89,6 +89,15 @@ pub enum Decision {
     Refused(Place, RecordedRefusal),
 }
 
+/// The result of [`Query::last_change`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LastChange {
+    /// The height of the last stored block.
+    pub height: Height,
+    /// The height of the last block that changed the federation. It is 0 while the last stored block is repaired.
+    pub changed: Height,
+}
+
 /// Transactions, byte for byte as their clients sent them.
 pub type Transactions = Vec<Arc<[u8]>>;
 
@@ -171,13 +180,12 @@ impl Query {
         self.store.tip().height
     }
 
-    /// Height of the last stored block, and of the last block that changed the federation; 0 if that is not
-    /// known, because the last block is being repaired.
-    pub fn last_change(&self) -> (Height, Height) {
+    /// The last change of the federation, as the last stored block names it.
+    pub fn last_change(&self) -> LastChange {
         let height = self.height();
         let header = self.store.header(height).ok().flatten();
         let changed = header.and_then(|header| header.last_change());
-        (height, changed.unwrap_or(Height(0)))
+        LastChange { height, changed: changed.unwrap_or(Height(0)) }
     }
 
     /// What the store still lacks of the history before its snapshot, if anything.
@@ -219,7 +227,10 @@ impl Query {
     }
 
     /// The committed transaction that has an idempotency key.
-    pub fn user_of(&self, key: &IdempotencyKey) -> Result<At<Option<TransactionId>>, StoreError> {
+    pub fn transaction_with_key(
+        &self,
+        key: &IdempotencyKey,
+    ) -> Result<At<Option<TransactionId>>, StoreError> {
         self.at(|| self.entry(key.row(), self.height()))
     }
 
@@ -394,7 +405,7 @@ impl Query {
 
     /// Blocks from a height on with their certificates, as records of an exported stream. They have at least
     /// `bytes`, unless the chain ends before.
-    pub fn records(
+    pub fn export_blocks(
         &self,
         from: Height,
         validators: usize,
@@ -427,7 +438,7 @@ impl Query {
     }
 
     /// A block as it was decided, with refused transactions and certificate. It is not cached.
-    pub fn decided(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+    pub fn uncached_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         self.store.block(height)
     }
 

@@ -26,7 +26,7 @@ impl Query {
     }
 
     /// The statements and declarations among the assets of some outputs.
-    pub fn without_shares(
+    pub fn assets_without_shares(
         &self,
         outputs: &[UnspentOutput],
     ) -> Result<HashSet<TransactionId>, StoreError> {
@@ -57,7 +57,7 @@ impl Query {
     pub fn pruned_output(&self, output: &UnspentOutput) -> Result<Output, StoreError> {
         let UnspentOutput { place, at, row } = output;
         let escrow = self.escrow_of(output)?;
-        let condition = json!({ "details": details(row), "uri": row.condition.uri() });
+        let condition = json!({ "details": condition_details(row), "uri": row.condition.uri() });
         Ok(Output {
             output: Reference { transaction_id: at.transaction, output_index: at.index },
             asset_id: row.asset,
@@ -97,7 +97,7 @@ impl Query {
 
 /// The `details` of an output's condition. The state has only its fingerprint, which identifies one key, or a threshold
 /// of the owners.
-pub fn details(row: &OutputRow) -> Option<Value> {
+pub fn condition_details(row: &OutputRow) -> Option<Value> {
     let key = |key: &PublicKey| json!({ "public_key": key, "type": "ed25519-sha-256" });
     let is_it = |condition: Condition| {
         condition.check().is_ok() && condition.fingerprint() == row.condition

@@ -55,7 +55,7 @@ impl Query {
     }
 
     /// The same with a checkpoint; `None` without a block at that height.
-    pub fn trust_with(&self, checkpoint: Height) -> Result<Option<Trust>, StoreError> {
+    pub fn trust_with_checkpoint(&self, checkpoint: Height) -> Result<Option<Trust>, StoreError> {
         let Some(header) = self.header(checkpoint)? else { return Ok(None) };
         let validators = Arc::clone(self.history().at(checkpoint.next()));
         let mut trust = self.trust();

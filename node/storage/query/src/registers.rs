@@ -16,7 +16,7 @@ use crate::{Query, StoreError, as_of::last_where};
 
 /// An entry of a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Numbered {
+pub struct SeriesEntry {
     /// Its number, from 1.
     pub number: u32,
     /// The transaction that has written it.
@@ -33,31 +33,31 @@ fn in_registry<T>(
 }
 
 /// The entry of a series with this number.
-pub fn entry_of(
+pub fn read_entry(
     store: &dyn StoreReader,
     series: Series<'_>,
     number: u32,
-) -> Result<Option<Numbered>, StoreError> {
+) -> Result<Option<SeriesEntry>, StoreError> {
     let Some(id) = in_registry(store, |registry, view| registry.get(view, series.key(number)))?
     else {
         return Ok(None);
     };
     Ok(match store.locate(&id)? {
-        Some(Located::Committed(place)) => Some(Numbered { number, id, place }),
+        Some(Located::Committed(place)) => Some(SeriesEntry { number, id, place }),
         Some(Located::Refused(_)) | None => None,
     })
 }
 
 /// The last entry of a series that was written at or before a place.
-pub fn last_of(
+pub fn read_last_entry(
     store: &dyn StoreReader,
     series: Series<'_>,
     until: Place,
-) -> Result<Option<Numbered>, StoreError> {
+) -> Result<Option<SeriesEntry>, StoreError> {
     let early = |number| {
         let is_early =
-            |it: &Numbered| (it.place.height, it.place.index) <= (until.height, until.index);
-        Ok(entry_of(store, series, number)?.filter(is_early))
+            |it: &SeriesEntry| (it.place.height, it.place.index) <= (until.height, until.index);
+        Ok(read_entry(store, series, number)?.filter(is_early))
     };
     let newest = in_registry(store, |registry, view| registry.length(view, series))?;
     match early(newest)? {
@@ -70,22 +70,22 @@ pub fn last_of(
 
 impl Query {
     /// The entry of a series with this number, if it was written at or before `as_of`.
-    pub fn numbered(
+    pub fn series_entry(
         &self,
         series: Series<'_>,
         number: u32,
         as_of: Height,
-    ) -> Result<Option<Numbered>, StoreError> {
-        Ok(entry_of(&*self.store, series, number)?.filter(|it| it.place.height <= as_of))
+    ) -> Result<Option<SeriesEntry>, StoreError> {
+        Ok(read_entry(&*self.store, series, number)?.filter(|it| it.place.height <= as_of))
     }
 
     /// The last entry of a series at `as_of`.
-    pub fn last_numbered(
+    pub fn last_series_entry(
         &self,
         series: Series<'_>,
         as_of: Height,
-    ) -> Result<Option<Numbered>, StoreError> {
-        last_of(&*self.store, series, Place { height: as_of, index: u32::MAX })
+    ) -> Result<Option<SeriesEntry>, StoreError> {
+        read_last_entry(&*self.store, series, Place { height: as_of, index: u32::MAX })
     }
 
     /// The rules of a register in a version of a class; none if there is no such version.
@@ -113,7 +113,7 @@ impl Query {
         as_of: Height,
     ) -> Result<RegisterRules, StoreError> {
         let rules = self.rules_of_asset(asset)?;
-        if rules.records && self.numbered(Series::Acceptances(asset), 1, as_of)?.is_some() {
+        if rules.records && self.series_entry(Series::Acceptances(asset), 1, as_of)?.is_some() {
             return Ok(self.standing(asset, as_of)?.rules);
         }
         Ok(rules)
@@ -145,7 +145,7 @@ impl Query {
         subject: Subject,
         as_of: Height,
     ) -> Result<Freezes, StoreError> {
-        let last = self.last_numbered(Series::Freezes(class, subject), as_of)?;
+        let last = self.last_series_entry(Series::Freezes(class, subject), as_of)?;
         let mut freezes = Freezes::default();
         (freezes.number, freezes.id, freezes.as_of) =
             (last.map_or(0, |it| it.number), last.map(|it| it.id), as_of);
@@ -163,7 +163,7 @@ impl Query {
         })?;
         let Some(class) = &standing.class else { return Ok(standing) };
         if standing.rules.records
-            && let Some(last) = self.last_numbered(Series::Acceptances(asset), as_of)?
+            && let Some(last) = self.last_series_entry(Series::Acceptances(asset), as_of)?
         {
             let accepted = self.in_registry(|registry, view| {
                 registry.named_version(view, last.id).map(|it| it.version)
@@ -190,14 +190,14 @@ impl Query {
                 self.in_registry(|registry, view| registry.figures(view, asset))?.expires_ms;
         }
         if rules.custody
-            && let Some(last) = self.last_numbered(Series::Handovers(asset), as_of)?
+            && let Some(last) = self.last_series_entry(Series::Handovers(asset), as_of)?
         {
             standing.handovers = last.number;
             standing.custodian =
                 self.in_registry(|registry, view| registry.custodian(view, last.id))?;
         }
         if rules.records
-            && let Some(last) = self.last_numbered(Series::Revisions(asset), as_of)?
+            && let Some(last) = self.last_series_entry(Series::Revisions(asset), as_of)?
         {
             (standing.revision, standing.revision_id) = (last.number, Some(last.id));
             standing.deleted = self.entry(deletion_key(asset), as_of)?.is_some();
@@ -211,11 +211,11 @@ impl Query {
         value: OutputReference,
         as_of: Height,
     ) -> Result<Option<TransactionId>, StoreError> {
-        let Some(claim) = self.last_numbered(Series::Claims(value), as_of)? else {
+        let Some(claim) = self.last_series_entry(Series::Claims(value), as_of)? else {
             return Ok(None);
         };
         let record = self.in_registry(|registry, view| registry.record_of(view, claim.id))?;
-        let Some(last) = self.last_numbered(Series::Revisions(record), as_of)? else {
+        let Some(last) = self.last_series_entry(Series::Revisions(record), as_of)? else {
             return Ok(None);
         };
         Ok(self.entry(holding_key(last.id, value), as_of)?.map(|_| record))
@@ -248,6 +248,6 @@ impl Query {
         if record.is_some() && self.record_with(value, as_of)? == record {
             return Ok(0);
         }
-        Ok(self.last_numbered(Series::Claims(value), as_of)?.map_or(1, |it| it.number + 1))
+        Ok(self.last_series_entry(Series::Claims(value), as_of)?.map_or(1, |it| it.number + 1))
     }
 }

@@ -175,7 +175,7 @@ impl Query {
     }
 
     /// The motion that has made the current version of the link to a chain, or else the next one that freezes it.
-    pub fn freezing(&self, chain: ChainId) -> Result<Option<Motion>, StoreError> {
+    pub fn freeze_motion(&self, chain: ChainId) -> Result<Option<Motion>, StoreError> {
         self.in_registry(|registry, view| {
             let link = registry.link(view, chain)?;
             let number = registry.freezes(view, chain);

@@ -5,7 +5,7 @@
 //! reader delays neither other readers nor consensus. The events of recent blocks are cached and
 //! shared, which is why streams do not read with `block_to_follow` as the indexes do.
 //!
-//! `place` defines positions, `events` serializes events, `filter` selects them.
+//! `position` defines positions, `events` serializes events, `filter` selects them.
 //! The `api` module sends them to clients.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
@@ -23,14 +23,14 @@ use cairn_telemetry::metrics::Metrics;
 
 pub mod events;
 pub mod filter;
-pub mod place;
+pub mod position;
 
 #[cfg(test)]
 mod tests;
 
 pub use events::Portion;
 pub use filter::{Details, Filter};
-pub use place::{EventId, StreamPosition};
+pub use position::{EventId, StreamPosition};
 
 use events::BlockEvents;
 
@@ -183,7 +183,7 @@ impl Streams {
         let place = Arc::clone(&self.places).try_acquire_owned().ok()?;
         let heights = self.query.heights();
         let next =
-            next.unwrap_or_else(|| StreamPosition::behind(EventId::block(self.query.height())));
+            next.unwrap_or_else(|| StreamPosition::after(EventId::block(self.query.height())));
         self.metrics.streams.with_label_values(&[kind.label()]).inc();
         let quiet_until = Instant::now() + self.limits.quiet;
         let streams = Arc::clone(self);
@@ -210,7 +210,10 @@ impl Streams {
             let _permit = self.readers.acquire().await.expect("the semaphore is never closed");
             let query = Arc::clone(&self.query);
             let read = move || {
-                query.decided(height)?.map(|it| BlockEvents::of(&it, details, &query)).transpose()
+                query
+                    .uncached_block(height)?
+                    .map(|it| BlockEvents::of(&it, details, &query))
+                    .transpose()
             };
             let read = tokio::task::spawn_blocking(read).await;
             let read: Result<Option<BlockEvents>, StoreError> =
@@ -305,7 +308,7 @@ impl EventStream {
             passed += 1;
         }
         self.mark_delivered();
-        Ok(StreamUpdate::Progress(self.next.passed()))
+        Ok(StreamUpdate::Progress(self.next.last_passed()))
     }
 
     fn mark_delivered(&mut self) {
@@ -335,18 +338,18 @@ impl EventStream {
             Some(Portion { events, .. }) if events.end <= last => {
                 StreamPosition { height: block.height(), event: events.end }
             }
-            Some(_) | None => StreamPosition::of(block.height().next()),
+            Some(_) | None => StreamPosition::start_of(block.height().next()),
         };
         portion
     }
 
     /// The id of the last event that was passed. A stream that begins after it continues here.
-    pub fn passed(&self) -> EventId {
-        self.next.passed()
+    pub fn last_passed(&self) -> EventId {
+        self.next.last_passed()
     }
 
     /// Number of stored blocks whose events were not read yet.
-    pub fn behind(&self) -> u64 {
+    pub fn blocks_behind(&self) -> u64 {
         (self.heights.borrow().0 + 1).saturating_sub(self.next.height.0)
     }
 

@@ -148,7 +148,7 @@ impl Examination<'_, '_, '_> {
         for ((result, item), member) in checked.iter_mut().zip(unit).zip(members) {
             if result.is_ok() {
                 let signatures = item.signed().map(|_| ()).ok_or(Refusal::SignatureInvalid);
-                *result = self.checks.admits(member).and(signatures);
+                *result = self.checks.check_admissible(member).and(signatures);
             }
         }
         checked

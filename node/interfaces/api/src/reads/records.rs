@@ -75,7 +75,7 @@ pub fn present_asset(
     let last = stored
         .register
         .revision_number()
-        .map(|_| query.last_numbered(Series::Revisions(id), as_of));
+        .map(|_| query.last_series_entry(Series::Revisions(id), as_of));
     let Some(last) = last.transpose()?.flatten().filter(|it| it.number > 1) else {
         return Ok((asset_of(query, place, stored)?, bytes.len()));
     };

@@ -70,7 +70,7 @@ impl StateReader {
             state.withdrawn_by = last_withdrawal(query, asset.id, as_of)?;
         }
         if rules.records
-            && let Some(last) = query.last_numbered(Series::Revisions(asset.id), as_of)?
+            && let Some(last) = query.last_series_entry(Series::Revisions(asset.id), as_of)?
         {
             let (record, _) = revision_at(query, last.place, None)?;
             state.withdrawn_by = record.withdrawn.then_some(last.id);

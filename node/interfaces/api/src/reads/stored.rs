@@ -146,7 +146,7 @@ impl StoredTransaction {
         body: Option<&Arc<[u8]>>,
     ) -> Result<(Self, Arc<[u8]>), StoreError> {
         let bytes = body.map_or_else(|| query.body_of(place), |body| Ok(Arc::clone(body)))?;
-        let erased = query.erased(&bytes)?;
+        let erased = query.erasure_of(&bytes)?;
         Ok((Self { erased, ..Self::of(&bytes, place)? }, bytes))
     }
 

@@ -3,7 +3,8 @@
 use cairn_api_types::OutputEscrow;
 use cairn_ledger::ids::{Height, OutputReference, PublicKey, TransactionId};
 use cairn_query::{
-    Query, StoreError, UnspentList, UnspentOutput, UnspentPart, UnspentRange, pruned::details,
+    Query, StoreError, UnspentList, UnspentOutput, UnspentPart, UnspentRange,
+    pruned::condition_details,
 };
 
 use super::{owners::Owners, stored::StoredTransaction};
@@ -54,7 +55,7 @@ pub fn of_key(
     if outputs.len() > most || next.is_some() {
         return Ok(None);
     }
-    let without_shares = query.without_shares(&outputs)?;
+    let without_shares = query.assets_without_shares(&outputs)?;
     outputs.retain(|it| !without_shares.contains(&it.row.asset));
     described(query, outputs).map(Some)
 }
@@ -90,7 +91,9 @@ fn owners_of(query: &Query, output: &UnspentOutput, keys: &[String]) -> Result<O
     if keys.len() == 1 {
         return Ok(Owners::all_of(keys));
     }
-    if let Some(owners) = details(&output.row).and_then(|it| serde_json::from_value(it).ok()) {
+    if let Some(owners) =
+        condition_details(&output.row).and_then(|it| serde_json::from_value(it).ok())
+    {
         return Ok(Owners::simplified(owners));
     }
     let (stored, _) = StoredTransaction::at(query, output.place, None)?;

@@ -137,7 +137,7 @@ fn decided_transaction(
     };
     let bytes_shown = text.is_none().then(|| hex::encode(bytes));
     let id = claimed_id(bytes).or_else(|| refused_id(bytes, outcome));
-    let erased = mark_of(bytes, outcome).map(|mark| query.explain(mark));
+    let erased = mark_of(bytes, outcome).map(|mark| query.explain_mark(mark));
     DecidedTransaction { index, id, status, reason, transaction: text, bytes: bytes_shown, erased }
 }
 

@@ -14,6 +14,7 @@ use cairn_api_types::{
 };
 use cairn_base::clock::Stopwatch;
 use cairn_ledger::{ids::Height, quorum::least_quorum};
+use cairn_query::LastChange;
 
 use super::{
     super::{Api, ApiState, NodeStatus, at, error::ApiError},
@@ -121,7 +122,7 @@ async fn admitted_observers(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiEr
 /// Waits until the history of the federation has the last stored block, and returns its height. After a block
 /// that changes the validators, that takes until their epoch begins.
 pub(super) async fn followed(api: &Arc<Api>) -> Result<Height, ApiError> {
-    let (height, changed) = api.query.last_change();
+    let LastChange { height, changed } = api.query.last_change();
     let waited = Stopwatch::start();
     while api.query.history().tip().changed() < changed {
         if waited.elapsed() > api.settings.height_timeout {
@@ -201,7 +202,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         round,
         order,
         clock_offset_ms,
-        search_height: api.search.nearly().unwrap_or(Height(0)),
+        search_height: api.search.read_height().unwrap_or(Height(0)),
         search_off: api.search.off().cloned(),
         pending: api.mempool.pending_count(),
         observer: current.observer,

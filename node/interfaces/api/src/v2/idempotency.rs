@@ -53,6 +53,6 @@ async fn report(
 ) -> Result<Response, ApiError> {
     QueryParameters::ask(api, uri, &[]).await?;
     let key = key?;
-    let user = api.read(move |query| query.user_of(&key)).await?;
+    let user = api.read(move |query| query.transaction_with_key(&key)).await?;
     report_of(api, user.found.ok_or(ApiError::NotFound)?).await
 }

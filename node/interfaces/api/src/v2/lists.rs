@@ -10,7 +10,7 @@ use axum::{
 use cairn_api_types::{Count, Explain, Page};
 use cairn_ledger::ids::Height;
 use cairn_query::{Query, StoreError};
-use cairn_search::{Explained, PageToken, Row, SearchError, Selection};
+use cairn_search::{Explanation, PageToken, Row, SearchError, Selection};
 use serde::Serialize;
 
 use super::{
@@ -142,7 +142,7 @@ impl List {
         let found = tokio::task::spawn_blocking(move || {
             let mut selection = criteria.at(&api.query, as_of)?;
             narrow(&api.query, &mut selection)?;
-            if let Some(advice) = api.search.misspelled_path(&selection)? {
+            if let Some(advice) = api.search.advise_on_paths(&selection)? {
                 return Err(ApiError::Value { name: "query", wanted: advice });
             }
             read(&api, selection)
@@ -182,7 +182,7 @@ pub async fn newest(api: &Arc<Api>) -> Result<Height, ApiError> {
     api.require_search()?;
     let tip = api.query.height();
     let is_near = |read: Height| tip.0.saturating_sub(read.0) <= CATCH_UP_BLOCKS_MAX;
-    if api.search.nearly().is_none_or(is_near) {
+    if api.search.read_height().is_none_or(is_near) {
         api.search.reaches(tip, NEARLY).await;
     }
     Ok(api.search.height()?)
@@ -235,7 +235,7 @@ impl PageReader<'_> {
         }
         let as_of = selection.as_of;
         let next = page.next.map(|PageToken(mark)| Cursor { as_of, mark }.text(&self.scope));
-        let Explained { index, steps, examined } = page.explained;
+        let Explanation { index, steps, examined } = page.explanation;
         let explain = self.explain.then(|| Explain { index: index.to_owned(), steps, examined });
         let items = finish(&self.api.query, items)?;
         Ok(json(&Page { as_of, items, next_cursor: next, explain }))

@@ -54,7 +54,7 @@ async fn look_up(api: &Arc<Api>, request: Request) -> Result<Response, ApiError>
     let read = api.read(move |query| {
         let report = |id: TransactionId| {
             // A pruned or damaged block does not change that the transaction is committed.
-            let erased = |at| query.body_of(at).and_then(|it| query.erased(&it)).ok().flatten();
+            let erased = |at| query.body_of(at).and_then(|it| query.erasure_of(&it)).ok().flatten();
             let found = |at| Report { erased: erased(at), ..Report::committed(id, at, as_of) };
             query.committed_at(&id, as_of).map(|it| it.map(found))
         };

@@ -67,7 +67,7 @@ async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
                 let found = query.class(&name, None, height)?;
                 found.map(|_| replacement.unwrap_or(Motion::CloseClass { name }))
             }
-            (None, Some(chain)) => query.freezing(chain)?,
+            (None, Some(chain)) => query.freeze_motion(chain)?,
             (None, None) => None,
         };
         Ok(At { height, found: motion.map(|it| query.motion_votes(it, height)).transpose()? })

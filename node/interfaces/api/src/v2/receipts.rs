@@ -124,8 +124,8 @@ async fn trust_file(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     stored(api, checkpoint.unwrap_or(Height(0))).await?;
     let height = followed(api).await?;
     let answer = api.read(move |query| {
-        let found =
-            checkpoint.map_or_else(|| Ok(Some(query.trust())), |it| query.trust_with(it))?;
+        let found = checkpoint
+            .map_or_else(|| Ok(Some(query.trust())), |it| query.trust_with_checkpoint(it))?;
         Ok(At { height, found })
     });
     let trust = answer.await?.found.ok_or(ApiError::NotFound)?;

@@ -130,8 +130,8 @@ async fn record(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
     let read = api.read(move |query| {
         let series = Series::Revisions(id);
         let entry = wanted.map_or_else(
-            || query.last_numbered(series, height),
-            |it| query.numbered(series, it, height),
+            || query.last_series_entry(series, height),
+            |it| query.series_entry(series, it, height),
         )?;
         let Some(entry) = entry else {
             return Ok(At { height, found: Err(no_record(query, id, wanted, height)) });
@@ -199,7 +199,7 @@ async fn history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErr
     let read = api.read(move |query| {
         let count_at = |height| {
             Ok::<_, StoreError>(
-                query.last_numbered(Series::Revisions(id), height)?.map_or(0, |it| it.number),
+                query.last_series_entry(Series::Revisions(id), height)?.map_or(0, |it| it.number),
             )
         };
         let count = count_at(height)?;
@@ -240,7 +240,9 @@ fn page_of(
         if items.len() == most || bytes > PAGE_BYTES_MAX {
             return Ok((items, Some(number)));
         }
-        let Some(entry) = query.numbered(Series::Revisions(record), number, as_of)? else { break };
+        let Some(entry) = query.series_entry(Series::Revisions(record), number, as_of)? else {
+            break;
+        };
         let (item, size) = revision_at(query, entry.place, None)?;
         items.push(item);
         bytes += size;

@@ -14,7 +14,8 @@ use cairn_ledger::{
     planted,
 };
 use cairn_query::{
-    At, OutputPlace, Query, StoreError, UnspentList, UnspentOutput, UnspentRange, pruned::details,
+    At, OutputPlace, Query, StoreError, UnspentList, UnspentOutput, UnspentRange,
+    pruned::condition_details,
 };
 use cairn_search::{Label, PageToken, Row, Rows, Selection, SortBy};
 
@@ -150,7 +151,7 @@ impl StateList {
         let end = 'parts: loop {
             // One output more shows whether there is another page.
             let part = query.unspent_part(&UnspentRange { after, most: most + 1, ..self.range })?;
-            let without_shares = query.without_shares(&part.outputs)?;
+            let without_shares = query.assets_without_shares(&part.outputs)?;
             for output in &part.outputs {
                 let has_shares = !without_shares.contains(&output.row.asset);
                 let is_full = items.len() == most || bytes > PAGE_BYTES_MAX;
@@ -174,7 +175,7 @@ impl StateList {
             after = part.next;
         };
         let items = in_units(query, items, |it: &Output| self.has_unit.then_some(it.asset_id))?;
-        let cursor = |end| Cursor { as_of, mark: PageToken::of_output(end).0 }.text(&self.scope);
+        let cursor = |end| Cursor { as_of, mark: PageToken::after_output(end).0 }.text(&self.scope);
         Ok(Page { as_of, items, next_cursor: end.map(cursor), explain: None })
     }
 
@@ -190,7 +191,7 @@ impl StateList {
         // Without its metadata, a statement would look like shares. A nested condition is only in the block.
         let may_lack_block = || has_shares && place.height <= query.dropped_to();
         let from_state = || Ok((Some(query.pruned_output(output)?), 0));
-        if self.is_only_state || (may_lack_block() && details(row).is_some()) {
+        if self.is_only_state || (may_lack_block() && condition_details(row).is_some()) {
             return from_state();
         }
         let row = Row {

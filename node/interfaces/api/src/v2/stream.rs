@@ -153,7 +153,7 @@ async fn follow(
 fn behind(name: &'static str, last: Option<&str>) -> Result<StreamPosition, ApiError> {
     let id: Option<EventId> = last.and_then(|text| text.parse().ok());
     let wanted = "must be an event id, such as 1042 or 1042:7".to_owned();
-    id.map(StreamPosition::behind).ok_or(ApiError::Value { name, wanted })
+    id.map(StreamPosition::after).ok_or(ApiError::Value { name, wanted })
 }
 
 /// The parameters of a stream.
@@ -232,8 +232,8 @@ fn from(text: &str) -> Result<StreamPosition, ApiError> {
         .parse()
         .map_err(|_| invalid("from", "must be a height or an event id, such as 1042 or 1042:7"))?;
     Ok(match id.index {
-        Some(_) => StreamPosition::behind(id),
-        None => StreamPosition::of(id.height),
+        Some(_) => StreamPosition::after(id),
+        None => StreamPosition::start_of(id.height),
     })
 }
 
@@ -295,7 +295,7 @@ async fn next_chunk(body: Option<EventBody>) -> Option<(BodyChunk, Option<EventB
         // position.
         body.has_begun = true;
         let retry = format!("retry: {RETRY_MS}\n");
-        let at = events::progress_lines(body.event_stream.passed());
+        let at = events::progress_lines(body.event_stream.last_passed());
         return Some((Ok([retry.as_bytes(), &at].concat().into()), Some(body)));
     }
     let EventBody { event_stream, stop, .. } = &mut body;

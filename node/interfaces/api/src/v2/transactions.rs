@@ -77,7 +77,7 @@ pub(super) async fn report_of(api: &Arc<Api>, id: TransactionId) -> Result<Respo
             let report = Report::refused(id, place, &why, as_of);
             let erased = api.read(move |query| {
                 let mark = mark_of(&query.body_of(place)?, &Outcome::Refused(why));
-                Ok(At { height: as_of, found: mark.map(|it| query.explain(it)) })
+                Ok(At { height: as_of, found: mark.map(|it| query.explain_mark(it)) })
             });
             Report { erased: erased.await?.found, ..report }
         }
@@ -93,7 +93,7 @@ async fn transaction(
     let read = api.read(move |query| {
         let bytes = query.body_of(place)?;
         let text = serde_json::from_slice(&bytes).map_err(|error| unreadable(place, error))?;
-        Ok(At { height: place.height, found: (text, query.erased(&bytes)?) })
+        Ok(At { height: place.height, found: (text, query.erasure_of(&bytes)?) })
     });
     Ok(read.await?.found)
 }

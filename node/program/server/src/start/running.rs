@@ -268,7 +268,7 @@ fn open_traces(
 /// Until the end of the index.
 async fn tell_what_is_searchable(search: Arc<Search>, traces: Arc<Traces>) {
     // Only so many transactions are followed at a time, each until searches find it.
-    let _waiting = search.wait();
+    let _waiting = search.register_waiter();
     let mut heights = search.heights();
     drop(search);
     loop {

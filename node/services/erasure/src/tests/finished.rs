@@ -274,7 +274,7 @@ async fn no_read_returns_the_data_of_an_old_block_that_was_put_back() {
             query.stored_block(height).unwrap().body[0].to_vec(),
             query.block_to_copy(height).unwrap().body[0].to_vec(),
             query.visible_store().block_to_follow(height).unwrap().body[0].to_vec(),
-            query.records(height, 1, 1).unwrap().found,
+            query.export_blocks(height, 1, 1).unwrap().found,
             query.receipt_at(Height(0), place).unwrap().unwrap().into_bytes(),
         ];
         assert!(served.iter().all(|it| !String::from_utf8_lossy(it).contains("Ann 1 ")));

@@ -342,7 +342,7 @@ proptest! {
             ledger.commit(steps);
         }
         wait(&search, ledger.tip());
-        let naive = Search::over(ledger.store.clone());
+        let naive = Search::without_index(ledger.store.clone());
         for asked in &asked {
             let selection = asked.selection(&ledger);
             prop_assert_eq!(pages(&search, &selection), pages(&naive, &selection), "{:?}", asked);
@@ -439,7 +439,7 @@ fn a_page_of_a_long_list_reads_as_much_as_one_of_a_short_list() {
             let after = search.select(&first).unwrap().found.next;
             let second = search.select(&Selection { after, ..first }).unwrap().found;
             assert_eq!(second.rows.len(), 5);
-            second.explained
+            second.explanation
         })
     };
     assert_eq!(read(20), read(200));
@@ -506,7 +506,7 @@ fn an_explained_page_names_its_index() {
     let scratch = Scratch::absent();
     let search = ledger.search(&scratch);
     wait(&search, ledger.tip());
-    let explain = |selection: Selection| search.select(&selection).unwrap().found.explained;
+    let explain = |selection: Selection| search.select(&selection).unwrap().found.explanation;
     assert_eq!(explain(everything()).index, "chain");
     let filter = Filter::parse("asset.n = 3 and asset.n < 5").unwrap();
     let fields = explain(Selection { filter: Some(filter), ..everything() });
@@ -713,7 +713,7 @@ fn the_index_waits_at_a_damaged_block_until_it_is_repaired() {
     // It waits there, and does not fail and start again.
     let options = Options { retry: Duration::from_secs(3600), ..SWIFT };
     let search = ledger.search_with(&scratch, options);
-    eventually("it reads the blocks before", || search.nearly() == Some(Height(3)));
+    eventually("it reads the blocks before", || search.read_height() == Some(Height(3)));
     eventually("it has noticed", || ledger.store.damaged() == [Height(4)]);
     assert!(matches!(search.height(), Err(StoreError::Unreachable(_))));
     ledger.store.repair(&block).unwrap();
@@ -796,15 +796,15 @@ fn what_was_read_is_shown_when_somebody_waits_for_it() {
     let search = ledger.search_with(&scratch, options);
     wait(&search, Height(0));
     (0..3).for_each(|number| ledger.commit(&[numbered(number)]));
-    eventually("it reads blocks unasked", || search.nearly() == Some(ledger.tip()));
+    eventually("it reads blocks unasked", || search.read_height() == Some(ledger.tip()));
     assert_eq!(search.height().unwrap(), Height(0), "nobody has asked");
     assert_whole(&ledger, &search);
-    let waiting = search.wait();
+    let waiting = search.register_waiter();
     ledger.commit(&[numbered(3)]);
     eventually("it follows while somebody waits", || search.height().unwrap() == ledger.tip());
     drop(waiting);
     ledger.commit(&[numbered(4)]);
-    eventually("it goes on reading", || search.nearly() == Some(ledger.tip()));
+    eventually("it goes on reading", || search.read_height() == Some(ledger.tip()));
     assert!(search.height().unwrap() < ledger.tip(), "nobody waits any more");
 }
 

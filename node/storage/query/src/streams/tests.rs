@@ -87,7 +87,7 @@ fn store_blocks(chain: &Chain) -> [Signed; 5] {
 async fn a_stream_has_every_transaction_followed_by_its_block() {
     let chain = Chain::new();
     let [a, _, moved, again, _] = store_blocks(&chain);
-    let events = chain.events(StreamPosition::of(Height(0)), &Filter::default()).await;
+    let events = chain.events(StreamPosition::start_of(Height(0)), &Filter::default()).await;
     assert_eq!(ids(&events), ["1:0", "1:1", "1", "2:0", "2", "3:0", "3"]);
     let block = chain.store.block(Height(2)).unwrap().unwrap();
     let expected = serde_json::json!([
@@ -104,7 +104,7 @@ async fn a_stream_has_every_transaction_followed_by_its_block() {
     );
 
     let all = Filter { refused: true, ..Filter::default() };
-    let events = chain.events(StreamPosition::of(Height(2)), &all).await;
+    let events = chain.events(StreamPosition::start_of(Height(2)), &all).await;
     assert_eq!(ids(&events), ["2:0", "2:1", "2:2", "2", "3:0", "3"]);
     assert_eq!(events[1]["id"], again.id.to_string());
     assert_eq!(
@@ -142,7 +142,7 @@ async fn filters_select_events() {
         (Filter { assets: vec![a.id], operations: vec![operation("CREATE")], ..none() }, "1:0", "both must hold"),
     ];
     for (filter, wanted, why) in table {
-        let events = chain.events(StreamPosition::of(Height(0)), &filter).await;
+        let events = chain.events(StreamPosition::start_of(Height(0)), &filter).await;
         assert_eq!(ids(&events).join(" "), wanted, "{why}");
     }
 }
@@ -151,11 +151,11 @@ async fn filters_select_events() {
 async fn a_stream_waits_for_a_position_above_the_last_block() {
     let chain = Chain::new();
     store_blocks(&chain);
-    for next in [StreamPosition::of(Height(5)), StreamPosition::behind("4".parse().unwrap())] {
+    for next in [StreamPosition::start_of(Height(5)), StreamPosition::after("4".parse().unwrap())] {
         assert!(chain.events(next, &Filter::default()).await.is_empty());
     }
     let mut waiting =
-        chain.follow(StreamPosition::behind("4:0".parse().unwrap()), &Filter::default());
+        chain.follow(StreamPosition::after("4:0".parse().unwrap()), &Filter::default());
     for note in ["d", "e"] {
         chain.commit(&[&asset(note)]);
     }
@@ -180,7 +180,7 @@ async fn a_stream_without_selected_events_reports_its_position() {
         operations: cairn_api_types::operation_named("VOTE").into_iter().collect(),
         ..Filter::committed()
     };
-    let mut event_stream = chain.follow(StreamPosition::of(Height(1)), &nothing);
+    let mut event_stream = chain.follow(StreamPosition::start_of(Height(1)), &nothing);
     let StreamUpdate::Progress(at) = event_stream.next_update().await.unwrap() else {
         panic!("nothing is wanted")
     };
@@ -196,7 +196,7 @@ async fn portions_are_limited_and_consecutive() {
     let chain = Chain::new();
     let many: Vec<_> = (0..400).map(|number| asset(&number.to_string())).collect();
     chain.commit(&many.iter().collect::<Vec<_>>());
-    let mut event_stream = chain.follow(StreamPosition::of(Height(0)), &Filter::default());
+    let mut event_stream = chain.follow(StreamPosition::start_of(Height(0)), &Filter::default());
     let mut lines = Vec::new();
     let mut portions = 0;
     while let StreamUpdate::Events(portion) = event_stream.next_update().await.unwrap() {
@@ -259,7 +259,7 @@ async fn a_client_that_disconnects_with_unread_events_counts_as_slow() {
     });
     store_blocks(&chain);
     let slow = chain.streams.metrics.stream_readers_dropped.with_label_values(&["slow"]);
-    let mut waits = chain.follow(StreamPosition::of(Height(9)), &Filter::default());
+    let mut waits = chain.follow(StreamPosition::start_of(Height(9)), &Filter::default());
     waits.quiet_until += Duration::from_secs(3600);
     tokio::select! {
         biased;
@@ -268,7 +268,7 @@ async fn a_client_that_disconnects_with_unread_events_counts_as_slow() {
     }
     drop(waits);
     assert_eq!(slow.get(), 0);
-    let mut handed = chain.follow(StreamPosition::of(Height(1)), &Filter::default());
+    let mut handed = chain.follow(StreamPosition::start_of(Height(1)), &Filter::default());
     handed.next_update().await.unwrap();
     drop(handed);
     assert_eq!(slow.get(), 1);
@@ -313,17 +313,17 @@ proptest! {
         }
         runtime.block_on(async {
             let everything = Filter { refused: true, ..Filter::default() };
-            let all = chain.events(StreamPosition::of(Height(0)), &everything).await;
-            let wanted = chain.events(StreamPosition::of(Height(0)), &filter).await;
+            let all = chain.events(StreamPosition::start_of(Height(0)), &everything).await;
+            let wanted = chain.events(StreamPosition::start_of(Height(0)), &filter).await;
             let place = |event: &Value| all.iter().position(|other| other["event_id"] == event["event_id"]);
             prop_assert!(wanted.iter().all(|event| place(event).is_some()));
             for (at, event) in all.iter().enumerate() {
                 let id: EventId = event["event_id"].as_str().unwrap().parse().unwrap();
                 let behind: Vec<_> = wanted.iter().filter(|event| place(event) > Some(at)).cloned().collect();
-                prop_assert_eq!(&chain.events(StreamPosition::behind(id), &filter).await, &behind, "behind {}", id);
+                prop_assert_eq!(&chain.events(StreamPosition::after(id), &filter).await, &behind, "behind {}", id);
                 if id.index == Some(0) || chain.store.block(id.height).unwrap().unwrap().body.is_empty() {
                     let from: Vec<_> = wanted.iter().filter(|event| place(event) >= Some(at)).cloned().collect();
-                    prop_assert_eq!(&chain.events(StreamPosition::of(id.height), &filter).await, &from, "from {}", id);
+                    prop_assert_eq!(&chain.events(StreamPosition::start_of(id.height), &filter).await, &from, "from {}", id);
                 }
             }
             Ok(())

@@ -165,7 +165,7 @@ async fn lists_select_by_kind_subject_parent_file_and_date() {
 async fn events_are_selected_by_class_and_issuer_and_carry_their_transaction() {
     let chain = Catalog::new();
     let first = async |from: usize, filter| {
-        let from = Some(StreamPosition::of(Height(from as u64)));
+        let from = Some(StreamPosition::start_of(Height(from as u64)));
         let mut stream = chain.world.api.streams.follow(StreamKind::Sse, from, filter).unwrap();
         let Ok(StreamUpdate::Events(portion)) = stream.next_update().await else {
             panic!("no event")

@@ -20,7 +20,7 @@ fn blocks_that_the_index_lacks_are_read_directly_while_they_are_few() {
     ledger.commit(&[numbered(22)]);
     assert_eq!(search.height().unwrap(), Height(6));
     assert!(search.can_select_at(ledger.tip()) && !search.can_select_at(ledger.tip().next()));
-    let naive = Search::over(ledger.store.clone());
+    let naive = Search::without_index(ledger.store.clone());
     let by_word = SortBy::Field(Path::parse("asset.word").unwrap());
     for (rows, spent) in
         [(Rows::Assets, None), (Rows::Outputs, Some(false)), (Rows::Transactions, None)]
@@ -54,7 +54,7 @@ fn a_range_of_decimals_reads_as_much_in_a_large_class_as_in_a_small_one() {
         ));
         let scratch = Scratch::absent();
         let search = ledger.search(&scratch);
-        let naive = Search::over(ledger.store.clone());
+        let naive = Search::without_index(ledger.store.clone());
         wait(&search, ledger.tip());
         let by_price = SortBy::Field(Path::parse("asset.price").unwrap());
         let table = [
@@ -69,7 +69,7 @@ fn a_range_of_decimals_reads_as_much_in_a_large_class_as_in_a_small_one() {
             selection.compare_decimals(&class);
             assert_eq!(pages(&search, &selection), pages(&naive, &selection), "{selection:?}");
             assert_eq!(search.count(&selection).unwrap(), count, "{selection:?}");
-            search.select(&selection).unwrap().found.explained.examined
+            search.select(&selection).unwrap().found.explanation.examined
         })
     };
     assert_eq!(examined(12), examined(120));
@@ -97,15 +97,15 @@ fn an_idempotency_key_has_no_words_and_no_column_and_is_found_by_a_filter() {
         search.select(&Selection { filter: Some(filter.unwrap()), ..everything() }).unwrap().found
     };
     let equal = select(format!(r#"= "{}""#, keys[5]));
-    assert_eq!((equal.rows.len(), equal.explained.examined), (1, 1));
+    assert_eq!((equal.rows.len(), equal.explanation.examined), (1, 1));
     let range = select(format!(r#"> "{}""#, keys[3]));
     assert_eq!(range.rows.len(), 2);
-    assert!(range.explained.steps[0].contains("it has no column"), "{:?}", range.explained);
+    assert!(range.explanation.steps[0].contains("it has no column"), "{:?}", range.explanation);
 }
 
 #[test]
 fn the_unspent_outputs_of_a_key_are_found_without_its_history() {
-    let explained = |transfers: usize| {
+    let explanation = |transfers: usize| {
         let mut ledger = numbers(0);
         let scratch = Scratch::absent();
         ledger.commit(&[numbered(0)]);
@@ -118,9 +118,9 @@ fn the_unspent_outputs_of_a_key_are_found_without_its_history() {
             let all = Selection::all(Rows::Outputs, ledger.tip());
             let page = search.select(&Selection { owner, asset, spent: Some(false), ..all });
             let page = page.unwrap().found;
-            assert_eq!((page.rows.len(), page.explained.examined), (1, 0));
-            page.explained
+            assert_eq!((page.rows.len(), page.explanation.examined), (1, 0));
+            page.explanation
         })
     };
-    assert_eq!(explained(5), explained(50));
+    assert_eq!(explanation(5), explanation(50));
 }

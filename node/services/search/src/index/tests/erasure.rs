@@ -59,10 +59,10 @@ fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
     let mark = erasure::Mark { erasure: TransactionId([1; 32]), height: Height(3), time_ms: 1 };
     ledger.store.erase(&[place.height], &mut |it| assert!(it.erase(4, mark).unwrap())).unwrap();
     let other = Place { index: 3, ..place };
-    assert_eq!(search.unerased(vec![other, place]).unwrap(), [other, place]);
+    assert_eq!(search.filter_unerased(vec![other, place]).unwrap(), [other, place]);
     assert!(search.purge([place], Duration::from_secs(60)));
     assert!(traces.iter().all(|it| !contents(&scratch).contains(*it)));
-    assert_eq!(search.unerased(vec![other, place]).unwrap(), [other]);
+    assert_eq!(search.filter_unerased(vec![other, place]).unwrap(), [other]);
     assert_eq!(search.effective_purges(), 1);
 
     // The asset's data was cached for its transfers.

@@ -20,7 +20,7 @@ fn labels_and_heights_select_and_count_as_a_scan_does() {
         ledger.federation.commit(&*ledger.store, &block);
     }
     let search = ledger.search(&scratch);
-    let naive = Search::over(ledger.store.clone());
+    let naive = Search::without_index(ledger.store.clone());
     wait(&search, ledger.tip());
     let rough = steps[1][0].0.id;
     let polished = steps[8][1].0.id;

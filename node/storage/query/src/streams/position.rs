@@ -14,23 +14,23 @@ pub struct StreamPosition {
 
 impl StreamPosition {
     /// The first event of a block. Height 0 has no block and means the first one.
-    pub fn of(height: Height) -> Self {
+    pub fn start_of(height: Height) -> Self {
         Self { height: Height(height.0.max(1)), event: 0 }
     }
 
     /// The position after an event.
-    pub fn behind(id: EventId) -> Self {
+    pub fn after(id: EventId) -> Self {
         match id.index {
             // There is no block 0, so the position is the beginning of the chain.
-            _ if id.height == Height(0) => Self::of(Height(1)),
+            _ if id.height == Height(0) => Self::start_of(Height(1)),
             Some(index) => Self { height: id.height, event: index as usize + 1 },
-            None => Self::of(id.height.next()),
+            None => Self::start_of(id.height.next()),
         }
     }
 
     /// The id of the last event that was passed, whether it was selected or not. A stream that
     /// begins after it continues here.
-    pub fn passed(&self) -> EventId {
+    pub fn last_passed(&self) -> EventId {
         match self.event.checked_sub(1) {
             Some(last) => EventId { height: self.height, index: u32::try_from(last).ok() },
             None => EventId::block(Height(self.height.0 - 1)),
@@ -70,13 +70,16 @@ mod tests {
     fn the_position_after_the_last_passed_event_is_the_current_one() {
         for text in ["0", "1", "1:0", "7:3", "7"] {
             let id: EventId = text.parse().unwrap();
-            assert_eq!(StreamPosition::behind(id).passed(), id, "{text}");
+            assert_eq!(StreamPosition::after(id).last_passed(), id, "{text}");
         }
         assert_eq!(
-            StreamPosition::of(Height(0)),
-            StreamPosition::of(Height(1)),
+            StreamPosition::start_of(Height(0)),
+            StreamPosition::start_of(Height(1)),
             "both are the beginning"
         );
-        assert_eq!(StreamPosition::behind("0:5".parse().unwrap()), StreamPosition::of(Height(1)));
+        assert_eq!(
+            StreamPosition::after("0:5".parse().unwrap()),
+            StreamPosition::start_of(Height(1))
+        );
     }
 }
