@@ -124,6 +124,7 @@ pub mod machine;
 pub mod message;
 pub mod record;
 pub mod reports;
+mod signers;
 pub mod turns;
 mod validator_index;
 

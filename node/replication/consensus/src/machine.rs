@@ -2,17 +2,28 @@
 //! no clock, does no I/O and never waits: the same inputs give the same effects in a test, in the
 //! simulation and in a validator.
 //!
-//! Read in this order: [`types`], inputs and effects; [`super::record`], what survives a crash;
-//! [`height`] decides one height; [`proposers`], whose turn it is; [`proposed_blocks`], the examination and fetching of blocks;
-//! [`repair`] resends lost messages; [`catch_up`] fetches decided blocks from peers;
-//! [`height_messages`], the messages of one height.
+//! Read in this order:
+//!
+//! | module | has |
+//! |---|---|
+//! | `types` | inputs and effects |
+//! | `height` | one height, from its beginning to its stored block |
+//! | `receive` | the messages of peers, and evidence of double signing |
+//! | `height_messages` | the messages that are kept for a height |
+//! | `proposers` | whose turn it is to propose |
+//! | `proposed_blocks` | the examination of proposed blocks, and the requests for their bodies |
+//! | `replay` | the start from the [records](super::record) that survive a crash |
+//! | `repair` | the statuses, by which lost messages are sent again |
+//! | `catch_up` | the requests for blocks that others have decided |
 
 mod catch_up;
 mod height;
 mod height_messages;
 mod proposed_blocks;
 mod proposers;
+mod receive;
 mod repair;
+mod replay;
 #[cfg(test)]
 mod tests;
 mod types;
@@ -23,25 +34,30 @@ use std::{
 };
 
 use cairn_ledger::{
-    block::Tip, ids::Height, planted, signature::SigningKey, validator_set::ValidatorSet,
+    block::Tip,
+    ids::{Height, Peer},
+    planted,
+    signature::SigningKey,
+    validator_set::ValidatorSet,
 };
-pub use height::votes_of;
-pub use types::{Effect, Input, Timeouts, Timer, Verdict};
 
+pub use self::types::{Effect, Input, Timeouts, Timer, Verdict};
 use self::{
-    catch_up::Fetch, height_messages::HeightMessages, proposed_blocks::ProposedBlocks,
-    repair::PeerView,
+    height::ProposalTurn,
+    height_messages::HeightMessages,
+    proposed_blocks::ProposedBlocks,
+    repair::{PeerView, StatusInterval},
 };
-pub use super::record::{Record, RoundStep, Signed, SignedKind};
-use super::{
+pub use crate::record::{Record, RoundStep, Signed, SignedKind};
+use crate::{
     ValidatorIndex,
-    core::Core,
+    core::{Core, RulesInput},
     message::{SignedProposal, VerifiedVotes},
+    record::SigningSlot,
+    signers::{Threshold, bit},
     turns::Turns,
 };
-use cairn_ledger::ids::Peer;
 
-/// The phase of the machine.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Phase {
     /// Before [`Input::Start`].
@@ -52,7 +68,7 @@ enum Phase {
     Deciding,
     /// The height is decided, and its block is being stored.
     Storing,
-    /// Stopped.
+    /// After [`Effect::Halt`]. Every input is ignored.
     Halted,
 }
 
@@ -69,34 +85,37 @@ pub struct Machine {
     turns: Option<Turns>,
     /// The proposers of the height after the tip, round by round.
     proposers: Arc<[Peer]>,
-    /// Proposals for the height after that, while its proposers are not known.
-    early: Vec<SignedProposal>,
+    /// Proposals for the second height after the tip, whose proposers are not known yet.
+    early_proposals: Vec<SignedProposal>,
     /// The last height at which each validator was seen to vote.
-    voted: BTreeMap<Peer, Height>,
+    last_vote_heights: BTreeMap<Peer, Height>,
     /// Whether there are transactions for the block after the tip.
     has_work: bool,
-    /// This validator is the proposer of that round and has not proposed yet.
-    turn: Option<height::ProposalTurn>,
+    /// The round in which this validator is the proposer, until it has proposed.
+    own_turn: Option<ProposalTurn>,
     /// The active timers of rounds.
-    timers: BTreeSet<Timer>,
-    /// The messages for the height of the tip and the two following ones.
+    round_timers: BTreeSet<Timer>,
+    /// The messages for the height of the tip.
     previous: HeightMessages,
+    /// The messages for the height after the tip.
     current: HeightMessages,
+    /// The messages for the second height after the tip.
     next: HeightMessages,
     /// The blocks proposed for the height after the tip.
     proposed_blocks: ProposedBlocks,
     peers: BTreeMap<Peer, PeerView>,
-    fetch: Option<Fetch>,
-    /// Whether the status timer has the short interval. Otherwise no earlier timer is active.
-    quick: Option<bool>,
-    /// The number of statuses, which determines who repeats messages of others.
-    ticks: u64,
-    /// The height in the last status.
-    tick_height: Height,
-    /// Double signing for which evidence was stored.
-    accused: BTreeSet<(SignedKind, Height, u32, Peer)>,
+    /// The peer that has been asked for the next decided block, and has not answered yet.
+    fetching_from: Option<Peer>,
+    /// The interval of the status timer; `None` while that timer is not active.
+    status_timer: Option<StatusInterval>,
+    /// The number of statuses that were broadcast. It determines who repeats the messages of others.
+    statuses_sent: u64,
+    /// The height in the last of them.
+    last_status_height: Height,
+    /// The double signings for which evidence was stored.
+    double_signings: BTreeSet<SigningSlot>,
     /// Peers that claimed another block at the height of the tip. One claim per peer is logged.
-    reported: BTreeSet<Peer>,
+    conflicting_peers: BTreeSet<Peer>,
 }
 
 impl Machine {
@@ -118,35 +137,36 @@ impl Machine {
             me,
             turns: None,
             proposers: Arc::default(),
-            early: Vec::new(),
-            voted: BTreeMap::new(),
+            early_proposals: Vec::new(),
+            last_vote_heights: BTreeMap::new(),
             timeouts,
             core,
             phase: Phase::New,
             has_work: false,
-            turn: None,
-            timers: BTreeSet::new(),
+            own_turn: None,
+            round_timers: BTreeSet::new(),
             previous: HeightMessages::new(tip.height),
             current: HeightMessages::new(next),
             next: HeightMessages::new(next.next()),
             proposed_blocks: ProposedBlocks::default(),
             peers: BTreeMap::new(),
-            fetch: None,
-            quick: None,
-            ticks: 0,
-            tick_height: tip.height,
-            accused: BTreeSet::new(),
-            reported: BTreeSet::new(),
+            fetching_from: None,
+            status_timer: None,
+            statuses_sent: 0,
+            last_status_height: tip.height,
+            double_signings: BTreeSet::new(),
+            conflicting_peers: BTreeSet::new(),
             set,
             tip,
         };
         machine.with_turns(None)
     }
 
-    /// The same machine, which does not verify these votes again in its certificates. No effect depends on them.
+    /// Shares the votes that were verified on arrival, so that the machine does not verify them again in its own
+    /// certificates. No effect depends on them.
     ///
     /// # Panics
-    /// When they are not of the machine's own validators.
+    /// When the votes are not of the machine's own validators.
     #[must_use]
     pub fn with_verified(mut self, verified: VerifiedVotes) -> Self {
         self.core.set_verified(verified);
@@ -160,51 +180,57 @@ impl Machine {
             return Vec::new();
         }
         let mut effects = Vec::new();
-        self.take(input, &mut effects);
+        self.dispatch(input, &mut effects);
         // The library returns the certificate before this validator's own precommit. The other
         // validators wait for that precommit and storing the block takes a while, so storing is the
         // last effect.
-        let stores =
+        let is_commit =
             |effect: &Effect| matches!(effect, Effect::Commit { .. } | Effect::CommitSynced { .. });
-        effects.sort_by_key(stores);
+        effects.sort_by_key(is_commit);
         if planted!(SendBeforeFsync) {
             effects.sort_by_key(|effect| matches!(effect, Effect::Journal(_)));
         }
         effects
     }
 
-    fn take(&mut self, input: Input, effects: &mut Vec<Effect>) {
+    fn dispatch(&mut self, input: Input, effects: &mut Vec<Effect>) {
         match input {
             Input::Start { journal } => self.start(journal, effects),
             _ if self.phase == Phase::New => {
                 unreachable!("the first input is Start, and it comes once")
             }
-            Input::Ordered { end: _, has_work } => self.ordered(has_work, effects),
-            Input::Received { from, message } => self.received(from, message, effects),
-            Input::PeerConnected(peer) => self.connected(peer, effects),
+            Input::Ordered { end: _, has_work } => self.set_has_work(has_work, effects),
+            Input::Received { from, message } => self.receive(from, message, effects),
+            Input::PeerConnected(peer) => self.add_peer(peer, effects),
             Input::PeerDisconnected(peer) => {
                 self.peers.remove(&peer);
             }
-            Input::TimerFired(timer) => self.fired(timer, effects),
+            Input::TimerFired(timer) => self.handle_timer(timer, effects),
             Input::BlockBuilt { height, round, header } => {
-                self.block_built(height, round, header, effects)
+                self.propose(height, round, header, effects);
             }
-            Input::Examined { block, verdict } => self.examined(block, verdict, effects),
-            Input::Committed(tip) => self.committed(tip, effects),
-            Input::CommittedWithNext { tip, next } => self.committed_with_next(tip, &next),
+            Input::Examined { block, verdict } => self.handle_verdict(block, verdict, effects),
+            Input::Committed(tip) => self.finish_height(tip, effects),
+            Input::CommittedWithNext { tip, next } => self.skip_height(tip, &next),
             Input::Certified { from, header, certificate } => {
-                self.certified(from, header, certificate, effects);
+                self.receive_decided_block(from, header, certificate, effects);
             }
-            Input::Unanswered { from } => self.unanswered(from, effects),
+            Input::Unanswered { from } => self.handle_empty_response(from, effects),
         }
     }
 
-    fn fired(&mut self, timer: Timer, effects: &mut Vec<Effect>) {
+    fn handle_timer(&mut self, timer: Timer, effects: &mut Vec<Effect>) {
         match timer {
-            Timer::Round { .. } => self.round_timer(timer, effects),
-            Timer::Status => self.tick(effects),
+            Timer::Round { round, step, .. } => {
+                // The timers of the voting rules have no height, so a timer of another height or of an earlier
+                // start must not reach them.
+                if self.round_timers.remove(&timer) {
+                    self.feed(RulesInput::TimeoutElapsed { round, step }, effects);
+                }
+            }
+            Timer::Status => self.broadcast_status(effects),
             Timer::Body(block) => self.fetch_body(block, effects),
-            Timer::Blocks(height) => self.blocks_timer(height, effects),
+            Timer::Blocks(height) => self.handle_fetch_timeout(height, effects),
         }
     }
 
@@ -233,8 +259,16 @@ impl Machine {
         self.me.is_some_and(|me| me.peer() == validator)
     }
 
-    fn halt(&mut self, why: String, effects: &mut Vec<Effect>) {
+    /// Whether the validators in a bit set have the voting power of the threshold.
+    fn has_power(&self, signers: u128, threshold: Threshold) -> bool {
+        let validators = self.set.validators().iter().zip(0..);
+        let signing = validators.filter(|(_, index)| signers & bit(*index) != 0);
+        let power: u64 = signing.map(|(validator, _)| validator.power).sum();
+        threshold.is_met(power, self.set.total_power())
+    }
+
+    fn halt(&mut self, reason: String, effects: &mut Vec<Effect>) {
         self.phase = Phase::Halted;
-        effects.push(Effect::Halt(why));
+        effects.push(Effect::Halt(reason));
     }
 }

@@ -13,29 +13,30 @@ mod waiting;
 
 use cairn_ledger::{
     block::Header,
-    ids::{BlockId, Height},
+    ids::{BlockId, Height, Peer},
     vote::VoteKind,
 };
 pub(crate) use codec::{
-    put_polka, put_proposal, put_round_option, put_vote, take_flag, take_polka, take_proposal,
-    take_round_number, take_round_option, take_validator, take_vote,
+    put_polka_certificate, put_proposal, put_round_option, put_vote, take_flag,
+    take_polka_certificate, take_proposal, take_round_number, take_round_option, take_validator,
+    take_vote,
 };
 pub use validation::{INVALID_VOTE, verify};
 pub use verified::{CheckCounts, VerifiedVotes};
 pub use waiting::WaitingVotes;
 
-use cairn_ledger::ids::Peer;
+use crate::signers::Threshold;
 
 /// The vote of a validator in a round, for a block or nil.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SignedVote {
     /// Prevote or precommit.
     pub kind: VoteKind,
-    /// The height.
+    /// The height that is being decided.
     pub height: Height,
-    /// The round.
+    /// The round of that height, counted from 0.
     pub round: u32,
-    /// The block; `None` for nil.
+    /// The block that the signer votes for; `None` for nil.
     pub block: Option<BlockId>,
     /// The signer's index in the validator set.
     pub validator: Peer,
@@ -48,7 +49,7 @@ pub struct SignedVote {
 pub struct SignedProposal {
     /// The proposed header. Its height is that of the proposal.
     pub header: Header,
-    /// The round.
+    /// The round of that height, counted from 0.
     pub round: u32,
     /// The round in which the proposer saw prevotes of two thirds for it, if it is proposed again.
     pub valid_round: Option<u32>,
@@ -61,14 +62,20 @@ pub struct SignedProposal {
 /// Prevotes of more than two thirds of the power for one block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolkaCertificate {
-    /// The height.
+    /// The height of all its votes.
     pub height: Height,
-    /// The round.
+    /// The round of all its votes.
     pub round: u32,
-    /// The block.
+    /// The block that all have prevoted.
     pub block: BlockId,
     /// The signers and the signatures of their prevotes, in ascending order.
     pub signatures: Vec<(Peer, [u8; 64])>,
+}
+
+impl PolkaCertificate {
+    pub(crate) fn signers(&self) -> impl Iterator<Item = Peer> {
+        self.signatures.iter().map(|(validator, _)| *validator)
+    }
 }
 
 /// What a round certificate proves.
@@ -80,14 +87,23 @@ pub enum RoundCertificateKind {
     Skip,
 }
 
+impl RoundCertificateKind {
+    pub(crate) fn threshold(self) -> Threshold {
+        match self {
+            Self::Precommit => Threshold::Quorum,
+            Self::Skip => Threshold::OneCorrect,
+        }
+    }
+}
+
 /// A signature of a round certificate.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoundSignature {
-    /// The signer.
+    /// The signer's index in the validator set.
     pub validator: Peer,
     /// Prevote or precommit.
     pub kind: VoteKind,
-    /// The block, or nil.
+    /// The block that the signer has voted for; `None` for nil.
     pub block: Option<BlockId>,
     /// The signature of the vote.
     pub signature: [u8; 64],
@@ -96,9 +112,9 @@ pub struct RoundSignature {
 /// Votes that allow a validator to enter or leave a round.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RoundCertificate {
-    /// The height.
+    /// The height of all its votes.
     pub height: Height,
-    /// The round.
+    /// The round of all its votes.
     pub round: u32,
     /// What it proves.
     pub kind: RoundCertificateKind,
@@ -106,10 +122,16 @@ pub struct RoundCertificate {
     pub signatures: Vec<RoundSignature>,
 }
 
+impl RoundCertificate {
+    pub(crate) fn signers(&self) -> impl Iterator<Item = Peer> {
+        self.signatures.iter().map(|signed| signed.validator)
+    }
+}
+
 /// The messages of a round that a validator has. Bit `i` stands for validator `i`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct SeenVotes {
-    /// The round.
+    /// A round of the height after the validator's last block.
     pub round: u32,
     /// Whether it has the proposal.
     pub proposal: bool,
@@ -144,9 +166,9 @@ pub const STATUS_ROUNDS_MAX: usize = 8;
 /// One message between validators.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Message {
-    /// A proposal.
+    /// The header that a round's proposer has signed.
     Proposal(Box<SignedProposal>),
-    /// A vote.
+    /// A prevote or a precommit, of the sender or of another validator.
     Vote(SignedVote),
     /// Prevotes of two thirds in one message.
     PolkaCertificate(PolkaCertificate),
@@ -157,7 +179,7 @@ pub enum Message {
 }
 
 impl Message {
-    /// The height of the message; for a status, the height that its sender decides.
+    /// The height of the message; for a status, that of its sender's last block.
     pub fn height(&self) -> Height {
         match self {
             Self::Proposal(proposal) => proposal.header.height,
@@ -165,6 +187,36 @@ impl Message {
             Self::PolkaCertificate(certificate) => certificate.height,
             Self::RoundCertificate(certificate) => certificate.height,
             Self::Status(status) => status.height,
+        }
+    }
+
+    /// The vote itself, or all votes of a certificate.
+    pub fn votes(&self) -> Vec<SignedVote> {
+        match self {
+            Self::Vote(vote) => vec![vote.clone()],
+            Self::PolkaCertificate(PolkaCertificate { height, round, block, signatures }) => {
+                let votes = signatures.iter().map(|(validator, signature)| SignedVote {
+                    kind: VoteKind::Prevote,
+                    height: *height,
+                    round: *round,
+                    block: Some(*block),
+                    validator: *validator,
+                    signature: *signature,
+                });
+                votes.collect()
+            }
+            Self::RoundCertificate(RoundCertificate { height, round, signatures, .. }) => {
+                let votes = signatures.iter().map(|signed| SignedVote {
+                    kind: signed.kind,
+                    height: *height,
+                    round: *round,
+                    block: signed.block,
+                    validator: signed.validator,
+                    signature: signed.signature,
+                });
+                votes.collect()
+            }
+            Self::Proposal(_) | Self::Status(_) => Vec::new(),
         }
     }
 }

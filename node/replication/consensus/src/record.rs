@@ -4,16 +4,15 @@
 use cairn_ledger::{
     block::Header,
     encoding::{DecodeError, Reader, Writer},
-    ids::{BlockId, Height},
+    ids::{BlockId, Height, Peer},
     vote::VoteKind,
 };
 
 use super::message::{
-    PolkaCertificate, SignedProposal, SignedVote, put_polka, put_proposal, put_round_option,
-    put_vote, take_flag, take_polka, take_proposal, take_round_number, take_round_option,
-    take_validator, take_vote,
+    PolkaCertificate, SignedProposal, SignedVote, put_polka_certificate, put_proposal,
+    put_round_option, put_vote, take_flag, take_polka_certificate, take_proposal,
+    take_round_number, take_round_option, take_validator, take_vote,
 };
-use cairn_ledger::ids::Peer;
 
 /// A record of the write-ahead log: an input of the voting rules. Replaying the records in order
 /// restores the state, and needs no new signatures.
@@ -27,7 +26,7 @@ pub enum Record {
     ProposedValue {
         /// The round in which it was proposed.
         round: u32,
-        /// The block's header.
+        /// The header that was examined.
         header: Box<Header>,
         /// The proposer in that round.
         proposer: Peer,
@@ -38,21 +37,21 @@ pub enum Record {
     },
     /// A timer of the voting rules expired.
     TimeoutElapsed {
-        /// The height.
+        /// The height that was in progress.
         height: Height,
-        /// The round.
+        /// The round that was in progress.
         round: u32,
-        /// The step.
+        /// What the voting rules had waited for.
         step: RoundStep,
     },
     /// Prevotes of two thirds in one message.
     PolkaCertificate(PolkaCertificate),
 }
 
-/// The step that a timer belongs to.
+/// What the voting rules wait for while a timer runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RoundStep {
-    /// The proposal.
+    /// The proposal of the round, and the verdict on its block.
     Propose,
     /// More prevotes, after two thirds voted for anything.
     Prevote,
@@ -65,26 +64,26 @@ pub enum RoundStep {
 pub struct Signed {
     /// The kind of the message.
     pub kind: SignedKind,
-    /// The height.
+    /// The height that was being decided.
     pub height: Height,
-    /// The round.
+    /// The round of that height.
     pub round: u32,
-    /// The block; `None` for nil.
+    /// The block that was proposed or voted for; `None` for nil.
     pub block: Option<BlockId>,
     /// The proof-of-lock round of a proposal.
     pub valid_round: Option<u32>,
-    /// The signature.
+    /// Made with the validator's consensus key.
     pub signature: [u8; 64],
 }
 
 /// The kinds of signatures. A validator signs each at most once per height and round.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum SignedKind {
-    /// A proposal.
+    /// Only the round's proposer signs one.
     Proposal,
-    /// A prevote.
+    /// The first vote of a round.
     Prevote,
-    /// A precommit.
+    /// The second vote of a round. A precommit for a block locks it.
     Precommit,
 }
 
@@ -97,8 +96,33 @@ impl From<VoteKind> for SignedKind {
     }
 }
 
+/// A correct validator signs at most one message for each slot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct SigningSlot {
+    pub(crate) height: Height,
+    pub(crate) round: u32,
+    pub(crate) kind: SignedKind,
+    pub(crate) validator: Peer,
+}
+
+impl SigningSlot {
+    pub(crate) fn from_vote(vote: &SignedVote) -> Self {
+        let SignedVote { height, round, kind, validator, .. } = *vote;
+        Self { height, round, kind: kind.into(), validator }
+    }
+
+    pub(crate) fn from_proposal(proposal: &SignedProposal) -> Self {
+        Self {
+            height: proposal.header.height,
+            round: proposal.round,
+            kind: SignedKind::Proposal,
+            validator: proposal.validator,
+        }
+    }
+}
+
 impl Record {
-    /// The height of the record.
+    /// The height that was in progress when the record was written.
     pub fn height(&self) -> Height {
         match self {
             Self::Vote(vote) => vote.height,
@@ -136,7 +160,7 @@ impl Record {
         }
     }
 
-    /// Encodes the record.
+    /// The bytes that are written to the journal.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         match self {
@@ -154,7 +178,7 @@ impl Record {
                     RoundStep::Precommit => 3,
                 });
             }
-            Self::PolkaCertificate(certificate) => put_polka(writer.u8(5), certificate),
+            Self::PolkaCertificate(certificate) => put_polka_certificate(writer.u8(5), certificate),
         }
         writer.finish()
     }
@@ -185,7 +209,7 @@ impl Record {
                     _ => return Err(reader.malformed()),
                 },
             },
-            5 => Self::PolkaCertificate(take_polka(&mut reader, validators)?),
+            5 => Self::PolkaCertificate(take_polka_certificate(&mut reader, validators)?),
             _ => return Err(reader.malformed()),
         };
         reader.finish()?;

@@ -18,42 +18,55 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 
-use crate::core::proposer;
-
 /// A failed turn adds this to the score, and a block takes one off. A validator with a greater score
 /// is passed over: it has failed twice within eight turns.
-const FAILURE: u8 = 8;
+const FAILURE_SCORE: u8 = 8;
 
 /// The greatest score. No pair of a score and an index looks like the mark of a recovery.
-const SCORE_MAX: u8 = 4 * FAILURE;
+const SCORE_MAX: u8 = 4 * FAILURE_SCORE;
 
 /// The number of scores that fit into a header. The highest are kept.
 const SCORES_MAX: usize = 8;
 
+/// The proposer of a round if no validator is passed over: the validators take turns in their order, with another
+/// first proposer for each height. This is the whole rule before protocol 3.
+pub(crate) fn round_robin_proposer(height: u64, round: u32, validators: usize) -> Peer {
+    let count = u64::try_from(validators.max(1)).unwrap_or(u64::MAX);
+    let turn = (height % count + u64::from(round) % count) % count;
+    Peer::try_from(turn).expect("a chain has at most 2^16 validators")
+}
+
 /// The scores of the validators that have failed lately as proposers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Turns(BTreeMap<Peer, u8>);
+pub struct Turns {
+    scores: BTreeMap<Peer, u8>,
+}
 
 impl Turns {
-    /// The scores after a block of the same validators.
+    /// The scores after a block of the same validators. A recovery resets them.
     pub fn from_header(header: &Header) -> Self {
-        let link = header.federation.as_ref().filter(|_| !is_recovery(header));
-        let pairs = link.into_iter().flat_map(|link| link.extension.as_chunks::<2>().0);
-        let scores = pairs.filter(|[_, score]| (1..=SCORE_MAX).contains(score));
-        Self(scores.map(|[validator, score]| (Peer::from(*validator), *score)).collect())
+        let Some(link) = &header.federation else { return Self::default() };
+        if is_recovery(header) {
+            return Self::default();
+        }
+        let (pairs, _) = link.extension.as_chunks::<2>();
+        let valid = pairs.iter().filter(|[_, score]| (1..=SCORE_MAX).contains(score));
+        Self { scores: valid.map(|[validator, score]| (Peer::from(*validator), *score)).collect() }
     }
 
     /// The extension of a header: index and score of each validator, then zeros.
     pub fn encode(&self) -> [u8; 2 * SCORES_MAX] {
         let mut bytes = [0; 2 * SCORES_MAX];
-        for (pair, (validator, score)) in bytes.as_chunks_mut::<2>().0.iter_mut().zip(&self.0) {
+        let (pairs, _) = bytes.as_chunks_mut::<2>();
+        for (pair, (validator, score)) in pairs.iter_mut().zip(&self.scores) {
             *pair = [u8::try_from(*validator).expect("a chain has at most 128 validators"), *score];
         }
         bytes
     }
 
+    /// Each validator with its score, the highest first.
     fn worst_first(&self) -> Vec<(Peer, u8)> {
-        let mut scores: Vec<_> = self.0.iter().map(|(peer, score)| (*peer, *score)).collect();
+        let mut scores: Vec<_> = self.scores.iter().map(|(peer, score)| (*peer, *score)).collect();
         scores.sort_by_key(|(_, score)| Reverse(*score));
         scores
     }
@@ -63,7 +76,8 @@ impl Turns {
     pub fn passed_over(&self, set: &ValidatorSet) -> Vec<Peer> {
         let mut passed_over = Vec::new();
         let mut power = 0;
-        for (peer, _) in self.worst_first().into_iter().filter(|(_, score)| *score > FAILURE) {
+        for (peer, _) in self.worst_first().into_iter().filter(|(_, score)| *score > FAILURE_SCORE)
+        {
             let Some(validator) = set.validators().get(usize::from(peer)) else { continue };
             if !reaches_thirds(power + validator.power, set.total_power(), 1) {
                 power += validator.power;
@@ -73,32 +87,42 @@ impl Turns {
         passed_over
     }
 
-    /// The proposers of a height, round by round; then the order repeats. Those that are passed over
-    /// come last, except in one of 16, 32 or 64 of their turns, in which they may prove themselves.
+    /// The proposers of a height, round by round; then the order repeats. Validators that are passed over
+    /// come last, except in a trial, in which they may prove themselves.
     pub fn proposers(&self, set: &ValidatorSet, height: Height) -> Vec<Peer> {
         let count = set.validators().len();
-        let mut order: Vec<_> = (0..).take(count).map(|at| proposer(height.0, at, count)).collect();
+        let rounds = (0..).take(count);
+        let mut order: Vec<_> =
+            rounds.map(|round| round_robin_proposer(height.0, round, count)).collect();
         let first = order[0];
+        // Each validator is the first proposer once in a cycle.
         let cycle = height.0 / count as u64;
-        let is_tried = |peer: &Peer| {
-            *peer == first && cycle.is_multiple_of(4 << self.0[peer].div_ceil(FAILURE))
-        };
+        let has_trial =
+            |peer: Peer| peer == first && cycle.is_multiple_of(self.cycles_per_trial(peer));
         let mut passed_over = self.passed_over(set);
-        passed_over.retain(|peer| !is_tried(peer));
+        passed_over.retain(|peer| !has_trial(*peer));
         order.sort_by_key(|peer| passed_over.contains(peer));
         order
+    }
+
+    /// A validator that is passed over keeps one of 16, 32 or 64 turns, by its score.
+    fn cycles_per_trial(&self, peer: Peer) -> u64 {
+        4 << self.scores[&peer].div_ceil(FAILURE_SCORE)
     }
 
     /// The scores after the block of `proposer` at a height.
     #[must_use]
     pub fn after(&self, set: &ValidatorSet, height: Height, proposer: Peer) -> Self {
         let mut next = self.clone();
-        for failed in self.proposers(set, height).into_iter().take_while(|it| *it != proposer) {
-            let score = next.0.entry(failed).or_default();
-            *score = (*score + FAILURE).min(SCORE_MAX);
+        for failed in self.proposers(set, height).into_iter().take_while(|peer| *peer != proposer) {
+            let score = next.scores.entry(failed).or_default();
+            *score = (*score + FAILURE_SCORE).min(SCORE_MAX);
         }
-        next.0.entry(proposer).and_modify(|score| *score = (*score - 1).min(FAILURE));
-        Self(next.worst_first().into_iter().filter(|it| it.1 > 0).take(SCORES_MAX).collect())
+        if let Some(score) = next.scores.get_mut(&proposer) {
+            *score = (*score - 1).min(FAILURE_SCORE);
+        }
+        let positive = next.worst_first().into_iter().filter(|(_, score)| *score > 0);
+        Self { scores: positive.take(SCORES_MAX).collect() }
     }
 }
 
@@ -121,6 +145,20 @@ mod tests {
             round
         };
         (heights[0]..=heights[1]).map(decide).sum()
+    }
+
+    #[test]
+    fn whose_turn_it_is_has_an_answer_for_every_height_and_round() {
+        for validators in [0, 1, 4, 128] {
+            for height in [0, 1, u64::MAX] {
+                for round in [0, 1, u32::MAX] {
+                    let turn = round_robin_proposer(height, round, validators);
+                    assert!(usize::from(turn) < validators.max(1));
+                }
+            }
+        }
+        let turns: Vec<_> = (0..5).map(|round| round_robin_proposer(7, round, 4)).collect();
+        assert_eq!(turns, [3, 0, 1, 2, 3], "each has a turn");
     }
 
     #[test]

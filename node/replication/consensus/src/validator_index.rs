@@ -27,8 +27,9 @@ impl ValidatorIndex {
 
     /// The index of the validator with this member key.
     pub fn from_member_key(set: &ValidatorSet, key: &PublicKey) -> Option<Self> {
-        let found = (0..).zip(set.validators()).find(|(_, it)| it.member_key == *key);
-        found.map(|(peer, _)| Self(peer))
+        let mut validators = (0..).zip(set.validators());
+        let (peer, _) = validators.find(|(_, validator)| validator.member_key == *key)?;
+        Some(Self(peer))
     }
 
     /// The validator's address in the mesh, which is also its number in votes and headers.

@@ -7,7 +7,7 @@ use cairn_ledger::{ids::Height, vote::VoteKind};
 use parking_lot::Mutex;
 
 use cairn_consensus::{
-    machine::{Record, SignedKind, votes_of},
+    machine::{Record, SignedKind},
     message::{Message, SignedVote},
 };
 use cairn_mesh::Peer;
@@ -25,7 +25,7 @@ pub struct NewestSignatures(Arc<Mutex<BTreeMap<Peer, Message>>>);
 impl NewestSignatures {
     /// Takes in a message whose signatures hold.
     pub fn remember(&self, message: &Message) {
-        let mut signed: Vec<_> = votes_of(message).into_iter().map(Message::Vote).collect();
+        let mut signed: Vec<_> = message.votes().into_iter().map(Message::Vote).collect();
         if let Message::Proposal(proposal) = message {
             signed.push(Message::Proposal(proposal.clone()));
         }

@@ -1,14 +1,15 @@
-//! Implements the traits of Malachite for Cairn's types. The only rule here is which validator
-//! proposes in which round.
+//! Implements the traits of Malachite for Cairn's types.
 
 use std::{convert::Infallible, fmt, sync::Arc};
 
 use cairn_ledger::{
     block::Header,
-    ids::{BlockId, PublicKey},
-    validator_set,
+    ids::{BlockId, Peer, PublicKey},
+    validator_set::ValidatorSet,
 };
 use malachite_types::{self as types, NilOrVal, Round, SignedExtension, VoteType, VotingPower};
+
+use crate::turns::round_robin_proposer;
 
 /// The concrete types for the voting rules.
 #[derive(Clone, Debug)]
@@ -16,11 +17,11 @@ pub(crate) struct Context;
 
 /// The index of a validator among those that vote at a height.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Address(pub(crate) u16);
+pub(crate) struct Address(pub(crate) Peer);
 
 impl Address {
     /// The address of a node that is not in the validator set, and therefore never signs.
-    pub(crate) const NOBODY: Self = Self(u16::MAX);
+    pub(crate) const NOBODY: Self = Self(Peer::MAX);
 }
 
 impl fmt::Display for Address {
@@ -168,11 +169,11 @@ impl types::Proposal<Context> for Proposal {
     }
 }
 
-/// There are no proposal parts, because bodies are sent through the ordered log.
+/// There are no proposal parts, because the transactions of a block are sent apart from its proposal.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum NoPart {}
+pub(crate) enum NoProposalPart {}
 
-impl types::ProposalPart<Context> for NoPart {
+impl types::ProposalPart<Context> for NoProposalPart {
     fn is_first(&self) -> bool {
         match *self {}
     }
@@ -203,17 +204,17 @@ impl types::Validator<Context> for Validator {
 
 /// The validators that vote at a height, at least one.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ValidatorSet {
+pub(crate) struct Voters {
     validators: Arc<[Validator]>,
-    total: u64,
+    total_power: u64,
     /// The proposers of the height, round by round. Until they are set, all take turns.
-    pub(crate) proposers: Option<Arc<[u16]>>,
+    pub(crate) proposers: Option<Arc<[Peer]>>,
 }
 
-impl ValidatorSet {
+impl Voters {
     /// The set for the library. There is always at least one validator, and the library can multiply
     /// the total power without an overflow, which would cause a panic.
-    pub(crate) fn of(set: &validator_set::ValidatorSet) -> Self {
+    pub(crate) fn new(set: &ValidatorSet) -> Self {
         let validators: Arc<[Validator]> = set
             .validators()
             .iter()
@@ -224,19 +225,22 @@ impl ValidatorSet {
                 power: validator.power,
             })
             .collect();
-        let total = set.total_power();
+        let total_power = set.total_power();
         assert!(!validators.is_empty(), "a chain has at least one validator");
-        assert!(total <= cairn_ledger::limits::VOTING_POWER_TOTAL_MAX, "too much voting power");
-        Self { validators, total, proposers: None }
+        assert!(
+            total_power <= cairn_ledger::limits::VOTING_POWER_TOTAL_MAX,
+            "too much voting power"
+        );
+        Self { validators, total_power, proposers: None }
     }
 }
 
-impl types::ValidatorSet<Context> for ValidatorSet {
+impl types::ValidatorSet<Context> for Voters {
     fn count(&self) -> usize {
         self.validators.len()
     }
     fn total_voting_power(&self) -> VotingPower {
-        self.total
+        self.total_power
     }
     fn get_by_address(&self, address: &Address) -> Option<&Validator> {
         self.validators.get(usize::from(address.0))
@@ -272,40 +276,29 @@ impl types::SigningScheme for Scheme {
     }
 }
 
-/// The proposer of a round: the validators take turns in their order, with another
-/// first proposer for each height.
-pub(crate) fn proposer(height: u64, round: u32, validators: usize) -> u16 {
-    let count = u64::try_from(validators.max(1)).unwrap_or(u64::MAX);
-    let turn = (height % count + u64::from(round) % count) % count;
-    u16::try_from(turn).expect("a chain has at most 2^16 validators")
-}
-
 impl types::Context for Context {
     type Address = Address;
     type Height = Height;
-    type ProposalPart = NoPart;
+    type ProposalPart = NoProposalPart;
     type Proposal = Proposal;
     type Validator = Validator;
-    type ValidatorSet = ValidatorSet;
+    type ValidatorSet = Voters;
     type Timeouts = types::LinearTimeouts;
     type Value = Value;
     type Vote = Vote;
     type Extension = ();
     type SigningScheme = Scheme;
 
-    fn select_proposer<'a>(
-        &self,
-        set: &'a ValidatorSet,
-        height: Height,
-        round: Round,
-    ) -> &'a Validator {
+    fn select_proposer<'a>(&self, set: &'a Voters, height: Height, round: Round) -> &'a Validator {
         // A nil round has no proposer, but the library may ask for one, and this function must not
         // panic.
         let round = round.as_u32().unwrap_or(0);
         let count = set.validators.len();
-        let ordered = set.proposers.as_ref().map(|order| order[round as usize % count]);
-        let turn = ordered.unwrap_or_else(|| proposer(height.0, round, count));
-        &set.validators[usize::from(turn)]
+        let proposer = match &set.proposers {
+            Some(proposers) => proposers[round as usize % count],
+            None => round_robin_proposer(height.0, round, count),
+        };
+        &set.validators[usize::from(proposer)]
     }
 
     fn new_proposal(

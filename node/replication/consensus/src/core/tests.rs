@@ -22,20 +22,6 @@ fn prevote(height: u64, round: u32, validator: u16) -> RulesInput {
 }
 
 #[test]
-fn whose_turn_it_is_has_an_answer_for_every_height_and_round() {
-    for validators in [0, 1, 4, 128] {
-        for height in [0, 1, u64::MAX] {
-            for round in [0, 1, u32::MAX] {
-                let turn = proposer(height, round, validators);
-                assert!(usize::from(turn) < validators.max(1));
-            }
-        }
-    }
-    let turns: Vec<_> = (0..5).map(|round| proposer(7, round, 4)).collect();
-    assert_eq!(turns, [3, 0, 1, 2, 3], "each has a turn");
-}
-
-#[test]
 #[should_panic(expected = "heights only grow")]
 fn heights_only_grow() {
     let mut core = core();

@@ -1,6 +1,8 @@
 //! Catches up with the others: fetches certified blocks, one after the other, from a peer that
 //! reports to have them. Certificates are verified; peers are not trusted.
 
+use std::cmp::Reverse;
+
 use cairn_ledger::{
     block::{Header, HeaderFault, follows},
     chain::{ChainFault, check_decided},
@@ -14,22 +16,16 @@ use super::{Effect, Machine, Phase, Timer};
 use crate::message::ROUND_MAX;
 
 /// The number of statuses for which a peer is not asked after it sent an invalid block.
-const DISTRUST_FALSE: u32 = 120;
-/// The same after it had no block or did not respond.
-const DISTRUST_SILENT: u32 = 4;
+const BACKOFF_AFTER_INVALID_BLOCK: u32 = 120;
+/// The number of statuses for which a peer is not asked after it had no block or did not respond.
+const BACKOFF_AFTER_NO_BLOCK: u32 = 4;
 
 /// A peer that is not asked gains at most so many statuses of waiting over one that is.
 const CREDIT_MAX: u64 = 8;
 
-/// A requested block.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Fetch {
-    from: Peer,
-}
-
 /// Why a block from a peer is not accepted as the next one.
 #[derive(Debug, thiserror::Error)]
-enum Unproven {
+enum BlockError {
     #[error("it is of round {0}, at most {ROUND_MAX} is read")]
     Round(u32),
     #[error(transparent)]
@@ -41,62 +37,61 @@ enum Unproven {
 impl Machine {
     /// Requests the next block from a peer that is ahead. Only one request is active.
     pub(super) fn catch_up(&mut self, effects: &mut Vec<Effect>) {
-        if self.fetch.is_some() || !matches!(self.phase, Phase::Idle | Phase::Deciding) {
+        if self.fetching_from.is_some() || !matches!(self.phase, Phase::Idle | Phase::Deciding) {
             return;
         }
         let tip = self.tip.height;
         let ahead = self.peers.iter().filter(|(_, view)| view.height > Some(tip));
         // The most trusted peer first, then the one that has cost the least time, then the highest.
-        let best = ahead
-            .min_by_key(|(_, view)| (view.distrust, view.waited, std::cmp::Reverse(view.height)));
+        let best = ahead.min_by_key(|(_, view)| (view.backoff, view.waited, Reverse(view.height)));
         let Some((&from, view)) = best else { return };
-        if view.distrust > 0 {
+        if view.backoff > 0 {
             return;
         }
         let height = tip.next();
-        self.fetch = Some(Fetch { from });
+        self.fetching_from = Some(from);
         effects.push(Effect::FetchBlocks { from, height });
-        let timer = Timer::Blocks(height);
-        let after = self.timeouts.fetch;
-        effects.push(Effect::Schedule { timer, after });
+        effects.push(Effect::Schedule { timer: Timer::Blocks(height), after: self.timeouts.fetch });
     }
 
     /// Charges the time between two statuses to the peer that owes blocks. So peers get equal shares of
     /// the time, and one that claims most and answers slowly cannot keep this validator behind.
     pub(super) fn count_wait(&mut self) {
-        let Some(view) = self.fetch.and_then(|it| self.peers.get_mut(&it.from)) else { return };
+        let Some(peer) = self.fetching_from else { return };
+        let Some(view) = self.peers.get_mut(&peer) else { return };
         view.waited += 1;
         let least = view.waited.saturating_sub(CREDIT_MAX);
-        self.peers.values_mut().for_each(|view| view.waited = view.waited.max(least));
+        for view in self.peers.values_mut() {
+            view.waited = view.waited.max(least);
+        }
     }
 
-    /// The request timed out.
-    pub(super) fn blocks_timer(&mut self, height: Height, effects: &mut Vec<Effect>) {
+    pub(super) fn handle_fetch_timeout(&mut self, height: Height, effects: &mut Vec<Effect>) {
         if height != self.tip.height.next() {
             return;
         }
-        if let Some(Fetch { from }) = self.fetch {
-            self.ask_another(from, DISTRUST_SILENT, effects);
+        if let Some(from) = self.fetching_from {
+            self.ask_another_peer(from, BACKOFF_AFTER_NO_BLOCK, effects);
         }
     }
 
-    pub(super) fn unanswered(&mut self, from: Peer, effects: &mut Vec<Effect>) {
-        if self.fetch == Some(Fetch { from }) {
+    pub(super) fn handle_empty_response(&mut self, from: Peer, effects: &mut Vec<Effect>) {
+        if self.fetching_from == Some(from) {
             effects.push(Effect::Cancel(Timer::Blocks(self.tip.height.next())));
-            self.ask_another(from, DISTRUST_SILENT, effects);
+            self.ask_another_peer(from, BACKOFF_AFTER_NO_BLOCK, effects);
         }
     }
 
-    fn ask_another(&mut self, not: Peer, distrust: u32, effects: &mut Vec<Effect>) {
-        self.fetch = None;
-        if let Some(view) = self.peers.get_mut(&not) {
-            view.distrust = distrust;
+    fn ask_another_peer(&mut self, failed: Peer, backoff: u32, effects: &mut Vec<Effect>) {
+        self.fetching_from = None;
+        if let Some(view) = self.peers.get_mut(&failed) {
+            view.backoff = backoff;
         }
         self.catch_up(effects);
     }
 
-    /// Handles a decided block from a peer.
-    pub(super) fn certified(
+    /// Stores a block from a peer if it is decided and follows the tip.
+    pub(super) fn receive_decided_block(
         &mut self,
         from: Peer,
         header: Header,
@@ -106,20 +101,20 @@ impl Machine {
         if header.height == self.tip.height {
             return self.check_fork(from, &header, &certificate, effects);
         }
-        let deciding = matches!(self.phase, Phase::Idle | Phase::Deciding);
-        if !deciding || header.height != self.tip.height.next() {
+        let awaits_block = matches!(self.phase, Phase::Idle | Phase::Deciding);
+        if !awaits_block || header.height != self.tip.height.next() {
             // The height was decided here in the meantime.
             return;
         }
-        if self.fetch.take().is_some() {
+        if self.fetching_from.take().is_some() {
             effects.push(Effect::Cancel(Timer::Blocks(header.height)));
         }
-        if let Err(why) = self.proves(&header, &certificate) {
+        if let Err(error) = self.check_next_block(&header, &certificate) {
             let height = header.height;
             effects.push(Effect::Alarm(format!(
-                "validator {from} sent a block for height {height} that does not hold: {why}"
+                "validator {from} sent a block for height {height} that does not hold: {error}"
             )));
-            return self.ask_another(from, DISTRUST_FALSE, effects);
+            return self.ask_another_peer(from, BACKOFF_AFTER_INVALID_BLOCK, effects);
         }
         self.stop_deciding(&header, effects);
         effects.push(Effect::CommitSynced { from, header, certificate });
@@ -134,21 +129,29 @@ impl Machine {
         &self,
         header: &Header,
         certificate: &Certificate,
-    ) -> Result<(), Unproven> {
+    ) -> Result<(), BlockError> {
         if certificate.round > ROUND_MAX {
-            return Err(Unproven::Round(certificate.round));
+            return Err(BlockError::Round(certificate.round));
         }
-        Ok(self.verify(header, certificate)?)
+        Ok(self.verify_signatures(header, certificate)?)
     }
 
-    /// Whether the certificate is valid for the block, and the block follows the tip.
-    fn proves(&self, header: &Header, certificate: &Certificate) -> Result<(), Unproven> {
+    /// Checks that the certificate is valid for the block, and that the block follows the tip.
+    fn check_next_block(
+        &self,
+        header: &Header,
+        certificate: &Certificate,
+    ) -> Result<(), BlockError> {
         self.check_certificate(header, certificate)?;
         // A quorum has accepted the block's time, so it only has to be later than that of the parent.
         Ok(follows(&self.tip, header, header.time_ms)?)
     }
 
-    fn verify(&self, header: &Header, certificate: &Certificate) -> Result<(), ChainFault> {
+    fn verify_signatures(
+        &self,
+        header: &Header,
+        certificate: &Certificate,
+    ) -> Result<(), ChainFault> {
         let verdict = check_decided(header, certificate, &self.set);
         if planted!(SkipLastSignature)
             && let Err(ChainFault::Certificate(CertificateError::Signature(signer))) = &verdict
@@ -172,25 +175,25 @@ impl Machine {
         let block = header.id();
         if block == self.tip.block
             || is_recovery(header)
-            || self.verify(header, certificate).is_err()
+            || self.verify_signatures(header, certificate).is_err()
         {
             return;
         }
         let height = header.height;
-        let ours = self.tip.block;
+        let own_block = self.tip.block;
         let signers: Vec<_> = certificate.signatures.iter().map(|(index, _)| *index).collect();
         self.halt(
             format!(
-                "height {height} is decided twice: block {ours} here, block {block} by validators {signers:?}, received from {from}"
+                "height {height} is decided twice: block {own_block} here, block {block} by validators {signers:?}, received from {from}"
             ),
             effects,
         );
     }
 
-    /// A block was stored: requests the next one, or informs the others that this validator has
-    /// caught up.
-    pub(super) fn caught_up_one(&mut self, effects: &mut Vec<Effect>) {
-        if self.fetch.take().is_some() {
+    /// Ends the request for a block that is now stored. Requests the next one if a peer is at least two
+    /// blocks ahead.
+    pub(super) fn continue_catching_up(&mut self, effects: &mut Vec<Effect>) {
+        if self.fetching_from.take().is_some() {
             effects.push(Effect::Cancel(Timer::Blocks(self.tip.height)));
         }
         let tip = self.tip.height;

@@ -3,13 +3,18 @@
 
 use std::collections::BTreeMap;
 
-use cairn_ledger::{ids::Height, vote::VoteKind};
-
-use crate::message::{
-    Evidence, PolkaCertificate, RoundCertificate, STATUS_ROUNDS_MAX, SeenVotes, SignedProposal,
-    SignedVote,
+use cairn_ledger::{
+    ids::{Height, Peer},
+    vote::VoteKind,
 };
-use cairn_ledger::ids::Peer;
+
+use crate::{
+    message::{
+        Evidence, Message, PolkaCertificate, RoundCertificate, STATUS_ROUNDS_MAX, SeenVotes,
+        SignedProposal, SignedVote,
+    },
+    signers::bit_set,
+};
 
 /// The maximum number of rounds that are kept; the oldest are dropped. It is greater than the
 /// number of future rounds of the voting rules and the number of rounds in a status.
@@ -21,11 +26,10 @@ const PROPOSALS_MAX: usize = 2;
 /// The result of adding a message.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Added {
-    /// It is new.
     New,
-    /// It is a duplicate.
-    Known,
-    /// Its signer signed something else for the same slot before.
+    /// The message is a duplicate, or there is no room for it.
+    Ignored,
+    /// The signer has signed another message for the same slot before.
     Conflict(Evidence),
 }
 
@@ -45,22 +49,22 @@ pub(crate) struct HeightMessages {
     /// The latest certificate of prevotes for a block.
     pub(crate) polka: Option<PolkaCertificate>,
     /// The latest certificate that allows validators to enter a round.
-    pub(crate) entry: Option<RoundCertificate>,
+    pub(crate) round_certificate: Option<RoundCertificate>,
 }
 
 impl HeightMessages {
     pub(crate) fn new(height: Height) -> Self {
-        Self { height, rounds: BTreeMap::new(), polka: None, entry: None }
+        Self { height, rounds: BTreeMap::new(), polka: None, round_certificate: None }
     }
 
     pub(crate) fn rounds(&self) -> &BTreeMap<u32, RoundMessages> {
         &self.rounds
     }
 
-    /// Adds a vote. Rounds above `newest` are ignored, because the sender can choose any number.
-    pub(crate) fn vote(&mut self, vote: &SignedVote, newest: u32) -> Added {
+    /// Adds a vote. Rounds above `round_max` are ignored, because the sender can choose any number.
+    pub(crate) fn add_vote(&mut self, vote: &SignedVote, round_max: u32) -> Added {
         debug_assert_eq!(vote.height, self.height);
-        let Some(round) = self.round(vote.round, newest) else { return Added::Known };
+        let Some(round) = self.open_round(vote.round, round_max) else { return Added::Ignored };
         let votes = match vote.kind {
             VoteKind::Prevote => &mut round.prevotes,
             VoteKind::Precommit => &mut round.precommits,
@@ -70,22 +74,22 @@ impl HeightMessages {
                 votes.insert(vote.validator, vote.clone());
                 Added::New
             }
-            Some(first) if first.block == vote.block => Added::Known,
+            Some(first) if first.block == vote.block => Added::Ignored,
             Some(first) => {
                 Added::Conflict(Evidence::Votes(Box::new((first.clone(), vote.clone()))))
             }
         }
     }
 
-    /// Adds a proposal, with the same limit.
-    pub(crate) fn proposal(&mut self, proposal: &SignedProposal, newest: u32) -> Added {
+    /// Adds a proposal, unless its round is above `round_max`.
+    pub(crate) fn add_proposal(&mut self, proposal: &SignedProposal, round_max: u32) -> Added {
         debug_assert_eq!(proposal.header.height, self.height);
-        let Some(round) = self.round(proposal.round, newest) else { return Added::Known };
-        let same = |known: &SignedProposal| {
-            known.header == proposal.header && known.valid_round == proposal.valid_round
+        let Some(round) = self.open_round(proposal.round, round_max) else { return Added::Ignored };
+        let is_duplicate = |kept: &SignedProposal| {
+            kept.header == proposal.header && kept.valid_round == proposal.valid_round
         };
-        if round.proposals.iter().any(same) || round.proposals.len() >= PROPOSALS_MAX {
-            return Added::Known;
+        if round.proposals.iter().any(is_duplicate) || round.proposals.len() >= PROPOSALS_MAX {
+            return Added::Ignored;
         }
         round.proposals.push(proposal.clone());
         match &round.proposals[..] {
@@ -96,34 +100,56 @@ impl HeightMessages {
         }
     }
 
-    fn round(&mut self, round: u32, newest: u32) -> Option<&mut RoundMessages> {
-        let full = self.rounds.len() >= ROUNDS_KEPT_MAX && !self.rounds.contains_key(&round);
-        let oldest = self.rounds.keys().next().copied();
-        if round > newest || (full && oldest.is_some_and(|oldest| round < oldest)) {
+    /// The messages of a round, for which the oldest round makes room if necessary. `None` if the round is above
+    /// `round_max`, or too old to get room.
+    fn open_round(&mut self, round: u32, round_max: u32) -> Option<&mut RoundMessages> {
+        let needs_room = self.rounds.len() >= ROUNDS_KEPT_MAX && !self.rounds.contains_key(&round);
+        let is_oldest = self.rounds.keys().next().is_some_and(|oldest| round < *oldest);
+        if round > round_max || (needs_room && is_oldest) {
             return None;
         }
-        if full {
+        if needs_room {
             self.rounds.pop_first();
         }
         Some(self.rounds.entry(round).or_default())
     }
 
-    /// The validators that signed any message of this height.
+    /// Keeps the newest certificate of each kind, to send it to other peers. Other messages are ignored.
+    pub(crate) fn keep_certificate(&mut self, message: &Message) {
+        match message {
+            Message::PolkaCertificate(new)
+                if self.polka.as_ref().is_none_or(|kept| kept.round < new.round) =>
+            {
+                self.polka = Some(new.clone());
+            }
+            Message::RoundCertificate(new)
+                if self.round_certificate.as_ref().is_none_or(|kept| kept.round < new.round) =>
+            {
+                self.round_certificate = Some(new.clone());
+            }
+            _ => (),
+        }
+    }
+
+    /// The bit set of the validators that signed any message of this height.
     pub(crate) fn signers(&self) -> u128 {
         let mut signers = 0;
         for round in self.rounds.values() {
             let SeenVotes { prevotes, precommits, .. } = round.seen(0);
             signers |= prevotes | precommits;
-            signers |= bits(round.proposals.iter().map(|proposal| proposal.validator));
+            signers |= bit_set(round.proposals.iter().map(|proposal| proposal.validator));
         }
-        let entry = self.entry.iter().flat_map(|entry| &entry.signatures);
-        signers | bits(entry.map(|signed| signed.validator))
+        if let Some(certificate) = &self.round_certificate {
+            signers |= bit_set(certificate.signers());
+        }
+        signers
     }
 
     /// The part of a status about this height.
     pub(crate) fn seen(&self) -> Vec<SeenVotes> {
-        let newest = self.rounds.len().saturating_sub(STATUS_ROUNDS_MAX);
-        self.rounds.iter().skip(newest).map(|(round, heard)| heard.seen(*round)).collect()
+        let older_rounds = self.rounds.len().saturating_sub(STATUS_ROUNDS_MAX);
+        let latest = self.rounds.iter().skip(older_rounds);
+        latest.map(|(round, messages)| messages.seen(*round)).collect()
     }
 }
 
@@ -132,18 +158,8 @@ impl RoundMessages {
         SeenVotes {
             round,
             proposal: !self.proposals.is_empty(),
-            prevotes: bits(self.prevotes.keys().copied()),
-            precommits: bits(self.precommits.keys().copied()),
+            prevotes: bit_set(self.prevotes.keys().copied()),
+            precommits: bit_set(self.precommits.keys().copied()),
         }
     }
-}
-
-/// A bit set with one bit per validator. Indexes are below 128.
-pub(crate) fn bits(validators: impl Iterator<Item = Peer>) -> u128 {
-    validators.fold(0, |bits, validator| bits | bit(validator))
-}
-
-/// The bit of a validator; 0 for an invalid index.
-pub(crate) fn bit(validator: Peer) -> u128 {
-    1_u128.checked_shl(u32::from(validator)).unwrap_or(0)
 }

@@ -7,13 +7,17 @@ use cairn_ledger::{
 };
 
 use super::{Effect, Machine};
-use crate::{core::proposer, message::SignedProposal, turns::Turns};
+use crate::{
+    core::ROUNDS_AHEAD_MAX,
+    message::SignedProposal,
+    turns::{Turns, round_robin_proposer},
+};
 
 /// The number of proposals of one validator that are kept for the height after the one in progress.
-const EARLY_MAX: usize = 4;
+const EARLY_PROPOSALS_MAX: usize = 4;
 
 /// A validator that is so many blocks behind, and has voted on none of them, will not propose in time.
-const BEHIND: u64 = 3;
+const ABSENT_BLOCKS: u64 = 3;
 
 impl Machine {
     /// Lets proposers take turns by the rule of protocol 3, beginning with the scores after the tip.
@@ -30,9 +34,10 @@ impl Machine {
         self.turns.as_ref()
     }
 
-    /// What the next header must have as its extension, if this validator proposes it first.
+    /// The extension that the next header must have if `proposer` builds it; `None` before protocol 3.
     pub fn extension_for(&self, proposer: Peer) -> Option<[u8; 16]> {
-        Some(self.turns.as_ref()?.after(&self.set, self.tip.height.next(), proposer).encode())
+        let turns = self.turns.as_ref()?;
+        Some(turns.after(&self.set, self.tip.height.next(), proposer).encode())
     }
 
     /// Fixes the proposers of the height after the tip.
@@ -51,18 +56,18 @@ impl Machine {
     /// must name its signer, who could otherwise blame others for failing.
     pub(super) fn is_in_turn(&self, proposal: &SignedProposal) -> bool {
         let SignedProposal { header, round, valid_round, validator, .. } = proposal;
-        *validator == self.proposer(*round)
-            && (self.turns.is_none() || valid_round.is_some() || header.proposer == *validator)
+        let must_name_signer = self.turns.is_some() && valid_round.is_none();
+        *validator == self.proposer(*round) && (!must_name_signer || header.proposer == *validator)
     }
 
     /// Checks the scores in a header that follows the tip.
-    pub(super) fn check_turns(&self, header: &Header) -> Result<(), String> {
+    pub(super) fn check_scores(&self, header: &Header) -> Result<(), String> {
         if planted!(TrustScores) {
             return Ok(());
         }
         let stated = header.federation.as_ref().map(|link| link.extension);
         match self.extension_for(header.proposer) {
-            Some(due) if stated != Some(due) => {
+            Some(expected) if stated != Some(expected) => {
                 Err("the scores of the proposers are not what follows from the tip".to_owned())
             }
             _ => Ok(()),
@@ -70,27 +75,31 @@ impl Machine {
     }
 
     /// Keeps a proposal for the height after the one in progress, whose proposers may not be known yet.
-    pub(super) fn keep_early(&mut self, proposal: &SignedProposal, effects: &mut Vec<Effect>) {
+    pub(super) fn keep_early_proposal(
+        &mut self,
+        proposal: &SignedProposal,
+        effects: &mut Vec<Effect>,
+    ) {
         let SignedProposal { header, round, validator, .. } = proposal;
         if self.turns.is_none() {
-            if *validator == proposer(header.height.0, *round, self.proposers.len()) {
-                let noted = self.next.proposal(proposal, crate::core::ROUNDS_AHEAD_MAX);
-                self.is_news(noted, effects);
+            if *validator == round_robin_proposer(header.height.0, *round, self.proposers.len()) {
+                let added = self.next.add_proposal(proposal, ROUNDS_AHEAD_MAX);
+                self.check_for_double_signing(added, effects);
             }
             return;
         }
-        let kept = self.early.iter().filter(|kept| kept.validator == *validator).count();
-        if kept < EARLY_MAX && !self.early.contains(proposal) {
-            self.early.push(proposal.clone());
+        let count = self.early_proposals.iter().filter(|kept| kept.validator == *validator).count();
+        if count < EARLY_PROPOSALS_MAX && !self.early_proposals.contains(proposal) {
+            self.early_proposals.push(proposal.clone());
         }
     }
 
     /// Takes the proposals that came early, once the tip has moved.
-    pub(super) fn take_early(&mut self, effects: &mut Vec<Effect>) {
-        for proposal in std::mem::take(&mut self.early) {
+    pub(super) fn take_early_proposals(&mut self, effects: &mut Vec<Effect>) {
+        for proposal in std::mem::take(&mut self.early_proposals) {
             if self.is_in_turn(&proposal) {
-                let noted = self.current.proposal(&proposal, crate::core::ROUNDS_AHEAD_MAX);
-                self.is_news(noted, effects);
+                let added = self.current.add_proposal(&proposal, ROUNDS_AHEAD_MAX);
+                self.check_for_double_signing(added, effects);
             }
         }
     }
@@ -98,15 +107,18 @@ impl Machine {
     /// Whether the first proposer of the height is another validator that is not connected. From protocol
     /// 3 on its votes count as a sign of life, because others relay them, and being far behind counts as
     /// absence.
-    pub(super) fn first_proposer_is_absent(&self) -> bool {
-        let first = self.proposer(0);
-        let view = self.peers.get(&first);
-        let tip = self.tip.height;
-        if self.is_me(first) || self.turns.is_none() {
-            return !self.is_me(first) && view.is_none();
+    pub(super) fn is_first_proposer_absent(&self) -> bool {
+        let proposer = self.proposer(0);
+        if self.is_me(proposer) {
+            return false;
         }
-        let is_recent = |height: Height| height.0.saturating_add(BEHIND) > tip.0;
-        let votes = self.voted.get(&first).is_some_and(|height| is_recent(*height));
-        !votes && !view.and_then(|view| view.height).is_some_and(is_recent)
+        let view = self.peers.get(&proposer);
+        if self.turns.is_none() {
+            return view.is_none();
+        }
+        let is_recent = |height: Height| height.0.saturating_add(ABSENT_BLOCKS) > self.tip.height.0;
+        let has_recent_vote = self.last_vote_heights.get(&proposer).copied().is_some_and(is_recent);
+        let has_recent_block = view.and_then(|view| view.height).is_some_and(is_recent);
+        !has_recent_vote && !has_recent_block
     }
 }

@@ -1,33 +1,43 @@
 //! Repairs lost messages: validators send their status repeatedly, and a peer that has more sends what
 //! is missing. Nothing else repeats a message.
 
-use cairn_ledger::ids::{BlockId, Height};
+use cairn_ledger::ids::{BlockId, Height, Peer};
 
-use super::{Effect, Machine, Phase, Timer, height_messages::bit};
-use crate::message::{Message, SeenVotes, SignedProposal, Status};
-use cairn_ledger::ids::Peer;
+use super::{Effect, Machine, Phase, Timer, height_messages::RoundMessages};
+use crate::{
+    message::{Message, SeenVotes, SignedVote, Status},
+    signers::bit,
+};
 
 /// The number of validators that repeat messages of others at each status. Every validator repeats
 /// its own messages; those of others are needed when two validators cannot reach each other.
 const RELAYS: u64 = 4;
 
-/// What is known about a connected peer.
+/// The time between two statuses.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum StatusInterval {
+    /// This validator or a peer has a height in progress, or is behind.
+    Short,
+    Long,
+}
+
+/// What is known about a connected peer. Its durations count the statuses that this validator has broadcast.
 #[derive(Debug, Default)]
 pub(super) struct PeerView {
     /// The height of its last block.
     pub(super) height: Option<Height>,
     /// Whether it was deciding the next height.
-    deciding: bool,
-    /// Whether it received an answer since this validator's last status. One is enough.
-    answered: bool,
-    /// The number of statuses for which it is not asked for blocks.
-    pub(super) distrust: u32,
-    /// The number of statuses that were sent while it owed blocks. Only differences between peers count.
+    is_deciding: bool,
+    /// Whether it has got an answer since this validator's last status. One is enough.
+    is_answered: bool,
+    /// How much longer it is not asked for blocks.
+    pub(super) backoff: u32,
+    /// How long this validator has waited for blocks from it. Only differences between peers count.
     pub(super) waited: u64,
 }
 
 impl Machine {
-    pub(super) fn connected(&mut self, peer: Peer, effects: &mut Vec<Effect>) {
+    pub(super) fn add_peer(&mut self, peer: Peer, effects: &mut Vec<Effect>) {
         let waited = self.peers.values().map(|view| view.waited).max().unwrap_or(0);
         self.peers.insert(peer, PeerView { waited, ..PeerView::default() });
         effects.push(Effect::Send { to: peer, message: Message::Status(self.own_status()) });
@@ -42,19 +52,19 @@ impl Machine {
         }
     }
 
-    /// Sends the status of this validator, and schedules the next one.
-    pub(super) fn tick(&mut self, effects: &mut Vec<Effect>) {
-        self.ticks += 1;
-        self.quick = None;
+    /// Sends the status of this validator to all peers, and schedules the next one.
+    pub(super) fn broadcast_status(&mut self, effects: &mut Vec<Effect>) {
+        self.statuses_sent += 1;
+        self.status_timer = None;
         self.count_wait();
         for view in self.peers.values_mut() {
-            view.answered = false;
-            view.distrust = view.distrust.saturating_sub(1);
+            view.is_answered = false;
+            view.backoff = view.backoff.saturating_sub(1);
         }
         effects.push(Effect::Broadcast(Message::Status(self.own_status())));
-        let stalled = self.tick_height == self.tip.height;
-        self.tick_height = self.tip.height;
-        if stalled {
+        let is_stalled = self.last_status_height == self.tip.height;
+        self.last_status_height = self.tip.height;
+        if is_stalled {
             self.catch_up(effects);
         }
         self.schedule_status(effects);
@@ -62,51 +72,57 @@ impl Machine {
 
     /// Schedules the next status: soon while any height is in progress, otherwise much later.
     pub(super) fn schedule_status(&mut self, effects: &mut Vec<Effect>) {
-        let is_caught_up = |view: &super::PeerView| {
-            !view.deciding && view.height.is_none_or(|height| height == self.tip.height)
+        let is_idle_at_tip = |view: &PeerView| {
+            !view.is_deciding && view.height.is_none_or(|height| height == self.tip.height)
         };
-        let idle = matches!(self.phase, Phase::Idle | Phase::New);
-        let quick = !(idle && self.peers.values().all(is_caught_up));
+        let are_all_idle = matches!(self.phase, Phase::Idle | Phase::New)
+            && self.peers.values().all(is_idle_at_tip);
+        let interval = if are_all_idle { StatusInterval::Long } else { StatusInterval::Short };
         // An active timer with the short interval is kept, because restarting it at each height
         // could delay it indefinitely.
-        if self.quick == Some(true) || self.quick == Some(quick) {
+        if self.status_timer == Some(StatusInterval::Short) || self.status_timer == Some(interval) {
             return;
         }
-        self.quick = Some(quick);
-        let after = if quick { self.timeouts.status } else { self.timeouts.status_idle };
+        self.status_timer = Some(interval);
+        let after = match interval {
+            StatusInterval::Short => self.timeouts.status,
+            StatusInterval::Long => self.timeouts.status_idle,
+        };
         effects.push(Effect::Schedule { timer: Timer::Status, after });
     }
 
-    /// Sends the status of this validator to a peer that seems not to know it, but not too often.
-    pub(super) fn greet(&mut self, peer: Peer, effects: &mut Vec<Effect>) {
+    /// Sends the status of this validator to a peer that seems not to know it, unless the peer has got an answer
+    /// since the last broadcast.
+    pub(super) fn send_status_once(&mut self, peer: Peer, effects: &mut Vec<Effect>) {
         let view = self.peers.entry(peer).or_default();
-        if !std::mem::replace(&mut view.answered, true) {
-            effects.push(Effect::Send { to: peer, message: Message::Status(self.own_status()) });
+        if view.is_answered {
+            return;
         }
+        view.is_answered = true;
+        effects.push(Effect::Send { to: peer, message: Message::Status(self.own_status()) });
     }
 
-    /// Handles the status of a peer.
-    pub(super) fn status(&mut self, from: Peer, status: Status, effects: &mut Vec<Effect>) {
+    pub(super) fn receive_status(&mut self, from: Peer, status: Status, effects: &mut Vec<Effect>) {
         let view = self.peers.entry(from).or_default();
         view.height = Some(status.height);
-        view.deciding = status.round.is_some();
+        view.is_deciding = status.round.is_some();
         if status.height < self.tip.height {
-            self.greet(from, effects);
+            self.send_status_once(from, effects);
         } else if status.height == self.tip.height {
-            self.compare(from, status.block, effects);
+            self.compare_tips(from, status.block, effects);
             self.repair(from, &status, effects);
         } else if status.height > self.tip.height.next() || self.phase == Phase::Idle {
             self.catch_up(effects);
         }
-        // The peer is one block ahead, and this validator is deciding that block. If that fails,
+        // Otherwise the peer is one block ahead, and this validator is deciding that block. If that fails,
         // the next status requests it.
         self.schedule_status(effects);
     }
 
     /// A different block at the same height is a fork or a false claim, so its certificate is
     /// requested.
-    fn compare(&mut self, from: Peer, block: BlockId, effects: &mut Vec<Effect>) {
-        if block == self.tip.block || !self.reported.insert(from) {
+    fn compare_tips(&mut self, from: Peer, block: BlockId, effects: &mut Vec<Effect>) {
+        if block == self.tip.block || !self.conflicting_peers.insert(from) {
             return;
         }
         let height = self.tip.height;
@@ -120,67 +136,70 @@ impl Machine {
     /// Sends the messages that a peer at the same height lacks.
     fn repair(&mut self, to: Peer, status: &Status, effects: &mut Vec<Effect>) {
         let Some(view) = self.peers.get_mut(&to) else { return };
-        if self.phase != Phase::Deciding || std::mem::replace(&mut view.answered, true) {
+        if self.phase != Phase::Deciding || view.is_answered {
             return;
         }
-        let missing = self.missing(status);
+        view.is_answered = true;
+        let missing = self.missing_messages(status);
         effects.extend(missing.into_iter().map(|message| Effect::Send { to, message }));
     }
 
-    /// The missing messages. Their number is limited by the rounds in a status.
-    fn missing(&self, status: &Status) -> Vec<Message> {
-        let mut messages = Vec::new();
-        let round = self.core.round();
-        if status.round.is_none_or(|theirs| theirs < round)
-            && let Some(entry) = &self.current.entry
+    /// The messages that the sender of a status lacks. The rounds in a status limit their number.
+    fn missing_messages(&self, status: &Status) -> Vec<Message> {
+        let mut missing = Vec::new();
+        let own_round = self.core.round();
+        if status.round.is_none_or(|peer_round| peer_round < own_round)
+            && let Some(certificate) = &self.current.round_certificate
         {
-            messages.push(Message::RoundCertificate(entry.clone()));
+            missing.push(Message::RoundCertificate(certificate.clone()));
         }
-        let oldest = status.seen.first().map_or(0, |seen| seen.round);
-        for (at, heard) in self.current.rounds() {
-            let theirs = status.seen.iter().find(|seen| seen.round == *at).copied();
-            // The peer lacks the messages of rounds that it does not list, except of rounds before
-            // those, which are over.
-            let theirs = match theirs {
-                Some(seen) => seen,
-                None if *at >= oldest || *at == round => {
-                    SeenVotes { round: *at, ..SeenVotes::default() }
+        let first_listed = status.seen.first().map_or(0, |seen| seen.round);
+        for (&round, messages) in self.current.rounds() {
+            // The peer lacks the messages of a round that it does not list, unless that round is before the listed
+            // ones, and so is over.
+            let seen = match status.seen.iter().find(|seen| seen.round == round) {
+                Some(seen) => *seen,
+                None if round >= first_listed || round == own_round => {
+                    SeenVotes { round, ..SeenVotes::default() }
                 }
                 None => continue,
             };
-            if !theirs.proposal {
-                let proposals =
-                    heard.proposals.iter().filter(|proposal| self.repeats(proposal.validator));
-                for proposal in proposals {
-                    self.support(proposal, &mut messages);
-                    messages.push(Message::Proposal(Box::new(proposal.clone())));
-                }
+            if !seen.proposal {
+                self.add_proposals(messages, &mut missing);
             }
-            let prevotes = heard.prevotes.values().filter(|vote| {
-                theirs.prevotes & bit(vote.validator) == 0 && self.repeats(vote.validator)
-            });
-            let precommits = heard.precommits.values().filter(|vote| {
-                theirs.precommits & bit(vote.validator) == 0 && self.repeats(vote.validator)
-            });
-            messages.extend(prevotes.chain(precommits).cloned().map(Message::Vote));
+            let is_missing = |vote: &SignedVote, seen_signers: u128| {
+                seen_signers & bit(vote.validator) == 0 && self.repeats_messages_of(vote.validator)
+            };
+            let prevotes =
+                messages.prevotes.values().filter(|vote| is_missing(vote, seen.prevotes));
+            let precommits =
+                messages.precommits.values().filter(|vote| is_missing(vote, seen.precommits));
+            missing.extend(prevotes.chain(precommits).cloned().map(Message::Vote));
         }
-        messages
+        missing
     }
 
-    /// Adds the proof of lock, without which a repeated proposal is not accepted.
-    fn support(&self, proposal: &SignedProposal, messages: &mut Vec<Message>) {
-        if let Some(valid_round) = proposal.valid_round
-            && let Some(polka) = &self.current.polka
-            && polka.round == valid_round
-        {
-            messages.push(Message::PolkaCertificate(polka.clone()));
+    /// Adds the proposals of a round. A block that is proposed again follows its polka, without which the peer
+    /// would not accept it.
+    fn add_proposals(&self, messages: &RoundMessages, missing: &mut Vec<Message>) {
+        for proposal in &messages.proposals {
+            if !self.repeats_messages_of(proposal.validator) {
+                continue;
+            }
+            if let Some(polka) = &self.current.polka
+                && proposal.valid_round == Some(polka.round)
+            {
+                missing.push(Message::PolkaCertificate(polka.clone()));
+            }
+            missing.push(Message::Proposal(Box::new(proposal.clone())));
         }
     }
 
-    /// Whether it is this validator's turn to repeat the messages of another one.
-    fn repeats(&self, validator: Peer) -> bool {
+    /// Whether this validator is the signer, or one of the [`RELAYS`] whose turn it is.
+    fn repeats_messages_of(&self, signer: Peer) -> bool {
         let count = self.set.validators().len() as u64;
-        let turn = (u64::from(self.me.map_or(0, |me| me.peer())) + self.ticks) % count.max(1);
-        self.is_me(validator) || turn < RELAYS
+        let own_index = u64::from(self.me.map_or(0, |me| me.peer()));
+        let turn = (own_index + self.statuses_sent) % count.max(1);
+        self.is_me(signer) || turn < RELAYS
     }
 }

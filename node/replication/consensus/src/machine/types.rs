@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use cairn_ledger::{
     block::{Header, Tip},
-    ids::{BlockId, Height, Position},
+    ids::{BlockId, Height, Peer, Position},
     vote::Certificate,
 };
 
@@ -12,7 +12,6 @@ use crate::{
     message::{Evidence, Message},
     record::{Record, RoundStep},
 };
-use cairn_ledger::ids::Peer;
 
 /// An event that the machine handles.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -34,12 +33,12 @@ pub enum Input {
     Received {
         /// The peer that sent it, which may not be the signer.
         from: Peer,
-        /// The message.
+        /// A proposal, a vote, a certificate or a status.
         message: Message,
     },
-    /// A peer was connected.
+    /// A connection to a peer is open, so the machine sends it a status.
     PeerConnected(Peer),
-    /// A peer was disconnected.
+    /// The connection to a peer is closed, so the machine forgets its status.
     PeerDisconnected(Peer),
     /// A scheduled timer expired.
     TimerFired(Timer),
@@ -55,16 +54,16 @@ pub enum Input {
     },
     /// The response to [`Effect::Examine`] and [`Effect::FetchBody`].
     Examined {
-        /// The block.
+        /// The id of the proposed header.
         block: BlockId,
-        /// The result.
+        /// Whether this validator may prevote the block.
         verdict: Verdict,
     },
     /// The response to [`Effect::Commit`] and [`Effect::CommitSynced`]: block, certificate and
     /// state are durable.
     Committed(Tip),
-    /// The same, but the block `next` was stored in the same write, so the machine keeps waiting: for
-    /// [`Input::Committed`], or for this input again. It has no effects.
+    /// Replaces [`Input::Committed`] if the block `next` was stored in the same write. The machine then waits for
+    /// either input about `next`. This input has no effects.
     CommittedWithNext {
         /// The tip before `next`.
         tip: Tip,
@@ -74,16 +73,16 @@ pub enum Input {
     /// The response to [`Effect::FetchBlocks`]: a block whose body matches its header. The machine
     /// verifies the certificate.
     Certified {
-        /// The sender.
+        /// The peer that has sent the block.
         from: Peer,
-        /// The block's header.
+        /// The header of the requested block.
         header: Header,
-        /// The certificate.
+        /// The precommits that the peer presents for it.
         certificate: Certificate,
     },
     /// The response to [`Effect::FetchBlocks`] if the peer had no usable block.
     Unanswered {
-        /// The peer.
+        /// The peer that was asked.
         from: Peer,
     },
 }
@@ -114,28 +113,28 @@ pub enum Effect {
     Broadcast(Message),
     /// Send a message to one validator.
     Send {
-        /// The receiver.
+        /// A peer that has sent a message or is connected.
         to: Peer,
-        /// The message.
+        /// A status, or a message that the peer lacks.
         message: Message,
     },
     /// Start a timer. It replaces an active one with the same identity.
     Schedule {
-        /// The timer.
+        /// Comes back in [`Input::TimerFired`].
         timer: Timer,
-        /// The duration.
+        /// The time from now until it fires.
         after: Duration,
     },
     /// Cancel a timer.
     Cancel(Timer),
     /// Cancel all timers of rounds ([`Timer::Round`]).
     CancelAll,
-    /// This validator is the proposer: build a block from the next slice of the log, make its body
+    /// This validator is the proposer: build a block from the waiting transactions, make its body
     /// durable, and respond with [`Input::BlockBuilt`].
     BuildBlock {
-        /// The height.
+        /// The height after the tip.
         height: Height,
-        /// The round.
+        /// The round in which the block is proposed.
         round: u32,
     },
     /// Make the body durable, execute it, compare the results with the header, and respond with
@@ -153,7 +152,7 @@ pub enum Effect {
     FetchBody {
         /// The proposed header.
         header: Header,
-        /// The peer.
+        /// The peer to ask.
         from: Peer,
     },
     /// The block was decided by votes: store it with its certificate atomically, empty the journal,
@@ -161,25 +160,25 @@ pub enum Effect {
     /// the block may have been examined by the earlier process. Then its body is durable, and it
     /// must be executed again.
     Commit {
-        /// The block's header.
+        /// The header of the block after the tip.
         header: Header,
-        /// The certificate.
+        /// The precommits of a quorum for it.
         certificate: Certificate,
     },
     /// The block was decided by others: execute and store the block of the preceding
     /// [`Input::Certified`], empty the journal, and respond with [`Input::Committed`].
     CommitSynced {
-        /// The sender.
+        /// The peer that has sent the block.
         from: Peer,
-        /// The block's header.
+        /// The header of the block after the tip.
         header: Header,
-        /// The certificate.
+        /// The precommits of a quorum for it.
         certificate: Certificate,
     },
     /// Request the certified block at a height from a peer, and respond with [`Input::Certified`]
     /// or [`Input::Unanswered`]. The shell may request several blocks at once.
     FetchBlocks {
-        /// The peer.
+        /// The peer to ask.
         from: Peer,
         /// The height after the tip.
         height: Height,
@@ -198,11 +197,11 @@ pub enum Effect {
 pub enum Timer {
     /// A timer of the voting rules.
     Round {
-        /// The height.
+        /// The height that was in progress when the timer began.
         height: Height,
-        /// The round.
+        /// The round that was in progress then.
         round: u32,
-        /// The step.
+        /// What the voting rules wait for.
         step: RoundStep,
     },
     /// Time to send the status of this validator.
@@ -246,18 +245,18 @@ impl Timeouts {
     /// The timeouts of a validator that a quorum answers within `round_trip`. The defaults cover the
     /// work of the machines, and the distance comes on top.
     pub fn for_round_trip(round_trip: Duration) -> Self {
-        let near = Self::default();
+        let base = Self::default();
         Self {
-            propose: near.propose + 2 * round_trip,
-            absent: near.absent + round_trip,
-            prevote: near.prevote + round_trip,
-            precommit: near.precommit + round_trip,
-            fetch: near.fetch + 2 * round_trip,
-            ..near
+            propose: base.propose + 2 * round_trip,
+            absent: base.absent + round_trip,
+            prevote: base.prevote + round_trip,
+            precommit: base.precommit + round_trip,
+            fetch: base.fetch + 2 * round_trip,
+            ..base
         }
     }
 
-    /// The duration of the timer for a round.
+    /// The timeout of a step, which grows with the round.
     pub fn for_step(&self, round: u32, step: RoundStep) -> Duration {
         let first = match step {
             RoundStep::Propose => self.propose,

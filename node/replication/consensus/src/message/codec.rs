@@ -6,8 +6,7 @@
 use cairn_ledger::{
     block::Header,
     encoding::{DecodeError, Reader, Writer},
-    ids::{BlockId, Height},
-    limits::VALIDATORS_MAX,
+    ids::{BlockId, Height, Peer},
     vote::VoteKind,
 };
 
@@ -16,18 +15,15 @@ use super::{
     STATUS_ROUNDS_MAX, SeenVotes, SignedProposal, SignedVote, Status,
 };
 
-// A `u128` has one bit per validator.
-const _: () = assert!(VALIDATORS_MAX <= 128);
-
 impl Message {
-    /// Encodes the message.
+    /// The bytes that are sent to a peer.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         match self {
             Self::Proposal(proposal) => put_proposal(writer.u8(1), proposal),
             Self::Vote(vote) => put_vote(writer.u8(2), vote),
-            Self::PolkaCertificate(certificate) => put_polka(writer.u8(3), certificate),
-            Self::RoundCertificate(certificate) => put_round(writer.u8(4), certificate),
+            Self::PolkaCertificate(certificate) => put_polka_certificate(writer.u8(3), certificate),
+            Self::RoundCertificate(certificate) => put_round_certificate(writer.u8(4), certificate),
             Self::Status(status) => put_status(writer.u8(5), status),
         }
         writer.finish()
@@ -42,8 +38,8 @@ impl Message {
         let message = match reader.u8()? {
             1 => Self::Proposal(Box::new(take_proposal(&mut reader, validators)?)),
             2 => Self::Vote(take_vote(&mut reader, validators)?),
-            3 => Self::PolkaCertificate(take_polka(&mut reader, validators)?),
-            4 => Self::RoundCertificate(take_round(&mut reader, validators)?),
+            3 => Self::PolkaCertificate(take_polka_certificate(&mut reader, validators)?),
+            4 => Self::RoundCertificate(take_round_certificate(&mut reader, validators)?),
             5 => Self::Status(take_status(&mut reader, validators)?),
             _ => return Err(reader.malformed()),
         };
@@ -79,7 +75,7 @@ pub(crate) fn take_flag(reader: &mut Reader<'_>) -> Result<bool, DecodeError> {
 pub(crate) fn take_validator(
     reader: &mut Reader<'_>,
     validators: usize,
-) -> Result<u16, DecodeError> {
+) -> Result<Peer, DecodeError> {
     let index = reader.u16()?;
     if usize::from(index) < validators { Ok(index) } else { Err(reader.malformed()) }
 }
@@ -154,7 +150,7 @@ pub(crate) fn take_proposal(
     })
 }
 
-pub(crate) fn put_polka(writer: &mut Writer, certificate: &PolkaCertificate) {
+pub(crate) fn put_polka_certificate(writer: &mut Writer, certificate: &PolkaCertificate) {
     let PolkaCertificate { height, round, block, signatures } = certificate;
     writer.u64(height.0).u32(*round).raw(&block.0);
     put_count(writer, signatures.len());
@@ -163,7 +159,7 @@ pub(crate) fn put_polka(writer: &mut Writer, certificate: &PolkaCertificate) {
     }
 }
 
-pub(crate) fn take_polka(
+pub(crate) fn take_polka_certificate(
     reader: &mut Reader<'_>,
     validators: usize,
 ) -> Result<PolkaCertificate, DecodeError> {
@@ -171,7 +167,7 @@ pub(crate) fn take_polka(
     let round = take_round_number(reader)?;
     let block = BlockId(reader.array()?);
     let count = reader.count(validators)?;
-    let mut signatures: Vec<(u16, [u8; 64])> = Vec::with_capacity(count);
+    let mut signatures: Vec<(Peer, [u8; 64])> = Vec::with_capacity(count);
     for _ in 0..count {
         let validator = take_validator(reader, validators)?;
         if signatures.last().is_some_and(|(previous, _)| *previous >= validator) {
@@ -182,7 +178,7 @@ pub(crate) fn take_polka(
     Ok(PolkaCertificate { height, round, block, signatures })
 }
 
-fn put_round(writer: &mut Writer, certificate: &RoundCertificate) {
+fn put_round_certificate(writer: &mut Writer, certificate: &RoundCertificate) {
     let RoundCertificate { height, round, kind, signatures } = certificate;
     writer.u64(height.0).u32(*round).u8(match kind {
         RoundCertificateKind::Precommit => 1,
@@ -196,7 +192,10 @@ fn put_round(writer: &mut Writer, certificate: &RoundCertificate) {
     }
 }
 
-fn take_round(reader: &mut Reader<'_>, validators: usize) -> Result<RoundCertificate, DecodeError> {
+fn take_round_certificate(
+    reader: &mut Reader<'_>,
+    validators: usize,
+) -> Result<RoundCertificate, DecodeError> {
     let height = Height(reader.u64()?);
     let round = take_round_number(reader)?;
     let kind = match reader.u8()? {
@@ -239,8 +238,8 @@ fn take_status(reader: &mut Reader<'_>, validators: usize) -> Result<Status, Dec
     for _ in 0..count {
         let round = take_round_number(reader)?;
         let proposal = take_flag(reader)?;
-        let prevotes = take_bitmap(reader, validators)?;
-        let precommits = take_bitmap(reader, validators)?;
+        let prevotes = take_bit_set(reader, validators)?;
+        let precommits = take_bit_set(reader, validators)?;
         if seen.last().is_some_and(|previous| previous.round >= round) {
             return Err(reader.malformed());
         }
@@ -250,10 +249,11 @@ fn take_status(reader: &mut Reader<'_>, validators: usize) -> Result<Status, Dec
 }
 
 /// Reads a bit set without bits for validators that do not exist.
-fn take_bitmap(reader: &mut Reader<'_>, validators: usize) -> Result<u128, DecodeError> {
+fn take_bit_set(reader: &mut Reader<'_>, validators: usize) -> Result<u128, DecodeError> {
     let bits = u128::from_be_bytes(reader.array()?);
-    let stray = u32::try_from(validators).ok().and_then(|n| bits.checked_shr(n)).unwrap_or(0);
-    if stray == 0 { Ok(bits) } else { Err(reader.malformed()) }
+    let shift = u32::try_from(validators).unwrap_or(u32::MAX);
+    let excess_bits = bits.checked_shr(shift).unwrap_or(0);
+    if excess_bits == 0 { Ok(bits) } else { Err(reader.malformed()) }
 }
 
 fn put_count(writer: &mut Writer, count: usize) {

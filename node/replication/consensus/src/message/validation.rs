@@ -1,17 +1,14 @@
 //! The checks of a message before it is queued: membership, voting power and signatures.
 
 use cairn_ledger::{
-    quorum::exceeds_thirds,
+    ids::{Peer, PublicKey},
     signature::{self, Claim},
     validator_set::ValidatorSet,
     vote::{VoteKind, proposal_sign_bytes, vote_sign_bytes},
 };
 
-use super::{
-    Message, PolkaCertificate, RoundCertificate, RoundCertificateKind, SignedProposal, SignedVote,
-};
-use crate::{ValidatorIndex, core::proposer, machine::votes_of};
-use cairn_ledger::ids::{Peer, PublicKey};
+use super::{Message, RoundCertificate, RoundCertificateKind, SignedProposal, SignedVote};
+use crate::{ValidatorIndex, signers::Threshold, turns::round_robin_proposer};
 
 /// Why a vote of a validator is dropped.
 pub const INVALID_VOTE: &str = "the vote's signature does not hold";
@@ -29,26 +26,26 @@ pub fn verify(set: &ValidatorSet, message: &Message, from: Peer) -> Result<(), &
     verify_with(set, message, from, &|votes| verify_each(set, votes))
 }
 
-/// Does [`verify`] with another way to do [`verify_each`].
+/// Does [`verify`], but leaves the signatures of votes to `verify_votes`, which must answer as [`verify_each`] does.
 pub(super) fn verify_with(
     set: &ValidatorSet,
     message: &Message,
     from: Peer,
-    verify_each: &dyn Fn(&[SignedVote]) -> Vec<bool>,
+    verify_votes: &dyn Fn(&[SignedVote]) -> Vec<bool>,
 ) -> Result<(), &'static str> {
     if ValidatorIndex::from_peer(set, from).is_none() {
         return Err("the sender is not a validator");
     }
-    let why = match message {
+    let reason = match message {
         Message::Proposal(proposal) => return verify_proposal(set, proposal),
         // A status is not signed. It is trusted as a statement of the sender on its own connection.
         Message::Status(_) => return Ok(()),
         Message::Vote(vote) => {
-            key_of(set, vote.validator)?;
+            consensus_key(set, vote.validator)?;
             INVALID_VOTE
         }
-        Message::PolkaCertificate(PolkaCertificate { signatures, .. }) => {
-            holds_more_than(set, 2, signatures.iter().map(|(validator, _)| *validator))?;
+        Message::PolkaCertificate(certificate) => {
+            check_signers(set, certificate.signers(), Threshold::Quorum)?;
             INVALID_CERTIFICATE
         }
         Message::RoundCertificate(certificate) => {
@@ -56,7 +53,7 @@ pub(super) fn verify_with(
             INVALID_CERTIFICATE
         }
     };
-    if verify_each(&votes_of(message)).contains(&false) { Err(why) } else { Ok(()) }
+    if verify_votes(&message.votes()).contains(&false) { Err(reason) } else { Ok(()) }
 }
 
 /// Whether each vote is signed by the validator that it names. They are verified together.
@@ -66,12 +63,14 @@ pub(super) fn verify_each(set: &ValidatorSet, votes: &[SignedVote]) -> Vec<bool>
         .iter()
         .map(|vote| vote_sign_bytes(&chain, vote.kind, vote.height, vote.round, vote.block))
         .collect();
-    let keys: Vec<_> = votes.iter().map(|vote| key_of(set, vote.validator).ok()).collect();
-    let claims: Vec<_> = (0..votes.len())
-        .filter_map(|at| {
-            Some(Claim { key: keys[at]?, message: &messages[at], signature: votes[at].signature })
-        })
-        .collect();
+    let keys: Vec<_> = votes.iter().map(|vote| consensus_key(set, vote.validator).ok()).collect();
+    let mut claims = Vec::new();
+    for ((vote, message), key) in votes.iter().zip(&messages).zip(&keys) {
+        if let Some(key) = *key {
+            claims.push(Claim { key, message, signature: vote.signature });
+        }
+    }
+    // A vote of an unknown signer has no claim, and so no verdict.
     let mut verdicts = signature::all_hold(&claims).into_iter();
     keys.iter().map(|key| key.is_some() && verdicts.next() == Some(true)).collect()
 }
@@ -82,8 +81,10 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
         return Err("the header is of another chain");
     }
     // From protocol 3 on the proposer depends on the parent, so only the machine knows it.
-    let is_fixed = header.federation.as_ref().is_none_or(|link| link.lineage.is_none());
-    if is_fixed && *validator != proposer(header.height.0, *round, set.validators().len()) {
+    let is_round_robin = header.federation.as_ref().is_none_or(|link| link.lineage.is_none());
+    if is_round_robin
+        && *validator != round_robin_proposer(header.height.0, *round, set.validators().len())
+    {
         return Err("the signer is not that round's proposer");
     }
     if valid_round.is_some_and(|valid_round| valid_round >= *round) {
@@ -94,7 +95,8 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     }
     let message =
         proposal_sign_bytes(&set.chain(), header.height, *round, *valid_round, header.id());
-    let claim = Claim { key: key_of(set, *validator)?, message: &message, signature: *signature };
+    let claim =
+        Claim { key: consensus_key(set, *validator)?, message: &message, signature: *signature };
     if signature::holds(&claim) { Ok(()) } else { Err("the proposal's signature does not hold") }
 }
 
@@ -102,45 +104,41 @@ fn check_round_signers(
     set: &ValidatorSet,
     certificate: &RoundCertificate,
 ) -> Result<(), &'static str> {
-    let RoundCertificate { kind, signatures, .. } = certificate;
-    let thirds = match kind {
-        RoundCertificateKind::Precommit => 2,
-        RoundCertificateKind::Skip => 1,
-    };
-    holds_more_than(set, thirds, signatures.iter().map(|signed| signed.validator))?;
-    let ends = *kind == RoundCertificateKind::Precommit;
-    if ends && signatures.iter().any(|signed| signed.kind != VoteKind::Precommit) {
+    check_signers(set, certificate.signers(), certificate.kind.threshold())?;
+    let ends_round = certificate.kind == RoundCertificateKind::Precommit;
+    if ends_round && certificate.signatures.iter().any(|signed| signed.kind != VoteKind::Precommit)
+    {
         return Err("prevotes do not end a round");
     }
     Ok(())
 }
 
-/// Whether the signers are distinct validators with more than this number of thirds of the power.
-/// It is checked before the signatures, because it is cheap.
-pub(super) fn holds_more_than(
+/// Checks that the signers are distinct validators with the power of the threshold. This is cheap, so it comes
+/// before the signatures.
+pub(super) fn check_signers(
     set: &ValidatorSet,
-    thirds: u128,
     signers: impl Iterator<Item = Peer>,
+    threshold: Threshold,
 ) -> Result<(), &'static str> {
-    let mut have = 0_u64;
+    let mut power = 0_u64;
     let mut previous = None;
     for index in signers {
-        let validator = set.validators().get(usize::from(index));
         if previous.is_some_and(|previous| previous >= index) {
             return Err("the signers are not distinct and ascending");
         }
         previous = Some(index);
+        let validator = set.validators().get(usize::from(index));
         // This cannot overflow, because the genesis limits the total power.
-        have += validator.ok_or("the signer is not a validator")?.power;
+        power += validator.ok_or("the signer is not a validator")?.power;
     }
-    if exceeds_thirds(have, set.total_power(), thirds) {
+    if threshold.is_met(power, set.total_power()) {
         Ok(())
     } else {
         Err("the signers hold too little power for a certificate")
     }
 }
 
-fn key_of(set: &ValidatorSet, validator: Peer) -> Result<PublicKey, &'static str> {
+fn consensus_key(set: &ValidatorSet, validator: Peer) -> Result<PublicKey, &'static str> {
     let validator = set.validators().get(usize::from(validator));
     Ok(validator.ok_or("the signer is not a validator")?.consensus_key)
 }

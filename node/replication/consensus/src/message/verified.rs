@@ -10,26 +10,27 @@ use std::{
 };
 
 use cairn_ledger::{
-    ids::Peer,
+    ids::{Height, Peer},
     planted,
     validator_set::ValidatorSet,
     vote::{Certificate, VoteKind},
 };
 
 use super::{Message, SignedVote, validation};
+use crate::signers::Threshold;
 
 /// The number of votes that are remembered of each validator: those of three rounds or heights.
-const VOTES_EACH_MAX: usize = 6;
+const VOTES_PER_VALIDATOR_MAX: usize = 6;
 
 /// The verified votes of one set of validators. Clones share them, and no lock is held during a check.
 #[derive(Clone)]
 pub struct VerifiedVotes {
     set: Arc<ValidatorSet>,
-    memory: Arc<Mutex<Memory>>,
+    cache: Arc<Mutex<Cache>>,
 }
 
 #[derive(Default)]
-struct Memory {
+struct Cache {
     /// The votes of each validator with the latest steps, in their order.
     votes: Vec<VecDeque<SignedVote>>,
     checks: CheckCounts,
@@ -48,7 +49,7 @@ impl VerifiedVotes {
     /// Begins without any vote.
     pub fn new(set: Arc<ValidatorSet>) -> Self {
         let votes = vec![VecDeque::new(); set.validators().len()];
-        Self { set, memory: Arc::new(Mutex::new(Memory { votes, ..Memory::default() })) }
+        Self { set, cache: Arc::new(Mutex::new(Cache { votes, ..Cache::default() })) }
     }
 
     /// The validators whose votes are valid.
@@ -67,25 +68,28 @@ impl VerifiedVotes {
     /// Whether each vote is valid. Those that are not remembered are verified together.
     pub fn verify_each(&self, votes: &[SignedVote]) -> Vec<bool> {
         let mut verdicts: Vec<bool> = {
-            let memory = self.memory();
-            votes.iter().map(|vote| memory.has(vote)).collect()
+            let cache = self.cache();
+            votes.iter().map(|vote| cache.contains(vote)).collect()
         };
-        let places: Vec<usize> = (0..votes.len()).filter(|at| !verdicts[*at]).collect();
-        if places.is_empty() {
+        let unknown_indexes: Vec<usize> =
+            (0..votes.len()).filter(|index| !verdicts[*index]).collect();
+        if unknown_indexes.is_empty() {
             return verdicts;
         }
-        let unknown: Vec<SignedVote> = places.iter().map(|at| votes[*at].clone()).collect();
-        let mut checked = validation::verify_each(&self.set, &unknown);
-        if planted!(OneVoteProvesItsBatch) && checked.contains(&true) {
-            checked.fill(true);
+        let unknown: Vec<SignedVote> =
+            unknown_indexes.iter().map(|index| votes[*index].clone()).collect();
+        let mut new_verdicts = validation::verify_each(&self.set, &unknown);
+        if planted!(OneVoteProvesItsBatch) && new_verdicts.contains(&true) {
+            new_verdicts.fill(true);
         }
-        let mut memory = self.memory();
-        memory.checks.signatures += unknown.len();
-        memory.checks.batches += 1;
-        for ((at, vote), is_valid) in places.into_iter().zip(unknown).zip(checked) {
-            verdicts[at] = is_valid;
+        let mut cache = self.cache();
+        cache.checks.signatures += unknown.len();
+        cache.checks.batches += 1;
+        for ((index, vote), is_valid) in unknown_indexes.into_iter().zip(unknown).zip(new_verdicts)
+        {
+            verdicts[index] = is_valid;
             if is_valid {
-                memory.add(vote);
+                cache.add(vote);
             }
         }
         verdicts
@@ -104,46 +108,50 @@ impl VerifiedVotes {
         };
         let precommits: Vec<SignedVote> = signatures.iter().map(precommit).collect();
         let signers = precommits.iter().map(|vote| vote.validator);
-        validation::holds_more_than(&self.set, 2, signers).is_ok()
+        validation::check_signers(&self.set, signers, Threshold::Quorum).is_ok()
             && !self.verify_each(&precommits).contains(&false)
     }
 
-    /// The validators of which a remembered vote passes a test.
-    pub(super) fn signers(&self, test: impl Fn(&SignedVote) -> bool) -> Vec<Peer> {
-        let memory = self.memory();
-        let passing = memory.votes.iter().filter_map(|votes| votes.iter().rfind(|it| test(it)));
-        passing.map(|vote| vote.validator).collect()
+    /// The validators that have a remembered vote that matches.
+    pub(super) fn signers_of(&self, matches: impl Fn(&SignedVote) -> bool) -> Vec<Peer> {
+        let cache = self.cache();
+        let matching =
+            cache.votes.iter().filter_map(|votes| votes.iter().rfind(|vote| matches(vote)));
+        matching.map(|vote| vote.validator).collect()
     }
 
-    /// The checks so far.
+    /// The work that this instance and its clones have done.
     pub fn checks(&self) -> CheckCounts {
-        self.memory().checks
+        self.cache().checks
     }
 
-    fn memory(&self) -> MutexGuard<'_, Memory> {
-        // It has only verified votes, also after a panic.
-        self.memory.lock().unwrap_or_else(PoisonError::into_inner)
+    fn cache(&self) -> MutexGuard<'_, Cache> {
+        // The cache has only verified votes, also after a panic.
+        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Memory {
-    fn has(&self, vote: &SignedVote) -> bool {
+impl Cache {
+    fn contains(&self, vote: &SignedVote) -> bool {
         let Some(votes) = self.votes.get(usize::from(vote.validator)) else { return false };
         if planted!(RememberedVoteCoversOthers) {
-            let slot = |it: &SignedVote| (it.height, it.round, it.kind);
-            return votes.iter().any(|known| slot(known) == slot(vote));
+            return votes.iter().any(|cached| step(cached) == step(vote));
         }
         votes.contains(vote)
     }
 
     fn add(&mut self, vote: SignedVote) {
         let Some(votes) = self.votes.get_mut(usize::from(vote.validator)) else { return };
-        // By their steps, because a liar can send old votes of others at any time.
-        let step = |it: &SignedVote| (it.height, it.round, it.kind);
-        let at = votes.partition_point(|known| step(known) <= step(&vote));
-        votes.insert(at, vote);
-        if votes.len() > VOTES_EACH_MAX {
+        // The order is that of the steps and not of arrival, because a liar can send old votes of others at any time.
+        let index = votes.partition_point(|cached| step(cached) <= step(&vote));
+        votes.insert(index, vote);
+        if votes.len() > VOTES_PER_VALIDATOR_MAX {
             votes.pop_front();
         }
     }
+}
+
+/// The key that sorts the votes of a validator in the order in which it signs them.
+fn step(vote: &SignedVote) -> (Height, u32, VoteKind) {
+    (vote.height, vote.round, vote.kind)
 }

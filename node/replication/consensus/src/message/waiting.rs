@@ -18,7 +18,7 @@ use super::{SignedVote, VerifiedVotes};
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
 /// The number of votes of one validator that may wait. It limits what a liar adds to a batch.
-const VOTES_EACH_MAX: usize = 3;
+const VOTES_PER_VALIDATOR_MAX: usize = 3;
 
 /// What the votes of a quorum have in common.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -30,7 +30,7 @@ struct Subject {
 }
 
 impl Subject {
-    fn of(vote: &SignedVote) -> Self {
+    fn from_vote(vote: &SignedVote) -> Self {
         Self { height: vote.height, round: vote.round, kind: vote.kind, block: vote.block }
     }
 
@@ -39,7 +39,8 @@ impl Subject {
         self.height == vote.height && self.round == vote.round && self.kind == vote.kind
     }
 
-    fn is_that_of(&self, vote: &SignedVote) -> bool {
+    /// Whether a vote is of the same step and for the same block.
+    fn matches(&self, vote: &SignedVote) -> bool {
         self.has_step_of(vote) && self.block == vote.block
     }
 }
@@ -49,14 +50,14 @@ pub struct WaitingVotes {
     verified: VerifiedVotes,
     me: Option<Peer>,
     votes: Vec<SignedVote>,
-    /// Whether a validator has more than its share of `votes`.
-    is_crowded: bool,
+    /// Whether `votes` has more than [`VOTES_PER_VALIDATOR_MAX`] of one validator.
+    is_over_limit: bool,
     /// The last prevote and the last precommit of this validator.
-    own: Vec<SignedVote>,
+    own_votes: Vec<SignedVote>,
     /// The height whose first round is in progress.
     deciding: Option<Height>,
     /// When the caller will end the wait. Without this promise no vote waits.
-    until: Option<Duration>,
+    deadline: Option<Duration>,
 }
 
 impl WaitingVotes {
@@ -66,24 +67,25 @@ impl WaitingVotes {
             verified,
             me,
             votes: Vec::new(),
-            is_crowded: false,
-            own: Vec::new(),
+            is_over_limit: false,
+            own_votes: Vec::new(),
             deciding: None,
-            until: None,
+            deadline: None,
         }
     }
 
     /// Adds a vote that a peer has sent in its own name. Call [`WaitingVotes::take_due`] next.
     pub fn push(&mut self, vote: SignedVote) {
-        let earlier = self.votes.iter().filter(|it| it.validator == vote.validator).count();
-        self.is_crowded |= earlier >= VOTES_EACH_MAX;
+        let earlier =
+            self.votes.iter().filter(|waiting| waiting.validator == vote.validator).count();
+        self.is_over_limit |= earlier >= VOTES_PER_VALIDATOR_MAX;
         self.votes.push(vote);
     }
 
     /// Counts a vote of this validator.
     pub fn record_own_vote(&mut self, vote: &SignedVote) {
-        self.own.retain(|earlier| earlier.kind != vote.kind);
-        self.own.push(vote.clone());
+        self.own_votes.retain(|earlier| earlier.kind != vote.kind);
+        self.own_votes.push(vote.clone());
     }
 
     /// Sets the height whose first round is in progress, and lets votes wait if there is one. The caller must call
@@ -91,63 +93,64 @@ impl WaitingVotes {
     pub fn begin_wait(&mut self, deciding: Option<Height>, now: Duration) {
         self.deciding = deciding;
         if deciding.is_some() && self.verified.set().validators().len() > 1 {
-            self.until.get_or_insert(now + WAIT_MAX);
+            self.deadline.get_or_insert(now + WAIT_MAX);
         }
     }
 
     /// When the wait must end.
     pub fn deadline(&self) -> Option<Duration> {
-        self.until
+        self.deadline
     }
 
     /// Makes all votes due, and those that come before the next [`WaitingVotes::begin_wait`].
     pub fn end_wait(&mut self) {
-        self.until = None;
+        self.deadline = None;
     }
 
-    /// The waiting votes.
+    /// The votes that wait, in the order of their arrival. Their signatures may be invalid.
     pub fn votes(&self) -> &[SignedVote] {
         &self.votes
     }
 
     /// Removes all votes if one of them may not wait any longer.
     pub fn take_due(&mut self) -> Vec<SignedVote> {
-        if self.until.is_some() && !self.is_crowded && self.may_all_wait() {
+        if self.deadline.is_some() && !self.is_over_limit && self.may_all_wait() {
             return Vec::new();
         }
-        self.is_crowded = false;
+        self.is_over_limit = false;
         std::mem::take(&mut self.votes)
     }
 
     fn may_all_wait(&self) -> bool {
-        let subjects: BTreeSet<Subject> = self.votes.iter().map(Subject::of).collect();
-        subjects.iter().all(|subject| self.lacks_quorum(subject) || self.has_quorum(subject))
+        let subjects: BTreeSet<Subject> = self.votes.iter().map(Subject::from_vote).collect();
+        subjects.iter().all(|subject| self.cannot_reach_quorum(subject) || self.has_quorum(subject))
     }
 
     /// Whether the step has no quorum, even if the waiting votes are valid and this validator votes.
-    fn lacks_quorum(&self, subject: &Subject) -> bool {
+    fn cannot_reach_quorum(&self, subject: &Subject) -> bool {
         if self.deciding != Some(subject.height) || subject.round != 0 {
             return false;
         }
-        let mut signers = self.verified.signers(|vote| subject.has_step_of(vote));
+        let mut signers = self.verified.signers_of(|vote| subject.has_step_of(vote));
         let waiting = self.votes.iter().filter(|vote| subject.has_step_of(vote));
         signers.extend(waiting.map(|vote| vote.validator).chain(self.me));
-        !self.are_quorum(signers)
+        !self.form_quorum(signers)
     }
 
     /// Whether a quorum has voted alike, without the waiting votes.
     fn has_quorum(&self, subject: &Subject) -> bool {
-        let mut signers = self.verified.signers(|vote| subject.is_that_of(vote));
-        let own = self.own.iter().filter(|vote| subject.is_that_of(vote));
+        let mut signers = self.verified.signers_of(|vote| subject.matches(vote));
+        let own = self.own_votes.iter().filter(|vote| subject.matches(vote));
         signers.extend(own.map(|vote| vote.validator));
-        self.are_quorum(signers)
+        self.form_quorum(signers)
     }
 
-    fn are_quorum(&self, mut signers: Vec<Peer>) -> bool {
+    fn form_quorum(&self, mut signers: Vec<Peer>) -> bool {
         signers.sort_unstable();
         signers.dedup();
         let set = self.verified.set();
-        let validators = signers.iter().filter_map(|it| set.validators().get(usize::from(*it)));
+        let validators =
+            signers.iter().filter_map(|signer| set.validators().get(usize::from(*signer)));
         is_quorum(validators.map(|validator| validator.power).sum(), set.total_power())
     }
 }

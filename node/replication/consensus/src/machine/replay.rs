@@ -1,0 +1,84 @@
+//! Starts the machine. It restores the height in progress from the journal, so that the validator keeps its votes and
+//! its lock across a crash.
+
+use super::{Effect, Machine, Phase, ProposalTurn, Record};
+use crate::{
+    core::{RulesError, RulesInput, RulesOutput},
+    message::SignedProposal,
+};
+
+impl Machine {
+    /// Replays the journal of the height after the tip, and then takes part in that height.
+    pub(super) fn start(&mut self, mut journal: Vec<Record>, effects: &mut Vec<Effect>) {
+        assert_eq!(self.phase, Phase::New, "a machine is started once");
+        self.phase = Phase::Idle;
+        self.schedule_status(effects);
+        let height = self.tip.height.next();
+        // Records of an earlier height remain if the process ended before the journal was emptied.
+        journal.retain(|record| record.height() == height);
+        if journal.is_empty() {
+            return;
+        }
+        self.phase = Phase::Deciding;
+        self.schedule_status(effects);
+        for record in &journal {
+            self.restore(record);
+        }
+        match self.replay_into_rules(journal) {
+            Ok(outputs) => self.apply_outputs(outputs, effects),
+            Err(error) => return self.halt(error.to_string(), effects),
+        }
+        if self.phase != Phase::Deciding {
+            return;
+        }
+        // The bodies of blocks that this validator voted for must be available again, because
+        // peers with another log can get them only from it.
+        for header in self.proposed_blocks.valid_headers() {
+            effects.push(Effect::Examine { header: header.clone(), timely: true });
+        }
+        self.resume(effects);
+    }
+
+    /// Restores what the machine itself keeps of a record.
+    fn restore(&mut self, record: &Record) {
+        match record {
+            Record::Vote(vote) => {
+                self.current.add_vote(vote, u32::MAX);
+            }
+            Record::Proposal(proposal) => {
+                self.current.add_proposal(proposal, u32::MAX);
+                let SignedProposal { header, round, validator, .. } = &**proposal;
+                self.proposed_blocks.add(header, *round, *validator, None);
+            }
+            Record::ProposedValue { round, header, proposer, valid, .. } => {
+                self.proposed_blocks.add(header, *round, *proposer, Some(*valid));
+            }
+            Record::PolkaCertificate(certificate) => {
+                self.current.polka = Some(certificate.clone());
+            }
+            Record::TimeoutElapsed { .. } => (),
+        }
+    }
+
+    fn replay_into_rules(&mut self, journal: Vec<Record>) -> Result<Vec<RulesOutput>, RulesError> {
+        let mut outputs = self.core.step(RulesInput::StartHeight(self.tip.height.next()))?;
+        outputs.extend(self.core.replay(journal)?);
+        Ok(outputs)
+    }
+
+    /// Continues where the journal ends: a proposal is not repeated, and proposals that were not
+    /// examined before the crash are examined now.
+    fn resume(&mut self, effects: &mut Vec<Effect>) {
+        if let Some(ProposalTurn { round, .. }) = self.own_turn
+            && let Some(messages) = self.current.rounds().get(&round)
+            && !messages.proposals.is_empty()
+        {
+            self.own_turn = None;
+        }
+        let rounds = self.current.rounds().values();
+        let proposals: Vec<_> = rounds.flat_map(|messages| messages.proposals.clone()).collect();
+        for proposal in proposals {
+            self.examine(&proposal, effects);
+        }
+    }
+}
