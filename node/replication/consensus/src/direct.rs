@@ -16,7 +16,8 @@
 //! |---|---|
 //! | `batch` | a signed batch, its bytes and its limits |
 //! | `note` | the small messages about batches |
-//! | `pool` | the batches that are in no block yet, and when each is due |
+//! | `pool` | the batches that are in no block yet; in `selection`, which of them a proposer takes |
+//! | `recent` | the blocks and batches that the pool remembers |
 //! | `quotas` | the quota of a block that each origin gets |
 //! | `overrun` | the batches that stay when they take too many steps together |
 //! | `contents` | the batches of proposed blocks, and the wait for missing ones |
@@ -33,7 +34,7 @@
 //! | an entry of the log | A batch comes earlier or later within a block, and by at most [`PathStart::log_wait`] later into one. |
 //! | `Contents` | One needless execution or wait, and then the body is fetched. The proposer's own note has precedence. |
 //! | `Holds` | One request to itself. |
-//! | `Wants`, `Relay` | One copy of each batch for a tick or block, as far as its line takes them. |
+//! | `Wants`, `Relay` | One copy of each batch for a tick or block, as far as its connection takes them. |
 //! | proposals and votes through a relay | One of each kind in a round. |
 //! | silence as a relay | A delay, until the next relay has its turn or peers say what they hold. |
 
@@ -53,4 +54,4 @@ mod tests;
 pub use batch::{BatchError, BatchId, Limits, Origin, SignedBatch};
 pub use note::Note;
 pub use path::{Action, DirectPath, PathStart, VotingState};
-pub use pool::{Ended, Ending, LIFETIME, LOG_WAIT_DEFAULT, LOG_WAIT_MAX, Selection};
+pub use pool::{Ending, LIFETIME, LOG_WAIT_DEFAULT, LOG_WAIT_MAX, Selection};

@@ -19,7 +19,7 @@ use cairn_ledger::{
 /// The domain tag of a batch's signature, and the beginning of its entry in the log.
 const TAG: &[u8] = b"cairn/batch/1";
 
-/// The load of a transaction that is smaller: a block is full by their number or by their bytes.
+/// The least load of a transaction. With it, one number limits both the bytes and the transactions of a block.
 const TRANSACTION_LOAD: usize = BLOCK_BYTES_MAX / BLOCK_TRANSACTIONS_MAX;
 
 /// The most batches in one block.
@@ -32,7 +32,8 @@ pub struct BatchId(pub Hash);
 impl BatchId {
     /// What stands for the batch in the ordered log. Its origin signs the same bytes.
     pub fn reference(&self) -> Vec<u8> {
-        [TAG, &self.0.0].concat()
+        let Self(hash) = self;
+        [TAG, &hash.0].concat()
     }
 
     /// The batch that an entry of the log names, if it names one.
@@ -48,9 +49,10 @@ impl BatchId {
 /// The limits for each origin. They are *loads*: a full block has the load [`BLOCK_BYTES_MAX`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
-    /// Of one batch. With up to 64 validators, a block has room for one batch of each.
+    /// The load of one batch. With up to 64 validators, a block has room for one batch of each.
     pub batch: usize,
-    /// Of the batches that an origin has sent and not seen in a block. Two blocks keep a long line busy.
+    /// The load of the batches that an origin has sent and not seen in a block. Two blocks keep a connection with a
+    /// long round trip busy.
     pub window: usize,
 }
 
@@ -72,9 +74,10 @@ impl Limits {
 
     /// The window of an origin after a block in which the other origins had this load: twice the room that they left.
     /// A transaction waits behind the whole window, so it would wait for many blocks behind a larger one.
-    pub fn window_beside(&self, others: usize) -> usize {
-        let batches = (BLOCK_BYTES_MAX.saturating_sub(others) + self.batch / 2) / self.batch;
-        (2 * batches.max(1) * self.batch).min(self.window)
+    pub fn window_beside(&self, load_of_others: usize) -> usize {
+        let room = BLOCK_BYTES_MAX.saturating_sub(load_of_others);
+        let nearest_batches = (room + self.batch / 2) / self.batch;
+        (2 * nearest_batches.max(1) * self.batch).min(self.window)
     }
 
     /// The number of transactions in a batch.
@@ -85,14 +88,14 @@ impl Limits {
 
 /// The room that transactions take in a block, which limits both their size and their number.
 pub(super) fn load_of(transactions: &Body) -> usize {
-    let size: usize = transactions.iter().map(|it| it.len()).sum();
+    let size: usize = transactions.iter().map(|transaction| transaction.len()).sum();
     size.max(transactions.len() * TRANSACTION_LOAD)
 }
 
 /// Who made a batch, and when.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Origin {
-    /// The validator.
+    /// The signer's index in the validator set.
     pub validator: Peer,
     /// The height of the chain as that validator knew it. The batch is for the blocks after it.
     pub height: Height,
@@ -143,17 +146,24 @@ impl fmt::Debug for SignedBatch {
 impl SignedBatch {
     /// Signs transactions. Peers take them only within the [`Limits`].
     pub fn sign(chain: ChainId, member: &SigningKey, origin: Origin, transactions: Body) -> Self {
-        Self::signed(chain, (member, None), origin, transactions)
+        Self::encode_and_sign(chain, member, None, origin, transactions)
     }
 
-    /// The same with a credential. A delegation follows the transactions, because peers pass batches on.
-    pub fn sign_with(chain: ChainId, by: &Credential, origin: Origin, transactions: Body) -> Self {
-        Self::signed(chain, (&by.key, by.delegation), origin, transactions)
-    }
-
-    fn signed(
+    /// Signs transactions with a member key or its delegate. The batch carries the delegation, because peers pass
+    /// batches on.
+    pub fn sign_with(
         chain: ChainId,
-        (key, delegation): (&SigningKey, Option<Delegation>),
+        credential: &Credential,
+        origin: Origin,
+        transactions: Body,
+    ) -> Self {
+        Self::encode_and_sign(chain, &credential.key, credential.delegation, origin, transactions)
+    }
+
+    fn encode_and_sign(
+        chain: ChainId,
+        key: &SigningKey,
+        delegation: Option<Delegation>,
         origin: Origin,
         transactions: Body,
     ) -> Self {
@@ -172,7 +182,7 @@ impl SignedBatch {
             delegation.write(&mut writer);
         }
         let mut bytes = writer.finish();
-        let id = id_of(chain, &bytes);
+        let id = hash_content(chain, &bytes);
         bytes.extend(key.sign(&id.reference()));
         Self::new(id, origin, transactions, bytes.into())
     }
@@ -186,16 +196,18 @@ impl SignedBatch {
     /// Reads a batch of one of these validators, and verifies its signature.
     pub fn verify(bytes: Bytes, set: &ValidatorSet) -> Result<Self, BatchError> {
         let (content, signature) = bytes.split_last_chunk::<64>().ok_or(BatchError::Malformed)?;
-        let (origin, transactions, delegation) =
-            read(content).map_err(|_| BatchError::Malformed)?;
+        let Content { origin, transactions, delegation } =
+            Content::decode(content).map_err(|_| BatchError::Malformed)?;
         let signer = set.validators().get(usize::from(origin.validator));
         let member_key = signer.ok_or(BatchError::UnknownSigner)?.member_key;
         // The expiry is for connections: all validators must judge a batch alike, whatever their clocks say.
-        if delegation.is_some_and(|it| it.member_key != member_key || !it.holds(set.chain())) {
+        if let Some(delegation) = delegation
+            && (delegation.member_key != member_key || !delegation.holds(set.chain()))
+        {
             return Err(BatchError::Delegation);
         }
-        let key = delegation.map_or(member_key, |it| it.delegate);
-        let id = id_of(set.chain(), content);
+        let key = delegation.map_or(member_key, |delegation| delegation.delegate);
+        let id = hash_content(set.chain(), content);
         if !signature::holds(&Claim { key, message: &id.reference(), signature: *signature }) {
             return Err(BatchError::Signature);
         }
@@ -203,7 +215,7 @@ impl SignedBatch {
         if batch.load > Limits::for_set(set).batch { Err(BatchError::TooLarge) } else { Ok(batch) }
     }
 
-    /// Its hash.
+    /// The hash of the chain id and the signed bytes.
     pub fn id(&self) -> BatchId {
         self.id
     }
@@ -213,7 +225,7 @@ impl SignedBatch {
         &self.origin
     }
 
-    /// Its transactions.
+    /// The transactions as the origin has sent them. They may be invalid.
     pub fn transactions(&self) -> &Body {
         &self.transactions
     }
@@ -231,8 +243,10 @@ impl SignedBatch {
     /// Where each transaction is in [`Self::bytes`].
     pub fn transaction_ranges(&self) -> impl Iterator<Item = Range<usize>> {
         // Validator, height, sequence, the previous batch behind its count, and the count of transactions.
-        let mut end = 2 + 8 + 8 + 4 + self.origin.previous.map_or(0, |it| it.0.0.len()) + 4;
+        let previous_bytes = self.origin.previous.map_or(0, |BatchId(hash)| hash.0.len());
+        let mut end = 2 + 8 + 8 + 4 + previous_bytes + 4;
         self.transactions.iter().map(move |transaction| {
+            // Each transaction follows its length.
             let start = end + 4;
             end = start + transaction.len();
             start..end
@@ -255,22 +269,32 @@ impl SignedBatch {
     }
 }
 
-fn id_of(chain: ChainId, content: &[u8]) -> BatchId {
+fn hash_content(chain: ChainId, content: &[u8]) -> BatchId {
     BatchId(Hash(blake3::Hasher::new().update(&chain.0).update(content).finalize().into()))
 }
 
-fn read(content: &[u8]) -> Result<(Origin, Body, Option<Delegation>), DecodeError> {
-    let mut reader = Reader::new("batch", content);
-    let validator = reader.u16()?;
-    let height = Height(reader.u64()?);
-    let sequence = reader.u64()?;
-    let previous = (reader.count(1)? == 1).then(|| BatchId::read(&mut reader)).transpose()?;
-    let count = reader.count(BATCH_TRANSACTIONS_MAX)?;
-    let transactions = (0..count).map(|_| reader.bytes(TRANSACTION_BYTES_MAX).map(Into::into));
-    let transactions = transactions.collect::<Result<_, _>>()?;
-    let delegation = (!reader.is_done()).then(|| Delegation::read(&mut reader)).transpose()?;
-    reader.finish()?;
-    Ok((Origin { validator, height, sequence, previous }, transactions, delegation))
+/// The part of a batch that its signature covers.
+struct Content {
+    origin: Origin,
+    transactions: Body,
+    delegation: Option<Delegation>,
+}
+
+impl Content {
+    fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("batch", bytes);
+        let validator = reader.u16()?;
+        let height = Height(reader.u64()?);
+        let sequence = reader.u64()?;
+        let previous = if reader.count(1)? == 1 { Some(BatchId::read(&mut reader)?) } else { None };
+        let origin = Origin { validator, height, sequence, previous };
+        let count = reader.count(BATCH_TRANSACTIONS_MAX)?;
+        let transactions = (0..count).map(|_| reader.bytes(TRANSACTION_BYTES_MAX).map(Into::into));
+        let transactions = transactions.collect::<Result<_, _>>()?;
+        let delegation = if reader.is_done() { None } else { Some(Delegation::read(&mut reader)?) };
+        reader.finish()?;
+        Ok(Self { origin, transactions, delegation })
+    }
 }
 
 /// A fast hash with a secret seed of this process. After a collision a validator would drop a batch that

@@ -1,4 +1,4 @@
-//! Which batches the proposed blocks have, as peers say, and the wait for those that are missing.
+//! Which batches the proposed blocks have, as peers claim, and the wait for those that are missing.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -13,11 +13,22 @@ use cairn_ledger::{
 
 use crate::direct::{batch::BatchId, pool::Pool};
 
-/// The number of blocks whose contents are kept for each peer. They may be of the next height.
-const KEPT_MAX: usize = 8;
+/// The number of blocks whose contents are kept for each source. They may be of the next height.
+const BLOCKS_PER_SOURCE_MAX: usize = 8;
 
-/// A peer, and whether it has only relayed what it says.
-type Source = (Peer, bool);
+/// The sender of a note with the contents of a block.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Source {
+    pub(crate) peer: Peer,
+    /// Whether the peer only passes on the note of the proposer.
+    pub(crate) is_relay: bool,
+}
+
+/// The batches of a block, in order.
+pub(crate) struct BlockContents {
+    pub(crate) block: BlockId,
+    pub(crate) batches: Vec<BatchId>,
+}
 
 /// What a voter does while batches of a block are missing, in this order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,12 +36,13 @@ enum Step {
     /// Asks the peer that named them. Until then they are probably on their way from their origins.
     AskSender,
     AskOthers,
+    /// Ends the wait, so that the caller requests the whole body.
     FetchBody,
 }
 
 impl Step {
-    /// When it is due, counted from the arrival of the proposal.
-    fn after(self, round_trip: Duration) -> Duration {
+    /// When the step is due, counted from the arrival of the proposal.
+    fn delay(self, round_trip: Duration) -> Duration {
         match self {
             Self::AskSender => Duration::from_millis(25) + round_trip / 4,
             Self::AskOthers => Duration::from_millis(150) + round_trip * 3 / 2,
@@ -39,79 +51,87 @@ impl Step {
     }
 }
 
-struct Awaited {
+/// The wait for the batches of one proposed block.
+struct Wait {
     header: Header,
     since: Duration,
     /// `None` while all its batches are here, and some are being checked.
-    next: Option<Step>,
+    next_step: Option<Step>,
     /// The batches whose check was moved to the front.
-    hurried: BTreeSet<BatchId>,
+    prioritised: BTreeSet<BatchId>,
 }
 
-/// What the wait for a block has come to.
-pub(crate) enum Progress {
-    /// Ask for batches: this peer, or else others.
-    Ask(Option<Peer>, Vec<BatchId>),
+/// What a wait needs from the caller.
+pub(crate) enum WaitAction {
+    /// Ask the peer that has named these batches for them.
+    AskSender(Peer, Vec<BatchId>),
+    /// Ask other peers for these batches.
+    AskOthers(Vec<BatchId>),
     /// Check a batch before others.
-    Hurry(BatchId),
+    CheckFirst(BatchId),
     /// The wait is over, with or without the batches.
-    Over(Box<Header>),
+    Finish(Box<Header>),
 }
 
 /// The contents of proposed blocks.
 #[derive(Default)]
 pub(crate) struct Contents {
-    said: BTreeMap<Source, VecDeque<(BlockId, Vec<BatchId>)>>,
-    awaited: BTreeMap<BlockId, Awaited>,
+    /// The notes of each source, newest first.
+    by_source: BTreeMap<Source, VecDeque<BlockContents>>,
+    waits: BTreeMap<BlockId, Wait>,
 }
 
 impl Contents {
-    /// Keeps what a peer says, or has relayed.
-    pub(crate) fn add(&mut self, from: Source, block: BlockId, batches: Vec<BatchId>) {
-        let said = self.said.entry(from).or_default();
-        said.push_front((block, batches));
-        said.truncate(KEPT_MAX);
+    pub(crate) fn add(&mut self, source: Source, block: BlockId, batches: Vec<BatchId>) {
+        let notes = self.by_source.entry(source).or_default();
+        notes.push_front(BlockContents { block, batches });
+        notes.truncate(BLOCKS_PER_SOURCE_MAX);
     }
 
     /// The batches of a block, if this source has named them.
-    pub(crate) fn said_by(&self, from: Source, block: BlockId) -> Option<&[BatchId]> {
-        self.said.get(&from)?.iter().find(|it| it.0 == block).map(|it| it.1.as_slice())
+    pub(crate) fn named_by(&self, source: Source, block: BlockId) -> Option<&[BatchId]> {
+        let contents = self.by_source.get(&source)?.iter().find(|note| note.block == block)?;
+        Some(&contents.batches)
     }
 
-    /// The batches of a block and who names them: its proposer if possible.
-    pub(crate) fn of(&self, block: BlockId, proposer: Peer) -> Option<(Peer, &[BatchId])> {
-        let mut sources = [(proposer, false)].into_iter().chain(self.said.keys().copied());
-        sources.find_map(|from| Some((from.0, self.said_by(from, block)?)))
+    /// A peer that has named the batches of a block, and these batches. The proposer's own note has precedence.
+    pub(crate) fn find(&self, block: BlockId, proposer: Peer) -> Option<(Peer, &[BatchId])> {
+        let proposer = Source { peer: proposer, is_relay: false };
+        let mut sources = [proposer].into_iter().chain(self.by_source.keys().copied());
+        sources.find_map(|source| Some((source.peer, self.named_by(source, block)?)))
     }
 
     /// The transactions of a block, if all its batches are here and checked. A liar may name others.
     pub(crate) fn candidates(&self, header: &Header, pool: &Pool) -> Option<Vec<Candidate>> {
-        let (_, batches) = self.of(header.id(), header.proposer)?;
+        let (_, batches) = self.find(header.id(), header.proposer)?;
         let parts: Vec<_> = batches.iter().map(|id| pool.candidates(id)).collect::<Option<_>>()?;
         let count: usize = parts.iter().map(|part| part.len()).sum();
-        (count == header.transactions as usize).then(|| parts.concat())
+        if count == header.transactions as usize { Some(parts.concat()) } else { None }
     }
 
     /// Whether a block waits for this batch.
-    pub(crate) fn awaits(&self, id: &BatchId) -> bool {
-        let mut named =
-            self.awaited.iter().filter_map(|(block, it)| self.of(*block, it.header.proposer));
-        named.any(|(_, batches)| batches.contains(id))
+    pub(crate) fn is_awaited(&self, id: &BatchId) -> bool {
+        self.waits.iter().any(|(block, wait)| {
+            self.find(*block, wait.header.proposer).is_some_and(|(_, batches)| batches.contains(id))
+        })
     }
 
     pub(crate) fn wait_for(&mut self, header: Header, now: Duration) {
-        let next = Some(Step::AskSender);
-        let hurried = BTreeSet::new();
-        self.awaited.entry(header.id()).or_insert(Awaited { header, since: now, next, hurried });
+        self.waits.entry(header.id()).or_insert(Wait {
+            header,
+            since: now,
+            next_step: Some(Step::AskSender),
+            prioritised: BTreeSet::new(),
+        });
     }
 
-    /// The height is decided.
     pub(crate) fn stop_waiting(&mut self) {
-        self.awaited.clear();
+        self.waits.clear();
     }
 
+    /// When the next step of any wait is due.
     pub(crate) fn deadline(&self, round_trip: Duration) -> Option<Duration> {
-        self.awaited.values().filter_map(|it| Some(it.since + it.next?.after(round_trip))).min()
+        self.waits.values().filter_map(|wait| wait.deadline(round_trip)).min()
     }
 
     /// Takes the steps that are due.
@@ -120,41 +140,73 @@ impl Contents {
         pool: &Pool,
         round_trip: Duration,
         now: Duration,
-    ) -> Vec<Progress> {
-        let mut progress = Vec::new();
-        for (block, mut awaited) in std::mem::take(&mut self.awaited) {
-            let due = awaited.next.filter(|step| awaited.since + step.after(round_trip) <= now);
-            let is_over = match self.of(block, awaited.header.proposer) {
-                None => due.is_some() || awaited.next.is_none(),
+    ) -> Vec<WaitAction> {
+        let mut actions = Vec::new();
+        for (block, mut wait) in std::mem::take(&mut self.waits) {
+            let is_due = wait.deadline(round_trip).is_some_and(|deadline| deadline <= now);
+            let is_over = match self.find(block, wait.header.proposer) {
+                // Nobody has named the batches, so only the body can help.
+                None => is_due || wait.next_step.is_none(),
                 Some((_, ids)) if ids.iter().all(|id| pool.candidates(id).is_some()) => true,
                 // One of them is in an earlier block, and will not be taken again.
                 Some((_, ids)) if ids.iter().any(|id| pool.knows(id) && !pool.holds(id)) => true,
                 Some((sender, ids)) => {
-                    let unchecked =
-                        ids.iter().filter(|id| pool.holds(id) && pool.candidates(id).is_none());
-                    let new = unchecked.filter(|id| awaited.hurried.insert(**id));
-                    progress.extend(new.copied().map(Progress::Hurry));
-                    let missing: Vec<_> =
-                        ids.iter().copied().filter(|id| !pool.holds(id)).collect();
-                    let (ask, next) = match due {
-                        _ if missing.is_empty() => (None, None),
-                        None => (None, awaited.next.or(Some(Step::FetchBody))),
-                        Some(Step::AskSender) => (Some(Some(sender)), Some(Step::AskOthers)),
-                        Some(Step::AskOthers) => (Some(None), Some(Step::FetchBody)),
-                        Some(Step::FetchBody) => (None, None),
-                    };
-                    awaited.next = next;
-                    let gives_up = next.is_none() && !missing.is_empty();
-                    progress.extend(ask.map(|whom| Progress::Ask(whom, missing)));
-                    gives_up
+                    wait.prioritise_checks(ids, pool, &mut actions);
+                    let missing = ids.iter().copied().filter(|id| !pool.holds(id)).collect();
+                    wait.request_missing(missing, sender, is_due, &mut actions)
                 }
             };
             if is_over {
-                progress.push(Progress::Over(Box::new(awaited.header)));
+                actions.push(WaitAction::Finish(Box::new(wait.header)));
             } else {
-                self.awaited.insert(block, awaited);
+                self.waits.insert(block, wait);
             }
         }
-        progress
+        actions
+    }
+}
+
+impl Wait {
+    fn deadline(&self, round_trip: Duration) -> Option<Duration> {
+        Some(self.since + self.next_step?.delay(round_trip))
+    }
+
+    /// Moves the check of each batch that is here but unchecked to the front, once.
+    fn prioritise_checks(&mut self, ids: &[BatchId], pool: &Pool, actions: &mut Vec<WaitAction>) {
+        for id in ids {
+            let is_unchecked = pool.holds(id) && pool.candidates(id).is_none();
+            if is_unchecked && self.prioritised.insert(*id) {
+                actions.push(WaitAction::CheckFirst(*id));
+            }
+        }
+    }
+
+    /// Takes the next step if it is due. Returns whether the wait ends without the missing batches.
+    fn request_missing(
+        &mut self,
+        missing: Vec<BatchId>,
+        sender: Peer,
+        is_due: bool,
+        actions: &mut Vec<WaitAction>,
+    ) -> bool {
+        if missing.is_empty() {
+            self.next_step = None;
+            return false;
+        }
+        match self.next_step {
+            // All batches were here, and one has been dropped since.
+            None => self.next_step = Some(Step::FetchBody),
+            Some(_) if !is_due => {}
+            Some(Step::AskSender) => {
+                actions.push(WaitAction::AskSender(sender, missing));
+                self.next_step = Some(Step::AskOthers);
+            }
+            Some(Step::AskOthers) => {
+                actions.push(WaitAction::AskOthers(missing));
+                self.next_step = Some(Step::FetchBody);
+            }
+            Some(Step::FetchBody) => return true,
+        }
+        false
     }
 }

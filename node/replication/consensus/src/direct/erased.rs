@@ -17,18 +17,21 @@ pub(crate) fn as_proposed<'b, 'h>(
     let mut body = Cow::Borrowed(&block.body);
     let Some((_, mark)) = block.marks().next() else { return body };
     let held = held.collect::<Vec<_>>();
-    let mut by_refusal = HashMap::new();
+    // The erased form depends on the outcome, so the held transactions are indexed once for each outcome.
+    let mut originals_by_refusal = HashMap::new();
     for index in block.marks().map(|(index, _)| index as usize) {
         let outcome = &block.outcomes[index];
         let refusal = match outcome {
             Outcome::Committed => None,
             Outcome::Refused(refusal) => Some(refusal.number),
         };
-        let form = |bytes: &[u8]| erased_form(bytes, outcome, mark).ok();
-        let originals: &HashMap<_, _> = by_refusal
-            .entry(refusal)
-            .or_insert_with(|| held.iter().filter_map(|it| Some((form(it)?, *it))).collect());
-        if let Some(original) = form(&block.body[index]).and_then(|it| originals.get(&it)) {
+        let erase = |bytes: &[u8]| erased_form(bytes, outcome, mark).ok();
+        let originals: &HashMap<_, _> = originals_by_refusal.entry(refusal).or_insert_with(|| {
+            held.iter().filter_map(|bytes| Some((erase(bytes)?, *bytes))).collect()
+        });
+        if let Some(erased) = erase(&block.body[index])
+            && let Some(original) = originals.get(&erased)
+        {
             body.to_mut()[index] = Arc::clone(original);
         }
     }

@@ -7,16 +7,22 @@ use cairn_ledger::{
 
 use crate::direct::batch::{BLOCK_BATCHES_MAX, BatchId};
 
-/// The first byte of the first kind of note. Messages of the voting protocol share their channel, and
+/// The first byte of a note is at least this. Messages of the voting protocol share their channel, and
 /// begin with less.
-const FIRST: u8 = 16;
+const KIND_MIN: u8 = 16;
+
+const CONTENTS: u8 = KIND_MIN;
+const HOLDS: u8 = KIND_MIN + 1;
+const WANTS: u8 = KIND_MIN + 2;
+const RELAY: u8 = KIND_MIN + 3;
+const RELAYED_CONTENTS: u8 = KIND_MIN + 4;
 
 /// A message about batches.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Note {
     /// The batches of a block, in order. The proposer sends it just before its proposal.
     Contents(BlockId, Vec<BatchId>),
-    /// The same, as the proposer has told the sender, which relays the proposal.
+    /// The proposer's [`Note::Contents`], from a peer that relays the proposal.
     RelayedContents(BlockId, Vec<BatchId>),
     /// Batches that the sender has held for a while, each with its origin.
     Holds(Vec<(Peer, BatchId)>),
@@ -34,7 +40,7 @@ pub enum Note {
 impl Note {
     /// Whether these bytes are meant as a note.
     pub fn is_note(bytes: &[u8]) -> bool {
-        bytes.first().is_some_and(|kind| *kind >= FIRST)
+        bytes.first().is_some_and(|kind| *kind >= KIND_MIN)
     }
 
     /// The number of plain messages that cost their receiver as much as this note.
@@ -51,19 +57,19 @@ impl Note {
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         match self {
-            Self::Contents(block, batches) => put_ids(writer.u8(FIRST).raw(&block.0), batches),
+            Self::Contents(block, batches) => put_ids(writer.u8(CONTENTS).raw(&block.0), batches),
             Self::RelayedContents(block, batches) => {
-                put_ids(writer.u8(FIRST + 4).raw(&block.0), batches);
+                put_ids(writer.u8(RELAYED_CONTENTS).raw(&block.0), batches);
             }
             Self::Holds(batches) => {
-                put_count(writer.u8(FIRST + 1), batches.len());
+                put_count(writer.u8(HOLDS), batches.len());
                 for (origin, BatchId(hash)) in batches {
                     writer.u16(*origin).raw(&hash.0);
                 }
             }
-            Self::Wants(batches) => put_ids(writer.u8(FIRST + 2), batches),
+            Self::Wants(batches) => put_ids(writer.u8(WANTS), batches),
             Self::Relay { messages, batches } => {
-                writer.u8(FIRST + 3).raw(&messages.to_be_bytes()).raw(&batches.to_be_bytes());
+                writer.u8(RELAY).raw(&messages.to_be_bytes()).raw(&batches.to_be_bytes());
             }
         }
         writer.finish()
@@ -75,15 +81,17 @@ impl Note {
     /// When it is malformed, or names more batches than a block has.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("note", bytes);
-        let note = match reader.u8()?.wrapping_sub(FIRST) {
-            0 => Self::Contents(BlockId(reader.array()?), take_all(&mut reader, BatchId::read)?),
-            1 => Self::Holds(take_all(&mut reader, |it| Ok((it.u16()?, BatchId::read(it)?)))?),
-            2 => Self::Wants(take_all(&mut reader, BatchId::read)?),
-            3 => Self::Relay {
+        let note = match reader.u8()? {
+            CONTENTS => {
+                Self::Contents(BlockId(reader.array()?), take_all(&mut reader, BatchId::read)?)
+            }
+            HOLDS => Self::Holds(take_all(&mut reader, take_origin_and_id)?),
+            WANTS => Self::Wants(take_all(&mut reader, BatchId::read)?),
+            RELAY => Self::Relay {
                 messages: u128::from_be_bytes(reader.array()?),
                 batches: u128::from_be_bytes(reader.array()?),
             },
-            4 => {
+            RELAYED_CONTENTS => {
                 let block = BlockId(reader.array()?);
                 Self::RelayedContents(block, take_all(&mut reader, BatchId::read)?)
             }
@@ -103,6 +111,10 @@ fn put_ids(writer: &mut Writer, batches: &[BatchId]) {
     for BatchId(hash) in batches {
         writer.raw(&hash.0);
     }
+}
+
+fn take_origin_and_id(reader: &mut Reader<'_>) -> Result<(Peer, BatchId), DecodeError> {
+    Ok((reader.u16()?, BatchId::read(reader)?))
 }
 
 fn take_all<T>(

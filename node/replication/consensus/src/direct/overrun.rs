@@ -4,6 +4,8 @@
 //! times: in the order of the log, then in turns with the most expensive origin last, and then the part of that order
 //! that fits. The other batches wait for the next block.
 
+use std::collections::HashMap;
+
 use cairn_ledger::{ids::Peer, limits::BATCH_STEPS_MAX};
 
 use crate::direct::BatchId;
@@ -16,7 +18,7 @@ pub(crate) struct Selected {
     pub(crate) transactions: usize,
 }
 
-/// The next attempt.
+/// The batches for the next attempt.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Reduced {
     pub(crate) batches: Vec<Selected>,
@@ -24,54 +26,87 @@ pub(crate) struct Reduced {
     pub(crate) oversized: Option<Selected>,
 }
 
-/// `steps` has those of each transaction, up to the one that did not fit. With `first`, the origins take turns from that
-/// one on; without it the order stays.
+/// A batch whose execution has begun.
+#[derive(Clone, Copy)]
+struct Executed {
+    batch: Selected,
+    steps: usize,
+}
+
+/// The place of a batch among those that take turns. The fields are in the order in which they are compared.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Rank {
+    /// Whether the batch comes after those of all other origins.
+    is_deferred: bool,
+    /// The number of earlier batches of its origin.
+    turn: usize,
+    /// The distance of its origin from the first one.
+    place_in_turn: Peer,
+}
+
+/// Chooses the batches for the next attempt. `steps` has the steps of each transaction, up to the one that did not fit.
+/// With `first`, the origins take turns from that one on; without it the order stays.
 pub(crate) fn reduce(batches: &[Selected], steps: &[usize], first: Option<Peer>) -> Reduced {
-    let mut rest = steps;
-    let mut executed = Vec::new();
-    for batch in batches {
-        let (own, later) = rest.split_at(batch.transactions.min(rest.len()));
-        executed.push((*batch, own.iter().sum::<usize>()));
-        rest = later;
-        if rest.is_empty() {
-            break;
-        }
-    }
-    let (last, of_last) = *executed.last().expect("a batch has taken the steps");
-    let oversized = (of_last > BATCH_STEPS_MAX).then_some(last);
-    let fitting = &batches[..executed.len() - 1];
+    let executed = sum_steps_by_batch(batches, steps);
+    let last = *executed.last().expect("a batch has taken the steps");
+    let oversized = if last.steps > BATCH_STEPS_MAX { Some(last.batch) } else { None };
+    let (fitting, rest) = batches.split_at(executed.len() - 1);
     let Some(first) = first else { return Reduced { batches: fitting.to_vec(), oversized } };
-    let steps_of = |origin: &Peer| -> usize {
-        executed.iter().filter(|(it, _)| it.origin == *origin).map(|(_, steps)| steps).sum()
-    };
-    let expensive = executed.iter().map(|(it, _)| it.origin).max_by_key(steps_of);
-    let later = batches[fitting.len()..].iter();
-    let later = later.filter(|it| oversized.is_none_or(|of| of.origin != it.origin));
-    let mut order = in_turns(fitting.iter().chain(later), first, expensive);
+    // The batches of an origin keep their order, so those behind an oversized one wait for another block.
+    let oversized_origin = oversized.map(|batch| batch.origin);
+    let rest = rest.iter().filter(|batch| Some(batch.origin) != oversized_origin);
+    let mut order = interleave(fitting.iter().chain(rest), first, most_expensive_origin(&executed));
     if order.starts_with(&batches[..executed.len()]) {
+        // The turns have changed nothing, so the same batch would exceed the limit again.
         order.truncate(fitting.len());
     }
     Reduced { batches: order, oversized }
 }
 
-/// One batch of each origin after the other. The origin `first` begins even if it is `last`, so that each origin gets
-/// into the blocks that it proposes.
-fn in_turns<'b>(
+/// The batches up to the one whose transaction did not fit.
+fn sum_steps_by_batch(batches: &[Selected], mut steps: &[usize]) -> Vec<Executed> {
+    let mut executed = Vec::new();
+    for batch in batches {
+        let (of_batch, later) = steps.split_at(batch.transactions.min(steps.len()));
+        executed.push(Executed { batch: *batch, steps: of_batch.iter().sum() });
+        steps = later;
+        if steps.is_empty() {
+            break;
+        }
+    }
+    executed
+}
+
+fn most_expensive_origin(executed: &[Executed]) -> Option<Peer> {
+    let steps_of = |origin: &Peer| -> usize {
+        let of_origin = executed.iter().filter(|entry| entry.batch.origin == *origin);
+        of_origin.map(|entry| entry.steps).sum()
+    };
+    executed.iter().map(|entry| entry.batch.origin).max_by_key(steps_of)
+}
+
+/// One batch of each origin after the other, and then the batches of the origin `last`. The origin `first` begins even
+/// if it is `last`, so that each origin gets into the blocks that it proposes.
+fn interleave<'b>(
     batches: impl Iterator<Item = &'b Selected>,
     first: Peer,
     last: Option<Peer>,
 ) -> Vec<Selected> {
-    let mut counts = std::collections::HashMap::<Peer, usize>::new();
-    let mut placed = Vec::new();
+    let mut turns = HashMap::<Peer, usize>::new();
+    let mut ranked = Vec::new();
     for batch in batches {
-        let turn = counts.entry(batch.origin).or_default();
-        let within_turn = batch.origin.wrapping_sub(first);
-        let waits = Some(batch.origin) == last && (*turn, within_turn) != (0, 0);
-        placed.push(((waits, *turn, within_turn), *batch));
+        let turn = turns.entry(batch.origin).or_default();
+        let begins_block = batch.origin == first && *turn == 0;
+        let rank = Rank {
+            is_deferred: Some(batch.origin) == last && !begins_block,
+            turn: *turn,
+            place_in_turn: batch.origin.wrapping_sub(first),
+        };
+        ranked.push((rank, *batch));
         *turn += 1;
     }
-    placed.sort_by_key(|(place, _)| *place);
-    placed.into_iter().map(|(_, batch)| batch).collect()
+    ranked.sort_by_key(|(rank, _)| *rank);
+    ranked.into_iter().map(|(_, batch)| batch).collect()
 }
 
 #[cfg(test)]

@@ -13,34 +13,35 @@ use cairn_ledger::{
 
 use crate::{
     direct::{
-        BatchId, Ended, Ending, Limits, Note, Selection, SignedBatch,
+        BatchId, Ending, Limits, Note, Selection, SignedBatch,
         batch::load_of,
-        contents::{Contents, Progress},
-        pool::{Offered, Pool},
-        relays::Relays,
+        contents::{BlockContents, Contents, Source, WaitAction},
+        erased,
+        pool::{EndedBatch, Pool},
+        relays::{RelayRequest, Relays},
     },
     message::Message,
-    record::SignedKind,
+    record::{SignedKind, SigningSlot},
     reports::RoundTrips,
 };
 
-/// The interval at which an active validator says what it holds and what it wants relayed.
+/// The interval at which an active validator sends its [`Note::Holds`] and [`Note::Relay`].
 const TICK: Duration = Duration::from_millis(250);
 
 /// A validator that has waited so many ticks for a block, without an own batch, makes an empty one.
 const EMPTY_TICKS: u32 = 8;
 
-/// The number of peers that are asked for a missing batch, or told of the batches of other origins.
-const SOME_PEERS: usize = 2;
+/// The number of peers that are asked for a missing batch, or informed of the batches of other origins.
+const FANOUT: usize = 2;
 
 /// What the direct path begins with.
 #[derive(Clone, Debug)]
 pub struct PathStart {
-    /// The validators.
+    /// The validators of the epoch.
     pub set: Arc<ValidatorSet>,
-    /// The index of this one.
+    /// This validator's index among them.
     pub me: Peer,
-    /// The last block of the validators before them.
+    /// The last block of the epoch before.
     pub epoch: Height,
     /// The last stored block.
     pub tip: Height,
@@ -48,7 +49,7 @@ pub struct PathStart {
     pub log_wait: Duration,
 }
 
-/// The state of the votes.
+/// What the direct path needs to know of the voting protocol.
 #[derive(Clone, Copy, Debug)]
 pub struct VotingState {
     /// The proposer of the round in progress; `None` while the chain is idle.
@@ -57,22 +58,22 @@ pub struct VotingState {
     pub is_voting: bool,
 }
 
-/// What the surroundings must do. Whatever is sent may be lost.
+/// What the caller must do. Whatever it sends may be lost.
 #[derive(Clone, Debug)]
 pub enum Action {
     /// Send a note, in order with proposals and votes.
     Note(Peer, Note),
-    /// Send a batch, when the line to that peer has room.
+    /// Send a batch, when the connection to that peer has room.
     Batch(Peer, Arc<SignedBatch>),
-    /// The same before other batches, because the peer has asked for it.
+    /// Send a batch before other batches, because the peer has asked for it.
     WantedBatch(Peer, Arc<SignedBatch>),
     /// Check the transactions of a batch, and answer with [`DirectPath::finish_check`].
     Check(Arc<SignedBatch>),
-    /// Check this batch before the others that wait for it, because a vote does.
+    /// Check this batch before the others that wait for their check, because a vote waits for it.
     CheckFirst(BatchId),
     /// An own batch is in a block or has expired. Its transactions that are still pending need a new one.
     Ended(BatchId),
-    /// The same for an own batch that takes too many steps. Its transactions need smaller ones.
+    /// An own batch takes too many steps, and is dropped. Its transactions need smaller ones.
     Oversized(BatchId),
     /// From now on, keep the load of the own batches that are in no block yet within this limit.
     Window(usize),
@@ -81,22 +82,22 @@ pub enum Action {
     EmptyBatch,
 }
 
-/// The batches of one validator, and its dealings with its peers about them.
+/// The batches of one validator, and its exchange of batches and notes with its peers.
 pub struct DirectPath {
     me: Peer,
-    validators: Peer,
+    validator_count: Peer,
     limits: Limits,
     /// The limit of the last [`Action::Window`].
     window: usize,
     pool: Pool,
     contents: Contents,
-    /// The last block that this validator has built, and its batches.
-    proposed: Option<(BlockId, Vec<BatchId>)>,
+    /// The last block that this validator has built.
+    own_block: Option<BlockContents>,
     relays: Relays,
     round_trips: RoundTrips,
-    /// The round trip to a quorum.
-    round_trip: Duration,
+    quorum_round_trip: Duration,
     next_tick: Option<Duration>,
+    /// The consecutive ticks in which a height was in progress without an own batch.
     empty_ticks: u32,
     /// The batches that each peer has asked for since the last tick or block.
     wanted: HashSet<(Peer, BatchId)>,
@@ -111,13 +112,13 @@ impl DirectPath {
             limits,
             window: limits.window,
             me: start.me,
-            validators: Peer::try_from(start.set.validators().len()).expect("at most 128"),
+            validator_count: Peer::try_from(start.set.validators().len()).expect("at most 128"),
             pool: Pool::new(start),
             contents: Contents::default(),
-            proposed: None,
+            own_block: None,
             relays: Relays::default(),
             round_trips: RoundTrips::default(),
-            round_trip: Duration::ZERO,
+            quorum_round_trip: Duration::ZERO,
             next_tick: None,
             empty_ticks: 0,
             wanted: HashSet::new(),
@@ -130,78 +131,88 @@ impl DirectPath {
         std::mem::take(&mut self.actions)
     }
 
-    fn others(&self) -> impl Iterator<Item = Peer> + use<> {
+    fn other_validators(&self) -> impl Iterator<Item = Peer> + use<> {
         let me = self.me;
-        (0..self.validators).filter(move |peer| *peer != me)
+        (0..self.validator_count).filter(move |peer| *peer != me)
     }
 
-    fn is_other(&self, peer: Peer) -> bool {
-        peer < self.validators && peer != self.me
+    fn is_other_validator(&self, peer: Peer) -> bool {
+        peer < self.validator_count && peer != self.me
     }
 
     /// Takes the round trips that were measured last.
     pub fn set_round_trips(&mut self, round_trips: RoundTrips) {
-        self.round_trip = round_trips.to_quorum();
+        self.quorum_round_trip = round_trips.to_quorum();
         self.round_trips = round_trips;
     }
 
-    /// A peer was connected. It may have missed this validator's batches.
+    /// Sends a newly connected peer this validator's batches, which it may have missed.
     pub fn add_peer(&mut self, peer: Peer) {
-        if self.is_other(peer) {
-            self.relays.heard(peer);
-            self.ask_relays();
-            let own = self.pool.of_origin(self.me);
+        if self.is_other_validator(peer) {
+            self.relays.mark_active(peer);
+            self.send_relay_requests();
+            let own = self.pool.batches_from(self.me);
             self.actions.extend(own.map(|batch| Action::Batch(peer, Arc::clone(batch))));
         }
     }
 
-    /// A peer was disconnected.
+    /// Asks other peers to relay for one that is disconnected.
     pub fn remove_peer(&mut self, peer: Peer) {
-        if self.is_other(peer) {
-            self.relays.disconnected(peer);
-            self.ask_relays();
+        if self.is_other_validator(peer) {
+            self.relays.remove_peer(peer);
+            self.send_relay_requests();
         }
     }
 
-    fn ask_relays(&mut self) {
-        let requests = self.relays.requests(self.others(), &self.round_trips);
+    fn send_relay_requests(&mut self) {
+        let requests = self.relays.own_requests(self.other_validators(), &self.round_trips);
         self.actions.extend(requests.into_iter().map(|(peer, note)| Action::Note(peer, note)));
     }
 
     /// Handles a verified message of the voting protocol, in the given round of the height in progress.
     /// Returns the peers to which the caller passes it on, after the actions.
     pub fn relay(&mut self, from: Peer, message: &Message, round: u32) -> Vec<Peer> {
-        if !self.is_other(from) {
+        if !self.is_other_validator(from) {
             return Vec::new();
         }
-        self.relays.heard(from);
-        let (signer, of_round, kind) = match message {
-            Message::Proposal(it) => (it.validator, it.round, SignedKind::Proposal),
-            Message::Vote(it) => (it.validator, it.round, it.kind.into()),
+        self.relays.mark_active(from);
+        let slot = match message {
+            Message::Proposal(proposal) => SigningSlot::from_proposal(proposal),
+            Message::Vote(vote) => SigningSlot::from_vote(vote),
             Message::PolkaCertificate(_) | Message::RoundCertificate(_) | Message::Status(_) => {
                 return Vec::new();
             }
         };
-        let ahead = message.height().0.checked_sub(self.pool.tip().0);
-        let is_current = match ahead {
-            Some(0) => kind != SignedKind::Proposal && of_round <= 1,
-            Some(1) => of_round <= round + 1,
-            Some(2) => of_round == 0,
-            _ => false,
-        };
-        if signer != from || !is_current {
+        if slot.validator != from || !self.is_worth_relaying(slot, round) {
             return Vec::new();
         }
-        let peers = self.relays.for_message((message.height(), of_round, kind, signer));
-        if let (Message::Proposal(proposal), false) = (message, peers.is_empty())
-            && let block = proposal.header.id()
-            && let Some(batches) = self.contents.said_by((from, false), block)
+        let peers = self.relays.route_message(slot);
+        if let Message::Proposal(proposal) = message
+            && !peers.is_empty()
         {
-            let note =
-                |to: &Peer| Action::Note(*to, Note::RelayedContents(block, batches.to_vec()));
-            self.actions.extend(peers.iter().map(note));
+            self.relay_contents(from, proposal.header.id(), &peers);
         }
         peers
+    }
+
+    /// Whether a message is near enough to the round in progress that a peer may need it.
+    fn is_worth_relaying(&self, slot: SigningSlot, current_round: u32) -> bool {
+        let heights_after_tip = slot.height.0.checked_sub(self.pool.tip().0);
+        match heights_after_tip {
+            Some(0) => slot.kind != SignedKind::Proposal && slot.round <= 1,
+            Some(1) => slot.round <= current_round + 1,
+            Some(2) => slot.round == 0,
+            _ => false,
+        }
+    }
+
+    /// Passes the proposer's note about a block on to the peers that get its proposal through this validator.
+    fn relay_contents(&mut self, proposer: Peer, block: BlockId, peers: &[Peer]) {
+        let source = Source { peer: proposer, is_relay: false };
+        let Some(batches) = self.contents.named_by(source, block) else { return };
+        for peer in peers {
+            self.actions.push(Action::Note(*peer, Note::RelayedContents(block, batches.to_vec())));
+        }
     }
 
     /// Takes a batch of this validator, with its checked transactions, and sends it.
@@ -211,37 +222,42 @@ impl DirectPath {
         candidates: Vec<Candidate>,
         now: Duration,
     ) {
-        if self.pool.offer(batch, true, now) != Offered::New {
-            return self.actions.push(Action::Ended(batch.id()));
+        if !self.pool.offer(batch, true, now) {
+            self.actions.push(Action::Ended(batch.id()));
+            return;
         }
-        self.pool.checked(&batch.id(), candidates);
-        self.actions.extend(self.others().map(|peer| Action::Batch(peer, Arc::clone(batch))));
+        self.pool.set_candidates(&batch.id(), candidates);
+        self.actions
+            .extend(self.other_validators().map(|peer| Action::Batch(peer, Arc::clone(batch))));
     }
 
     /// Takes a batch from a peer, which need not be its origin.
     pub fn receive_batch(&mut self, from: Peer, batch: &Arc<SignedBatch>, now: Duration) {
-        let origin = batch.origin();
-        let is_proposed = self.contents.awaits(&batch.id());
-        // Only its origin can say that a batch from before this validator's start is in no block.
-        let may_be_replayed = self.pool.is_from_before(origin) && from != origin.validator;
-        if !self.is_other(from) {
+        if !self.is_other_validator(from) {
             return;
         }
+        let id = batch.id();
+        let origin = batch.origin().validator;
+        let is_proposed = self.contents.is_awaited(&id);
+        // Only its origin can say that a batch from before this validator's start is in no block.
+        let may_be_replayed = self.pool.is_older_than_pool(batch.origin()) && from != origin;
         if may_be_replayed && !is_proposed {
-            return self.pool.refuse(batch, now);
+            self.pool.refuse(batch, now);
+            return;
         }
-        if is_proposed && origin.validator != self.me && !self.pool.holds(&batch.id()) {
-            self.pool.make_room(origin.validator, |id| self.contents.awaits(id));
+        if is_proposed && origin != self.me && !self.pool.holds(&id) {
+            self.pool.make_room(origin, |held| self.contents.is_awaited(held));
         }
-        let is_new = self.pool.offer(batch, is_proposed, now) == Offered::New;
+        let is_new = self.pool.offer(batch, is_proposed, now);
+        // A copy from the origin lifts the restriction of a batch that is here, and no other copy imposes it.
         if is_new || !may_be_replayed {
-            self.pool.set_for_vote_only(&batch.id(), may_be_replayed);
+            self.pool.set_for_vote_only(&id, may_be_replayed);
         }
         if !is_new {
             return;
         }
         if !planted!(BatchesOnlyFromOrigin) {
-            let peers = self.relays.for_batches(batch.origin().validator).filter(|it| *it != from);
+            let peers = self.relays.batch_receivers(origin).filter(|peer| *peer != from);
             self.actions.extend(peers.map(|peer| Action::Batch(peer, Arc::clone(batch))));
         }
         self.actions.push(Action::Check(Arc::clone(batch)));
@@ -249,41 +265,55 @@ impl DirectPath {
 
     /// The answer to [`Action::Check`].
     pub fn finish_check(&mut self, id: &BatchId, candidates: Vec<Candidate>) {
-        self.pool.checked(id, candidates);
+        self.pool.set_candidates(id, candidates);
     }
 
     /// Takes the next references of the log.
     pub fn receive_references(&mut self, batches: &[BatchId], now: Duration) {
-        batches.iter().for_each(|id| self.pool.ordered(*id, now));
+        for id in batches {
+            self.pool.add_reference(*id, now);
+        }
     }
 
-    /// Handles the note of a peer.
+    /// Handles the note of a peer. Guests have no batches, so their notes are ignored.
     pub fn receive_note(&mut self, from: Peer, note: Note) {
-        if !self.is_other(from) {
+        if !self.is_other_validator(from) {
             return;
         }
-        self.relays.heard(from);
+        self.relays.mark_active(from);
         match note {
-            Note::Contents(block, batches) => self.contents.add((from, false), block, batches),
+            Note::Contents(block, batches) => {
+                self.contents.add(Source { peer: from, is_relay: false }, block, batches);
+            }
             Note::RelayedContents(block, batches) => {
-                self.contents.add((from, true), block, batches)
+                self.contents.add(Source { peer: from, is_relay: true }, block, batches);
             }
-            Note::Holds(mut batches) => {
-                batches.retain(|(of, id)| !self.pool.knows(id) && self.pool.takes_current(*of));
-                if !batches.is_empty() {
-                    let wants = Note::Wants(batches.into_iter().map(|(_, id)| id).collect());
-                    self.actions.push(Action::Note(from, wants));
-                }
+            Note::Holds(batches) => self.request_unknown_batches(from, batches),
+            Note::Wants(batches) => self.send_wanted_batches(from, batches),
+            Note::Relay { messages, batches } => {
+                self.relays.set_request(from, RelayRequest { messages, batches });
             }
-            Note::Wants(mut batches) => {
-                batches.retain(|id| self.pool.knows(id) && self.wanted.insert((from, *id)));
-                // The last of them is queued first, so that the first is sent first.
-                let held = batches.iter().rev().filter_map(|id| self.pool.get(id));
-                let passes_on = !planted!(BatchesOnlyFromOrigin);
-                let held = held.filter(|batch| passes_on || batch.origin().validator == self.me);
-                self.actions.extend(held.map(|batch| Action::WantedBatch(from, Arc::clone(batch))));
+        }
+    }
+
+    fn request_unknown_batches(&mut self, holder: Peer, mut batches: Vec<(Peer, BatchId)>) {
+        let pool = &self.pool;
+        batches.retain(|(origin, id)| !pool.knows(id) && pool.accepts_current_batch(*origin));
+        if !batches.is_empty() {
+            let ids = batches.into_iter().map(|(_, id)| id).collect();
+            self.actions.push(Action::Note(holder, Note::Wants(ids)));
+        }
+    }
+
+    /// Sends each batch at most once until the next tick or block, however often the peer asks.
+    fn send_wanted_batches(&mut self, peer: Peer, mut ids: Vec<BatchId>) {
+        ids.retain(|id| self.pool.knows(id) && self.wanted.insert((peer, *id)));
+        // A wanted batch goes to the front of the peer's queue, so the last one is queued first.
+        for batch in ids.iter().rev().filter_map(|id| self.pool.get(id)) {
+            if planted!(BatchesOnlyFromOrigin) && batch.origin().validator != self.me {
+                continue;
             }
-            Note::Relay { messages, batches } => self.relays.asked(from, messages, batches),
+            self.actions.push(Action::WantedBatch(peer, Arc::clone(batch)));
         }
     }
 
@@ -294,7 +324,7 @@ impl DirectPath {
 
     /// The number of transactions that are due for a block.
     pub fn due_transactions(&self, now: Duration) -> usize {
-        self.pool.waiting(now)
+        self.pool.due_transactions(now)
     }
 
     /// The number of batches that the log has ordered and that are in no block yet.
@@ -304,31 +334,35 @@ impl DirectPath {
 
     /// The batches for a block of this validator; `None` if none is due.
     pub fn select(&self, now: Duration) -> Option<Selection> {
-        Some(self.pool.select(now)).filter(|selection| !selection.batches.is_empty())
+        let selection = self.pool.select(now);
+        if selection.batches.is_empty() { None } else { Some(selection) }
     }
 
     /// The next attempt after the last selection has taken too many steps. It may be empty, and is proposed even so,
     /// because the others wait for a block.
     pub fn reduce(&mut self, failed: &Selection, overrun: &Overrun, now: Duration) -> Selection {
         let (selection, oversized) = self.pool.reduce(failed, &overrun.steps, now);
-        let own = oversized.filter(|it| it.origin == self.me);
-        self.actions.extend(own.map(|it| Action::Oversized(it.id)));
+        if let Some(batch) = oversized
+            && batch.origin == self.me
+        {
+            self.actions.push(Action::Oversized(batch.id));
+        }
         selection
     }
 
-    /// Tells the others the batches of a block that this validator is about to propose.
+    /// Sends the others the ids of the batches of a block that this validator is about to propose.
     pub fn announce_contents(&mut self, block: BlockId, batches: &[BatchId]) {
         let note = |peer| Action::Note(peer, Note::Contents(block, batches.to_vec()));
-        self.actions.extend(self.others().map(note));
-        self.proposed = Some((block, batches.to_vec()));
+        self.actions.extend(self.other_validators().map(note));
+        self.own_block = Some(BlockContents { block, batches: batches.to_vec() });
     }
 
     /// The batches of a proposed block, up to the first one that is missing. They may not match the header.
     pub fn batches_of(&self, header: &Header) -> Vec<Arc<SignedBatch>> {
         let block = header.id();
-        let ids = match &self.proposed {
-            Some((own, ids)) if *own == block => ids.as_slice(),
-            _ => self.contents.of(block, header.proposer).map(|(_, ids)| ids).unwrap_or_default(),
+        let ids = match &self.own_block {
+            Some(own) if own.block == block => own.batches.as_slice(),
+            _ => self.contents.find(block, header.proposer).map(|(_, ids)| ids).unwrap_or_default(),
         };
         ids.iter().map_while(|id| self.pool.get(id).cloned()).collect()
     }
@@ -343,36 +377,42 @@ impl DirectPath {
         self.contents.wait_for(header, now);
     }
 
-    /// Finds transactions that were admitted here by their exact bytes, so that they are not checked again.
+    /// Returns a function that finds admitted transactions by their exact bytes, so that they are not checked again.
     pub fn admitted(&self) -> impl Fn(&[u8]) -> Option<Arc<Admitted>> {
         self.pool.admitted()
     }
 
-    /// Handles a stored block. Returns the batches that have left the pool.
+    /// Handles a stored block. Returns the ending of each batch that has left the pool.
     pub fn apply_block(&mut self, height: Height, body: &Body, now: Duration) -> Vec<Ending> {
         self.contents.stop_waiting();
-        self.relays.decided(height);
+        self.relays.forget_before(height);
         self.wanted.clear();
         self.empty_ticks = 0;
-        let ended = self.pool.decided(height, body, now);
-        let own = || ended.iter().filter(|it| it.batch.origin().validator == self.me);
-        self.actions.extend(own().map(|it| Action::Ended(it.batch.id())));
-        // By the body, because a liar's copies of other batches end with a block in which they take no room.
-        let decided = own().filter(|it| it.ending != Ending::Expired).map(|it| it.batch.load());
-        let window = self.limits.window_beside(load_of(body).saturating_sub(decided.sum()));
-        if std::mem::replace(&mut self.window, window) != window {
-            // First, so that no batch is made under the old limit.
+        let ended = self.pool.apply_block(height, body, now);
+        let mut own_load = 0;
+        for EndedBatch { batch, ending } in &ended {
+            if batch.origin().validator != self.me {
+                continue;
+            }
+            self.actions.push(Action::Ended(batch.id()));
+            if *ending != Ending::Expired {
+                own_load += batch.load();
+            }
+        }
+        // The load of the others is taken from the body and not from their batches, because a liar's copies of other
+        // batches end with a block in which they take no room.
+        let window = self.limits.window_beside(load_of(body).saturating_sub(own_load));
+        if window != self.window {
+            self.window = window;
+            // This action comes first, so that no batch is made under the old limit.
             self.actions.insert(0, Action::Window(window));
         }
-        ended.into_iter().map(|Ended { ending, .. }| ending).collect()
+        ended.into_iter().map(|ended| ended.ending).collect()
     }
 
     /// The body that [`DirectPath::apply_block`] needs: with the held transactions in place of their erased forms.
     pub fn as_proposed<'b>(&self, block: &'b Block) -> Cow<'b, Body> {
-        crate::direct::erased::as_proposed(
-            block,
-            self.pool.transactions_before(block.header.height),
-        )
+        erased::as_proposed(block, self.pool.transactions_before(block.header.height))
     }
 
     /// Drops the batches of the last blocks. A peer that still needs one fetches the block.
@@ -381,62 +421,79 @@ impl DirectPath {
     }
 
     /// When [`DirectPath::advance`] is due without an event, or [`DirectPath::has_work`] turns true.
-    /// `has_work` is what that has returned last.
+    /// `has_work` is the last result of that function.
     pub fn deadline(&self, has_work: bool) -> Option<Duration> {
         let work = if has_work { None } else { self.pool.first_due() };
-        [work, self.contents.deadline(self.round_trip), self.next_tick].into_iter().flatten().min()
+        [work, self.contents.deadline(self.quorum_round_trip), self.next_tick]
+            .into_iter()
+            .flatten()
+            .min()
     }
 
     /// Does what is due. Call it after each event. Returns the proposed blocks whose batches have come, or
     /// will not.
     pub fn advance(&mut self, voting: VotingState, now: Duration) -> Vec<Header> {
-        if self.next_tick.take_if(|at| *at <= now).is_some() {
+        if self.next_tick.is_some_and(|due| due <= now) {
+            self.next_tick = None;
             self.tick(voting, now);
         }
+        // An idle validator without batches needs no ticks.
         if self.next_tick.is_none()
             && (voting.proposer.is_some() || self.pool.first_due().is_some())
         {
             self.next_tick = Some(now + TICK);
         }
-        let mut over = Vec::new();
-        for progress in self.contents.advance(&self.pool, self.round_trip, now) {
-            match progress {
-                Progress::Over(header) => over.push(*header),
-                Progress::Hurry(id) => self.actions.push(Action::CheckFirst(id)),
-                Progress::Ask(whom, batches) => {
-                    let peers = whom.map_or_else(|| self.some_peers(), |peer| vec![peer]);
-                    let ask = |peer| Action::Note(peer, Note::Wants(batches.clone()));
-                    self.actions.extend(peers.into_iter().map(ask));
+        let mut finished = Vec::new();
+        for action in self.contents.advance(&self.pool, self.quorum_round_trip, now) {
+            match action {
+                WaitAction::Finish(header) => finished.push(*header),
+                WaitAction::CheckFirst(id) => self.actions.push(Action::CheckFirst(id)),
+                WaitAction::AskSender(peer, batches) => {
+                    self.actions.push(Action::Note(peer, Note::Wants(batches)));
+                }
+                WaitAction::AskOthers(batches) => {
+                    for peer in self.next_peers_in_turn() {
+                        self.actions.push(Action::Note(peer, Note::Wants(batches.clone())));
+                    }
                 }
             }
         }
-        over
+        finished
     }
 
-    fn some_peers(&self) -> Vec<Peer> {
-        self.relays.near(&self.round_trips).into_iter().take(SOME_PEERS).collect()
+    fn next_peers_in_turn(&self) -> Vec<Peer> {
+        self.relays.well_connected_in_turn(&self.round_trips).into_iter().take(FANOUT).collect()
     }
 
     fn tick(&mut self, voting: VotingState, now: Duration) {
         self.relays.tick();
         self.wanted.clear();
-        self.ask_relays();
-        // A batch that is still in no block may have been lost on its way to some peers.
-        let old = self.pool.held_since(now.saturating_sub(TICK + self.round_trip));
-        let some = self.some_peers();
-        for peer in self.others() {
-            let hears_all = some.contains(&peer) || voting.proposer == Some(peer);
-            let mut held = old.clone();
-            held.retain(|(origin, _)| *origin == self.me || hears_all);
-            if !held.is_empty() {
-                self.actions.push(Action::Note(peer, Note::Holds(held)));
-            }
+        self.send_relay_requests();
+        self.announce_old_batches(voting.proposer, now);
+        let has_own_batch = self.pool.batches_from(self.me).next().is_some();
+        if voting.is_voting && voting.proposer.is_some() && !has_own_batch {
+            self.empty_ticks += 1;
+        } else {
+            self.empty_ticks = 0;
         }
-        let is_empty = voting.proposer.is_some() && self.pool.of_origin(self.me).next().is_none();
-        self.empty_ticks = if is_empty && voting.is_voting { self.empty_ticks + 1 } else { 0 };
         if self.empty_ticks == EMPTY_TICKS {
             self.empty_ticks = 0;
             self.actions.push(Action::EmptyBatch);
+        }
+    }
+
+    /// A batch that is still in no block may have been lost on its way to some peers. So all peers learn of the own
+    /// batches, and the proposer and a few others also of those of other origins.
+    fn announce_old_batches(&mut self, proposer: Option<Peer>, now: Duration) {
+        let old = self.pool.ready_since(now.saturating_sub(TICK + self.quorum_round_trip));
+        let chosen_peers = self.next_peers_in_turn();
+        for peer in self.other_validators() {
+            let gets_all_origins = chosen_peers.contains(&peer) || proposer == Some(peer);
+            let mut batches = old.clone();
+            batches.retain(|(origin, _)| *origin == self.me || gets_all_origins);
+            if !batches.is_empty() {
+                self.actions.push(Action::Note(peer, Note::Holds(batches)));
+            }
         }
     }
 }

@@ -9,18 +9,17 @@ use cairn_ledger::limits::BLOCK_BYTES_MAX;
 pub(crate) fn divide(loads: &[Vec<usize>], first: usize) -> Vec<usize> {
     let origins = loads.len();
     let mut counts = vec![0; origins];
-    let mut taken = vec![0; origins];
+    let mut taken_loads = vec![0; origins];
     let mut room = BLOCK_BYTES_MAX;
     loop {
-        let in_turn = (0..origins).map(|at| (first + at) % origins);
-        let next = in_turn.filter_map(|origin| Some((origin, *loads[origin].get(counts[origin])?)));
-        let fitting = next.filter(|(_, load)| *load <= room);
-        let Some((origin, load)) = fitting.min_by_key(|(origin, load)| taken[*origin] + load)
-        else {
-            return counts;
-        };
+        let in_turn = (0..origins).map(|offset| (first + offset) % origins);
+        let next_loads =
+            in_turn.filter_map(|origin| Some((origin, *loads[origin].get(counts[origin])?)));
+        let fitting = next_loads.filter(|(_, load)| *load <= room);
+        let least = fitting.min_by_key(|(origin, load)| taken_loads[*origin] + load);
+        let Some((origin, load)) = least else { return counts };
         counts[origin] += 1;
-        taken[origin] += load;
+        taken_loads[origin] += load;
         room -= load;
     }
 }

@@ -25,7 +25,7 @@ impl<T> Default for RecentBatches<T> {
 }
 
 impl<T> RecentBatches<T> {
-    /// Keeps the first value of a batch.
+    /// Adds a value, unless the batch has one already. The oldest batch makes room.
     pub(crate) fn add(&mut self, id: BatchId, value: T) {
         if self.values.contains_key(&id) {
             return;
@@ -47,7 +47,9 @@ impl<T> RecentBatches<T> {
 /// The transactions of the last blocks. A block does not name its batches, so a batch is recognised by its
 /// transactions, also in a block that a peer has sent.
 #[derive(Default)]
-pub(crate) struct RecentBlocks(VecDeque<RecentBlock>);
+pub(crate) struct RecentBlocks {
+    newest_first: VecDeque<RecentBlock>,
+}
 
 struct RecentBlock {
     height: Height,
@@ -68,33 +70,34 @@ impl RecentBlocks {
     pub(crate) fn add(&mut self, height: Height, body: &Body) {
         let mut sorted = fingerprints(body);
         let mut prefixes = vec![0; body.len() + 1];
-        for (at, fingerprint) in sorted.iter().enumerate() {
-            prefixes[at + 1] = roll(prefixes[at], fingerprint);
+        for (index, fingerprint) in sorted.iter().enumerate() {
+            prefixes[index + 1] = roll(prefixes[index], fingerprint);
         }
         sorted.sort_unstable();
-        self.0.push_front(RecentBlock { height, sorted, prefixes });
-        self.0.truncate(LIFETIME.into());
+        self.newest_first.push_front(RecentBlock { height, sorted, prefixes });
+        self.newest_first.truncate(LIFETIME.into());
     }
 
     /// Whether one of the last `blocks` blocks came after a batch was made, and has it.
-    pub(crate) fn have(&self, batch: &SignedBatch, blocks: usize) -> bool {
-        let last = self.0.iter().take(blocks);
+    pub(crate) fn contain(&self, batch: &SignedBatch, blocks: usize) -> bool {
+        let last = self.newest_first.iter().take(blocks);
         let mut later = last.take_while(|block| block.height > batch.origin().height);
-        later.any(|block| block.has(batch.fingerprints()))
+        later.any(|block| block.contains(batch.fingerprints()))
     }
 }
 
 impl RecentBlock {
-    /// Whether it has these transactions next to each other and in order. Otherwise a liar could end the
-    /// batch of a group by putting the members into blocks apart, where they are refused.
-    fn has(&self, batch: &[u64]) -> bool {
-        if !batch.iter().all(|one| self.sorted.binary_search(one).is_ok()) {
+    /// Whether the block has these transactions next to each other and in order. If any order counted, a liar could
+    /// end the batch of a group by putting its members apart, where they are refused.
+    fn contains(&self, batch: &[u64]) -> bool {
+        if !batch.iter().all(|fingerprint| self.sorted.binary_search(fingerprint).is_ok()) {
             return false;
         }
-        let wanted = batch.iter().fold(0, roll);
+        let batch_hash = batch.iter().fold(0, roll);
+        // The hash of a range is that of its end, less that of its start times the base to the power of its length.
         let shift = batch.iter().fold(1, |power, _| BASE.wrapping_mul(power));
-        let mut ends = self.prefixes.iter().zip(self.prefixes.iter().skip(batch.len()));
-        ends.any(|(before, after)| after.wrapping_sub(before.wrapping_mul(shift)) == wanted)
+        let mut ranges = self.prefixes.iter().zip(self.prefixes.iter().skip(batch.len()));
+        ranges.any(|(start, end)| end.wrapping_sub(start.wrapping_mul(shift)) == batch_hash)
     }
 }
 
@@ -113,8 +116,12 @@ mod tests {
         for (block, expected) in table {
             let mut blocks = RecentBlocks::default();
             blocks.add(Height(1), &body(block));
-            assert_eq!(blocks.0[0].has(&fingerprints(&body("abc"))), expected, "{block}");
-            assert!(blocks.0[0].has(&[]));
+            assert_eq!(
+                blocks.newest_first[0].contains(&fingerprints(&body("abc"))),
+                expected,
+                "{block}"
+            );
+            assert!(blocks.newest_first[0].contains(&[]));
         }
     }
 }

@@ -1,5 +1,5 @@
-//! The way around a connection that is cut or slow: a validator asks well-connected peers to pass on what
-//! comes from those that it does not. All of that is signed, so a relay can only withhold it.
+//! The way around a connection that is cut or slow: a validator asks its well-connected peers to pass on what comes
+//! from the other validators. All of that is signed, so a relay can only withhold it.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -8,103 +8,127 @@ use std::{
 
 use cairn_ledger::ids::{Height, Peer};
 
-use crate::{direct::Note, record::SignedKind, reports::RoundTrips};
+use crate::{direct::Note, record::SigningSlot, reports::RoundTrips, signers::bit};
 
-/// A peer from which nothing came for so many ticks is not heard. Active validators send at each tick.
-const SILENT_TICKS: u32 = 3;
+/// A peer from which nothing came for more ticks is not well connected. Active validators send at each tick.
+const SILENT_TICKS_MAX: u32 = 3;
 
-/// A connection is slow if its round trip is so much more than twice that to a quorum.
-const SLOW: Duration = Duration::from_millis(200);
+/// A connection is slow if its round trip exceeds twice that to a quorum by this.
+const SLOW_MARGIN: Duration = Duration::from_millis(200);
 
 /// Other peers become the relays after so many ticks, because one may lie or not reach the origin.
 const TICKS_PER_RELAY: usize = 8;
 
-/// The relays of a validator, and those for whom it relays.
+/// Messages are small, so they take two ways. Batches take only the first.
+const RELAYS_PER_VALIDATOR: usize = 2;
+
+/// What a peer shall pass on: the fields of a [`Note::Relay`].
+#[derive(Clone, Copy, Default)]
+pub(crate) struct RelayRequest {
+    pub(crate) messages: u128,
+    pub(crate) batches: u128,
+}
+
+/// The relays of a validator, and the peers for which it relays.
 #[derive(Default)]
 pub(crate) struct Relays {
-    /// The ticks since each connected validator was heard.
-    quiet: BTreeMap<Peer, u32>,
-    /// Whose messages and whose batches each peer has asked for.
-    asked: BTreeMap<Peer, (u128, u128)>,
+    /// The ticks since something came from each connected validator.
+    silent_ticks: BTreeMap<Peer, u32>,
+    /// The last request of each peer.
+    peer_requests: BTreeMap<Peer, RelayRequest>,
     /// The messages that were passed on, so that a validator cannot flood through its relays.
-    passed_on: BTreeSet<(Height, u32, SignedKind, Peer)>,
+    relayed: BTreeSet<SigningSlot>,
     ticks: usize,
 }
 
-fn bit(validator: Peer) -> u128 {
-    1_u128.checked_shl(validator.into()).unwrap_or(0)
-}
-
 impl Relays {
-    pub(crate) fn heard(&mut self, peer: Peer) {
-        self.quiet.insert(peer, 0);
+    /// Records that a peer has connected or has sent something.
+    pub(crate) fn mark_active(&mut self, peer: Peer) {
+        self.silent_ticks.insert(peer, 0);
     }
 
-    pub(crate) fn disconnected(&mut self, peer: Peer) {
-        self.quiet.remove(&peer);
-        self.asked.remove(&peer);
+    pub(crate) fn remove_peer(&mut self, peer: Peer) {
+        self.silent_ticks.remove(&peer);
+        self.peer_requests.remove(&peer);
     }
 
     pub(crate) fn tick(&mut self) {
         self.ticks += 1;
-        self.quiet.values_mut().for_each(|ticks| *ticks = ticks.saturating_add(1));
+        for ticks in self.silent_ticks.values_mut() {
+            *ticks = ticks.saturating_add(1);
+        }
     }
 
-    pub(crate) fn asked(&mut self, by: Peer, messages: u128, batches: u128) {
-        self.asked.insert(by, (messages, batches));
+    pub(crate) fn set_request(&mut self, peer: Peer, request: RelayRequest) {
+        self.peer_requests.insert(peer, request);
     }
 
-    /// The peers that want a proposal or vote of a validator; none if it has signed one such before.
-    pub(crate) fn for_message(&mut self, message: (Height, u32, SignedKind, Peer)) -> Vec<Peer> {
-        let (.., of) = message;
-        let asking = self.asked.iter().filter(|(by, it)| **by != of && it.0 & bit(of) != 0);
-        let asking: Vec<_> = asking.map(|(by, _)| *by).collect();
-        if !asking.is_empty() && self.passed_on.insert(message) { asking } else { Vec::new() }
+    /// Returns the peers that want a proposal or vote. Only the first message of a slot is passed on.
+    pub(crate) fn route_message(&mut self, slot: SigningSlot) -> Vec<Peer> {
+        let signer = slot.validator;
+        let requests = self.peer_requests.iter();
+        let matching = requests
+            .filter(|(peer, request)| **peer != signer && request.messages & bit(signer) != 0);
+        let peers: Vec<_> = matching.map(|(peer, _)| *peer).collect();
+        if peers.is_empty() {
+            return peers;
+        }
+        let is_first = self.relayed.insert(slot);
+        if is_first { peers } else { Vec::new() }
     }
 
-    pub(crate) fn decided(&mut self, tip: Height) {
-        self.passed_on.retain(|(height, ..)| *height >= tip);
+    /// Forgets the relayed messages of the heights before `tip`.
+    pub(crate) fn forget_before(&mut self, tip: Height) {
+        self.relayed.retain(|slot| slot.height >= tip);
     }
 
     /// The peers that want the batches of an origin.
-    pub(crate) fn for_batches(&self, of: Peer) -> impl Iterator<Item = Peer> {
-        let asking = self.asked.iter().filter(move |(by, it)| **by != of && it.1 & bit(of) != 0);
-        asking.map(|(by, _)| *by)
+    pub(crate) fn batch_receivers(&self, origin: Peer) -> impl Iterator<Item = Peer> {
+        let requests = self.peer_requests.iter();
+        let matching = requests
+            .filter(move |(peer, request)| **peer != origin && request.batches & bit(origin) != 0);
+        matching.map(|(peer, _)| *peer)
     }
 
-    /// The peers that are heard well, with another one first at each tick.
-    pub(crate) fn near(&self, round_trips: &RoundTrips) -> Vec<Peer> {
-        let mut near = self.heard_well(round_trips);
-        let by = self.ticks % near.len().max(1);
-        near.rotate_left(by);
-        near
+    /// The well-connected peers, with another one first at each tick.
+    pub(crate) fn well_connected_in_turn(&self, round_trips: &RoundTrips) -> Vec<Peer> {
+        let mut peers = self.well_connected(round_trips);
+        let first = self.ticks % peers.len().max(1);
+        peers.rotate_left(first);
+        peers
     }
 
-    fn heard_well(&self, round_trips: &RoundTrips) -> Vec<Peer> {
-        let slow = 2 * round_trips.to_quorum() + SLOW;
-        let heard = self.quiet.iter().filter(|(_, ticks)| **ticks <= SILENT_TICKS);
-        let heard = heard.map(|(peer, _)| *peer);
-        heard.filter(|peer| round_trips.to(*peer).is_none_or(|time| time < slow)).collect()
+    /// The connected peers that are neither silent nor slow.
+    fn well_connected(&self, round_trips: &RoundTrips) -> Vec<Peer> {
+        let slow = 2 * round_trips.to_quorum() + SLOW_MARGIN;
+        let active = self.silent_ticks.iter().filter(|(_, ticks)| **ticks <= SILENT_TICKS_MAX);
+        let active = active.map(|(peer, _)| *peer);
+        active.filter(|peer| round_trips.to(*peer).is_none_or(|time| time < slow)).collect()
     }
 
-    /// What each connected peer shall pass on from the `others`. Messages are small and have two relays;
-    /// batches have one.
-    pub(crate) fn requests(
+    /// The note for each connected peer: what it shall pass on from those of the `others` that are not well
+    /// connected.
+    pub(crate) fn own_requests(
         &self,
         others: impl Iterator<Item = Peer>,
         round_trips: &RoundTrips,
     ) -> Vec<(Peer, Note)> {
-        let near = self.heard_well(round_trips);
-        let mut wanted: BTreeMap<_, _> = self.quiet.keys().map(|peer| (*peer, (0, 0))).collect();
-        for far in others.filter(|peer| !near.contains(peer)) {
-            let first = (self.ticks / TICKS_PER_RELAY + usize::from(far)) % near.len().max(1);
-            for (at, relay) in near.iter().cycle().skip(first).take(2).enumerate() {
-                let (messages, batches) = wanted.entry(*relay).or_default();
-                *messages |= bit(far);
-                *batches |= if at == 0 { bit(far) } else { 0 };
+        let well_connected = self.well_connected(round_trips);
+        let mut requests: BTreeMap<Peer, RelayRequest> =
+            self.silent_ticks.keys().map(|peer| (*peer, RelayRequest::default())).collect();
+        for source in others.filter(|peer| !well_connected.contains(peer)) {
+            let turn = self.ticks / TICKS_PER_RELAY + usize::from(source);
+            let first = turn % well_connected.len().max(1);
+            let relays = well_connected.iter().cycle().skip(first).take(RELAYS_PER_VALIDATOR);
+            for (index, relay) in relays.enumerate() {
+                let request = requests.entry(*relay).or_default();
+                request.messages |= bit(source);
+                if index == 0 {
+                    request.batches |= bit(source);
+                }
             }
         }
-        let note = |(peer, (messages, batches))| (peer, Note::Relay { messages, batches });
-        wanted.into_iter().map(note).collect()
+        let note = |RelayRequest { messages, batches }| Note::Relay { messages, batches };
+        requests.into_iter().map(|(peer, request)| (peer, note(request))).collect()
     }
 }
