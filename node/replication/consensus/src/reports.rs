@@ -1,7 +1,7 @@
 //! The reports that validators send each other every few seconds, and what follows from them
 //! ([`ReportedPeers`]): the time of the federation ([`Clocks`]), and which validators vote.
 //!
-//! Pure: the caller passes the time. `now` is the time since a fixed start by the machine's
+//! The caller passes the time. `now` is the time since a fixed start by the machine's
 //! monotonic clock, which cannot be set.
 
 mod clocks;
@@ -72,7 +72,7 @@ impl Report {
         let voted = Height(reader.u64()?);
         // Earlier programs end here.
         let has_key = !reader.is_done() && reader.u8()? == 1;
-        let key = has_key.then(|| reader.array().map(PublicKey)).transpose()?;
+        let key = if has_key { Some(PublicKey(reader.array()?)) } else { None };
         Ok(Self { unix_ms, votes, height, voted, key })
     }
 }

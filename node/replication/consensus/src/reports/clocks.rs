@@ -8,8 +8,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use cairn_ledger::ids::Peer;
-use cairn_ledger::validator_set::ValidatorSet;
+use cairn_ledger::{ids::Peer, validator_set::ValidatorSet};
 
 use crate::ValidatorIndex;
 
@@ -24,6 +23,7 @@ const KEPT_FOR: Duration = Duration::from_secs(60);
 #[derive(Clone, Debug)]
 pub struct Clocks {
     own_power: u64,
+    /// The voting power of each validator.
     powers: Vec<u64>,
     peers: BTreeMap<Peer, PeerClock>,
 }
@@ -41,10 +41,19 @@ struct PeerClock {
 /// machine's clock have no effect.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
-    read: Duration,
+    /// When the response arrived.
+    taken: Duration,
     /// The Unix time of the peer at the start of the monotonic clock, in milliseconds.
     zero_ms: i64,
     /// Half of the response time, which is the maximum error.
+    error_ms: i64,
+}
+
+/// The current time of a clock, with its weight in the median. Samples sort by their time.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct Sample {
+    unix_ms: i64,
+    power: u64,
     error_ms: i64,
 }
 
@@ -57,11 +66,23 @@ pub struct ClockOffset {
     pub error_ms: i64,
 }
 
+impl Reading {
+    /// A reading with a shorter response time is more precise than a later one, unless it is too old or the clock
+    /// was set in between.
+    fn is_better_than(&self, later: &Self) -> bool {
+        let difference_ms = self.zero_ms.saturating_sub(later.zero_ms).saturating_abs();
+        let was_clock_set = difference_ms > self.error_ms.saturating_add(later.error_ms);
+        self.error_ms < later.error_ms
+            && !was_clock_set
+            && later.taken.saturating_sub(self.taken) < KEPT_FOR
+    }
+}
+
 impl ClockOffset {
     /// Whether the offset certainly exceeds this number of milliseconds.
     pub fn exceeds(&self, ms: u64) -> bool {
-        let certain = self.ms.saturating_abs().saturating_sub(self.error_ms);
-        u64::try_from(certain).is_ok_and(|certain| certain > ms)
+        let least_offset = self.ms.saturating_abs().saturating_sub(self.error_ms);
+        u64::try_from(least_offset).is_ok_and(|least_offset| least_offset > ms)
     }
 }
 
@@ -75,69 +96,76 @@ impl Clocks {
 
     /// Adds a reading: a peer reported `unix_ms` in a response received at `answered` to a request
     /// sent at `asked`.
-    pub fn read(&mut self, peer: Peer, unix_ms: u64, asked: Duration, answered: Duration) {
+    pub(super) fn record_reading(
+        &mut self,
+        peer: Peer,
+        unix_ms: u64,
+        asked: Duration,
+        answered: Duration,
+    ) {
         let error = answered.saturating_sub(asked) / 2;
+        // The peer is assumed to have read its clock in the middle of the round trip.
+        let midpoint_ms = saturating_i64(asked.saturating_add(error).as_millis());
         let new = Reading {
-            read: answered,
-            zero_ms: whole(unix_ms).saturating_sub(whole(asked.saturating_add(error).as_millis())),
-            error_ms: whole(error.as_millis()),
+            taken: answered,
+            zero_ms: saturating_i64(unix_ms).saturating_sub(midpoint_ms),
+            error_ms: saturating_i64(error.as_millis()),
         };
-        let old = self.peers.get(&peer).and_then(|known| known.reading);
-        // A reading with a shorter response time is more precise, unless the clock was set in
-        // between.
-        let old = old.filter(|old| {
-            let apart = old.zero_ms.saturating_sub(new.zero_ms).saturating_abs();
-            old.error_ms < new.error_ms
-                && apart <= old.error_ms.saturating_add(new.error_ms)
-                && answered.saturating_sub(old.read) < KEPT_FOR
-        });
-        self.peers.insert(peer, PeerClock { answered, reading: Some(old.unwrap_or(new)) });
+        let reading = match self.peers.get(&peer).and_then(|clock| clock.reading) {
+            Some(old) if old.is_better_than(&new) => old,
+            _ => new,
+        };
+        self.peers.insert(peer, PeerClock { answered, reading: Some(reading) });
     }
 
     /// Records that a peer does not report the time, like programs of version 0.1.0.
-    pub fn declined(&mut self, peer: Peer, answered: Duration) {
+    pub(super) fn record_decline(&mut self, peer: Peer, answered: Duration) {
         self.peers.insert(peer, PeerClock { answered, reading: None });
     }
 
     /// The time for a new block in Unix milliseconds. `own_ms` is the time of this machine's clock.
     pub fn block_time(&self, own_ms: u64, now: Duration) -> u64 {
-        self.agreed(own_ms, now).unwrap_or(own_ms)
+        self.median_time(own_ms, now).unwrap_or(own_ms)
     }
 
     /// The time to compare a proposed block with. It is never earlier than this validator's own
     /// clock, because the other clocks may be behind.
     pub fn voting_time(&self, own_ms: u64, now: Duration) -> u64 {
-        self.agreed(own_ms, now).map_or(own_ms, |agreed| agreed.max(own_ms))
+        self.median_time(own_ms, now).map_or(own_ms, |median| median.max(own_ms))
     }
 
     /// The offset of this validator's clock; `None` while no other clock is known.
     pub fn offset(&self, own_ms: u64, now: Duration) -> Option<ClockOffset> {
-        let (median, error_ms) = median(self.readings(now))?;
-        Some(ClockOffset { ms: whole(own_ms).saturating_sub(median), error_ms })
+        let Sample { unix_ms, error_ms, .. } = median(self.peer_samples(now))?;
+        Some(ClockOffset { ms: saturating_i64(own_ms).saturating_sub(unix_ms), error_ms })
     }
 
     /// The median of all known clocks. `None` while a peer does not report the time: it judges
     /// proposals by its own clock, and so does this validator.
-    fn agreed(&self, own_ms: u64, now: Duration) -> Option<u64> {
-        if self.valid(now).any(|(_, clock)| clock.reading.is_none()) {
+    fn median_time(&self, own_ms: u64, now: Duration) -> Option<u64> {
+        if self.recent_clocks(now).any(|(_, clock)| clock.reading.is_none()) {
             return None;
         }
-        let own = (whole(own_ms), self.own_power, 0);
-        let (median, _) = median(self.readings(now).chain([own]))?;
-        u64::try_from(median).ok()
+        let own = Sample { unix_ms: saturating_i64(own_ms), power: self.own_power, error_ms: 0 };
+        let median = median(self.peer_samples(now).chain([own]))?;
+        u64::try_from(median.unix_ms).ok()
     }
 
-    fn valid(&self, now: Duration) -> impl Iterator<Item = (Peer, &PeerClock)> {
-        let valid = move |clock: &&PeerClock| now.saturating_sub(clock.answered) < VALID_FOR;
-        self.peers.iter().map(|(peer, clock)| (*peer, clock)).filter(move |(_, clock)| valid(clock))
+    /// The clocks of the peers that have responded within [`VALID_FOR`].
+    fn recent_clocks(&self, now: Duration) -> impl Iterator<Item = (Peer, &PeerClock)> {
+        let clocks = self.peers.iter().map(|(peer, clock)| (*peer, clock));
+        clocks.filter(move |(_, clock)| now.saturating_sub(clock.answered) < VALID_FOR)
     }
 
-    /// The current time of each peer's clock, the power of the peer, and the maximum error.
-    fn readings(&self, now: Duration) -> impl Iterator<Item = (i64, u64, i64)> {
-        let now_ms = whole(now.as_millis());
-        self.valid(now).filter_map(move |(peer, clock)| {
+    fn peer_samples(&self, now: Duration) -> impl Iterator<Item = Sample> {
+        let now_ms = saturating_i64(now.as_millis());
+        self.recent_clocks(now).filter_map(move |(peer, clock)| {
             let Reading { zero_ms, error_ms, .. } = clock.reading?;
-            Some((zero_ms.saturating_add(now_ms), self.power(peer), error_ms))
+            Some(Sample {
+                unix_ms: zero_ms.saturating_add(now_ms),
+                power: self.power(peer),
+                error_ms,
+            })
         })
     }
 
@@ -146,22 +174,24 @@ impl Clocks {
     }
 }
 
-/// The median of times, weighted by voting power, and its maximum error. Of two medians the earlier
-/// one is used, because later blocks cannot have an earlier time.
-fn median(times: impl Iterator<Item = (i64, u64, i64)>) -> Option<(i64, i64)> {
-    let mut times: Vec<_> = times.collect();
-    times.sort_unstable();
-    let total: u128 = times.iter().map(|(_, power, _)| u128::from(*power)).sum();
-    let mut passed = 0;
-    let middle = times.into_iter().find(|(_, power, _)| {
-        passed += u128::from(*power);
-        passed * 2 >= total
-    });
-    middle.map(|(time, _, error)| (time, error))
+/// The median of the samples, weighted by voting power. Of two medians the earlier one is used, because later
+/// blocks cannot have an earlier time.
+fn median(samples: impl Iterator<Item = Sample>) -> Option<Sample> {
+    let mut samples: Vec<_> = samples.collect();
+    samples.sort_unstable();
+    let total_power: u128 = samples.iter().map(|sample| u128::from(sample.power)).sum();
+    let mut power = 0;
+    for sample in samples {
+        power += u128::from(sample.power);
+        if power * 2 >= total_power {
+            return Some(sample);
+        }
+    }
+    None
 }
 
 /// Converts a number from a peer, limited to the maximum.
-fn whole(number: impl TryInto<i64>) -> i64 {
+fn saturating_i64(number: impl TryInto<i64>) -> i64 {
     number.try_into().unwrap_or(i64::MAX)
 }
 
@@ -196,9 +226,9 @@ mod tests {
         for (me, clocks) in all.iter_mut().enumerate() {
             for (peer, offset) in offsets.iter().enumerate().filter(|(peer, _)| *peer != me) {
                 if silent.contains(&peer) {
-                    clocks.declined(peer as Peer, at(10));
+                    clocks.record_decline(peer as Peer, at(10));
                 } else {
-                    clocks.read(peer as Peer, unix(*offset), at(10), at(10));
+                    clocks.record_reading(peer as Peer, unix(*offset), at(10), at(10));
                 }
             }
         }
@@ -268,7 +298,7 @@ mod tests {
         let own = unix(HOUR);
         assert_eq!((clocks.block_time(own, at(10)), clocks.voting_time(own, at(10))), (own, own));
         assert_eq!(clocks.offset(own, at(10)).unwrap().ms, HOUR, "it is warned all the same");
-        clocks.read(3, unix(0), at(12), at(12));
+        clocks.record_reading(3, unix(0), at(12), at(12));
         assert_eq!(clocks.block_time(own, at(10)), unix(0), "that program was replaced");
     }
 
@@ -292,7 +322,7 @@ mod tests {
             // The time of the peer's clock in the middle of the request, or slightly earlier or
             // later.
             let unix_ms = unix(offset + (asked.as_millis() as i64) + took as i64 / 2);
-            clocks.read(1, unix_ms, asked, answered);
+            clocks.record_reading(1, unix_ms, asked, answered);
             clocks.offset(unix(answered.as_millis() as i64), answered).unwrap()
         };
         assert_eq!(read(0, 0, 10), ClockOffset { ms: 0, error_ms: 5 });
@@ -305,7 +335,7 @@ mod tests {
     fn extreme_times_of_peers_are_handled() {
         let mut clocks = clocks(&[1, 1, 1, 1], 0);
         for (peer, unix_ms) in [(1, u64::MAX), (2, 0), (3, unix(0)), (900, 7)] {
-            clocks.read(peer, unix_ms, at(10), at(10));
+            clocks.record_reading(peer, unix_ms, at(10), at(10));
         }
         assert_eq!(clocks.block_time(unix(0), at(10)), unix(0));
         assert_eq!(clocks.offset(unix(0), at(10)).unwrap().ms, 0);
@@ -315,7 +345,7 @@ mod tests {
     fn power_counts_not_heads() {
         let mut clocks = clocks(&[1, 5, 1, 1], 0);
         for (peer, offset) in [(1, HOUR), (2, 0), (3, 0)] {
-            clocks.read(peer, unix(offset), at(10), at(10));
+            clocks.record_reading(peer, unix(offset), at(10), at(10));
         }
         assert_eq!(clocks.block_time(unix(0), at(10)), unix(HOUR));
     }

@@ -2,9 +2,8 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use cairn_ledger::ids::Peer;
 use cairn_ledger::{
-    ids::{Height, PublicKey},
+    ids::{Height, Peer, PublicKey},
     quorum::includes_correct,
     validator_set::ValidatorSet,
 };
@@ -15,9 +14,9 @@ use crate::{ValidatorIndex, message::Message};
 /// The response of a peer to a request for its report.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ReportResponse {
-    /// With a report.
+    /// The peer has sent its report.
     Report(Report),
-    /// It does not support reports, like programs of version 0.1.0.
+    /// The peer is overloaded, or does not support reports, like programs of version 0.1.0.
     Declined,
 }
 
@@ -62,7 +61,7 @@ impl ReportedPeers {
     /// Records a new connection to a peer, whose program may have changed.
     pub fn record_connection(&mut self, peer: Peer) {
         self.reports.remove(&peer);
-        self.votes.connected(peer);
+        self.votes.reset(peer);
     }
 
     /// Forgets the height of a peer that is gone.
@@ -75,47 +74,41 @@ impl ReportedPeers {
         self.heights.insert(peer, height);
     }
 
-    /// Handles the response of a peer. The times are those of the monotonic clock, and `tip` is the
-    /// last block of this validator.
+    /// Records the response of a peer. The request left at `asked`, and the response came at `answered`, by the
+    /// monotonic clock. `tip` is the last block of this validator.
     pub fn record_response(
         &mut self,
         peer: Peer,
-        answer: ReportResponse,
+        response: ReportResponse,
         asked: Duration,
         answered: Duration,
         tip: Height,
     ) {
-        match answer {
+        match response {
             ReportResponse::Report(report) => {
-                self.clocks.read(peer, report.unix_ms, asked, answered);
-                self.round_trips.measured(peer, answered.saturating_sub(asked));
-                self.votes.reported(peer, report.voted, tip);
+                self.clocks.record_reading(peer, report.unix_ms, asked, answered);
+                self.round_trips.record(peer, answered.saturating_sub(asked));
+                self.votes.record_report(peer, report.voted, tip);
                 self.reports.insert(peer, report);
                 // A status may have overtaken the report.
-                self.heights
-                    .entry(peer)
-                    .and_modify(|it| *it = report.height.max(*it))
-                    .or_insert(report.height);
+                let height = self.heights.entry(peer).or_insert(report.height);
+                *height = report.height.max(*height);
             }
             // A peer that has reported before is only overloaded.
             ReportResponse::Declined if self.reports.contains_key(&peer) => {}
-            ReportResponse::Declined => self.clocks.declined(peer, answered),
+            ReportResponse::Declined => self.clocks.record_decline(peer, answered),
         }
     }
 
     /// Records the voters in a message with verified signatures.
     pub fn record_message(&mut self, message: &Message) {
         match message {
-            Message::Vote(vote) => self.votes.seen(vote.validator, vote.height),
+            Message::Vote(vote) => self.votes.record_vote(vote.validator, vote.height),
             Message::PolkaCertificate(certificate) => {
-                self.record_signers(
-                    certificate.height,
-                    certificate.signatures.iter().map(|it| it.0),
-                );
+                self.record_signers(certificate.height, certificate.signers());
             }
             Message::RoundCertificate(certificate) => {
-                let signers = certificate.signatures.iter().map(|signed| signed.validator);
-                self.record_signers(certificate.height, signers);
+                self.record_signers(certificate.height, certificate.signers());
             }
             Message::Proposal(_) | Message::Status(_) => {}
         }
@@ -124,14 +117,14 @@ impl ReportedPeers {
     /// Records votes of these validators from a certificate.
     pub fn record_signers(&mut self, height: Height, validators: impl Iterator<Item = Peer>) {
         for validator in validators {
-            self.votes.seen(validator, height);
+            self.votes.record_vote(validator, height);
         }
     }
 
     /// Whether a connected peer votes, as far as is known: it does not deny it, and its votes
     /// arrive.
     pub fn is_voting(&self, peer: Peer) -> bool {
-        self.reports.get(&peer).is_none_or(|report| report.votes) && self.votes.arrive(peer)
+        self.reports.get(&peer).is_none_or(|report| report.votes) && self.votes.are_arriving(peer)
     }
 
     /// The height that a connected peer has reported last.
@@ -145,19 +138,20 @@ impl ReportedPeers {
     }
 
     /// The highest height that connected peers with more than a third of the voting power
-    /// claim to have. At least one of them is honest.
+    /// claim to have. At least one of them is correct.
     pub fn height(&self) -> Height {
-        let power = |peer: &Peer| self.powers.get(usize::from(*peer)).copied().unwrap_or(0);
-        let claims = self.heights.iter();
-        let mut heights: Vec<_> = claims.map(|(peer, height)| (*height, power(peer))).collect();
-        heights.sort_unstable_by(|a, b| b.cmp(a));
-        let total = self.powers.iter().sum();
-        let mut passed = 0;
-        let enough = heights.into_iter().find(|(_, power)| {
-            passed += power;
-            includes_correct(passed, total)
-        });
-        enough.map_or(Height(0), |(height, _)| height)
+        let mut highest_first: Vec<_> =
+            self.heights.iter().map(|(peer, height)| (*height, *peer)).collect();
+        highest_first.sort_unstable_by(|a, b| b.cmp(a));
+        let total_power = self.powers.iter().sum();
+        let mut power = 0;
+        for (height, peer) in highest_first {
+            power += self.powers.get(usize::from(peer)).copied().unwrap_or(0);
+            if includes_correct(power, total_power) {
+                return height;
+            }
+        }
+        Height(0)
     }
 }
 

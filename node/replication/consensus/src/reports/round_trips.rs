@@ -10,16 +10,21 @@ const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 /// The last round trip to each peer.
 #[derive(Clone, Debug, Default)]
 pub struct RoundTrips {
+    /// The voting power of each validator.
     powers: Vec<u64>,
     measured: BTreeMap<Peer, Duration>,
 }
 
 impl RoundTrips {
     pub(super) fn new(powers: Vec<u64>, me: Option<Peer>) -> Self {
-        Self { powers, measured: me.map(|me| (me, Duration::ZERO)).into_iter().collect() }
+        let mut measured = BTreeMap::new();
+        if let Some(me) = me {
+            measured.insert(me, Duration::ZERO);
+        }
+        Self { powers, measured }
     }
 
-    pub(super) fn measured(&mut self, peer: Peer, round_trip: Duration) {
+    pub(super) fn record(&mut self, peer: Peer, round_trip: Duration) {
         if usize::from(peer) < self.powers.len() {
             self.measured.insert(peer, round_trip.min(ROUND_TRIP_MAX));
         }
@@ -33,15 +38,18 @@ impl RoundTrips {
     /// The time within which a quorum answers; zero while too few were measured. Faulty validators
     /// cannot make it longer than the round trip to a correct one.
     pub fn to_quorum(&self) -> Duration {
-        let mut all: Vec<_> = self.measured.iter().map(|(peer, time)| (*time, *peer)).collect();
-        all.sort_unstable();
+        let mut nearest_first: Vec<_> =
+            self.measured.iter().map(|(peer, round_trip)| (*round_trip, *peer)).collect();
+        nearest_first.sort_unstable();
+        let total_power = self.powers.iter().sum();
         let mut power = 0;
-        let total = self.powers.iter().sum();
-        let completing = all.into_iter().find(|(_, peer)| {
-            power += self.powers[usize::from(*peer)];
-            is_quorum(power, total)
-        });
-        completing.map_or(Duration::ZERO, |(time, _)| time)
+        for (round_trip, peer) in nearest_first {
+            power += self.powers[usize::from(peer)];
+            if is_quorum(power, total_power) {
+                return round_trip;
+            }
+        }
+        Duration::ZERO
     }
 }
 
@@ -53,12 +61,12 @@ mod tests {
     fn one_slow_peer_does_not_set_the_round_trip() {
         let mut trips = RoundTrips::new(vec![1; 4], Some(0));
         let ms = Duration::from_millis;
-        trips.measured(1, ms(38));
-        trips.measured(9, ms(1));
+        trips.record(1, ms(38));
+        trips.record(9, ms(1));
         assert_eq!(trips.to_quorum(), ms(0), "a guest is no part of a quorum");
-        trips.measured(2, ms(9000));
+        trips.record(2, ms(9000));
         assert_eq!(trips.to_quorum(), ROUND_TRIP_MAX);
-        trips.measured(3, ms(118));
+        trips.record(3, ms(118));
         assert_eq!(trips.to_quorum(), ms(118));
     }
 }

@@ -2,8 +2,7 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use cairn_ledger::ids::Height;
-use cairn_ledger::ids::Peer;
+use cairn_ledger::ids::{Height, Peer};
 
 /// The number of reports about missing votes after which a peer's votes count as lost. A report may
 /// arrive before the votes that it mentions.
@@ -14,58 +13,61 @@ const MISSED_BLOCKS: u32 = 3;
 
 /// Blocks in quicker succession are ignored, because the votes of a distant validator arrive too
 /// late for them.
-const APART: Duration = Duration::from_secs(1);
+const BLOCK_SPACING_MIN: Duration = Duration::from_secs(1);
 
 /// Detects lost votes. Missing votes in certificates do not show it: a certificate contains the
 /// first votes that arrived, and a distant validator may learn of the decision before it votes. So
 /// each peer reports the height of its last vote, which is compared with the highest height at
 /// which a vote of it was seen.
 #[derive(Clone, Debug, Default)]
-pub(super) struct PeerVotes(BTreeMap<Peer, Seen>);
+pub(super) struct PeerVotes {
+    by_peer: BTreeMap<Peer, VoteHeights>,
+}
 
 #[derive(Clone, Copy, Debug, Default)]
-struct Seen {
+struct VoteHeights {
     /// The highest height at which a vote of the peer was seen.
     seen: Height,
     /// The height of its last vote according to its last report.
     reported: Height,
     /// The number of consecutive reports about votes that were not seen.
-    lost: u32,
+    lost_reports: u32,
 }
 
 impl PeerVotes {
     /// Records a verified vote of a validator.
-    pub(super) fn seen(&mut self, validator: Peer, height: Height) {
-        let peer = self.0.entry(validator).or_default();
-        peer.seen = peer.seen.max(height);
-        if peer.seen >= peer.reported {
-            peer.lost = 0;
+    pub(super) fn record_vote(&mut self, validator: Peer, height: Height) {
+        let heights = self.by_peer.entry(validator).or_default();
+        heights.seen = heights.seen.max(height);
+        if heights.seen >= heights.reported {
+            heights.lost_reports = 0;
         }
     }
 
     /// Records a report: the peer's last vote was at `voted`. `tip` is the last block of this
     /// validator.
-    pub(super) fn reported(&mut self, peer: Peer, voted: Height, tip: Height) {
-        let peer = self.0.entry(peer).or_default();
-        if voted <= peer.seen {
-            peer.lost = 0;
-        } else if voted > peer.reported || voted > tip {
+    pub(super) fn record_report(&mut self, peer: Peer, voted: Height, tip: Height) {
+        let heights = self.by_peer.entry(peer).or_default();
+        if voted <= heights.seen {
+            heights.lost_reports = 0;
+        } else if voted > heights.reported || voted > tip {
             // Votes of decided heights are not sent again, so one report is enough.
-            peer.lost = peer.lost.saturating_add(1);
+            heights.lost_reports = heights.lost_reports.saturating_add(1);
         }
-        peer.reported = voted;
+        heights.reported = voted;
     }
 
     /// Resets the peer after a new connection.
-    pub(super) fn connected(&mut self, peer: Peer) {
-        if let Some(peer) = self.0.get_mut(&peer) {
-            (peer.reported, peer.lost) = (Height(0), 0);
+    pub(super) fn reset(&mut self, peer: Peer) {
+        if let Some(heights) = self.by_peer.get_mut(&peer) {
+            heights.reported = Height(0);
+            heights.lost_reports = 0;
         }
     }
 
     /// Whether the votes of a peer arrive, as far as is known.
-    pub(super) fn arrive(&self, peer: Peer) -> bool {
-        self.0.get(&peer).is_none_or(|peer| peer.lost < LOST_REPORTS)
+    pub(super) fn are_arriving(&self, peer: Peer) -> bool {
+        self.by_peer.get(&peer).is_none_or(|heights| heights.lost_reports < LOST_REPORTS)
     }
 }
 
@@ -76,7 +78,8 @@ pub struct MissedBlocks {
     missed: u32,
     /// The last height at which it voted for a block.
     voted: Height,
-    stored: Option<Duration>,
+    /// When the last block was stored.
+    last_stored: Option<Duration>,
 }
 
 impl MissedBlocks {
@@ -94,11 +97,12 @@ impl MissedBlocks {
         caught_up: bool,
         now: Duration,
     ) {
-        let apart = self.stored.is_none_or(|before| now.saturating_sub(before) >= APART);
-        self.stored = Some(now);
+        let is_spaced =
+            self.last_stored.is_none_or(|before| now.saturating_sub(before) >= BLOCK_SPACING_MIN);
+        self.last_stored = Some(now);
         if decided_here || self.voted >= height {
             self.missed = 0;
-        } else if caught_up && apart {
+        } else if caught_up && is_spaced {
             self.missed = self.missed.saturating_add(1);
         }
     }
@@ -142,12 +146,12 @@ mod tests {
             let mut votes = PeerVotes::default();
             for step in steps {
                 match step {
-                    Seen(height) => votes.seen(1, Height(height)),
-                    Reported(voted, tip) => votes.reported(1, Height(voted), Height(tip)),
-                    Connected => votes.connected(1),
+                    Seen(height) => votes.record_vote(1, Height(height)),
+                    Reported(voted, tip) => votes.record_report(1, Height(voted), Height(tip)),
+                    Connected => votes.reset(1),
                 }
             }
-            assert_eq!(votes.arrive(1), arrive, "{why}");
+            assert_eq!(votes.are_arriving(1), arrive, "{why}");
         }
     }
 
