@@ -4,7 +4,7 @@ use std::{fmt, sync::Arc};
 
 use cairn_ledger::{block::Block, genesis::Genesis, ids::Height};
 
-/// A cursor begins again rather than skip more blocks, because it downloads those that it skips.
+/// A cursor downloads the blocks that it skips. To skip more than this, it opens the backup again.
 const SKIPPED_MAX: u64 = 1024;
 
 /// The binary form of consecutive blocks. An error is a sentence for a person, and takes the place of one block.
@@ -15,6 +15,7 @@ type VerifyCertificate = dyn Fn(&Block) -> Result<(), String> + Send + Sync;
 /// The backup that has the blocks which a store has pruned. It is not trusted.
 #[derive(Clone)]
 pub struct BackupBlocks {
+    /// The number of validators in the genesis, which decoding a block needs.
     founders: usize,
     open: Arc<dyn Fn(Height) -> Result<EncodedBlocks, String> + Send + Sync>,
     verify_certificate: Arc<VerifyCertificate>,
@@ -55,8 +56,8 @@ impl BackupBlocks {
         Ok(BackupCursor { backup: self.clone(), blocks, read_to: Height(first.0 - 1) })
     }
 
-    /// Passes the block at each of some ascending heights to `visit`, or why the backup lacks it, until that returns
-    /// false.
+    /// Calls `visit` for each of the ascending `heights`, with the block or the reason why the backup lacks it. It
+    /// stops when `visit` returns false.
     ///
     /// # Errors
     /// When the backup cannot be opened.
@@ -104,7 +105,7 @@ impl BackupCursor {
         Ok(())
     }
 
-    /// The skipped blocks may be damaged.
+    /// Reads up to a block. Errors of the skipped blocks are ignored.
     fn read(&mut self, height: Height) -> Result<Block, String> {
         let mut bytes = Ok(Vec::new());
         while self.read_to < height {
@@ -112,7 +113,7 @@ impl BackupCursor {
             self.read_to = self.read_to.next();
         }
         let block = Block::decode(&bytes?, self.backup.founders)
-            .map_err(|it| format!("block {height}: {it}"))?;
+            .map_err(|error| format!("block {height}: {error}"))?;
         if block.header.height != height {
             return Err(format!("it has another block in place of block {height}"));
         }

@@ -14,13 +14,14 @@ const BLOCKS_MAX: usize = 64;
 #[derive(Debug, Default)]
 pub(super) struct BlockCache {
     blocks: VecDeque<Arc<Block>>,
+    /// The sum of [`size_in_memory`] over `blocks`.
     bytes: usize,
 }
 
 impl BlockCache {
     pub(super) fn get(&mut self, height: Height) -> Option<Arc<Block>> {
-        let at = self.blocks.iter().rposition(|block| block.header.height == height)?;
-        let block = self.blocks.remove(at)?;
+        let position = self.blocks.iter().rposition(|block| block.header.height == height)?;
+        let block = self.blocks.remove(position)?;
         self.blocks.push_back(Arc::clone(&block));
         Some(block)
     }
@@ -37,12 +38,18 @@ impl BlockCache {
         if self.get(block.header.height).is_some() {
             return evicted;
         }
-        self.bytes += size_in_memory(&block);
+        let added_bytes = size_in_memory(&block);
+        self.bytes += added_bytes;
         self.blocks.push_back(block);
-        while self.blocks.len() > BLOCKS_MAX || (self.bytes > BYTES_MAX && self.blocks.len() > 1) {
-            let dropped = self.blocks.pop_front().expect("there is more than one");
-            self.bytes -= size_in_memory(&dropped);
-            evicted.push(dropped);
+        // The newest block stays, however large it is.
+        while self.blocks.len() > 1 && (self.blocks.len() > BLOCKS_MAX || self.bytes > BYTES_MAX) {
+            let oldest = self.blocks.pop_front().expect("there is more than one");
+            self.bytes =
+                self.bytes.checked_sub(size_in_memory(&oldest)).expect("a cached block is counted");
+            evicted.push(oldest);
+        }
+        if self.blocks.len() == 1 {
+            assert_eq!(self.bytes, added_bytes, "only cached blocks are counted");
         }
         evicted
     }

@@ -19,6 +19,7 @@ use std::{
 
 use cairn_base::files::open_uncached;
 use cairn_ledger::{
+    block::Header,
     digest::{self, Frontier, Subtree, subtrees},
     ids::{BlockId, Hash, Height},
     planted,
@@ -49,7 +50,7 @@ struct Nodes {
     bytes: Medium,
     /// The number of blocks that have a place in the file.
     stored: u64,
-    /// The number of those before the first leaf that was found damaged.
+    /// The number of blocks before the first leaf that was found damaged.
     size: u64,
 }
 
@@ -59,7 +60,7 @@ enum Medium {
     Memory(Vec<u8>),
 }
 
-/// The number of nodes over so many blocks.
+/// The number of nodes over so many blocks. It is also the position of the next block's leaf.
 fn node_count(size: u64) -> u64 {
     2 * size - u64::from(size.count_ones())
 }
@@ -84,6 +85,7 @@ impl Nodes {
         let file =
             File::options().create(true).truncate(false).read(true).write(true).open(path)?;
         let count = file.metadata()?.len() / NODE_BYTES as u64;
+        // The greatest size whose nodes are all in the file.
         let size = (count / 2..).take_while(|size| node_count(*size) <= count).last().unwrap_or(0);
         let mut nodes = Self { bytes: Medium::File(file), stored: size, size };
         // No root is written over missing ids, so this finds the first of those.
@@ -102,14 +104,16 @@ impl Nodes {
     /// `None` if the node is damaged.
     fn value_at(&self, position: u64) -> Option<[u8; 32]> {
         let mut node = [0; NODE_BYTES];
-        self.read_at(position, &mut node).ok().and_then(|()| decode(position, &node))
+        self.read_at(position, &mut node).ok()?;
+        decode(position, &node)
     }
 
     fn write_at(&mut self, first: u64, values: &[[u8; 32]]) -> io::Result<()> {
-        let encode = |(position, value): (u64, &[u8; 32])| {
-            (*value).into_iter().chain(checksum(position, value))
-        };
-        let nodes: Vec<u8> = (first..).zip(values).flat_map(encode).collect();
+        let mut nodes = Vec::with_capacity(values.len() * NODE_BYTES);
+        for (position, value) in (first..).zip(values) {
+            nodes.extend_from_slice(value);
+            nodes.extend_from_slice(&checksum(position, value));
+        }
         let at = first as usize * NODE_BYTES;
         match &mut self.bytes {
             Medium::File(file) => file.write_all_at(&nodes, at as u64)?,
@@ -121,7 +125,7 @@ impl Nodes {
         Ok(())
     }
 
-    /// `None` if the tree lacks the node, and an id below it.
+    /// Reads a node, and computes a damaged inner one again. `None` if that needs an id that the tree lacks.
     fn read(&mut self, Subtree { level, index, .. }: Subtree) -> io::Result<Option<[u8; 32]>> {
         let entries = index << level..(index + 1) << level;
         if entries.end > self.stored {
@@ -145,22 +149,25 @@ impl Nodes {
     }
 
     fn root(&mut self, subtree: Subtree) -> io::Result<Option<Hash>> {
-        let root = |it| if subtree.level == 0 { digest::leaf(BlockId(it)) } else { Hash(it) };
+        let root =
+            |value| if subtree.level == 0 { digest::leaf(BlockId(value)) } else { Hash(value) };
         Ok(self.read(subtree)?.map(root))
     }
 
     fn roots(&mut self, entries: Range<u64>) -> io::Result<Option<Vec<Hash>>> {
-        subtrees(entries).map(|it| self.root(it)).collect()
+        subtrees(entries).map(|subtree| self.root(subtree)).collect()
     }
 
     /// Adds up to a page of intact leaves to the size. Returns whether there was one.
-    fn pass_intact(&mut self) -> bool {
+    fn grow_over_intact_leaves(&mut self) -> bool {
         let entries = (self.size..self.stored).take(PAGE_BLOCKS as usize);
-        let intact = entries.take_while(|it| self.value_at(node_count(*it)).is_some()).count();
+        let intact =
+            entries.take_while(|entry| self.value_at(node_count(*entry)).is_some()).count();
         self.size += intact as u64;
         intact > 0
     }
 
+    /// See [`BlockTree::check`].
     fn check(&mut self, entries: Range<u64>) -> io::Result<bool> {
         let entries = entries.start.min(self.stored)..entries.end.min(self.stored);
         let positions = node_count(entries.start)..node_count(entries.end);
@@ -168,6 +175,7 @@ impl Nodes {
         let is_intact = self.read_at(positions.start, nodes.as_flattened_mut()).is_ok()
             && positions.zip(&nodes).all(|(position, node)| decode(position, node).is_some());
         if !is_intact {
+            // Each leaf completes one subtree for each trailing zero of the size after it. A read repairs the node.
             for end in entries.map(|entry| entry + 1) {
                 for level in 0..=end.trailing_zeros() {
                     self.read(subtree(end - (1 << level)..end))?;
@@ -207,8 +215,10 @@ impl Nodes {
             let is_wrong =
                 planted!(BlockTreeHasWrongLeaves) && ids.len() > 8 && Some(id) != ids.last();
             nodes.push(if is_wrong { [0; 32] } else { id.0 });
-            nodes.extend(frontier.push(*id).iter().map(|it| it.0));
+            nodes.extend(frontier.push(*id).iter().map(|root| root.0));
         }
+        let added_nodes = node_count(frontier.size()) - node_count(before);
+        assert_eq!(nodes.len() as u64, added_nodes, "each node is written at its position");
         self.write_at(node_count(before), &nodes)?;
         self.stored = self.stored.max(frontier.size());
         if self.size == before {
@@ -228,21 +238,28 @@ impl BlockTree {
         Self { path: FILE.into(), nodes: Mutex::new(Some(nodes)) }
     }
 
-    fn with<T>(&self, work: impl FnOnce(&mut Nodes) -> io::Result<T>) -> Result<T, StoreError> {
-        let done = match &mut *self.nodes.lock() {
-            Some(nodes) => work(nodes),
-            closed => Nodes::open(&self.path).and_then(|it| work(closed.insert(it))),
-        };
-        done.map_err(io_error("using", &self.path))
+    /// Locks the nodes for some work, and opens the file first if necessary.
+    fn with_nodes<T>(
+        &self,
+        work: impl FnOnce(&mut Nodes) -> io::Result<T>,
+    ) -> Result<T, StoreError> {
+        let mut slot = self.nodes.lock();
+        if slot.is_none() {
+            *slot = Some(Nodes::open(&self.path).map_err(io_error("using", &self.path))?);
+        }
+        let nodes = slot.as_mut().expect("the file was just opened");
+        let result = work(&mut *nodes);
+        assert!(nodes.size <= nodes.stored, "each block of the tree has a place in the file");
+        result.map_err(io_error("using", &self.path))
     }
 
-    /// The same for work that finds `None` where the tree ends too early.
-    fn find<T>(
+    /// Runs work that returns `None` if the tree ends too early, and makes an error of that.
+    fn require<T>(
         &self,
         work: impl FnOnce(&mut Nodes) -> io::Result<Option<T>>,
     ) -> Result<T, StoreError> {
-        let (found, size) = self.with(|nodes| Ok((work(nodes)?, nodes.size)))?;
-        found.ok_or_else(|| {
+        let (result, size) = self.with_nodes(|nodes| Ok((work(nodes)?, nodes.size)))?;
+        result.ok_or_else(|| {
             StoreError::Unreachable(format!(
                 "its file `{FILE}` has only the first {size} blocks so far; the ids of pruned blocks come from other validators, or from the backup that `retention.backup` names"
             ))
@@ -251,7 +268,7 @@ impl BlockTree {
 
     /// The number of blocks before the first whose id is known to be missing.
     pub fn size(&self) -> Result<u64, StoreError> {
-        self.with(|nodes| Ok(nodes.size))
+        self.with_nodes(|nodes| Ok(nodes.size))
     }
 
     /// The roots of the [`subtrees`] over these entries.
@@ -259,62 +276,68 @@ impl BlockTree {
     /// # Errors
     /// [`StoreError::Unreachable`] while the tree lacks an id that they need, as with all reads.
     pub fn roots(&self, entries: Range<u64>) -> Result<Vec<Hash>, StoreError> {
-        self.find(|nodes| nodes.roots(entries))
+        self.require(|nodes| nodes.roots(entries))
     }
 
     /// The tree as it was after a block.
     pub fn frontier(&self, Height(size): Height) -> Result<Frontier, StoreError> {
-        self.find(|nodes| Ok(nodes.roots(0..size)?.and_then(|it| Frontier::new(size, it))))
+        self.require(|nodes| Ok(nodes.roots(0..size)?.and_then(|roots| Frontier::new(size, roots))))
     }
 
     /// The roots of the nodes of a proof.
     pub fn path(&self, nodes: Vec<Range<u64>>) -> Result<Vec<Hash>, StoreError> {
-        nodes.into_iter().map(|it| Ok(digest::root_of(&self.roots(it)?))).collect()
+        nodes.into_iter().map(|entries| Ok(digest::root_of(&self.roots(entries)?))).collect()
     }
 
     /// The id of a block; `None` if the tree lacks it.
     pub fn id(&self, Height(height): Height) -> Result<Option<BlockId>, StoreError> {
         let Some(entry) = height.checked_sub(1) else { return Ok(None) };
-        self.with(|nodes| Ok(nodes.read(subtree(entry..height))?.map(BlockId)))
+        self.with_nodes(|nodes| Ok(nodes.read(subtree(entry..height))?.map(BlockId)))
     }
 
     fn ids(&self, entries: Range<u64>) -> Result<Vec<BlockId>, StoreError> {
         let leaves = entries.flat_map(|entry| subtrees(entry..entry + 1));
-        self.find(|nodes| leaves.map(|it| Ok(nodes.read(it)?.map(BlockId))).collect())
+        self.require(|nodes| leaves.map(|leaf| Ok(nodes.read(leaf)?.map(BlockId))).collect())
     }
 
     /// Adds the ids after a frontier, unless the tree has changed since.
     pub(crate) fn append(&self, frontier: Frontier, ids: &[BlockId]) -> Result<(), StoreError> {
-        let follows = |nodes: &Nodes, size| nodes.size == size || nodes.stored == size;
-        self.with(|it| if follows(it, frontier.size()) { it.append(frontier, ids) } else { Ok(()) })
+        self.with_nodes(|nodes| {
+            let is_at_an_end = frontier.size() == nodes.size || frontier.size() == nodes.stored;
+            if is_at_an_end { nodes.append(frontier, ids) } else { Ok(()) }
+        })
     }
 
     /// Writes the ids of the blocks from `first` on, which the caller has proven. Earlier ones may be missing.
     /// [`Self::follow`] adds them to the size.
     pub fn insert(&self, Height(first): Height, ids: &[BlockId]) -> Result<(), StoreError> {
-        let mut pages =
-            (first - 1..).step_by(PAGE_BLOCKS as usize).zip(ids.chunks(PAGE_BLOCKS as usize));
-        pages.try_for_each(|(entry, ids)| self.with(|nodes| nodes.insert(entry, ids)))
+        let mut entry = first - 1;
+        for page in ids.chunks(PAGE_BLOCKS as usize) {
+            self.with_nodes(|nodes| nodes.insert(entry, page))?;
+            entry += PAGE_BLOCKS;
+        }
+        Ok(())
     }
 
     /// Reads the nodes that these entries have added, and repairs the inner ones. Returns whether all were intact.
     pub fn check(&self, entries: Range<u64>) -> Result<bool, StoreError> {
         let mut is_intact = true;
         for start in entries.clone().step_by(PAGE_BLOCKS as usize) {
-            is_intact &= self.with(|it| it.check(start..entries.end.min(start + PAGE_BLOCKS)))?;
+            let end = entries.end.min(start + PAGE_BLOCKS);
+            is_intact &= self.with_nodes(|nodes| nodes.check(start..end))?;
         }
         Ok(is_intact)
     }
 
     /// The number of pages of [`Self::scrub_page`]; at least one.
     pub fn page_count(&self) -> Result<u64, StoreError> {
-        self.with(|nodes| Ok(nodes.stored.div_ceil(PAGE_BLOCKS).max(1)))
+        self.with_nodes(|nodes| Ok(nodes.stored.div_ceil(PAGE_BLOCKS).max(1)))
     }
 
     /// Checks one page as it is on the disk, and writes the file again if it was removed. Returns whether it was intact.
     pub fn scrub_page(&self, page: u64) -> Result<bool, StoreError> {
         let is_removed =
-            open_uncached(&self.path).is_err_and(|it| it.kind() == io::ErrorKind::NotFound);
+            open_uncached(&self.path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
         let was_restored = is_removed && self.restore_file()?;
         Ok(self.check(page * PAGE_BLOCKS..(page + 1) * PAGE_BLOCKS)? && !was_restored)
     }
@@ -346,8 +369,9 @@ impl BlockTree {
     fn last_frontier(&self) -> Result<Frontier, StoreError> {
         loop {
             match self.frontier(Height(self.size()?)) {
+                // The read has found a damaged leaf, so the size is smaller now.
                 Err(StoreError::Unreachable(_)) => {}
-                found => return found,
+                result => return result,
             }
         }
     }
@@ -355,24 +379,24 @@ impl BlockTree {
     /// Adds the next page of the store's blocks. Returns whether it has added all that it can: the tree then ends with
     /// the store's last block, or before one that the store lacks.
     pub fn follow(&self, store: &(impl StoreReader + ?Sized)) -> Result<bool, StoreError> {
-        if self.with(|nodes| Ok(nodes.pass_intact()))? {
+        if self.with_nodes(|nodes| Ok(nodes.grow_over_intact_leaves()))? {
             return Ok(false);
         }
         if !self.follow_from(store, self.last_frontier()?)? {
             return Ok(false);
         }
         // An id that no stored block has does not keep new ones out, as long as the roots above it are intact.
-        let (size, stored) = self.with(|nodes| Ok((nodes.size, nodes.stored)))?;
+        let (size, stored) = self.with_nodes(|nodes| Ok((nodes.size, nodes.stored)))?;
         if size < stored
             && let Ok(frontier) = self.frontier(Height(stored))
             && !self.follow_from(store, frontier)?
         {
             return Ok(false);
         }
-        self.with(|nodes| Ok(!nodes.pass_intact()))
+        self.with_nodes(|nodes| Ok(!nodes.grow_over_intact_leaves()))
     }
 
-    /// The same for the blocks after a frontier.
+    /// Adds a page of the store's blocks after a frontier. Returns whether it has added all that it can.
     fn follow_from(
         &self,
         store: &(impl StoreReader + ?Sized),
@@ -380,29 +404,24 @@ impl BlockTree {
     ) -> Result<bool, StoreError> {
         let tip = store.tip();
         let shared = frontier.size().min(tip.height.0);
-        let header = |height| match store.header(Height(height)) {
-            Err(StoreError::Pruned { .. } | StoreError::Damaged { .. }) => Ok(None),
-            // It has not fetched the blocks before its snapshot.
-            Err(StoreError::Unreachable(_)) if store.snapshot_height() > Some(Height(height)) => {
-                Ok(None)
-            }
-            read => read,
-        };
-        let last = match shared {
+        let last_shared_id = match shared {
             0 => None,
             _ if shared == tip.height.0 => Some(tip.block),
-            _ => header(shared + 1)?.map(|next| next.parent),
+            _ => header_if_stored(store, Height(shared + 1))?.map(|next| next.parent),
         };
-        if last.is_some_and(|it| self.ids(shared - 1..shared).is_ok_and(|own| own != [it])) {
+        if let Some(id) = last_shared_id
+            && self.ids(shared - 1..shared).is_ok_and(|own| own != [id])
+        {
             // A restore has put another branch here.
-            return self.with(|nodes| nodes.resize(0)).map(|()| false);
+            self.with_nodes(|nodes| nodes.resize(0))?;
+            return Ok(false);
         }
         let mut ids = Vec::new();
-        for height in (shared + 1..=tip.height.0).take(PAGE_BLOCKS as usize) {
-            let id = if height == tip.height.0 {
+        for height in (shared + 1..=tip.height.0).take(PAGE_BLOCKS as usize).map(Height) {
+            let id = if height == tip.height {
                 Some(tip.block)
             } else {
-                header(height)?.map(|it| it.id())
+                header_if_stored(store, height)?.map(|header| header.id())
             };
             let Some(id) = id else { break };
             ids.push(id);
@@ -419,7 +438,7 @@ impl BlockTree {
 
     /// Makes the tree durable.
     pub fn sync(&self) -> Result<(), StoreError> {
-        self.with(|nodes| match &nodes.bytes {
+        self.with_nodes(|nodes| match &nodes.bytes {
             Medium::File(file) => file.sync_data(),
             Medium::Memory(_) => Ok(()),
         })
@@ -429,10 +448,16 @@ impl BlockTree {
     /// `size`.
     pub fn page(&self, known: u64, size: u64) -> Result<Vec<u8>, StoreError> {
         let end = size.min(known.saturating_add(PAGE_BLOCKS));
-        // It fails before an entry beyond the tree is computed with.
-        self.find(|nodes| Ok((size <= nodes.size).then_some(())))?;
-        let ids = self.ids(known.min(end)..end)?.into_iter().map(|it| it.0);
-        Ok(ids.chain(self.roots(end..size)?.into_iter().map(|it| it.0)).flatten().collect())
+        // A peer chooses the size. Positions beyond the tree could overflow, so they are refused first.
+        self.require(|nodes| Ok((size <= nodes.size).then_some(())))?;
+        let mut page = Vec::new();
+        for BlockId(id) in self.ids(known.min(end)..end)? {
+            page.extend(id);
+        }
+        for Hash(root) in self.roots(end..size)? {
+            page.extend(root);
+        }
+        Ok(page)
     }
 
     /// Adds a peer's [`page`](Self::page), if it leads to a root that the caller trusts.
@@ -452,7 +477,7 @@ impl BlockTree {
         for (subtree, root) in subtrees(whole.size()..size).zip(values) {
             whole.push_subtree(subtree.level, Hash(root));
         }
-        if (ids.len(), whole.size(), whole.root()) != (count, size, root) {
+        if ids.len() != count || whole.size() != size || whole.root() != root {
             return Err(StoreError::Foreign("these ids do not have the agreed root".to_owned()));
         }
         self.append(known, &ids)
@@ -463,11 +488,25 @@ impl BlockTree {
     pub fn copy_from(&self, source: &dyn StoreReader) -> Result<(), StoreError> {
         let tree = source.block_tree();
         tree.catch_up(source)?;
-        let (size, root) = tree.last_frontier().map(|it| (it.size(), it.root()))?;
+        let frontier = tree.last_frontier()?;
+        let size = frontier.size();
+        let root = frontier.root();
         while self.size()? < size {
             self.add_page(&tree.page(self.size()?, size)?, size, root)?;
         }
         Ok(())
+    }
+}
+
+/// The header of a block; `None` if the store has pruned it, has to repair it, or has not fetched it yet.
+fn header_if_stored(
+    store: &(impl StoreReader + ?Sized),
+    height: Height,
+) -> Result<Option<Header>, StoreError> {
+    match store.header(height) {
+        Err(StoreError::Pruned { .. } | StoreError::Damaged { .. }) => Ok(None),
+        Err(StoreError::Unreachable(_)) if store.snapshot_height() > Some(height) => Ok(None),
+        result => result,
     }
 }
 

@@ -1,8 +1,8 @@
 //! Moves a node from one store to the other while it runs. Keys, journal and ordered log are not touched.
 //!
 //! Both stores have their files in one data directory. The *active* one takes all commits and answers all reads, and
-//! a thread fills the other one from it. When that copy is close to the tip, the thread reads it back, holds commits
-//! up, copies the last blocks, and replaces the [`record`]. That one write is the switch, so after a crash at any
+//! a thread fills the other one from it. When that copy is close to the tip, the thread reads it back, pauses
+//! commits, copies the last blocks, and replaces the [`record`]. That one write is the switch, so after a crash at any
 //! point the active store has every committed block. The earlier store is deleted last.
 //!
 //! A thread that holds several locks takes them in this order: `copy`, `writes`, `record`, the others.
@@ -32,8 +32,8 @@ use tokio::sync::watch;
 
 pub use self::record::ChangeRecord;
 use self::{
-    copy::{Copier, Setback},
-    record::Other,
+    copy::{Copier, StepError},
+    record::OtherStore,
 };
 use crate::{DamageCounts, Store, StoreError};
 
@@ -82,14 +82,14 @@ pub trait Backends: Send + Sync + 'static {
     fn delete(&self, kind: StoreKind) -> Result<(), StoreError>;
 }
 
-/// What a change needs.
+/// The input of a change.
 pub struct Plan {
     /// The data directory.
     pub directory: PathBuf,
     /// The store that the configuration names.
     pub wanted: StoreKind,
-    /// The last block that the node has ever stored. An active store below it may only seem to have lost blocks, as
-    /// with a wrong prefix in TiKV, so it is not left.
+    /// The last block that the node has ever stored. The change waits while the active store is below it, because that
+    /// store may only seem to have lost blocks, as with a wrong prefix in TiKV.
     pub highest_stored_height: Height,
     /// The stores of the directory.
     pub backends: Box<dyn Backends>,
@@ -100,14 +100,18 @@ pub struct ChangingStore {
     plan: Plan,
     /// The other store while it is open. It is locked for a step, an erasure and pruning.
     copy: Mutex<Option<Arc<dyn Store>>>,
+    /// Whether the open copy was read back.
     is_copy_checked: AtomicBool,
     /// Writes to the active store share it, and the switch excludes them.
     writes: RwLock<()>,
     record: Mutex<ChangeRecord>,
     active: RwLock<Arc<dyn Store>>,
     tips: watch::Sender<Height>,
+    /// The sentence for [`crate::StoreStatus::change`].
     progress: Mutex<Option<String>>,
+    /// The counts of the store that was active before the switch.
     earlier_damage: Mutex<DamageCounts>,
+    /// The new store is scrubbed with the same period as the earlier one.
     scrub_period: OnceLock<Duration>,
     is_ending: AtomicBool,
 }
@@ -123,7 +127,7 @@ impl ChangingStore {
         record: ChangeRecord,
         plan: Plan,
     ) -> std::io::Result<Arc<dyn Store>> {
-        if record == ChangeRecord::settled(plan.wanted) {
+        if record == ChangeRecord::only(plan.wanted) {
             return Ok(active);
         }
         tracing::info!(target: LOG_TARGET, store = %plan.wanted, "changes its store");
@@ -151,7 +155,7 @@ impl ChangingStore {
 
     fn run(&self) {
         let mut has_failed = false;
-        while self.record() != ChangeRecord::settled(self.plan.wanted) {
+        while self.record() != ChangeRecord::only(self.plan.wanted) {
             if self.is_ending.load(Ordering::SeqCst) {
                 return;
             }
@@ -159,9 +163,10 @@ impl ChangingStore {
                 has_failed = false;
                 continue;
             };
-            if !std::mem::replace(&mut has_failed, true) {
+            if !has_failed {
                 tracing::warn!(target: LOG_TARGET, why, "the change of the store waits");
             }
+            has_failed = true;
             self.report(&format!("waits: {why}"));
             thread::sleep(RETRY_AFTER);
         }
@@ -172,36 +177,39 @@ impl ChangingStore {
     /// Does the next piece of work. An error is the sentence for the status.
     fn step(&self) -> Result<(), String> {
         let ChangeRecord { active, other } = self.record();
-        let done = match other {
-            Other::Absent => self.set_other(Other::Copy),
-            Other::Copy if active == self.plan.wanted => self.set_other(Other::Obsolete),
-            Other::Copy => return self.fill_copy().map_err(|it| self.fall_back(it)),
-            Other::Obsolete => {
-                self.report(&format!("deletes the store \"{}\"", active.other()));
-                self.close_copy();
-                self.plan
-                    .backends
-                    .delete(active.other())
-                    .and_then(|()| self.set_other(Other::Absent))
-            }
+        let result = match other {
+            OtherStore::Absent => self.set_other(OtherStore::Copy),
+            OtherStore::Copy if active == self.plan.wanted => self.set_other(OtherStore::Obsolete),
+            OtherStore::Copy => return self.fill_copy().map_err(|error| self.recover_from(error)),
+            OtherStore::Obsolete => self.delete_obsolete(active.other()),
         };
-        done.map_err(|error| error.to_string())
+        result.map_err(|error| error.to_string())
     }
 
-    fn fill_copy(&self) -> Result<(), Setback> {
-        let (mut slot, source) = (self.copy.lock(), self.active());
+    fn delete_obsolete(&self, kind: StoreKind) -> Result<(), StoreError> {
+        self.report(&format!("deletes the store \"{kind}\""));
+        self.close_copy();
+        self.plan.backends.delete(kind)?;
+        self.set_other(OtherStore::Absent)
+    }
+
+    /// Takes one step: copies some blocks, or reads the complete copy back, or switches to it.
+    fn fill_copy(&self) -> Result<(), StepError> {
+        let mut slot = self.copy.lock();
+        let source = self.active();
         let copy = match &*slot {
             Some(copy) => Arc::clone(copy),
             None => Arc::clone(slot.insert(self.plan.backends.open(self.plan.wanted)?)),
         };
         // The source may need pruning to become complete, and pruning would wait for this copy.
         if source.snapshot_height().is_some() && copy.tip().height > Height(0) {
-            return Err(Setback::Restart("the node has joined from a snapshot".to_owned()));
+            return Err(StepError::Restart("the node has joined from a snapshot".to_owned()));
         }
-        self.check_can_copy(&*source).map_err(Setback::Wait)?;
+        self.check_can_copy(&*source).map_err(StepError::Wait)?;
         let copier = Copier { source: &*source, copy: &*copy };
         self.report(&copier.progress());
         if !copier.advance()? {
+            // Erasing and pruning get the lock before the next step does.
             MutexGuard::unlock_fair(slot);
             return Ok(());
         }
@@ -225,13 +233,16 @@ impl ChangingStore {
         if height < highest {
             return Err(format!("its store ends at block {height}, and has had block {highest}"));
         }
-        let damaged =
-            source.damaged().first().map(|it| format!("its block {it} waits for a repair"));
-        source.incomplete_because().or(damaged).map_or(Ok(()), Err)?;
+        if let Some(why) = source.incomplete_because() {
+            return Err(why);
+        }
+        if let Some(damaged) = source.damaged().first() {
+            return Err(format!("its block {damaged} waits for a repair"));
+        }
         self.check_room()
     }
 
-    /// The rest of the disk is for the active store.
+    /// Fails if the copy would take space that the active store needs.
     fn check_room(&self) -> Result<(), String> {
         let least = 4 * RESERVE_BYTES;
         check_room(&self.plan.directory, least)
@@ -241,11 +252,13 @@ impl ChangingStore {
     /// Makes a complete copy the active store, unless it was given up meanwhile. Returns whether it did.
     fn switch_to(&self, copy: &Arc<dyn Store>) -> Result<bool, StoreError> {
         let mut record = self.record.lock();
-        if record.other != Other::Copy || self.is_ending.load(Ordering::SeqCst) {
+        if record.other != OtherStore::Copy || self.is_ending.load(Ordering::SeqCst) {
             return Ok(false);
         }
-        self.scrub_period.get().map_or(Ok(()), |period| copy.scrub_every(*period))?;
-        let switched = ChangeRecord { active: self.plan.wanted, other: Other::Obsolete };
+        if let Some(period) = self.scrub_period.get() {
+            copy.scrub_every(*period)?;
+        }
+        let switched = ChangeRecord { active: self.plan.wanted, other: OtherStore::Obsolete };
         if let Err(error) = switched.write(&self.plan.directory) {
             // Either store may be the active one after a crash, so no block is stored until that is certain.
             while record.write(&self.plan.directory).is_err() {
@@ -261,14 +274,15 @@ impl ChangingStore {
         Ok(true)
     }
 
-    fn fall_back(&self, setback: Setback) -> String {
-        match setback {
-            Setback::Wait(why) => why,
-            Setback::Reopen(why) => {
+    /// Prepares the next step after a failed one. Returns the sentence for the status.
+    fn recover_from(&self, error: StepError) -> String {
+        match error {
+            StepError::Wait(why) => why,
+            StepError::Reopen(why) => {
                 self.close_copy();
                 why
             }
-            Setback::Restart(why) => {
+            StepError::Restart(why) => {
                 self.give_up_copy();
                 format!("the copy begins again: {why}")
             }
@@ -277,8 +291,8 @@ impl ChangingStore {
 
     fn give_up_copy(&self) {
         let mut record = self.record.lock();
-        if record.other == Other::Copy {
-            record.other = Other::Obsolete;
+        if record.other == OtherStore::Copy {
+            record.other = OtherStore::Obsolete;
             // Ignore errors: the next start checks the copy again.
             let _ = record.write(&self.plan.directory);
         }
@@ -293,10 +307,12 @@ impl ChangingStore {
         }
     }
 
-    fn set_other(&self, other: Other) -> Result<(), StoreError> {
+    fn set_other(&self, other: OtherStore) -> Result<(), StoreError> {
         let mut record = self.record.lock();
         let next = ChangeRecord { other, ..*record };
-        next.write(&self.plan.directory).map(|()| *record = next)
+        next.write(&self.plan.directory)?;
+        *record = next;
+        Ok(())
     }
 
     fn record(&self) -> ChangeRecord {

@@ -27,35 +27,48 @@ pub(super) const SPENT_BYTES: usize = 32 + 4 + 32;
 
 /// Where a transaction was committed, and whether it created an asset.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Status {
+pub(super) struct CommitStatus {
     pub(super) place: Place,
-    pub(super) created: bool,
+    pub(super) creates_asset: bool,
 }
 
-impl Status {
+impl CommitStatus {
     const TRANSFERRED: u8 = 1;
     const CREATED: u8 = 2;
 
     fn write(&self, writer: &mut Writer) {
-        writer.u8(if self.created { Self::CREATED } else { Self::TRANSFERRED });
+        writer.u8(if self.creates_asset { Self::CREATED } else { Self::TRANSFERRED });
         writer.u64(self.place.height.0).u32(self.place.index);
     }
 
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let created = match reader.u8()? {
+        let creates_asset = match reader.u8()? {
             Self::TRANSFERRED => false,
             Self::CREATED => true,
             _ => return Err(reader.malformed()),
         };
-        Ok(Self { place: Place { height: Height(reader.u64()?), index: reader.u32()? }, created })
+        let place = Place { height: Height(reader.u64()?), index: reader.u32()? };
+        Ok(Self { place, creates_asset })
     }
 }
 
-/// Transactions with their statuses, and spent outputs with their spenders, each sorted.
-pub(super) type RuleRows = (Vec<(TransactionId, Status)>, Vec<(OutputReference, TransactionId)>);
+/// The rows of a chunk that never change: its first two parts.
+pub(super) struct PastRows {
+    /// Sorted by id.
+    pub(super) committed: Vec<(TransactionId, CommitStatus)>,
+    /// Spent outputs with their spenders, and entries of the registry. They are sorted by output.
+    pub(super) spent: Vec<(OutputReference, TransactionId)>,
+}
+
+/// A decoded chunk.
+pub(super) struct Chunk<'a> {
+    pub(super) past: PastRows,
+    /// The unspent outputs, which [`steps::take_created`] decodes.
+    pub(super) steps: &'a [u8],
+}
 
 pub(super) fn encode<'a>(
-    (committed, spent): &RuleRows,
+    PastRows { committed, spent }: &PastRows,
     steps: impl Iterator<Item = &'a [u8]>,
 ) -> Vec<u8> {
     let count = |rows: usize| u32::try_from(rows).expect("a partition has fewer than 2^32 rows");
@@ -81,9 +94,9 @@ pub(super) fn reader_of(chunk: &[u8]) -> Reader<'_> {
 /// Reads the first part of a chunk.
 pub(super) fn read_committed(
     reader: &mut Reader<'_>,
-) -> Result<Vec<(TransactionId, Status)>, DecodeError> {
+) -> Result<Vec<(TransactionId, CommitStatus)>, DecodeError> {
     (0..reader.u32()?)
-        .map(|_| Ok((TransactionId(reader.array()?), Status::read(reader)?)))
+        .map(|_| Ok((TransactionId(reader.array()?), CommitStatus::read(reader)?)))
         .collect()
 }
 
@@ -93,17 +106,14 @@ pub(super) struct ChunkReader {
     /// The number of partitions that have ended.
     partition: usize,
     /// The greatest id so far.
-    last: Option<TransactionId>,
+    last_id: Option<TransactionId>,
     /// The sum over the transactions and the spenders so far.
     pub(super) rows: RowSum,
 }
 
 impl ChunkReader {
-    /// The rows of the next chunk, and its steps.
-    pub(super) fn read<'a>(
-        &mut self,
-        chunk: &'a [u8],
-    ) -> Result<(RuleRows, &'a [u8]), DecodeError> {
+    /// Decodes the next chunk, and adds its rows to the sum.
+    pub(super) fn read<'a>(&mut self, chunk: &'a [u8]) -> Result<Chunk<'a>, DecodeError> {
         let mut reader = reader_of(chunk);
         let committed = read_committed(&mut reader)?;
         let mut spent = Vec::new();
@@ -112,35 +122,47 @@ impl ChunkReader {
             let index = reader.u32()?;
             spent.push((OutputReference { transaction, index }, TransactionId(reader.array()?)));
         }
-        // A tree panics on keys that are out of order.
-        let ids = committed.iter().map(|it| it.0).chain(spent.iter().map(|it| it.0.transaction));
-        let is_sorted =
-            committed.is_sorted_by(|a, b| a.0 < b.0) && spent.is_sorted_by(|a, b| a.0 < b.0);
-        if !is_sorted
-            || ids.clone().any(|id| usize::from(id.0[0]) != self.partition || Some(id) <= self.last)
-        {
+        let past = PastRows { committed, spent };
+        self.check_order(&past)?;
+        for (id, status) in &past.committed {
+            self.rows.add_committed(id, status.place, status.creates_asset);
+        }
+        for (at, spender) in &past.spent {
+            self.rows.add_spent(at, spender);
+        }
+        Ok(Chunk { past, steps: reader.rest() })
+    }
+
+    /// Checks that the rows are sorted, belong to the current partition, and follow those of the earlier chunks.
+    fn check_order(&mut self, PastRows { committed, spent }: &PastRows) -> Result<(), DecodeError> {
+        let is_sorted = committed.is_sorted_by(|(earlier, _), (later, _)| earlier < later)
+            && spent.is_sorted_by(|(earlier, _), (later, _)| earlier < later);
+        let committed_ids = committed.iter().map(|(id, _)| *id);
+        let ids = committed_ids.chain(spent.iter().map(|(at, _)| at.transaction));
+        let is_next =
+            |id: TransactionId| usize::from(id.0[0]) == self.partition && Some(id) > self.last_id;
+        if !is_sorted || !ids.clone().all(is_next) {
             return Err(Reader::new("order of a snapshot's rows", &[]).malformed());
         }
-        self.last = ids.max().or(self.last);
-        committed.iter().for_each(|(id, it)| self.rows.add_committed(id, it.place, it.created));
-        spent.iter().for_each(|(output, spender)| self.rows.add_spent(output, spender));
-        Ok(((committed, spent), reader.rest()))
+        self.last_id = ids.max().or(self.last_id);
+        Ok(())
     }
 
-    /// Returns the number of the partition that ends.
-    pub(super) fn end_partition(&mut self) -> Result<usize, StoreError> {
+    pub(super) fn end_partition(&mut self) -> Result<(), StoreError> {
         self.partition += 1;
-        (self.partition <= PARTITIONS)
-            .then_some(self.partition - 1)
-            .ok_or_else(|| refused("it is too long"))
+        if self.partition > PARTITIONS {
+            return Err(refused("it is too long"));
+        }
+        Ok(())
     }
 
-    /// Checks that the snapshot after `last` is complete, and has the certified state. Returns the hash of that.
-    /// Before protocol 4 it covers only the unspent outputs.
+    /// Checks that the snapshot after `last` is complete, and has the certified state. Returns the hash of that
+    /// state. Before protocol 4 the hash covers only the unspent outputs.
     pub(super) fn finish(
         self,
         outputs: StateHash,
-        (tree, last): (&BlockTree, Height),
+        tree: &BlockTree,
+        last: Height,
         state_root: Hash,
     ) -> Result<StateHash, StoreError> {
         let state = if outputs.root() == state_root {
@@ -148,14 +170,14 @@ impl ChunkReader {
         } else {
             tree.frontier(last).ok().map(|blocks| outputs.with_past(self.rows, blocks))
         };
-        let is_certified = |it: &StateHash| self.partition == PARTITIONS && it.root() == state_root;
-        state.filter(is_certified).ok_or_else(|| {
-            refused("its rows do not have the hash that the validators have certified")
-        })
+        match state {
+            Some(state) if self.partition == PARTITIONS && state.root() == state_root => Ok(state),
+            _ => Err(refused("its rows do not have the hash that the validators have certified")),
+        }
     }
 }
 
-/// The error for a snapshot that was not taken.
+/// The error for a snapshot that is not installed.
 pub(super) fn refused(why: impl ToString) -> StoreError {
     StoreError::Foreign(why.to_string())
 }

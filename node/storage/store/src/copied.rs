@@ -4,14 +4,16 @@ use std::{collections::HashMap, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Tip},
+    ids::OutputReference,
     rules::{OutputState, Reads},
-    state::Changes,
+    state::{Changes, StateHash},
 };
 
 use crate::{BlockWithChanges, Store, StoreError, TipAndState, rows::Rows};
 
 /// Computes what the next blocks of a store change, by their stored outcomes. It checks no signature and no rule.
-/// Before protocol 4 it ends with a block that may be an upgrade.
+/// Before protocol 4 the result ends with the first block that may be an upgrade, because the hash of the state may get
+/// its past after that block.
 ///
 /// # Errors
 /// [`StoreError::Foreign`] when a block names another parent or state than the store leads to.
@@ -20,47 +22,72 @@ pub fn derive_changes(
     mut blocks: Vec<Arc<Block>>,
 ) -> Result<Vec<BlockWithChanges>, StoreError> {
     let TipAndState { tip, state } = store.tip_and_state();
-    let lacks_past = state.blocks().is_none();
-    if let Some(first) =
-        blocks.first().filter(|it| lacks_past && it.header.state_root != tip.state_root)
-    {
-        let state = store.state_with_past()?;
-        if state.root() == first.header.state_root {
-            store.set_past(state)?;
+    if state.blocks().is_none() {
+        // Another root in the first header may be that of the same state in protocol 4.
+        if let Some(first) = blocks.first()
+            && first.header.state_root != tip.state_root
+        {
+            let with_past = store.state_with_past()?;
+            if with_past.root() == first.header.state_root {
+                store.set_past(with_past)?;
+            }
+        }
+        // An upgrade changes the federation.
+        if let Some(upgrade) = blocks.iter().position(|block| block.header.changes_federation()) {
+            blocks.truncate(upgrade + 1);
         }
     }
-    // An upgrade changes the federation.
-    let upgrade = blocks.iter().position(|it| lacks_past && it.header.changes_federation());
-    blocks.truncate(upgrade.map_or(usize::MAX, |at| at + 1));
-    let TipAndState { mut tip, mut state } = store.tip_and_state();
-    let mut unspent = HashMap::new();
-    let next = |block: Arc<Block>| {
+    let TipAndState { tip, state } = store.tip_and_state();
+    let mut pending = PendingState { store, tip, state, outputs: HashMap::new() };
+    let mut derived = Vec::with_capacity(blocks.len());
+    for block in blocks {
+        let changes = pending.apply(&block)?;
+        derived.push(BlockWithChanges { block, changes });
+    }
+    Ok(derived)
+}
+
+/// The state of a store after blocks that it has not committed yet.
+struct PendingState<'a> {
+    store: &'a dyn Store,
+    tip: Tip,
+    state: StateHash,
+    /// The outputs that these blocks have created and not spent, and those that the current block spends.
+    outputs: HashMap<OutputReference, OutputState>,
+}
+
+impl PendingState<'_> {
+    /// Adds the next block, and returns its changes.
+    fn apply(&mut self, block: &Block) -> Result<Changes, StoreError> {
         let header = &block.header;
         let foreign = |why: &str| StoreError::Foreign(format!("block {} {why}", header.height));
-        if (header.parent, header.state_root) != (tip.block, tip.state_root) {
+        if header.parent != self.tip.block || header.state_root != self.tip.state_root {
             return Err(foreign("does not follow from the blocks before it"));
         }
-        let rows = Rows::from_block(&block).map_err(foreign)?;
-        state.add_past_rows(|_| rows.sum());
+        let rows = Rows::from_block(block).map_err(foreign)?;
+        self.state.add_past_rows(|_| rows.sum());
         let Rows { committed, created, spent, entries, .. } = rows;
-        let created: Vec<_> = created.into_iter().map(|it| (it.at, it.row)).collect();
+
+        let created: Vec<_> = created.into_iter().map(|output| (output.at, output.row)).collect();
         for (at, row) in &created {
-            state.add(at, row);
-            unspent.insert(*at, OutputState::Unspent(row.clone()));
+            self.state.add(at, row);
+            self.outputs.insert(*at, OutputState::Unspent(row.clone()));
         }
-        let outputs = spent.iter().map(|it| it.0).filter(|at| !unspent.contains_key(at)).collect();
-        unspent.extend(store.view(&Reads { transactions: Vec::new(), outputs })?.outputs);
+
+        let stored = spent.iter().map(|(at, _)| *at).filter(|at| !self.outputs.contains_key(at));
+        let reads = Reads { transactions: Vec::new(), outputs: stored.collect() };
+        self.outputs.extend(self.store.view(&reads)?.outputs);
         for (at, _) in &spent {
-            let Some(OutputState::Unspent(row)) = unspent.remove(at) else {
+            let Some(OutputState::Unspent(row)) = self.outputs.remove(at) else {
                 return Err(foreign("spends an output that the store lacks"));
             };
-            state.remove(at, &row);
+            self.state.remove(at, &row);
         }
-        state.end_block(header.id());
-        tip = Tip::after(header, state.root());
-        let committed = committed.iter().map(|it| (it.id, it.index)).collect();
-        let changes = Changes { committed, spent, created, entries, state: state.clone() };
-        Ok(BlockWithChanges { block, changes })
-    };
-    blocks.into_iter().map(next).collect()
+
+        self.state.end_block(header.id());
+        self.tip = Tip::after(header, self.state.root());
+        let committed =
+            committed.iter().map(|transaction| (transaction.id, transaction.index)).collect();
+        Ok(Changes { committed, spent, created, entries, state: self.state.clone() })
+    }
 }

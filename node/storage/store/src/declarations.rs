@@ -11,7 +11,7 @@ use cairn_ledger::{
 use crate::{
     IdRange, SnapshotPart, Store, StoreError,
     chunk::{read_committed, reader_of, refused},
-    snapshot::parts_of,
+    snapshot::read_ranges,
 };
 
 /// The blocks among `heights` that have committed a declaration whose id has this first byte. Each erasure is one.
@@ -25,19 +25,21 @@ pub fn blocks_with_declarations(
     first_byte: u8,
 ) -> Result<BTreeSet<Height>, StoreError> {
     let snapshots = store.snapshots().ok_or_else(|| refused("this store has no snapshots"))?;
-    let mut found = BTreeSet::new();
-    for part in parts_of(snapshots, store.tip().height, vec![IdRange::of_partition(first_byte)]) {
+    let partition = vec![IdRange::of_partition(first_byte)];
+    let mut blocks = BTreeSet::new();
+    for part in read_ranges(snapshots, store.tip().height, partition) {
         let SnapshotPart::Chunk(chunk) = part? else { continue };
         let mut assets = read_committed(&mut reader_of(&chunk)).map_err(refused)?;
-        assets.retain(|(_, it)| it.created && heights.contains(&it.place.height));
+        assets.retain(|(_, status)| status.creates_asset && heights.contains(&status.place.height));
         Registry::with(
             |reads| store.view(reads),
             |registry| {
-                assets
-                    .retain(|it| matches!(registry.kind(&View::default(), it.0), Kind::Declaration))
+                assets.retain(|(id, _)| {
+                    matches!(registry.kind(&View::default(), *id), Kind::Declaration)
+                })
             },
         )?;
-        found.extend(assets.iter().map(|(_, it)| it.place.height));
+        blocks.extend(assets.iter().map(|(_, status)| status.place.height));
     }
-    Ok(found)
+    Ok(blocks)
 }

@@ -3,8 +3,8 @@
 //! | part | holds | files |
 //! |---|---|---|
 //! | [`BlockFiles`] | the block log, its cache and its [`damage`] | [`segments`], [`record`], [`scan`] |
-//! | [`Indexer`] | the tip, the [index](crate::index), and the thread that writes it |
-//! | [`Scrub`] | the thread that finds damage in all files |
+//! | [`Indexer`] | the tip, the index, and the thread that writes it | [`crate::index`] |
+//! | [`Scrub`] | the thread that finds damage in all files | [`scrub`] |
 //!
 //! One record and one fdatasync of the block log commit a block with outcomes, certificate and position
 //! in the ordered log. Everything else is rebuilt from it. [`opening`] and [`replay`] are the start, and
@@ -47,10 +47,10 @@ use parking_lot::Mutex;
 pub use self::temporary_copy::TemporaryCopy;
 use self::{block_files::BlockFiles, opening::Opened, scrub::Scrub};
 use crate::{
-    BackupBlocks, DamageCounts, DamagedBlocks, Findings, IdRange, Maintenance, Rows, SnapshotPart,
+    BackupBlocks, DamageCounts, DamagedBlocks, Findings, IdRange, Maintenance, SnapshotPart,
     Snapshots, Store, StoreError, StoreStatus, StoreWriter,
     files::{Directory, damaged_path},
-    index::{EncodedRows, Indexer, Limits, StoredBlocks},
+    index::{Indexer, Limits, StoredBlocks},
     next_block::NextBlock,
     pool,
     threads::Workers,
@@ -124,11 +124,8 @@ impl Embedded {
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let options = Options::default();
-        Self::start(
-            Opened::open(directory, genesis, damaged, backup, options, findings)?,
-            options,
-            findings,
-        )
+        let opened = Opened::open(directory, genesis, damaged, backup, options, findings)?;
+        Self::start(opened, options, findings)
     }
 
     /// Opens the store in the directory of an open store in TiKV.
@@ -171,7 +168,7 @@ impl Embedded {
         directory.remove(&FILES)
     }
 
-    /// Makes the parts, and starts the thread of the index.
+    /// Connects the parts, and starts the thread of the index.
     fn start(opened: Opened, options: Options, findings: &Findings) -> Result<Self, StoreError> {
         pool::start();
         let blocks = Arc::new(opened.blocks);
@@ -183,8 +180,14 @@ impl Embedded {
             directory: Arc::clone(&directory),
             findings: findings.clone(),
         });
-        let (pruning, workers) = Default::default();
-        let store = Self { blocks, index: Arc::clone(&index), scrub, pruning, workers, directory };
+        let store = Self {
+            blocks,
+            index: Arc::clone(&index),
+            scrub,
+            pruning: Mutex::default(),
+            workers: Workers::default(),
+            directory,
+        };
         store.index_stored_blocks()?;
         store.workers.spawn("index", store.blocks.directory(), move || index.run())?;
         Ok(store)
@@ -192,10 +195,11 @@ impl Embedded {
 
     /// Gives the index the blocks before its snapshot that the log has.
     fn index_stored_blocks(&self) -> Result<(), StoreError> {
-        let unread = self.index.index().progress(|it| it.unread.clone());
-        let first = self.blocks.pruned_to().next();
-        let heights = unread.into_iter().flat_map(|it| it.start.max(first).0..it.end.0).map(Height);
-        for height in heights.filter(|it| !self.blocks.lacks(*it)) {
+        let unread = self.index.index().progress(|progress| progress.unread.clone());
+        let first_kept = self.blocks.pruned_to().next();
+        let heights =
+            unread.into_iter().flat_map(|range| range.start.max(first_kept).0..range.end.0);
+        for height in heights.map(Height).filter(|height| !self.blocks.lacks(*height)) {
             match self.index.add_stored_block(height) {
                 Ok(()) | Err(StoreError::Damaged { .. }) => {}
                 Err(error) => return Err(error),
@@ -207,7 +211,7 @@ impl Embedded {
     /// Records the duration of each flush of the index in this histogram.
     pub fn count_flushes(&self, seconds: Histogram) {
         // A second histogram is ignored.
-        let _ = self.index.seconds.set(seconds);
+        let _ = self.index.flush_seconds.set(seconds);
     }
 }
 
@@ -243,12 +247,14 @@ impl StoreWriter for Embedded {
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
-        self.index.assert_next(&[NextBlock { block, changes }]);
+        let next = NextBlock { block, changes };
+        self.index.assert_next(&[next]);
         self.index.wait_for_capacity()?;
-        let encode = || EncodedRows::encode(&Rows::from_changes(block, changes));
-        let (rows, appended) = pool::join(block.body.len(), encode, || self.blocks.append(block));
+        // The sync in `append` commits the block. Another thread encodes its rows meanwhile.
+        let (rows, appended) =
+            pool::join(block.body.len(), || next.encode_rows(), || self.blocks.append(block));
         appended?;
-        self.blocks.cache(block, None);
+        self.blocks.cache_committed(block);
         self.index.commit(&block.header, rows, &changes.state);
         Ok(())
     }
@@ -264,7 +270,9 @@ impl Maintenance for Embedded {
         self.index.wait_for_repairs()?;
         if self.blocks.has_peers {
             let _rewriting = self.blocks.rewriting();
-            self.damaged().into_iter().try_for_each(|height| self.blocks.log().give_up(height))?;
+            for height in self.damaged() {
+                self.blocks.log().give_up(height)?;
+            }
         }
         Ok(())
     }

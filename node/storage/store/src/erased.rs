@@ -4,7 +4,7 @@ use cairn_ledger::block::{Block, leaf_of_parts};
 
 use crate::StoreError;
 
-/// The block after `edit`; `None` if that changes nothing.
+/// Applies `edit` to a copy of the block; `None` if that changes nothing.
 ///
 /// # Errors
 /// [`StoreError::Foreign`] when the certificate would no longer prove the block.
@@ -17,20 +17,31 @@ pub(super) fn apply_edit(
     if block == *stored {
         return Ok(None);
     }
-    let [old, new] = [stored, &block].map(|it| it.body.iter().zip(&it.outcomes));
-    let mut changed = (0..).zip(old.zip(new)).filter(|(_, (old, new))| old != new);
-    // A leaf of protocol 1 is the hash of the whole transaction.
-    let is_proven = stored.header.federation.is_some()
-        && (&block.header, &block.certificate) == (&stored.header, &stored.certificate)
-        && (block.body.len(), block.outcomes.len()) == (stored.body.len(), stored.outcomes.len())
-        && changed.all(|(index, (old, new))| {
-            leaf_of_parts(index, old.0, old.1) == leaf_of_parts(index, new.0, new.1)
-        });
-    if !is_proven {
+    if !has_same_proof(stored, &block) {
         let height = stored.header.height;
         return Err(StoreError::Foreign(format!(
             "erasing would change the hash of block {height}"
         )));
     }
     Ok(Some(block))
+}
+
+/// Whether the header and the certificate of the stored block also prove the edited one.
+fn has_same_proof(stored: &Block, edited: &Block) -> bool {
+    // A leaf of protocol 1 is the hash of the whole transaction.
+    let is_erasable = stored.header.federation.is_some();
+    let has_same_frame = edited.header == stored.header
+        && edited.certificate == stored.certificate
+        && edited.body.len() == stored.body.len()
+        && edited.outcomes.len() == stored.outcomes.len();
+    if !is_erasable || !has_same_frame {
+        return false;
+    }
+    let before = stored.body.iter().zip(&stored.outcomes);
+    let after = edited.body.iter().zip(&edited.outcomes);
+    (0..).zip(before.zip(after)).all(|(index, ((old_text, old_outcome), (text, outcome)))| {
+        let is_unchanged = old_text == text && old_outcome == outcome;
+        is_unchanged
+            || leaf_of_parts(index, old_text, old_outcome) == leaf_of_parts(index, text, outcome)
+    })
 }

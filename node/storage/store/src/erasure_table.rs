@@ -87,6 +87,7 @@ pub struct ErasureTable {
 #[derive(Default)]
 struct Cache {
     erasures: HashMap<TransactionId, Arc<CommittedErasure>>,
+    /// The size of `erasures`, counted in targets.
     targets: usize,
 }
 
@@ -115,18 +116,18 @@ impl ErasureTable {
             return Ok(false);
         }
         let count = self.count()? + 1;
-        let mut named = Vec::new();
+        let mut target_rows = Vec::new();
         for target in &erasure.erasure.targets {
             let mut slots = self.slots_naming(&target.transaction)?;
-            slots.insert(slots.partition_point(|it| *it < slot), slot);
-            named.push((id_key(b'T', &target.transaction), slots));
+            slots.insert(slots.partition_point(|earlier| *earlier < slot), slot);
+            target_rows.push((id_key(b'T', &target.transaction), slots));
         }
         // In this order a reader finds each row to which another one refers.
         let id = erasure.mark.erasure;
         let text = serde_json::to_vec(&StoredErasure::new(erasure)).expect("it has plain fields");
         self.rows.put(id_key(b'E', &id), text);
         self.rows.put(slot_key(b'S', slot), id.0.to_vec());
-        for (key, slots) in named {
+        for (key, slots) in target_rows {
             self.rows.put(key, slots.into_iter().flat_map(slot_bytes).collect());
         }
         self.rows.put(vec![b'N'], count.to_be_bytes().to_vec());
@@ -139,7 +140,7 @@ impl ErasureTable {
         Ok(u64::from_be_bytes(self.decode_array(&value)?))
     }
 
-    /// The erasure with an id.
+    /// The erasure with an id, from the cache if it was read lately.
     pub fn get(&self, id: &TransactionId) -> Result<Option<Arc<CommittedErasure>>, StoreError> {
         let mut cache = self.cache.lock();
         if let Some(erasure) = cache.erasures.get(id) {
@@ -153,7 +154,8 @@ impl ErasureTable {
             *cache = Cache::default();
         }
         cache.targets += erasure.erasure.targets.len() + ERASURE_OVERHEAD;
-        cache.erasures.insert(*id, Arc::clone(&erasure));
+        let replaced = cache.erasures.insert(*id, Arc::clone(&erasure));
+        assert!(replaced.is_none(), "a cached erasure is counted once");
         Ok(Some(erasure))
     }
 
@@ -184,11 +186,10 @@ impl ErasureTable {
 
     /// Reads a slot, as [`slot_key`] writes it after the letter.
     pub fn decode_slot(&self, bytes: &[u8]) -> Result<Slot, StoreError> {
-        let [height @ .., a, b, c, d] = self.decode_array::<SLOT_BYTES>(bytes)?;
-        Ok(Slot {
-            height: Height(u64::from_be_bytes(height)),
-            index: u32::from_be_bytes([a, b, c, d]),
-        })
+        let bytes = self.decode_array::<SLOT_BYTES>(bytes)?;
+        let (height, index) = bytes.split_at(size_of::<u64>());
+        let height = Height(u64::from_be_bytes(self.decode_array(height)?));
+        Ok(Slot { height, index: u32::from_be_bytes(self.decode_array(index)?) })
     }
 
     /// Reads a field of a row. Another length is damage.

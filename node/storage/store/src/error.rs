@@ -10,9 +10,9 @@ pub enum StoreError {
     Full {
         /// The path of the file.
         path: String,
-        /// What the operating system says.
+        /// The error of the operating system.
         source: std::io::Error,
-        /// Whether nothing was written, so that the same call again is right once there is space.
+        /// Whether nothing was written, so that the call may be repeated once there is space.
         again: bool,
     },
     /// A system call failed.

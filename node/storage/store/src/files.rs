@@ -18,6 +18,9 @@ use super::{BackupBlocks, BlockTree, Findings, Problem, StoreError, block_tree};
 /// that earlier versions refuse the directory, and do not take its files for damaged.
 const FORMAT: u32 = 4;
 
+/// The name of the file with the [`Label`].
+const LABEL: &str = "store.json";
+
 /// Whether an error means that a file is damaged: it is missing or too short, or the disk cannot
 /// read it.
 pub(super) fn is_damage(error: &io::Error) -> bool {
@@ -47,6 +50,17 @@ pub(super) fn corrupt(path: &Path, at: u64, what: impl Into<String>) -> StoreErr
     StoreError::Corrupt { path: path.display().to_string(), at, what: what.into() }
 }
 
+/// Converts the error of a read at the offset `at`. A missing, short or unreadable file counts as damaged.
+pub(super) fn read_error(path: &Path, at: u64) -> impl Fn(io::Error) -> StoreError {
+    move |error| {
+        if is_damage(&error) {
+            corrupt(path, at, error.to_string())
+        } else {
+            io_error("reading", path)(error)
+        }
+    }
+}
+
 /// The file that an error of damaged data names, or else the directory.
 pub(super) fn damaged_path<'a>(error: &'a StoreError, directory: &'a Path) -> &'a Path {
     match error {
@@ -65,23 +79,24 @@ pub fn replace(
     path: &Path,
     write: impl FnOnce(&mut File) -> io::Result<()>,
 ) -> Result<(), StoreError> {
-    let fresh = path.with_extension("new");
+    let draft = path.with_extension("new");
     let directory = path.parent().expect("files of a store lie in its directory");
-    File::create(&fresh)
-        .and_then(|mut file| {
-            write(&mut file)?;
-            file.sync_all()
-        })
-        .and_then(|()| fs::rename(&fresh, path))
-        .map_err(|source| {
-            // An incomplete file is removed, because it may be the reason for the full disk.
-            let _ = fs::remove_file(&fresh);
-            io_error("writing", path)(source)
-        })?;
+    let write_and_rename = || {
+        let mut file = File::create(&draft)?;
+        write(&mut file)?;
+        file.sync_all()?;
+        drop(file);
+        fs::rename(&draft, path)
+    };
+    if let Err(error) = write_and_rename() {
+        // An incomplete file is removed, because it may be the reason for the full disk.
+        let _ = fs::remove_file(&draft);
+        return Err(io_error("writing", path)(error));
+    }
     sync_directory(directory)
 }
 
-/// Does the same for a file that only its owner may read.
+/// Atomically replaces a file that only its owner may read.
 pub(crate) fn replace_secret(path: &Path, secret: &[u8]) -> Result<(), StoreError> {
     replace(path, |file| {
         file.set_permissions(fs::Permissions::from_mode(0o600))?;
@@ -171,15 +186,15 @@ impl Directory {
         Ok(Self { path: path.to_owned(), block_tree, backup: None, _lock: lock })
     }
 
-    /// The same directory, whose stores can rebuild their index from this backup.
+    /// Sets the backup from which the stores of the directory rebuild a lost index.
     pub(super) fn with_backup(self, backup: Option<BackupBlocks>) -> Self {
         Self { backup, ..self }
     }
 
     /// Whether a directory has the format of an earlier version. Opening its store converts it.
     pub fn has_earlier_format(path: &Path) -> bool {
-        let text = fs::read(path.join("store.json")).unwrap_or_default();
-        serde_json::from_slice::<Label>(&text).is_ok_and(|it| it.format < FORMAT)
+        let text = fs::read(path.join(LABEL)).unwrap_or_default();
+        serde_json::from_slice::<Label>(&text).is_ok_and(|label| label.format < FORMAT)
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -202,47 +217,49 @@ impl Directory {
         Ok(())
     }
 
+    /// Fails if the directory is of a newer format or of another chain. Otherwise it leaves an intact label of this
+    /// chain.
     fn check_label(
         &self,
         chain: ChainId,
         findings: &Findings,
         is_of_chain: impl Fn(&Path) -> Result<Option<bool>, StoreError>,
     ) -> Result<(), StoreError> {
-        let path = self.join("store.json");
+        let path = self.join(LABEL);
         let text = match fs::read(&path) {
             Ok(text) => Some(text),
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(io_error("reading", &path)(error)),
         };
-        let label = text.as_deref().map(serde_json::from_slice::<Label>);
-        // The format is checked first, because a newer one may have other fields.
-        if let Some(Ok(label)) = &label
-            && label.format > FORMAT
-        {
-            let path = path.display().to_string();
-            let found = label.format;
-            return Err(StoreError::FormatTooNew { path, found, supported: FORMAT });
+        let label = text.as_deref().and_then(|text| serde_json::from_slice::<Label>(text).ok());
+        if let Some(label) = &label {
+            // The format is checked first, because a newer one may have other fields.
+            if label.format > FORMAT {
+                let path = path.display().to_string();
+                return Err(StoreError::FormatTooNew {
+                    path,
+                    found: label.format,
+                    supported: FORMAT,
+                });
+            }
+            if label.chain == Some(chain) {
+                return if label.format < FORMAT { self.write_label(chain) } else { Ok(()) };
+            }
         }
-        if let Some(Ok(label)) = &label
-            && label.chain == Some(chain)
+        // The label does not name this chain. Data of this chain shows that only the label is wrong.
+        let has_own_data = is_of_chain(&self.path)?;
+        if has_own_data != Some(true)
+            && let Some(other) = label.and_then(|label| label.chain)
         {
-            return if label.format < FORMAT { self.write_label(chain) } else { Ok(()) };
+            return Err(StoreError::Foreign(format!(
+                "{} belongs to chain {other}, this is chain {chain}; \
+                 give this chain a data directory of its own",
+                path.display()
+            )));
         }
-        match (is_of_chain(&self.path)?, &label) {
-            (Some(true), _) | (None, None | Some(Err(_)) | Some(Ok(Label { chain: None, .. }))) => {
-            }
-            (_, Some(Ok(Label { chain: Some(found), .. }))) => {
-                return Err(StoreError::Foreign(format!(
-                    "{} belongs to chain {found}, this is chain {chain}; \
-                     give this chain a data directory of its own",
-                    path.display()
-                )));
-            }
-            (Some(false), _) => {
-                let what =
-                    "it does not name the chain of the directory, and no block is of this one";
-                return Err(corrupt(&path, 0, what));
-            }
+        if has_own_data == Some(false) {
+            let what = "it does not name the chain of the directory, and no block is of this one";
+            return Err(corrupt(&path, 0, what));
         }
         if text.is_some() {
             let aside = set_aside(&path)?;
@@ -257,16 +274,17 @@ impl Directory {
     fn write_label(&self, chain: ChainId) -> Result<(), StoreError> {
         let label = serde_json::to_string(&Label { format: FORMAT, chain: Some(chain) });
         let line = label.expect("a label is JSON") + "\n";
-        replace(&self.join("store.json"), |file| file.write_all(line.as_bytes()))
+        replace(&self.join(LABEL), |file| file.write_all(line.as_bytes()))
     }
 
     /// Writes the label again if it is not that of this chain. Returns its path then.
     pub(super) fn restore_label(&self, chain: ChainId) -> Result<Option<PathBuf>, StoreError> {
-        let path = self.join("store.json");
+        let path = self.join(LABEL);
         let label = fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok());
-        if label.is_some_and(|it: Label| it.format == FORMAT && it.chain == Some(chain)) {
+        if label.is_some_and(|label: Label| label.format == FORMAT && label.chain == Some(chain)) {
             return Ok(None);
         }
-        self.write_label(chain).map(|()| Some(path))
+        self.write_label(chain)?;
+        Ok(Some(path))
     }
 }

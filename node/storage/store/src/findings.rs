@@ -69,7 +69,7 @@ pub enum Problem {
     NoUsableTip,
     /// An earlier process has left a note of damage in TiKV.
     NotedDamage,
-    /// That note could not be written.
+    /// A note of damage in TiKV could not be written for the next start.
     NoteNotWritten,
     /// A row was missing, wrong or foreign.
     WrongRow,
@@ -91,7 +91,7 @@ pub struct Finding<P = Problem> {
 }
 
 impl<P> Finding<P> {
-    /// The same finding, with its problem as a value of another type.
+    /// Converts the problem to another type.
     pub fn map<Q>(self, convert: impl FnOnce(P) -> Q) -> Finding<Q> {
         let Self { problem, path, cause, is_repaired } = self;
         Finding { problem: convert(problem), path, cause, is_repaired }
@@ -137,7 +137,10 @@ impl<P: PartialEq> Findings<P> {
 
     /// Removes and returns the findings, oldest first.
     pub fn take(&self) -> Vec<Finding<P>> {
-        self.0.as_ref().map(|all| std::mem::take(&mut *all.lock())).unwrap_or_default()
+        match &self.0 {
+            Some(all) => std::mem::take(&mut *all.lock()),
+            None => Vec::new(),
+        }
     }
 }
 

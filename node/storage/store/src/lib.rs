@@ -1,10 +1,35 @@
 //! Stores decided blocks and the state after them. One block is one atomic write.
 //!
-//! [`embedded`] stores blocks in files on the validator's volume, and [`tikv`] in TiKV, for ledgers that outgrow one
-//! machine. Both keep the state in one `index` on the volume. [`memory`] is
-//! for tests and simulation. [`retrying`] wraps a store and waits while its backend does not answer.
-//! Each is a [`Store`]; code that only reads takes a [`StoreReader`]. [`change`] moves a running node from one
-//! store to the other.
+//! Each store implements the trait [`Store`]. Code that only reads takes a [`StoreReader`].
+//!
+//! | store | keeps the blocks |
+//! |---|---|
+//! | [`embedded`] | in files on the validator's volume |
+//! | [`tikv`] | in TiKV, for ledgers that outgrow one machine |
+//! | [`memory`] | in maps, for tests and simulation |
+//! | [`retrying`] | in another store, and waits while that one does not answer |
+//! | [`change`] | in one of two stores, while a running node moves from one to the other |
+//!
+//! The first two keep the state in the same kind of index (`index.rs`), on the validator's volume. The blocks are the
+//! source of truth: the index follows from them, and is written behind the commits.
+//!
+//! # The path of a commit
+//!
+//! [`StoreWriter::commit`] gets a decided block, and the changes that its execution has computed. Both durable stores
+//! then take these steps:
+//!
+//! 1. Assert that the block follows the tip (`next_block.rs`).
+//! 2. Wait if the index has too many rows that are not on the disk.
+//! 3. Make the block durable. This write commits it. Meanwhile another thread encodes the block's [`Rows`].
+//! 4. Add the rows to the index in memory, and move the tip. Readers see the block from now on.
+//!
+//! A thread of the index writes the rows to the disk later. After a crash, the store computes the lost rows again from
+//! the blocks.
+//!
+//! # Errors and assertions
+//!
+//! Damaged files, and data from peers or backups, cause a [`StoreError`]. An assertion checks only what this process
+//! has computed itself.
 
 use std::sync::Arc;
 

@@ -13,7 +13,7 @@ use crate::StoreError;
 /// Selects the outputs of an owner.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Spent {
-    /// All.
+    /// Spent and unspent outputs.
     Either,
     /// Only spent outputs.
     Yes,
@@ -47,14 +47,14 @@ impl AssetRange {
     /// Whether a transaction at this place is selected.
     pub fn contains(&self, place: Place) -> bool {
         let order = |place: Place| (place.height, place.index);
-        let behind = self.after.is_none_or(|after| {
+        let follows_start = self.after.is_none_or(|after| {
             if self.newest_first {
                 order(place) < order(after)
             } else {
                 order(place) > order(after)
             }
         });
-        behind && place.height <= self.to
+        follows_start && place.height <= self.to
     }
 
     /// Selects from an asset's transactions, which are given in the order of the chain. Errors are
@@ -63,12 +63,14 @@ impl AssetRange {
         &self,
         places: impl DoubleEndedIterator<Item = Result<Place, StoreError>>,
     ) -> Result<Vec<Place>, StoreError> {
-        let held =
-            places.filter(|place| place.as_ref().map_or(true, |place| self.contains(*place)));
+        let selected = places.filter(|place| match place {
+            Ok(place) => self.contains(*place),
+            Err(_) => true,
+        });
         if self.newest_first {
-            held.rev().take(self.most).collect()
+            selected.rev().take(self.most).collect()
         } else {
-            held.take(self.most).collect()
+            selected.take(self.most).collect()
         }
     }
 }
@@ -115,11 +117,11 @@ pub struct OwnedOutput {
 /// A list of unspent outputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum UnspentList {
-    /// Those that have this key among their owners.
+    /// The outputs that have this key among their owners.
     Owner(PublicKey),
-    /// Those of this asset.
+    /// The outputs of this asset.
     Asset(TransactionId),
-    /// Those of both.
+    /// The outputs of this asset that have this key among their owners.
     Holding(PublicKey, TransactionId),
 }
 
@@ -155,7 +157,7 @@ pub struct OutputPlace {
 /// Selects a part of a list of unspent outputs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct UnspentRange {
-    /// The list.
+    /// Whose outputs are selected.
     pub list: UnspentList,
     /// The outputs that were unspent after this block; after the last one if it is not stored yet.
     pub as_of: Height,
@@ -178,7 +180,9 @@ impl UnspentRange {
 
     /// Whether a place comes after [`Self::after`].
     pub(crate) fn is_behind_start(&self, place: OutputPlace) -> bool {
-        let order = |it: OutputPlace| (it.transaction.height, it.transaction.index, it.index);
+        let order = |OutputPlace { transaction, index }: OutputPlace| {
+            (transaction.height, transaction.index, index)
+        };
         self.after.is_none_or(|after| {
             if self.newest_first {
                 order(place) < order(after)
@@ -196,7 +200,8 @@ impl UnspentRange {
         Ok(self.join(usize::MAX, read)?.outputs)
     }
 
-    /// The same for a request: it also ends when it has passed [`Self::PASSED_MAX`] other outputs.
+    /// Joins parts like [`Self::read_all`], but for a request: it also ends when it has passed
+    /// [`Self::PASSED_MAX`] other outputs.
     pub fn read_bounded(
         self,
         read: impl Fn(&Self) -> Result<UnspentPart, StoreError>,
@@ -213,7 +218,12 @@ impl UnspentRange {
         let mut rest = self;
         while rest.most > 0 && all.passed() < passed_max {
             let part = read(&rest)?;
-            (rest.after, rest.most) = (part.next, rest.most - part.outputs.len());
+            assert!(
+                part.outputs.len() <= rest.most,
+                "a part has no more outputs than were asked for"
+            );
+            rest.most -= part.outputs.len();
+            rest.after = part.next;
             all.outputs.extend(part.outputs);
             all.examined += part.examined;
             all.next = part.next;

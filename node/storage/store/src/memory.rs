@@ -21,14 +21,14 @@ use tokio::sync::watch;
 use super::{
     AssetRange, Located, Maintenance, OutputPlace, OwnedOutput, OwnerRange, Refused, Spent, Store,
     StoreError, StoreReader, StoreWriter, TipAndState, UnspentOutput, UnspentPart, UnspentRange,
-    block_cache::size_in_memory, erased::apply_edit, next_block::assert_follows, pruned::Horizon,
+    block_cache::size_in_memory, erased::apply_edit, next_block::assert_follows, pruned::PrunedTo,
     rows::Rows,
 };
 
 /// Blocks and state in maps.
 #[derive(Debug)]
 pub struct MemoryStore {
-    tables: RwLock<Tables>,
+    maps: RwLock<Maps>,
     tips: watch::Sender<Height>,
     block_tree: Arc<crate::BlockTree>,
     /// A test may change them at any time.
@@ -45,16 +45,17 @@ pub struct StoreFaults {
 }
 
 #[derive(Debug)]
-struct Tables {
+struct Maps {
     tip: Tip,
     state: StateHash,
     /// The blocks that are not pruned.
     blocks: BTreeMap<Height, Arc<Block>>,
-    horizon: Horizon,
+    pruned_to: PrunedTo,
     unspent: HashMap<OutputReference, OutputRow>,
     spent: HashMap<OutputReference, TransactionId>,
     committed: HashMap<TransactionId, Place>,
     refused: HashMap<TransactionId, Place>,
+    /// The transactions of each asset, and the outputs of each owner, in the order of the chain.
     assets: HashMap<TransactionId, Vec<Place>>,
     owners: HashMap<PublicKey, Vec<OutputReference>>,
     /// All outputs, spent or not, in the order of the chain.
@@ -69,11 +70,11 @@ impl MemoryStore {
         Self {
             faults: RwLock::default(),
             block_tree: Arc::new(crate::BlockTree::in_memory()),
-            tables: RwLock::new(Tables {
+            maps: RwLock::new(Maps {
                 tip,
                 state,
                 blocks: BTreeMap::new(),
-                horizon: Horizon(Height(0)),
+                pruned_to: PrunedTo(Height(0)),
                 unspent: HashMap::new(),
                 spent: HashMap::new(),
                 committed: HashMap::new(),
@@ -87,7 +88,7 @@ impl MemoryStore {
     }
 }
 
-impl Tables {
+impl Maps {
     fn apply(&mut self, rows: Rows) {
         for transaction in &rows.committed {
             let place = rows.place(transaction.index);
@@ -124,12 +125,12 @@ impl Tables {
 
 impl StoreReader for MemoryStore {
     fn tip(&self) -> Tip {
-        self.tables.read().tip.clone()
+        self.maps.read().tip.clone()
     }
 
     fn tip_and_state(&self) -> TipAndState {
-        let tables = self.tables.read();
-        TipAndState { tip: tables.tip.clone(), state: tables.state.clone() }
+        let maps = self.maps.read();
+        TipAndState { tip: maps.tip.clone(), state: maps.state.clone() }
     }
 
     fn block_tree(&self) -> Arc<crate::BlockTree> {
@@ -144,29 +145,29 @@ impl StoreReader for MemoryStore {
         if self.faults.read().is_unreachable {
             return Err(StoreError::Unreachable("a test has stopped it".to_owned()));
         }
-        let tables = self.tables.read();
+        let maps = self.maps.read();
         let transactions = reads.transactions.iter();
         let outputs = reads.outputs.iter();
         Ok(View {
-            transactions: transactions.map(|id| (*id, tables.committed.contains_key(id))).collect(),
-            outputs: outputs.map(|at| (*at, tables.output(at))).collect(),
+            transactions: transactions.map(|id| (*id, maps.committed.contains_key(id))).collect(),
+            outputs: outputs.map(|at| (*at, maps.output(at))).collect(),
         })
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        let tables = self.tables.read();
-        tables.horizon.check(height)?;
-        Ok(tables.blocks.get(&height).cloned())
+        let maps = self.maps.read();
+        maps.pruned_to.check(height)?;
+        Ok(maps.blocks.get(&height).cloned())
     }
 
     fn pruned_to(&self) -> Height {
-        self.tables.read().horizon.0
+        self.maps.read().pruned_to.0
     }
 
     fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
-        let tables = self.tables.read();
-        let committed = tables.committed.get(id).copied().map(Located::Committed);
-        Ok(committed.or_else(|| tables.refused.get(id).copied().map(Located::Refused)))
+        let maps = self.maps.read();
+        let committed = maps.committed.get(id).copied().map(Located::Committed);
+        Ok(committed.or_else(|| maps.refused.get(id).copied().map(Located::Refused)))
     }
 
     fn transactions_along(
@@ -174,14 +175,17 @@ impl StoreReader for MemoryStore {
         asset: &TransactionId,
         range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
-        let tables = self.tables.read();
-        let places = tables.assets.get(asset).into_iter().flatten().copied();
-        tables.horizon.along(places.clone().next(), range, range.select(places.map(Ok))?)
+        let maps = self.maps.read();
+        let places = maps.assets.get(asset).into_iter().flatten().copied();
+        let creation = places.clone().next();
+        maps.pruned_to.check_transactions(creation, range, range.select(places.map(Ok))?)
     }
 
     fn last_transaction_of(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
-        let tables = self.tables.read();
-        tables.horizon.last(tables.assets.get(asset).and_then(|places| places.last().copied()))
+        let maps = self.maps.read();
+        maps.pruned_to.check_last_transaction(
+            maps.assets.get(asset).and_then(|places| places.last().copied()),
+        )
     }
 
     fn outputs_of(
@@ -190,35 +194,39 @@ impl StoreReader for MemoryStore {
         spent: Spent,
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
-        let tables = self.tables.read();
-        tables.horizon.spent(spent)?;
+        let maps = self.maps.read();
+        maps.pruned_to.check_spent(spent)?;
         let wanted = |at: &&OutputReference| match spent {
             Spent::Either => true,
-            Spent::Yes => tables.spent.contains_key(*at),
-            Spent::No => tables.unspent.contains_key(*at),
+            Spent::Yes => maps.spent.contains_key(*at),
+            Spent::No => maps.unspent.contains_key(*at),
         };
-        let outputs = tables.owners.get(owner).into_iter().flatten();
+        let outputs = maps.owners.get(owner).into_iter().flatten();
         Ok(outputs.filter(wanted).take(most).copied().collect())
     }
 
     fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
-        let tables = self.tables.read();
-        let place_of =
-            |it: &UnspentOutput| OutputPlace { transaction: it.place, index: it.at.index };
-        let spent_at =
-            |it: &UnspentOutput| Some(tables.committed[tables.spent.get(&it.at)?].height);
-        let listed = tables.outputs.iter().filter(|it| {
-            range.list.has(&it.row.asset, &it.row.owners)
-                && range.is_behind_start(place_of(it))
-                && it.place.height <= range.as_of
-                && spent_at(it).is_none_or(|height| height > range.as_of)
+        let maps = self.maps.read();
+        let place_of = |output: &UnspentOutput| OutputPlace {
+            transaction: output.place,
+            index: output.at.index,
+        };
+        let is_spent = |at: &OutputReference| {
+            let spender = maps.spent.get(at);
+            spender.is_some_and(|spender| maps.committed[spender].height <= range.as_of)
+        };
+        let listed = maps.outputs.iter().filter(|output| {
+            range.list.has(&output.row.asset, &output.row.owners)
+                && range.is_behind_start(place_of(output))
+                && output.place.height <= range.as_of
+                && !is_spent(&output.at)
         });
         let outputs: Vec<_> = if range.newest_first {
             listed.rev().take(range.most).cloned().collect()
         } else {
             listed.take(range.most).cloned().collect()
         };
-        let next = outputs.last().filter(|_| outputs.len() == range.most).map(place_of);
+        let next = if outputs.len() == range.most { outputs.last().map(place_of) } else { None };
         Ok(UnspentPart { examined: outputs.len(), outputs, next })
     }
 
@@ -227,43 +235,44 @@ impl StoreReader for MemoryStore {
         owner: &PublicKey,
         range: &OwnerRange,
     ) -> Result<Vec<OwnedOutput>, StoreError> {
-        let tables = self.tables.read();
-        let references = tables.owners.get(owner).into_iter().flatten();
+        let maps = self.maps.read();
+        let references = maps.owners.get(owner).into_iter().flatten();
         let outputs = references
-            .map(|&at| OwnedOutput { height: tables.committed[&at.transaction].height, at });
+            .map(|&at| OwnedOutput { height: maps.committed[&at.transaction].height, at });
         let within = outputs.filter(|output| range.heights.contains(&output.height)).map(Ok);
         let outputs = if range.newest_first {
             range.take_whole_blocks(within.rev())?
         } else {
             range.take_whole_blocks(within)?
         };
-        tables.horizon.between(range, outputs)
+        maps.pruned_to.check_outputs(range, outputs)
     }
 }
 
 impl StoreWriter for MemoryStore {
     fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
-        let tables = &mut *self.tables.write();
-        if tables.state.blocks().is_none() {
-            (tables.tip.state_root, tables.state) = (state.root(), state);
+        let maps = &mut *self.maps.write();
+        if maps.state.blocks().is_none() {
+            maps.tip.state_root = state.root();
+            maps.state = state;
         }
         Ok(())
     }
 
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError> {
         let rows = Rows::from_changes(block, changes);
-        let mut tables = self.tables.write();
-        assert_follows(&tables.tip, block);
-        tables.apply(rows);
+        let mut maps = self.maps.write();
+        assert_follows(&maps.tip, block);
+        maps.apply(rows);
         assert_eq!(
-            tables.unspent.len() as u64,
+            maps.unspent.len() as u64,
             changes.state.rows(),
             "changes and their state hash count the same outputs"
         );
-        tables.tip = Tip::after(&block.header, changes.state.root());
-        tables.state = changes.state.clone();
-        tables.blocks.insert(block.header.height, Arc::clone(block));
-        drop(tables);
+        maps.tip = Tip::after(&block.header, changes.state.root());
+        maps.state = changes.state.clone();
+        maps.blocks.insert(block.header.height, Arc::clone(block));
+        drop(maps);
         self.tips.send_replace(block.header.height);
         Ok(())
     }
@@ -280,34 +289,36 @@ impl Maintenance for MemoryStore {
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<(), StoreError> {
         for height in heights {
-            let Some(stored) = self.tables.read().blocks.get(height).cloned() else { continue };
+            let Some(stored) = self.maps.read().blocks.get(height).cloned() else { continue };
             if let Some(block) = apply_edit(&stored, edit)? {
-                self.tables.write().blocks.entry(*height).and_modify(|it| *it = Arc::new(block));
+                self.maps.write().blocks.entry(*height).and_modify(|kept| *kept = Arc::new(block));
             }
         }
         Ok(())
     }
 
     fn prune(&self, to: Height) -> Result<Height, StoreError> {
-        let mut tables = self.tables.write();
-        let to = to.min(Height(tables.tip.height.0.saturating_sub(1))).max(tables.horizon.0);
-        tables.blocks.retain(|height, _| *height > to);
-        tables.horizon = Horizon(to);
+        let mut maps = self.maps.write();
+        let to = to.min(Height(maps.tip.height.0.saturating_sub(1))).max(maps.pruned_to.0);
+        maps.blocks.retain(|height, _| *height > to);
+        maps.pruned_to = PrunedTo(to);
         Ok(to)
     }
 
     fn prune_height_for(&self, bytes: u64) -> Height {
-        let tables = self.tables.read();
-        let mut sum = 0;
-        let too_much = tables.blocks.values().rfind(|block| {
-            sum += size_in_memory(block) as u64;
-            sum > bytes
-        });
-        too_much.map_or(tables.horizon.0, |block| block.header.height)
+        let maps = self.maps.read();
+        let mut kept_bytes = 0;
+        for (height, block) in maps.blocks.iter().rev() {
+            kept_bytes += size_in_memory(block) as u64;
+            if kept_bytes > bytes {
+                return *height;
+            }
+        }
+        maps.pruned_to.0
     }
 
     fn block_bytes(&self) -> u64 {
-        self.tables.read().blocks.values().map(|block| size_in_memory(block) as u64).sum()
+        self.maps.read().blocks.values().map(|block| size_in_memory(block) as u64).sum()
     }
 }
 

@@ -22,21 +22,29 @@ use crate::pool::AllCores;
 
 const TAG: &[u8] = b"cairn/packed/1";
 
-/// The number of bytes that [`Layout::of`] needs at most.
+/// The number of bytes that [`Layout::read`] needs at most.
 pub(crate) const HEAD_BYTES: usize = TAG.len() + 4 + Block::HEAD_BYTES;
 
 /// The positions of the first parts of a packed block.
 pub(crate) struct Layout {
     pub(crate) front: Range<usize>,
+    /// The number of transactions.
     count: usize,
+}
+
+/// The packed transactions of one thread's share of a block.
+struct PackedShare {
+    bytes: Vec<u8>,
+    /// The end of each transaction in `bytes`.
+    ends: Vec<usize>,
 }
 
 impl Layout {
     /// `None` unless `head` is the beginning of a packed block.
-    pub(crate) fn of(head: &[u8]) -> Option<Self> {
+    pub(crate) fn read(head: &[u8]) -> Option<Self> {
         let (count, front) = head.strip_prefix(TAG)?.split_first_chunk::<4>()?;
         let start = TAG.len() + 4;
-        Some(Self { front: start..start + Block::body_at(front)?, count: number(count)? })
+        Some(Self { front: start..start + Block::body_at(front)?, count: decode_number(count)? })
     }
 
     /// The position of the two offsets around a transaction; `None` if the block has fewer.
@@ -47,18 +55,18 @@ impl Layout {
 }
 
 /// The position of the packed transaction between two offsets.
-pub(crate) fn between(offsets: &[u8]) -> Option<Range<usize>> {
-    let start = number(offsets)?;
-    let end = number(offsets.get(4..)?)?;
+pub(crate) fn decode_range(offsets: &[u8]) -> Option<Range<usize>> {
+    let start = decode_number(offsets)?;
+    let end = decode_number(offsets.get(4..)?)?;
     (start <= end).then_some(start..end)
 }
 
 /// The number with which the bytes begin.
-pub(crate) fn number(bytes: &[u8]) -> Option<usize> {
+pub(crate) fn decode_number(bytes: &[u8]) -> Option<usize> {
     bytes.first_chunk().map(|bytes| u32::from_be_bytes(*bytes) as usize)
 }
 
-fn bytes_of(number: usize) -> [u8; 4] {
+fn encode_number(number: usize) -> [u8; 4] {
     u32::try_from(number).expect("limits keep a block below 4 GiB").to_be_bytes()
 }
 
@@ -71,23 +79,29 @@ pub(crate) fn pack(block: &Block, validators: usize) -> Vec<u8> {
             cairn_packed::pack(text, &mut bytes);
             ends.push(bytes.len());
         }
-        (bytes, ends)
+        PackedShare { bytes, ends }
     });
     block.with_slices(validators, |slices| {
         let front = slices[0];
         let outcomes = slices[slices.len() - 1];
-        let mut at = TAG.len() + 4 + front.len() + 4 * (block.body.len() + 1);
-        let body: usize = shares.iter().map(|(bytes, _)| bytes.len()).sum();
-        let mut packed = Writer::with_capacity(at + body + outcomes.len());
-        packed.raw(TAG).raw(&bytes_of(block.body.len())).raw(front).raw(&bytes_of(at));
-        for (bytes, ends) in &shares {
-            for end in ends {
-                packed.raw(&bytes_of(at + end));
+        let body_start = TAG.len() + 4 + front.len() + 4 * (block.body.len() + 1);
+        let body_bytes: usize = shares.iter().map(|share| share.bytes.len()).sum();
+        let mut packed = Writer::with_capacity(body_start + body_bytes + outcomes.len());
+        packed
+            .raw(TAG)
+            .raw(&encode_number(block.body.len()))
+            .raw(front)
+            .raw(&encode_number(body_start));
+        let mut share_start = body_start;
+        for share in &shares {
+            for end in &share.ends {
+                packed.raw(&encode_number(share_start + end));
             }
-            at += bytes.len();
+            share_start += share.bytes.len();
         }
-        for (bytes, _) in &shares {
-            packed.raw(bytes);
+        assert_eq!(packed.len(), body_start, "the first offset leads to the first transaction");
+        for share in &shares {
+            packed.raw(&share.bytes);
         }
         packed.raw(outcomes);
         packed.finish()
@@ -96,18 +110,20 @@ pub(crate) fn pack(block: &Block, validators: usize) -> Vec<u8> {
 
 /// The binary form of a packed block, which [`Block::decode`] reads; `None` if it is malformed.
 pub(crate) fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
-    let layout = Layout::of(packed)?;
+    let layout = Layout::read(packed)?;
     let mut block = Vec::with_capacity(FRAME_BYTES_MAX.min(3 * packed.len()));
     block.extend_from_slice(packed.get(layout.front.clone())?);
     for index in 0..layout.count {
-        let transaction = packed.get(between(packed.get(layout.offsets_of(index)?)?)?)?;
+        let offsets = packed.get(layout.offsets_of(index)?)?;
+        let transaction = packed.get(decode_range(offsets)?)?;
+        // The length stands before the text, and is known only after it.
         let start = block.len() + 4;
         block.resize(start, 0);
         cairn_packed::unpack(transaction, FRAME_BYTES_MAX.checked_sub(start)?, &mut block).ok()?;
-        let length = bytes_of(block.len() - start);
+        let length = encode_number(block.len() - start);
         block[start - 4..start].copy_from_slice(&length);
     }
-    let outcomes = number(packed.get(layout.front.end + 4 * layout.count..)?)?;
+    let outcomes = decode_number(packed.get(layout.front.end + 4 * layout.count..)?)?;
     block.extend_from_slice(packed.get(outcomes..)?);
     Some(block)
 }
@@ -121,7 +137,7 @@ pub(crate) fn pack_piece(piece: &[u8], cuts: impl Iterator<Item = usize>) -> Vec
         let start = packed.len() + 4;
         packed.resize(start, 0);
         cairn_packed::pack(&piece[from..to], &mut packed);
-        let length = bytes_of(packed.len() - start);
+        let length = encode_number(packed.len() - start);
         packed[start - 4..start].copy_from_slice(&length);
         from = to;
     }

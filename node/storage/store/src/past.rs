@@ -1,5 +1,5 @@
-//! Gives the hash of the state its past when protocol 4 begins: the sum over the rows that never change, and the tree
-//! over all blocks. From then on each block adds to both.
+//! Extends the hash of the state when protocol 4 begins. From then on it also covers the *past*: the sum over the rows
+//! that never change, and the tree over all blocks. Each later block adds to both.
 
 use cairn_ledger::{
     digest::Frontier,
@@ -14,7 +14,7 @@ use crate::{
     snapshot_parts,
 };
 
-/// Makes the hash of a store's state that of protocol 4, unless it is. It reads all rows. Nothing may be committed
+/// Adds the past to the hash of a store's state, unless it has one. It reads all rows. Nothing may be committed
 /// meanwhile.
 ///
 /// # Errors
@@ -28,24 +28,31 @@ pub fn add_past(store: &dyn Store) -> Result<(), StoreError> {
 }
 
 /// The hash that [`add_past`] gives the store.
-pub(crate) fn with_past(store: &(impl Store + ?Sized)) -> Result<StateHash, StoreError> {
+pub(crate) fn compute_state_with_past(
+    store: &(impl Store + ?Sized),
+) -> Result<StateHash, StoreError> {
     let TipAndState { tip, state } = store.tip_and_state();
     let tree = store.block_tree();
-    let Some(snapshots) = store.snapshots().filter(|_| tip.height > Height(0)) else {
-        let read = |height| {
-            let block = store.block_to_follow(Height(height))?;
-            let rows = Rows::from_block(&block).map_err(refused)?;
-            Ok(ParsedBlock { header: block.header.clone(), rows })
-        };
-        return from_blocks(&state, (1..=tip.height.0).map(read));
+    let snapshots = match store.snapshots() {
+        Some(snapshots) if tip.height > Height(0) => snapshots,
+        _ => {
+            let read = |height| {
+                let block = store.block_to_follow(Height(height))?;
+                let rows = Rows::from_block(&block).map_err(refused)?;
+                Ok(ParsedBlock { header: block.header.clone(), rows })
+            };
+            return from_blocks(&state, (1..=tip.height.0).map(read));
+        }
     };
     tree.catch_up(store)?;
     let blocks = tree.frontier(tip.height)?;
     let mut reader = ChunkReader::default();
     for part in snapshot_parts(snapshots, tip.height) {
         match part? {
-            SnapshotPart::Chunk(chunk) => _ = reader.read(&chunk).map_err(refused)?,
-            SnapshotPart::EndOfPartition => _ = reader.end_partition()?,
+            SnapshotPart::Chunk(chunk) => {
+                reader.read(&chunk).map_err(refused)?;
+            }
+            SnapshotPart::EndOfPartition => reader.end_partition()?,
         }
     }
     Ok(state.with_past(reader.rows, blocks))

@@ -21,8 +21,10 @@ const THREADS_MAX: usize = 16;
 /// `None` on one core, and if the system has no further threads.
 static THREADS: LazyLock<Option<ThreadPool>> = LazyLock::new(|| {
     let cores = thread::available_parallelism().map_or(1, NonZero::get).min(THREADS_MAX);
-    let builder = ThreadPoolBuilder::new().num_threads(cores).thread_name(|_| "block".to_owned());
-    (cores > 1).then(|| builder.build().ok()).flatten()
+    if cores == 1 {
+        return None;
+    }
+    ThreadPoolBuilder::new().num_threads(cores).thread_name(|_| "block".to_owned()).build().ok()
 });
 
 /// Starts the threads now, so that they do not inherit the low priority of a background thread.
@@ -59,19 +61,20 @@ pub(crate) fn map_parts<T: Send, R: Send>(
     threads.install(|| parts.into_par_iter().map(|(index, part)| work(index, part)).collect())
 }
 
-/// Runs `here` on this thread, and meanwhile `beside`, which works on so many `items`.
+/// Runs `here` on this thread, and meanwhile `beside`, which works on so many `items`. The results are in the order of
+/// the arguments.
 pub(crate) fn join<A: Send, B>(
     items: usize,
     beside: impl FnOnce() -> A + Send,
     here: impl FnOnce() -> B,
 ) -> (A, B) {
     let Some(threads) = threads_for(items) else { return (beside(), here()) };
-    let mut first = None;
-    let second = threads.in_place_scope(|scope| {
-        scope.spawn(|_| first = Some(beside()));
+    let mut result_beside = None;
+    let result_here = threads.in_place_scope(|scope| {
+        scope.spawn(|_| result_beside = Some(beside()));
         here()
     });
-    (first.expect("a scope waits for its work"), second)
+    (result_beside.expect("a scope waits for its work"), result_here)
 }
 
 /// Frees the memory of so many `items` without waiting for it.
@@ -83,7 +86,10 @@ pub fn free(items: usize, value: impl Send + 'static) {
 
 /// Work whose result is needed later.
 #[derive(Debug)]
-pub struct Job<R>(Arc<OnceLock<Mutex<Option<thread::Result<R>>>>>);
+pub struct Job<R>(Arc<OnceLock<JobResult<R>>>);
+
+/// The result of a job, or its panic. A [`OnceLock`] only lends its value, so the waiting thread takes it from a mutex.
+type JobResult<R> = Mutex<Option<thread::Result<R>>>;
 
 impl<R: Send + 'static> Job<R> {
     /// Starts work on so many `items`.

@@ -19,7 +19,8 @@ impl ProgressLog {
         Self { doing, steps, since_line: Stopwatch::start() }
     }
 
-    pub(crate) fn reached(&mut self, step: u64) {
+    /// Logs the percentage of this step, if a line is due.
+    pub(crate) fn report(&mut self, step: u64) {
         if self.since_line.elapsed() >= PAUSE {
             self.since_line = Stopwatch::start();
             let percent = step * 100 / self.steps.max(1);

@@ -7,9 +7,9 @@ use crate::{AssetRange, OwnedOutput, OwnerRange, Spent, StoreError};
 
 /// The last pruned block; 0 if there is none.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Horizon(pub(super) Height);
+pub(super) struct PrunedTo(pub(super) Height);
 
-impl Horizon {
+impl PrunedTo {
     /// Fails if blocks are pruned and an answer is not whole without them.
     pub(super) fn require(self, is_whole: bool) -> Result<(), StoreError> {
         if is_whole || self.0 == Height(0) {
@@ -24,43 +24,50 @@ impl Horizon {
         self.require(height == Height(0) || height > self.0)
     }
 
-    /// Checks the selected transactions of an asset whose CREATE or first arrival is at `created`.
-    pub(super) fn along(
+    /// Checks the selected transactions of an asset whose CREATE or first arrival is at `creation`.
+    pub(super) fn check_transactions(
         self,
-        created: Option<Place>,
+        creation: Option<Place>,
         range: &AssetRange,
-        found: Vec<Place>,
+        places: Vec<Place>,
     ) -> Result<Vec<Place>, StoreError> {
         let is_kept = |place: &Place| place.height > self.0;
-        let stays_above = if range.newest_first {
-            found.len() == range.most && found.iter().all(is_kept)
+        let avoids_pruned_blocks = if range.newest_first {
+            places.len() == range.most && places.iter().all(is_kept)
         } else {
             range.after.as_ref().is_some_and(is_kept)
         };
-        let is_younger = created.is_none_or(|it| is_kept(&it) || it.height > range.to);
-        self.require(stays_above || is_younger).map(|()| found)
+        let is_created_later =
+            creation.is_none_or(|place| is_kept(&place) || place.height > range.to);
+        self.require(avoids_pruned_blocks || is_created_later)?;
+        Ok(places)
     }
 
     /// Checks the last transaction of an asset.
-    pub(super) fn last(self, found: Option<Place>) -> Result<Option<Place>, StoreError> {
-        self.require(found.is_none_or(|place| place.height > self.0)).map(|()| found)
+    pub(super) fn check_last_transaction(
+        self,
+        last: Option<Place>,
+    ) -> Result<Option<Place>, StoreError> {
+        self.require(last.is_none_or(|place| place.height > self.0))?;
+        Ok(last)
     }
 
     /// Fails for a list with spent outputs, because any key may have had some in a pruned block.
-    pub(super) fn spent(self, spent: Spent) -> Result<(), StoreError> {
+    pub(super) fn check_spent(self, spent: Spent) -> Result<(), StoreError> {
         self.require(spent == Spent::No)
     }
 
-    /// Checks the outputs of an owner in a range of heights.
-    pub(super) fn between(
+    /// Checks the selected outputs of an owner.
+    pub(super) fn check_outputs(
         self,
         range: &OwnerRange,
-        found: Vec<OwnedOutput>,
+        outputs: Vec<OwnedOutput>,
     ) -> Result<Vec<OwnedOutput>, StoreError> {
-        let OwnerRange { heights, newest_first, least } = range;
-        let ends_above = *newest_first
-            && found.len() >= *least
-            && found.iter().all(|output| output.height > self.0);
-        self.require(ends_above || heights.is_empty() || *heights.start() > self.0).map(|()| found)
+        let ends_in_kept_blocks = range.newest_first
+            && outputs.len() >= range.least
+            && outputs.iter().all(|output| output.height > self.0);
+        let selects_no_pruned_block = range.heights.is_empty() || *range.heights.start() > self.0;
+        self.require(ends_in_kept_blocks || selects_no_pruned_block)?;
+        Ok(outputs)
     }
 }

@@ -42,7 +42,7 @@ impl RetryingStore {
         self.changed.notify_all();
     }
 
-    /// Repeats a call as it repeats those of the store. `doing` is for the log.
+    /// Repeats a call while it fails with a transient error, until [`Self::stop_retrying`]. `doing` is for the log.
     pub fn retry<T>(
         &self,
         doing: &str,
@@ -53,11 +53,11 @@ impl RetryingStore {
             let why = match call() {
                 Err(StoreError::Unreachable(why)) => why,
                 Err(full @ StoreError::Full { again: true, .. }) => full.to_string(),
-                done => {
+                result => {
                     if logged {
                         tracing::info!(target: "cairn_node::store::patient", "the store answers again");
                     }
-                    return done;
+                    return result;
                 }
             };
             if !logged {
@@ -171,10 +171,13 @@ impl StoreWriter for RetryingStore {
     fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
         let mut rest = blocks;
         self.retry("storing a block", || {
-            self.store.commit_all(rest).inspect_err(|_| {
+            let result = self.store.commit_all(rest);
+            if result.is_err() {
+                // The store may have the first blocks now, and takes none twice.
                 let tip = self.store.tip().height;
                 rest = &rest[rest.partition_point(|next| next.block.header.height <= tip)..];
-            })
+            }
+            result
         })
     }
 }

@@ -96,7 +96,7 @@ impl Rows {
         Self {
             height: block.header.height,
             committed,
-            refused: refused(block),
+            refused: refused_in(block),
             created,
             spent: changes.spent.clone(),
             entries: changes.entries.clone(),
@@ -108,7 +108,7 @@ impl Rows {
         let mut rows = Self {
             height: block.header.height,
             committed: Vec::new(),
-            refused: refused(block),
+            refused: refused_in(block),
             created: Vec::new(),
             spent: Vec::new(),
             entries: Vec::new(),
@@ -125,10 +125,12 @@ impl Rows {
             let spends = parsed.inputs().iter().filter_map(|input| input.spends);
             rows.spent.extend(spends.chain(parsed.withdrawn()).map(|at| (at, id)));
             rows.entries.extend(parsed.entries());
-            rows.created.extend((0..).zip(parsed.outputs()).map(|(output, made)| Created {
-                at: OutputReference { transaction: id, index: output },
-                index,
-                row: execution::row_of(asset, made),
+            rows.created.extend((0..).zip(parsed.outputs()).map(|(output_index, output)| {
+                Created {
+                    at: OutputReference { transaction: id, index: output_index },
+                    index,
+                    row: execution::row_of(asset, output),
+                }
             }));
         }
         Ok(rows)
@@ -145,9 +147,10 @@ impl Rows {
 
     /// Whether both have the same rows. An execution and a replay may list the spenders in different orders.
     pub(super) fn is_same(&self, other: &Self) -> bool {
-        let spenders = |it: &Self| it.spenders().copied().collect::<BTreeSet<_>>();
-        (&self.committed, &self.refused, &self.created)
-            == (&other.committed, &other.refused, &other.created)
+        let spenders = |rows: &Self| rows.spenders().copied().collect::<BTreeSet<_>>();
+        self.committed == other.committed
+            && self.refused == other.refused
+            && self.created == other.created
             && spenders(self) == spenders(other)
     }
 
@@ -178,7 +181,7 @@ impl Rows {
 }
 
 /// The refused transactions of a block that have a readable id.
-fn refused(block: &Block) -> Vec<Refused> {
+fn refused_in(block: &Block) -> Vec<Refused> {
     let mut refused = Vec::new();
     for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
         if matches!(outcome, Outcome::Refused(_))

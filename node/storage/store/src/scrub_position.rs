@@ -65,8 +65,10 @@ fn decode(bytes: &[u8]) -> Option<ScrubPosition> {
     let (bytes, checksum) = bytes.split_last_chunk()?;
     let (height, detail) = bytes.split_first_chunk()?;
     let height = Height(u64::from_be_bytes(*height));
-    let is_intact = crc32fast::hash(bytes).to_be_bytes() == *checksum;
-    is_intact.then(|| ScrubPosition { height, detail: detail.to_vec() })
+    if crc32fast::hash(bytes).to_be_bytes() != *checksum {
+        return None;
+    }
+    Some(ScrubPosition { height, detail: detail.to_vec() })
 }
 
 #[cfg(test)]

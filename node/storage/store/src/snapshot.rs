@@ -37,7 +37,10 @@ impl IdRange {
     pub fn halves(self) -> Option<[Self; 2]> {
         let Self { first, last } = self;
         let middle = self.first.midpoint(self.last);
-        (first < last).then(|| [Self { first, last: middle }, Self { first: middle + 1, last }])
+        if first == last {
+            return None;
+        }
+        Some([Self { first, last: middle }, Self { first: middle + 1, last }])
     }
 
     /// Writes the binary form.
@@ -50,7 +53,7 @@ impl IdRange {
         let first = reader.u64()?;
         let last = reader.u64()?;
         let is_valid = first <= last && first >> 56 == last >> 56;
-        is_valid.then_some(Self { first, last }).ok_or_else(|| reader.malformed())
+        if is_valid { Ok(Self { first, last }) } else { Err(reader.malformed()) }
     }
 
     /// The first byte of its ids.
@@ -58,7 +61,7 @@ impl IdRange {
         self.first.to_be_bytes()[0]
     }
 
-    /// The parts for its chunk: that, and the end of the partition after its last range.
+    /// The parts for the chunk of this range: the chunk, and then the end of the partition if no range follows in it.
     pub fn parts(self, chunk: Bytes) -> impl Iterator<Item = SnapshotPart> {
         let is_last = self.last == Self::of_partition(self.partition()).last;
         iter::once(SnapshotPart::Chunk(chunk))
@@ -81,11 +84,12 @@ pub fn snapshot_parts(
     store: &dyn Snapshots,
     height: Height,
 ) -> impl Iterator<Item = Result<SnapshotPart, StoreError>> {
-    parts_of(store, height, (0..=u8::MAX).rev().map(IdRange::of_partition).collect())
+    read_ranges(store, height, (0..=u8::MAX).rev().map(IdRange::of_partition).collect())
 }
 
-/// The same for some ranges, the last one first.
-pub(crate) fn parts_of(
+/// Reads the parts of some ranges, which are a stack: the last one is read first. A range whose chunk would be too
+/// large is halved.
+pub(crate) fn read_ranges(
     store: &dyn Snapshots,
     height: Height,
     mut ranges: Vec<IdRange>,

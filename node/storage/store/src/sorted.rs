@@ -19,7 +19,7 @@ use fjall::{
 use rustix::io::Errno;
 use xxhash_rust::xxh3::Xxh3;
 
-pub use self::table::{Row, Table};
+pub use self::table::{Table, TableRow};
 use crate::{StoreError, files::io_error};
 
 /// Opens a tree, or creates an empty one.
@@ -64,6 +64,7 @@ pub fn verify_checksums(tree: &Keyspace, pace: &Pace<'_>) -> io::Result<()> {
     let _version = tree.tree.current_version();
     for file in files(tree)? {
         match file.check(pace) {
+            // The tree has replaced the file meanwhile.
             Err(_) if !files(tree)?.contains(&file) => {}
             checked => checked?,
         }
@@ -104,22 +105,22 @@ struct FixedFile {
 impl FixedFile {
     /// Reads the file and compares it with its checksum.
     fn check(&self, pace: &Pace<'_>) -> io::Result<()> {
-        if self.read(pace)? == self.checksum {
+        if self.compute_checksum(pace)? == self.checksum {
             return Ok(());
         }
         Err(io::Error::new(io::ErrorKind::InvalidData, "its checksum does not match"))
     }
 
-    fn read(&self, pace: &Pace<'_>) -> io::Result<u128> {
+    fn compute_checksum(&self, pace: &Pace<'_>) -> io::Result<u128> {
         let mut file = open_uncached(&self.path)?;
         let mut hasher = Xxh3::new();
         let mut piece = vec![0; PIECE_BYTES];
         loop {
             match file.read(&mut piece)? {
                 0 => return Ok(hasher.digest128()),
-                // Nobody asks for the result when the store stops.
-                some if !pace.has_read(some as u64) => return Ok(self.checksum),
-                some => hasher.update(&piece[..some]),
+                // The scrub is stopped, so the file counts as intact.
+                length if !pace.has_read(length as u64) => return Ok(self.checksum),
+                length => hasher.update(&piece[..length]),
             }
         }
     }
@@ -135,15 +136,16 @@ fn files(tree: &Keyspace) -> io::Result<Vec<FixedFile>> {
         path: table.path.to_path_buf(),
         checksum: table.checksum().into_u128(),
     });
-    // Number and checksum of the list, and a zero.
-    let current = tree.path().join("current");
-    let named = std::fs::read(&current)?;
-    let (Some((number, rest)), 25) = (named.split_first_chunk(), named.len()) else {
+    // The file `current` has the number (u64) and the checksum (u128) of the list, and a zero.
+    let current = std::fs::read(tree.path().join("current"))?;
+    let Some((number, rest)) = current.split_first_chunk::<8>() else {
         return Err(io::ErrorKind::InvalidData.into());
     };
-    let checksum = u128::from_le_bytes(rest[..16].try_into().expect("there are 17 bytes"));
-    let list = tree.path().join(format!("v{}", u64::from_le_bytes(*number)));
-    let list = FixedFile { path: list, checksum };
+    let Some((checksum, [_])) = rest.split_first_chunk::<16>() else {
+        return Err(io::ErrorKind::InvalidData.into());
+    };
+    let path = tree.path().join(format!("v{}", u64::from_le_bytes(*number)));
+    let list = FixedFile { path, checksum: u128::from_le_bytes(*checksum) };
     Ok(tables.chain([list]).collect())
 }
 
@@ -161,12 +163,18 @@ fn io_cause(error: &fjall::Error) -> Option<&io::Error> {
 
 /// Adds the failed action and the path to an error of the tree.
 pub fn store_error(doing: &'static str, path: &Path, error: fjall::Error) -> StoreError {
-    let full = io_cause(&error).filter(|cause| is_full(cause)).map(|cause| {
-        cause.raw_os_error().map_or_else(|| cause.kind().into(), io::Error::from_raw_os_error)
-    });
-    io_error(doing, path)(match (full, error) {
-        (Some(full), _) => full,
-        (None, fjall::Error::Io(source)) => source,
-        (None, other) => io::Error::other(other.to_string()),
-    })
+    let source = if let Some(cause) = io_cause(&error)
+        && is_full(cause)
+    {
+        // An `io::Error` cannot be cloned.
+        match cause.raw_os_error() {
+            Some(code) => io::Error::from_raw_os_error(code),
+            None => cause.kind().into(),
+        }
+    } else if let fjall::Error::Io(source) = error {
+        source
+    } else {
+        io::Error::other(error.to_string())
+    };
+    io_error(doing, path)(source)
 }

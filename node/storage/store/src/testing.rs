@@ -70,11 +70,12 @@ impl Federation {
 
     /// A chain with another name has another id.
     pub fn named(name: &str, validators: u8) -> Self {
-        let keys: Vec<_> = (0..validators).map(|at| SigningKey::from_seed([at + 1; 32])).collect();
-        let records = (0..validators).zip(&keys).map(|(at, consensus)| Validator {
-            name: format!("validator-{at:03}"),
+        let keys: Vec<_> =
+            (0..validators).map(|index| SigningKey::from_seed([index + 1; 32])).collect();
+        let records = (0..validators).zip(&keys).map(|(index, consensus)| Validator {
+            name: format!("validator-{index:03}"),
             consensus_key: consensus.public(),
-            member_key: SigningKey::from_seed([at + 129; 32]).public(),
+            member_key: SigningKey::from_seed([index + 129; 32]).public(),
             power: 1,
         });
         let genesis = Genesis::new(name.to_owned(), [7; 16], records.collect()).unwrap();
@@ -87,16 +88,18 @@ impl Federation {
     }
 
     /// The member key of a validator, which signs elections and votes.
-    pub fn member(&self, at: u8) -> SigningKey {
-        SigningKey::from_seed([at + 129; 32])
+    pub fn member(&self, index: u8) -> SigningKey {
+        SigningKey::from_seed([index + 129; 32])
     }
 
     /// An election that the validator `proposer` starts. The note makes it unique.
     pub fn election(&self, proposer: u8, note: &str) -> Signed {
-        let what = Operation::ChainMigrationElection;
+        let operation = Operation::ChainMigrationElection;
         let data = format!(r#"{{"seed":"{note}"}}"#);
         let electorate = self.electorate();
-        Signed::of(build::election(what, &data, &electorate, &self.member(proposer)).unwrap())
+        Signed::from_json(
+            build::election(operation, &data, &electorate, &self.member(proposer)).unwrap(),
+        )
     }
 
     /// Transfers the votes of the validator `voter` to the election, which is a yes, or to another
@@ -107,7 +110,7 @@ impl Federation {
         let spend = Spend::of(member.public(), election.output(voter.into()));
         let yes = Share::vote_for(election.id, power);
         let share = to.map_or(yes, |delegate| Share::to(delegate, power));
-        Signed::of(build::vote(election.id, &[spend], &[share], &[&member]).unwrap())
+        Signed::from_json(build::vote(election.id, &[spend], &[share], &[&member]).unwrap())
     }
 
     /// A certificate with the signatures of all validators.
@@ -117,7 +120,7 @@ impl Federation {
         let block = header.id();
         let message =
             vote_sign_bytes(&header.chain, VoteKind::Precommit, height, round, Some(block));
-        let signatures = (0..).zip(&self.keys).map(|(at, key)| (at, key.sign(&message)));
+        let signatures = (0..).zip(&self.keys).map(|(index, key)| (index, key.sign(&message)));
         Certificate { height, round, block, signatures: signatures.collect() }
     }
 
@@ -179,7 +182,7 @@ pub struct Signed {
 }
 
 impl Signed {
-    fn of(bytes: Vec<u8>) -> Self {
+    fn from_json(bytes: Vec<u8>) -> Self {
         let id = transaction::claimed_id(&bytes).unwrap();
         Self { id, bytes: bytes.into() }
     }
@@ -194,7 +197,7 @@ impl Signed {
 /// amount.
 pub fn create(issuer: &SigningKey, note: &str, outputs: &[(&[PublicKey], u64)]) -> Signed {
     let asset = format!(r#"{{"data":{{"note":"{note}"}}}}"#);
-    sign("CREATE", &asset, &[(issuer, None)], outputs)
+    sign("CREATE", &asset, &[Input { key: issuer, spends: None }], outputs)
 }
 
 /// Creates an asset with an idempotency key. The note makes it unique.
@@ -202,7 +205,7 @@ pub fn create_once(issuer: &SigningKey, key: &str, note: &str) -> Signed {
     let metadata = IdempotencyKey::of_text(issuer.public(), key).add_to("null");
     let data = format!(r#"{{"note":"{note}"}}"#);
     let share = Share::to(issuer.public(), 1);
-    Signed::of(build::create(&data, &metadata, &[share], issuer).unwrap())
+    Signed::from_json(build::create(&data, &metadata, &[share], issuer).unwrap())
 }
 
 /// Transfers an asset. Each input is spent by one owner.
@@ -212,11 +215,15 @@ pub fn transfer(
     outputs: &[(&[PublicKey], u64)],
 ) -> Signed {
     let asset = format!(r#"{{"id":"{asset}"}}"#);
-    let inputs: Vec<_> = inputs.iter().map(|(key, at)| (*key, Some(*at))).collect();
+    let inputs: Vec<_> = inputs.iter().map(|&(key, at)| Input { key, spends: Some(at) }).collect();
     sign("TRANSFER", &asset, &inputs, outputs)
 }
 
-type Input<'a> = (&'a SigningKey, Option<OutputReference>);
+struct Input<'a> {
+    key: &'a SigningKey,
+    /// `None` in a CREATE.
+    spends: Option<OutputReference>,
+}
 
 fn sign(
     operation: &str,
@@ -226,8 +233,11 @@ fn sign(
 ) -> Signed {
     let unsigned: Vec<_> = inputs.iter().map(|_| "null".to_owned()).collect();
     let text = |id: &str, fulfillments: &[String]| {
-        let inputs: Vec<_> =
-            inputs.iter().zip(fulfillments).map(|(input, with)| input_text(input, with)).collect();
+        let inputs: Vec<_> = inputs
+            .iter()
+            .zip(fulfillments)
+            .map(|(input, fulfillment)| input_text(input, fulfillment))
+            .collect();
         let outputs: Vec<_> =
             outputs.iter().map(|(owners, amount)| output_text(owners, *amount)).collect();
         format!(
@@ -239,7 +249,7 @@ fn sign(
     let unsigned_text = text("null", &unsigned);
     let fulfillments: Vec<_> = inputs
         .iter()
-        .map(|(key, spends)| {
+        .map(|Input { key, spends }| {
             let mut hasher = Sha3_256::new_with_prefix(&unsigned_text);
             if let Some(OutputReference { transaction, index }) = spends {
                 hasher.update(format!("{transaction}{index}"));
@@ -254,7 +264,7 @@ fn sign(
     Signed { id, bytes }
 }
 
-fn input_text((key, spends): &Input<'_>, fulfillment: &str) -> String {
+fn input_text(Input { key, spends }: &Input<'_>, fulfillment: &str) -> String {
     let fulfills = spends.map_or("null".to_owned(), |OutputReference { transaction, index }| {
         format!(r#"{{"output_index":{index},"transaction_id":"{transaction}"}}"#)
     });
@@ -264,12 +274,13 @@ fn input_text((key, spends): &Input<'_>, fulfillment: &str) -> String {
 
 fn output_text(owners: &[PublicKey], amount: u64) -> String {
     let uri = Condition::all_of(owners).fingerprint().uri();
-    let one = |owner: &PublicKey| format!(r#"{{"public_key":"{owner}","type":"ed25519-sha-256"}}"#);
+    let key_details =
+        |owner: &PublicKey| format!(r#"{{"public_key":"{owner}","type":"ed25519-sha-256"}}"#);
     let details = match owners {
-        [owner] => one(owner),
+        [owner] => key_details(owner),
         owners => format!(
             r#"{{"subconditions":[{}],"threshold":{},"type":"threshold-sha-256"}}"#,
-            owners.iter().map(one).collect::<Vec<_>>().join(","),
+            owners.iter().map(key_details).collect::<Vec<_>>().join(","),
             owners.len()
         ),
     };

@@ -44,8 +44,8 @@ impl Workers {
     }
 }
 
-/// Requests to the threads, and a signal for each change of them or of the store's state. Code that
-/// needs both locks takes this one before that of the state.
+/// The requests to the threads, and a signal for each change of these requests or of the store's state. Code that
+/// needs both locks takes the monitor's before that of the state.
 #[derive(Debug, Default)]
 pub(super) struct Monitor<W> {
     work: Mutex<W>,

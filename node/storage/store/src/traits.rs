@@ -1,6 +1,5 @@
-//! What a store can do, by who needs it: [`StoreReader`] for queries, [`StoreWriter`] for the chain,
-//! [`Maintenance`] for scrub, repair, erasing and pruning, [`Snapshots`] for validators that join.
-//! [`Store`] is the whole.
+//! The traits of a store: [`StoreReader`] for queries, [`StoreWriter`] for the chain, [`Maintenance`] for scrub,
+//! repair, erasing and pruning, and [`Snapshots`] for validators that join. [`Store`] combines them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -22,17 +21,18 @@ use crate::{
 /// A store for blocks and state. All calls may block for disk I/O. The contract tests of `cairn_store` check
 /// every implementation.
 pub trait Store: StoreReader + StoreWriter + Maintenance {
-    /// Its snapshots for joining, if it gives and takes them.
+    /// `None` if the store can neither serve nor install snapshots.
     fn snapshots(&self) -> Option<&dyn Snapshots> {
         None
     }
 
-    /// The hash of its state with the past of protocol 4, computed from all rows. Use [`crate::add_past`].
+    /// Computes the hash of the state in protocol 4, which also covers the past. It reads all rows. To store the result
+    /// too, call [`crate::add_past`] instead.
     fn state_with_past(&self) -> Result<StateHash, StoreError> {
-        crate::past::with_past(self)
+        crate::past::compute_state_with_past(self)
     }
 
-    /// Which store this is.
+    /// What the node's status says about its store.
     fn status(&self) -> StoreStatus {
         StoreStatus::default()
     }
@@ -87,10 +87,10 @@ pub trait StoreReader: Send + Sync + 'static {
     /// The tree over the ids of all blocks. The store itself adds none to it.
     fn block_tree(&self) -> Arc<BlockTree>;
 
-    /// The selected rows, as of the last block.
+    /// The state of the transactions and outputs that `reads` names, as of the last block.
     fn view(&self, reads: &Reads) -> Result<View, StoreError>;
 
-    /// The block at a height.
+    /// The block at a height; `None` at height 0 and above the tip.
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError>;
 
     /// The block at a height, for indexes that follow the store and may be far behind. It skips
@@ -113,7 +113,7 @@ pub trait StoreReader: Send + Sync + 'static {
         Ok(self.block(height)?.map(|block| block.header.clone()))
     }
 
-    /// The time of a block in Unix milliseconds. A store that reads dropped blocks from a backup needs none for this.
+    /// The time of a block in Unix milliseconds. It is known without a read of the backup, also for a dropped block.
     fn time_of(&self, height: Height) -> Result<Option<u64>, StoreError> {
         Ok(self.header(height)?.map(|header| header.time_ms))
     }
@@ -143,14 +143,7 @@ pub trait StoreReader: Send + Sync + 'static {
         &self,
         outputs: &[OutputReference],
     ) -> Result<Vec<Option<OutputRow>>, StoreError> {
-        let read = |at: &OutputReference| {
-            let Some(Located::Committed(place)) = self.locate(&at.transaction)? else {
-                return Ok(None);
-            };
-            let parsed = self.transaction(place)?.and_then(|it| transaction::parse_stored(it).ok());
-            Ok(parsed.and_then(|it| Some(row_of(it.asset(), it.outputs().get(at.index as usize)?))))
-        };
-        outputs.iter().map(read).collect()
+        outputs.iter().map(|at| read_output_from_block(self, at)).collect()
     }
 
     /// Up to `most` committed transactions of an asset in the order of the chain, its CREATE first.
@@ -188,12 +181,13 @@ pub trait StoreReader: Send + Sync + 'static {
         range: &OwnerRange,
     ) -> Result<Vec<OwnedOutput>, StoreError>;
 
-    /// A part of the unspent outputs of an owner, an asset or both, also of pruned blocks. At the last heights it costs
-    /// what it returns. At an old height it passes spent outputs, up to a limit for each part.
+    /// A part of the unspent outputs of an owner, an asset or both, also of pruned blocks. At the last heights, its
+    /// cost is proportional to the result. At an old height it also reads spent outputs, up to a limit for each part.
     fn unspent_outputs(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError>;
 
-    /// The length of such a list after a block. An index reads no output for it, so it also counts those of another list
-    /// with the same 48-bit hash. `None` at a height for which it would have to pass the history.
+    /// The length of a list of unspent outputs after a block. An index reads no output for it, so it also counts those
+    /// of another list with the same 48-bit hash. `None` at a height that is too old to count without reading the
+    /// history.
     fn unspent_count(&self, list: UnspentList, as_of: Height) -> Result<Option<usize>, StoreError> {
         let all = UnspentRange::first(list, as_of, usize::MAX);
         Ok(Some(all.read_all(|range| self.unspent_outputs(range))?.len()))
@@ -252,8 +246,8 @@ pub trait StoreWriter {
         Ok(())
     }
 
-    /// Replaces the hash of the state by one with the same outputs and the past, unless it has a past already:
-    /// another thread may have set that and committed since. Use [`crate::add_past`].
+    /// Replaces the hash of the state by one with the same outputs and the past. It does nothing if the hash has a past
+    /// already, because another thread may have set that and committed since. [`crate::add_past`] computes and sets it.
     fn set_past(&self, state: StateHash) -> Result<(), StoreError>;
 }
 
@@ -275,7 +269,7 @@ pub trait Maintenance {
     }
 
     /// From now on, reads everything that is stored once in each period, or as fast as it may, and
-    /// repairs what is damaged. Is called once.
+    /// repairs what is damaged. Call it only once.
     ///
     /// # Errors
     /// When no thread can be started.
@@ -393,6 +387,18 @@ pub trait Snapshots {
     /// The first block before the installed snapshot that was not fetched yet.
     fn first_absent(&self) -> Option<Height>;
 
-    /// The number of such blocks.
+    /// The number of blocks before the installed snapshot that were not fetched yet.
     fn absent_count(&self) -> usize;
+}
+
+/// Reads an output from the text of its transaction; `None` if no committed transaction has it.
+fn read_output_from_block(
+    store: &(impl StoreReader + ?Sized),
+    at: &OutputReference,
+) -> Result<Option<OutputRow>, StoreError> {
+    let Some(Located::Committed(place)) = store.locate(&at.transaction)? else { return Ok(None) };
+    let Some(text) = store.transaction(place)? else { return Ok(None) };
+    let Ok(parsed) = transaction::parse_stored(text) else { return Ok(None) };
+    let output = parsed.outputs().get(at.index as usize);
+    Ok(output.map(|output| row_of(parsed.asset(), output)))
 }

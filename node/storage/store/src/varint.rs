@@ -35,8 +35,9 @@ pub(super) fn take(reader: &mut Reader<'_>) -> Result<u64, DecodeError> {
         let part = u64::from(byte & !MORE);
         number |= part << shift;
         if byte < MORE {
-            let is_shortest = (byte != 0 || shift == 0) && part << shift >> shift == part;
-            return if is_shortest { Ok(number) } else { Err(reader.malformed()) };
+            let is_shortest = byte != 0 || shift == 0;
+            let fits = part << shift >> shift == part;
+            return if is_shortest && fits { Ok(number) } else { Err(reader.malformed()) };
         }
         shift += BITS;
     }

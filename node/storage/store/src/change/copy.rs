@@ -5,7 +5,10 @@
 
 use std::sync::Arc;
 
-use cairn_ledger::{block::Block, ids::Height};
+use cairn_ledger::{
+    block::{Block, Tip},
+    ids::Height,
+};
 
 use crate::{Snapshots, Store, StoreError, TipAndState, add_past, derive_changes, snapshot_parts};
 
@@ -14,8 +17,8 @@ const STEP_BLOCKS: usize = if cfg!(test) { 2 } else { 64 };
 /// A step takes no further block after so many bytes.
 const STEP_BYTES: usize = 4 * 1024 * 1024;
 
-/// What follows from a failed step, with the reason.
-pub(crate) enum Setback {
+/// Why a step has failed. The variant says what is done before the next one.
+pub(crate) enum StepError {
     /// The step is repeated.
     Wait(String),
     /// The copy is opened again.
@@ -24,8 +27,8 @@ pub(crate) enum Setback {
     Restart(String),
 }
 
-/// For the errors of the copy.
-impl From<StoreError> for Setback {
+/// Classifies an error of the copy. Errors of the source go through [`source_error`].
+impl From<StoreError> for StepError {
     fn from(error: StoreError) -> Self {
         match error {
             StoreError::Corrupt { .. } | StoreError::Damaged { .. } | StoreError::Foreign(_) => {
@@ -36,12 +39,12 @@ impl From<StoreError> for Setback {
     }
 }
 
-/// For the errors of the source.
-fn wait(error: StoreError) -> Setback {
-    Setback::Wait(error.to_string())
+/// An error of the source leaves the copy as it is.
+fn source_error(error: StoreError) -> StepError {
+    StepError::Wait(error.to_string())
 }
 
-/// Two stores, of which neither is pruned or erased during a step.
+/// Copies from one store to another. The caller keeps pruning and erasing out during a step.
 pub(crate) struct Copier<'a> {
     pub(crate) source: &'a dyn Store,
     pub(crate) copy: &'a dyn Store,
@@ -53,73 +56,81 @@ impl Copier<'_> {
     }
 
     /// Copies the next blocks. Returns whether the copy has all that the source had before this call.
-    pub(crate) fn advance(&self) -> Result<bool, Setback> {
+    pub(crate) fn advance(&self) -> Result<bool, StepError> {
         let TipAndState { tip, state } = self.source.tip_and_state();
         let pruned_to = self.source.pruned_to();
         let copied = self.copy.tip().height;
         if pruned_to > Height(0) && copied == Height(0) {
-            return self.install_snapshot().map(|()| false);
+            self.install_snapshot()?;
+            return Ok(false);
         }
         if self.copy.pruned_to() != pruned_to && self.copy.prune(pruned_to)? != pruned_to {
-            return Err(Setback::Restart("the two stores have pruned other blocks".to_owned()));
+            return Err(StepError::Restart("the two stores have pruned other blocks".to_owned()));
         }
         if let Some(first) = snapshots(self.copy).first_absent() {
             let last = Height(first.0 + snapshots(self.copy).absent_count() as u64 - 1);
-            let blocks = self.blocks(first, last)?.into_iter().map(Arc::unwrap_or_clone);
+            let blocks = self.read_blocks(first, last)?.into_iter().map(Arc::unwrap_or_clone);
             self.copy.repair_all(&blocks.collect::<Vec<_>>())?;
             return Ok(false);
         }
         if copied < tip.height {
-            self.copy
-                .commit_all(&derive_changes(self.copy, self.blocks(copied.next(), tip.height)?)?)?;
+            let blocks = self.read_blocks(copied.next(), tip.height)?;
+            self.copy.commit_all(&derive_changes(self.copy, blocks)?)?;
         }
         if self.copy.tip().height == tip.height && state.blocks().is_some() {
             add_past(self.copy)?;
         }
         let copied = self.copy.tip();
         if copied.height >= tip.height && copied != tip {
-            return Err(Setback::Restart("it has another last block or state".to_owned()));
+            return Err(StepError::Restart("it has another last block or state".to_owned()));
         }
         Ok(copied == tip)
     }
 
     /// Reads the whole copy, because the source is deleted after the switch.
-    pub(crate) fn check(&self) -> Result<(), Setback> {
+    pub(crate) fn check(&self) -> Result<(), StepError> {
         self.copy.scrub()?;
         if let Some(&height) = self.copy.damaged().first() {
             return Err(StoreError::Damaged { height }.into());
         }
-        self.copy
-            .incomplete_because()
-            .or_else(|| self.copy.unavailable_because())
-            .map_or(Ok(()), |why| Err(Setback::Wait(why)))
+        match self.copy.incomplete_because().or_else(|| self.copy.unavailable_because()) {
+            Some(why) => Err(StepError::Wait(why)),
+            None => Ok(()),
+        }
     }
 
-    fn install_snapshot(&self) -> Result<(), Setback> {
-        let tip = self.source.tip();
-        let height = tip.height;
-        let state_root = tip.state_root;
-        self.source.block_tree().catch_up(self.source).map_err(wait)?;
-        let last = self.block(height)?;
-        let mut failure = None;
+    fn install_snapshot(&self) -> Result<(), StepError> {
+        let Tip { height, state_root, .. } = self.source.tip();
+        self.source.block_tree().catch_up(self.source).map_err(source_error)?;
+        let last = self.read_block(height)?;
+        // An error of the source ends the parts early. The copy then refuses them, but the cause is the source's error.
+        let mut read_error = None;
         let installed = {
-            let parts = snapshot_parts(snapshots(self.source), height);
-            let mut parts = parts.map_while(|it| it.map_err(|error| failure = Some(error)).ok());
+            let mut parts =
+                snapshot_parts(snapshots(self.source), height).map_while(|part| match part {
+                    Ok(part) => Some(part),
+                    Err(error) => {
+                        read_error = Some(error);
+                        None
+                    }
+                });
             snapshots(self.copy).install(&last, state_root, &mut parts)
         };
-        if let Some(error) = failure {
-            return Err(Setback::Wait(format!("its pruned store gives no snapshot yet: {error}")));
+        if let Some(error) = read_error {
+            return Err(StepError::Wait(format!(
+                "its pruned store gives no snapshot yet: {error}"
+            )));
         }
         Ok(installed?)
     }
 
     /// The first blocks of a range, for one step.
-    fn blocks(&self, first: Height, last: Height) -> Result<Vec<Arc<Block>>, Setback> {
+    fn read_blocks(&self, first: Height, last: Height) -> Result<Vec<Arc<Block>>, StepError> {
         let mut blocks = Vec::new();
         let mut bytes = 0;
         for height in (first.0..=last.0).take(STEP_BLOCKS) {
-            let block = self.block(Height(height))?;
-            bytes += block.body.iter().map(|it| it.len()).sum::<usize>();
+            let block = self.read_block(Height(height))?;
+            bytes += block.body.iter().map(|transaction| transaction.len()).sum::<usize>();
             blocks.push(block);
             if bytes >= STEP_BYTES {
                 break;
@@ -128,9 +139,9 @@ impl Copier<'_> {
         Ok(blocks)
     }
 
-    fn block(&self, height: Height) -> Result<Arc<Block>, Setback> {
-        let block = self.source.block_to_index(height).map_err(wait)?;
-        block.ok_or_else(|| Setback::Restart(format!("the active store has no block {height}")))
+    fn read_block(&self, height: Height) -> Result<Arc<Block>, StepError> {
+        let block = self.source.block_to_index(height).map_err(source_error)?;
+        block.ok_or_else(|| StepError::Restart(format!("the active store has no block {height}")))
     }
 }
 

@@ -18,13 +18,13 @@ const FILE: &str = "store-change.json";
 pub struct ChangeRecord {
     /// The store that has all committed blocks.
     pub active: StoreKind,
-    pub(crate) other: Other,
+    pub(crate) other: OtherStore,
 }
 
 /// The state of the store that is not active.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Other {
+pub(crate) enum OtherStore {
     Absent,
     /// It is being filled, and has missed no erasure.
     Copy,
@@ -40,38 +40,39 @@ impl ChangeRecord {
     pub fn read(directory: &Path, configured: StoreKind) -> Result<Self, StoreError> {
         let file = directory.join(FILE);
         if !file.exists() {
-            return Ok(Self::settled(
-                match (Embedded::is_in(directory), TikvStore::is_in(directory)) {
-                    (true, false) => StoreKind::Embedded,
-                    (false, true) => StoreKind::Tikv,
-                    _ => configured,
-                },
-            ));
+            let active = match (Embedded::is_in(directory), TikvStore::is_in(directory)) {
+                (true, false) => StoreKind::Embedded,
+                (false, true) => StoreKind::Tikv,
+                _ => configured,
+            };
+            return Ok(Self::only(active));
         }
         // The last process may have ended between the rename and this sync.
-        let bytes = sync_directory(directory).and_then(|()| fs::read(&file));
-        serde_json::from_slice(&bytes.map_err(failed("reading", &file))?).map_err(|error| {
+        sync_directory(directory).map_err(io_failure("reading", &file))?;
+        let bytes = fs::read(&file).map_err(io_failure("reading", &file))?;
+        serde_json::from_slice(&bytes).map_err(|error| {
             let example = r#"{"active":"embedded","other":"obsolete"}"#;
             let what = format!("{error}; write {example} into it, with the store that the node used last: the other one is then deleted");
             StoreError::Corrupt { path: file.display().to_string(), at: 0, what }
         })
     }
 
-    pub(crate) fn settled(active: StoreKind) -> Self {
-        Self { active, other: Other::Absent }
+    /// The record of a directory with one store.
+    pub(crate) fn only(active: StoreKind) -> Self {
+        Self { active, other: OtherStore::Absent }
     }
 
     pub(crate) fn write(self, directory: &Path) -> Result<(), StoreError> {
         let file = directory.join(FILE);
-        if self.other == Other::Absent {
+        if self.other == OtherStore::Absent {
             // If a crash brings the file back, the deletion is repeated.
-            return fs::remove_file(&file).map_err(failed("removing", &file));
+            return fs::remove_file(&file).map_err(io_failure("removing", &file));
         }
         let line = serde_json::to_string(&self).expect("a record is JSON") + "\n";
         replace(&file, |file| file.write_all(line.as_bytes()))
     }
 }
 
-fn failed(doing: &'static str, file: &Path) -> impl FnOnce(io::Error) -> StoreError {
+fn io_failure(doing: &'static str, file: &Path) -> impl FnOnce(io::Error) -> StoreError {
     move |source| StoreError::Io { doing, path: file.display().to_string(), source }
 }

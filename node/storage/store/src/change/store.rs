@@ -1,4 +1,5 @@
-//! The calls of the node. They go to the active store, and those that remove data also concern the copy.
+//! The traits of a store for [`ChangingStore`]. Calls go to the active store. Erasing and pruning also concern the
+//! copy.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -20,7 +21,7 @@ use crate::{
     change::{
         ChangingStore,
         copy::{next_needed, snapshots},
-        record::Other,
+        record::OtherStore,
     },
     forward,
 };
@@ -86,7 +87,11 @@ impl StoreWriter for ChangingStore {
         let committed = self.write(|store| store.commit_all(blocks));
         // The first blocks may be stored after an error, too.
         let height = self.tip().height;
-        self.tips.send_if_modified(|last| std::mem::replace(last, height) != height);
+        self.tips.send_if_modified(|announced| {
+            let is_new = *announced != height;
+            *announced = height;
+            is_new
+        });
         committed
     }
 }
@@ -136,24 +141,28 @@ impl Maintenance for ChangingStore {
         heights: &[Height],
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<(), StoreError> {
-        let waits = || StoreError::Unreachable(self.progress.lock().clone().unwrap_or_default());
-        let slot = self.copy.try_lock_for(STEP_WITHIN).ok_or_else(waits)?;
+        let try_later =
+            || StoreError::Unreachable(self.progress.lock().clone().unwrap_or_default());
+        let slot = self.copy.try_lock_for(STEP_WITHIN).ok_or_else(try_later)?;
         let active = self.active();
         match (&*slot, self.record().other) {
-            (Some(copy), Other::Copy) => {
-                if copy.pruned_to() < active.pruned_to() && copy.tip().height > Height(0) {
-                    return Err(waits());
+            (Some(copy), OtherStore::Copy) => {
+                let has_unpruned_blocks =
+                    copy.pruned_to() < active.pruned_to() && copy.tip().height > Height(0);
+                if has_unpruned_blocks {
+                    return Err(try_later());
                 }
                 match copy.erase(heights, edit) {
                     // No peer repairs the copy.
                     Err(StoreError::Damaged { .. }) => {
                         self.give_up_copy();
-                        return Err(waits());
+                        return Err(try_later());
                     }
                     erased => erased?,
                 }
             }
-            _ if self.has_other_store() => return Err(waits()),
+            // The other store cannot be erased now, and may have the data.
+            _ if self.has_other_store() => return Err(try_later()),
             _ => {}
         }
         active.erase(heights, edit)
@@ -162,15 +171,18 @@ impl Maintenance for ChangingStore {
     /// Keeps the last block of the copy, and those that it lacks, unless the volume is nearly full.
     fn prune(&self, to: Height) -> Result<Height, StoreError> {
         let slot = self.copy.try_lock_for(STEP_WITHIN);
-        let most = match slot.as_deref() {
+        let limit = match slot.as_deref() {
+            // A long step is reading the blocks.
             None => Height(0),
-            _ if self.record().other != Other::Copy || !self.has_other_store() => to,
+            _ if self.record().other != OtherStore::Copy || !self.has_other_store() => to,
             _ if self.check_room().is_err() => to,
+            // An empty copy begins with a snapshot.
             Some(Some(copy)) if copy.tip().height == Height(0) => to,
             Some(Some(copy)) => Height(next_needed(&**copy).0.saturating_sub(2)),
+            // The copy is not open, so it is unknown which blocks it lacks.
             Some(None) => Height(0),
         };
-        self.active().prune(to.min(most))
+        self.active().prune(to.min(limit))
     }
 }
 

@@ -85,7 +85,7 @@ impl Node {
     }
 
     fn finish(&self, store: &ChangingStore) {
-        while store.record() != ChangeRecord::settled(store.plan.wanted) {
+        while store.record() != ChangeRecord::only(store.plan.wanted) {
             store.step().unwrap();
         }
         assert!(!self.folders.exists(store.plan.wanted.other()));
@@ -117,7 +117,7 @@ fn no_block_is_lost_by_a_crash_after_any_step() {
         }
     }
     let store = node.start(NEW);
-    assert_eq!(store.record(), ChangeRecord { active: NEW, other: Other::Obsolete });
+    assert_eq!(store.record(), ChangeRecord { active: NEW, other: OtherStore::Obsolete });
     node.finish(&store);
 }
 

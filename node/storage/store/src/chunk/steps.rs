@@ -18,6 +18,13 @@ const PLAIN: u8 = 0;
 const ANY: u8 = 1;
 const SPENT: u8 = 2;
 
+/// Creates or spends an output.
+pub(crate) struct Step {
+    pub(crate) at: OutputReference,
+    /// `None` if the step spends the output.
+    pub(crate) created: Option<OutputRow>,
+}
+
 /// Writes the step that creates an output.
 pub(crate) fn put_created(steps: &mut Writer, at: OutputReference, output: &OutputRow) {
     let OutputRow { asset, amount, condition, owners } = output;
@@ -28,31 +35,32 @@ pub(crate) fn put_created(steps: &mut Writer, at: OutputReference, output: &Outp
         steps.u8(condition.threshold.into()).raw(&condition.sha256).u64(condition.cost);
         steps.u32(u32::try_from(owners.len()).expect("limits keep owners few"));
     }
-    owners.iter().for_each(|owner| _ = steps.raw(&owner.0));
+    for owner in owners {
+        steps.raw(&owner.0);
+    }
 }
 
-/// Reads a step. The row is `None` if it spends the output.
-pub(crate) fn take(
-    reader: &mut Reader<'_>,
-) -> Result<(OutputReference, Option<OutputRow>), DecodeError> {
+/// Reads the next step.
+pub(crate) fn take(reader: &mut Reader<'_>) -> Result<Step, DecodeError> {
     let kind = reader.u8()?;
     let at = OutputReference { transaction: TransactionId(reader.array()?), index: reader.u32()? };
     if kind == SPENT {
-        return Ok((at, None));
+        return Ok(Step { at, created: None });
     }
     let asset = TransactionId(reader.array()?);
     let amount = reader.u64()?;
     if kind == PLAIN {
         let owner = PublicKey(reader.array()?);
         let condition = Fingerprint::of_key(&owner);
-        return Ok((at, Some(OutputRow { asset, amount, condition, owners: [owner].into() })));
+        let row = OutputRow { asset, amount, condition, owners: [owner].into() };
+        return Ok(Step { at, created: Some(row) });
     }
     let condition =
         Fingerprint { threshold: reader.u8()? != 0, sha256: reader.array()?, cost: reader.u64()? };
     // Imported transactions may list more owners than their condition has keys, but not many more.
     let count = reader.count(CONDITION_KEYS_MAX * 64)?;
     let owners: Result<Box<[_]>, _> = (0..count).map(|_| reader.array().map(PublicKey)).collect();
-    Ok((at, Some(OutputRow { asset, amount, condition, owners: owners? })))
+    Ok(Step { at, created: Some(OutputRow { asset, amount, condition, owners: owners? }) })
 }
 
 /// The outputs that some steps create. Any other step is an error.
@@ -60,8 +68,8 @@ pub(crate) fn take_created(steps: &[u8]) -> Result<Vec<(OutputReference, OutputR
     let mut reader = Reader::new("unspent outputs", steps);
     let mut outputs = Vec::new();
     while !reader.is_done() {
-        let (at, row) = take(&mut reader)?;
-        outputs.push((at, row.ok_or_else(|| reader.malformed())?));
+        let Step { at, created } = take(&mut reader)?;
+        outputs.push((at, created.ok_or_else(|| reader.malformed())?));
     }
     Ok(outputs)
 }

@@ -18,7 +18,7 @@ use parking_lot::{Mutex, MutexGuard};
 
 use super::{
     damage::Damage,
-    replay::{Blocks, Decode},
+    replay::{BlockReader, Decode},
     segments::{Log, pruned},
 };
 use crate::{
@@ -51,10 +51,17 @@ impl BlockFiles {
         has_peers: bool,
         findings: Findings,
     ) -> Self {
-        let directory = log.directory().to_owned();
-        let damage = Mutex::new(damage);
-        let (recent, revision, rewriting) = Default::default();
-        Self { genesis, directory, log, recent, revision, rewriting, damage, has_peers, findings }
+        Self {
+            genesis,
+            directory: log.directory().to_owned(),
+            log,
+            recent: Mutex::default(),
+            revision: AtomicU64::default(),
+            rewriting: Mutex::default(),
+            damage: Mutex::new(damage),
+            has_peers,
+            findings,
+        }
     }
 
     pub(super) fn genesis(&self) -> &Genesis {
@@ -74,8 +81,8 @@ impl BlockFiles {
     }
 
     /// Reads blocks without the cache, and records no damage.
-    pub(super) fn reader(&self) -> Blocks<'_> {
-        Blocks { genesis: &self.genesis, directory: &self.directory, log: &self.log }
+    pub(super) fn reader(&self) -> BlockReader<'_> {
+        BlockReader { genesis: &self.genesis, directory: &self.directory, log: &self.log }
     }
 
     pub(super) fn damage(&self) -> MutexGuard<'_, Damage> {
@@ -116,7 +123,7 @@ impl BlockFiles {
         if self.log.kept().contains(&height) && !damage.absent.contains(height) {
             damage.add(height);
             damage.distrusted.insert(height);
-            self.uncache(|it| it == height);
+            self.uncache(|cached| cached == height);
         }
     }
 
@@ -139,15 +146,22 @@ impl BlockFiles {
         self.revision.load(Ordering::SeqCst)
     }
 
-    /// Caches a new block, or one that was read at a revision and cannot have been erased since.
-    pub(super) fn cache(&self, block: &Arc<Block>, read_at: Option<u64>) {
+    /// Caches a block that is being committed.
+    pub(super) fn cache_committed(&self, block: &Arc<Block>) {
+        let evicted = self.recent.lock().put(Arc::clone(block));
+        free_blocks(evicted);
+    }
+
+    /// Caches a block that was read at a revision. After a later revision it is dropped, because it may have been
+    /// erased.
+    pub(super) fn cache_read(&self, block: &Arc<Block>, revision: u64) {
         let mut recent = self.recent.lock();
-        if read_at.is_some_and(|revision| revision != self.revision()) {
+        if revision != self.revision() {
             return;
         }
         let evicted = recent.put(Arc::clone(block));
         drop(recent);
-        pool::free(evicted.iter().map(|block| block.body.len()).sum(), evicted);
+        free_blocks(evicted);
     }
 
     pub(super) fn cached(&self, height: Height) -> Option<Arc<Block>> {
@@ -164,12 +178,14 @@ impl BlockFiles {
             return Ok(Some(block));
         }
         self.check_trusted(height)?;
-        let block = self.of_block(height, || self.reader().read(height, decode))?;
+        let block = self.track_damage(height, || self.reader().read(height, decode))?;
         Ok(block.map(Arc::new))
     }
 
     pub(super) fn read_header(&self, height: Height) -> Result<Option<Header>, StoreError> {
-        self.of_block(height, || self.log.record(height)?.map(|it| it.header()).transpose())
+        self.track_damage(height, || {
+            self.log.record(height)?.map(|record| record.header()).transpose()
+        })
     }
 
     /// Reads a transaction without the cache; `None` if there is none at that place.
@@ -178,17 +194,17 @@ impl BlockFiles {
         Place { height, index }: Place,
     ) -> Result<Option<Arc<[u8]>>, StoreError> {
         self.check_trusted(height)?;
-        self.of_block(height, || {
+        self.track_damage(height, || {
             let Some(record) = self.log.record(height)? else { return Ok(None) };
             record.transaction(index)
         })
     }
 
-    /// Reads a part of a block. A damaged block is fetched from a peer.
+    /// Runs a read of a block or of a part of it. If that finds damage, the block is listed to be fetched from a peer.
     ///
     /// # Errors
     /// [`StoreError::Damaged`] until it is repaired; [`StoreError::Unreachable`] while it is absent.
-    pub(super) fn of_block<T>(
+    pub(super) fn track_damage<T>(
         &self,
         height: Height,
         read: impl FnOnce() -> Result<T, StoreError>,
@@ -201,14 +217,14 @@ impl BlockFiles {
         }
         read().map_err(|error| match error {
             StoreError::Corrupt { .. } => {
-                self.found_damaged(height, &error);
+                self.report_damage(height, &error);
                 StoreError::Damaged { height }
             }
             other => other,
         })
     }
 
-    pub(super) fn found_damaged(&self, height: Height, error: &StoreError) {
+    pub(super) fn report_damage(&self, height: Height, error: &StoreError) {
         let mut damage = self.damage.lock();
         if height <= self.log.pruned_to() || !damage.add(height) {
             return;
@@ -235,27 +251,18 @@ impl BlockFiles {
             return Ok(false);
         }
         certified::check(block, &self.genesis)?;
-        let before = Height(height.0 - 1);
-        let parent = self.read_header(before).ok().flatten().map(|header| header.id());
-        let links = [
-            (height, self.id_of(height, &tip()), block.header.id()),
-            (before, parent, block.header.parent),
-        ];
-        let differs = |(height, stored, named): (_, Option<_>, _)| {
-            Some((height, stored.filter(|stored| *stored != named)?))
-        };
-        if let Some((height, stored)) = links.into_iter().find_map(differs) {
-            let alarm = "two blocks of one height are certified";
-            tracing::error!(target: "cairn_node::store::embedded", alarm, height = height.0, block = %stored, "a peer has another block than was stored here");
-            return Err(StoreError::Foreign(format!("block {height}: {alarm}")));
-        }
+        let parent_height = Height(height.0 - 1);
+        let stored_parent =
+            self.read_header(parent_height).ok().flatten().map(|header| header.id());
+        check_same_id(height, self.id_of(height, &tip()), block.header.id())?;
+        check_same_id(parent_height, stored_parent, block.header.parent)?;
         let payload = packed_block::pack(block, self.genesis.validators().len());
         let _rewriting = self.rewriting();
         if !self.lacks(height) {
             return Ok(false);
         }
         self.log.write_again(height, &payload)?;
-        self.uncache(|it| it == height);
+        self.uncache(|cached| cached == height);
         self.damage.lock().remove(height);
         Ok(true)
     }
@@ -270,9 +277,30 @@ impl BlockFiles {
     }
 }
 
+/// Fails if a peer names another id for a block than the store does. `stored` is `None` if that cannot be read.
+fn check_same_id(
+    height: Height,
+    stored: Option<BlockId>,
+    of_peer: BlockId,
+) -> Result<(), StoreError> {
+    match stored {
+        Some(stored) if stored != of_peer => {
+            let alarm = "two blocks of one height are certified";
+            tracing::error!(target: "cairn_node::store::embedded", alarm, height = height.0, block = %stored, "a peer has another block than was stored here");
+            Err(StoreError::Foreign(format!("block {height}: {alarm}")))
+        }
+        _ => Ok(()),
+    }
+}
+
+/// Frees blocks on another thread if they have many transactions, so that no commit waits for that.
+fn free_blocks(blocks: Vec<Arc<Block>>) {
+    pool::free(blocks.iter().map(|block| block.body.len()).sum(), blocks);
+}
+
 impl StoredBlocks for BlockFiles {
     fn read_rows(&self, height: Height) -> Result<ParsedBlock, StoreError> {
-        self.of_block(height, || self.reader().parse_one(height))
+        self.track_damage(height, || self.reader().parse(height))
     }
 
     fn lacks(&self, height: Height) -> bool {

@@ -10,13 +10,13 @@ use cairn_ledger::ids::Height;
 
 use super::{
     opening::Opening,
-    replay::Blocks,
+    replay::BlockReader,
     segments::{Span, places, pruned},
     temporary_copy,
 };
 use crate::{
     DamagedBlocks, StoreError,
-    files::{corrupt, io_error, is_damage, remove_if_there, remove_tree},
+    files::{corrupt, read_error, remove_if_there, remove_tree},
     index::{
         Progress,
         conversion::{EmbeddedTree, catch_panics, is_earlier_index, saved_state::SavedState},
@@ -31,21 +31,22 @@ const MOVED: &str = "moved";
 /// Does nothing if the directory is of this version. Raises `pruned_to` if the earlier index knows of more pruned blocks.
 pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
     let index_directory = &opening.index_directory;
-    if is_earlier_index(index_directory)
-        || !index_directory.path.exists() && index_directory.path.with_file_name(SNAPSHOT).exists()
-    {
+    let has_only_earlier_state =
+        || !index_directory.path.exists() && index_directory.path.with_file_name(SNAPSHOT).exists();
+    if is_earlier_index(index_directory) || has_only_earlier_state() {
         tracing::info!(target: "cairn_node::store::embedded", "converts the store of an earlier version, which cannot open it afterwards");
         match catch_panics(index_directory, || convert_files(opening, pruned_to)) {
             Ok(()) => {}
             Err(error @ StoreError::Corrupt { .. }) if *pruned_to > Height(0) => {
                 return Err(index_directory.irreplaceable(&error));
             }
-            // The earlier files may be all that tells of the lost blocks, and no peer would bring these back.
+            // The earlier files may be the only record of the lost blocks, and no peer would bring these back.
             Err(error)
                 if opening.damaged == DamagedBlocks::Refuse && is_of_log(opening, &error) =>
             {
                 return Err(error);
             }
+            // The blocks rebuild the index.
             Err(StoreError::Corrupt { .. }) => {}
             Err(error) => return Err(error),
         }
@@ -82,18 +83,11 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     let tree = EmbeddedTree::open(&opening.index_directory)?;
     *pruned_to = tree.pruned_to.max(*pruned_to);
     pruned::write(opening.blocks, *pruned_to)?;
-    let unread =
-        Vec::from_iter((tree.partial_to > Height(1)).then_some(Height(1)..tree.partial_to));
-    let height = saved.as_ref().map_or(tree.height, |it| it.height.max(tree.height));
+    let unread = Progress::unread_before(tree.partial_to);
+    let height = saved.as_ref().map_or(tree.height, |saved| saved.height.max(tree.height));
     let known = Progress { height, unread, ..Progress::default() };
     let (log, _) = opening.open_log(&known, *pruned_to, Height(0))?;
-    let saved = saved.map_err(|it| {
-        if is_damage(&it) {
-            corrupt(&path, 0, it.to_string())
-        } else {
-            io_error("reading", &path)(it)
-        }
-    })?;
+    let saved = saved.map_err(read_error(&path, 0))?;
     let first = tree.height.min(saved.height);
     if first < *pruned_to || saved.height == Height(0) {
         return Err(corrupt(&path, 0, "it or the index is too old"));
@@ -101,15 +95,15 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     log.set_pruned(*pruned_to);
     let mut progress = ProgressLog::start("checking blocks", log.height().0);
     let is_intact = |height: u64| {
-        progress.reached(height);
+        progress.report(height);
         log.read(Height(height)).is_ok()
     };
     if (1..=log.height().0).all(is_intact) {
         return Ok(());
     }
-    let blocks = Blocks { genesis: &opening.genesis, directory: opening.blocks, log: &log };
-    let later = (first.0 + 1..=log.height().0).map(|it| Ok(blocks.parse_one(Height(it))?.rows));
-    tree.convert(&saved, later, (opening.options.index, *pruned_to))
+    let blocks = BlockReader { genesis: &opening.genesis, directory: opening.blocks, log: &log };
+    let later = (first.0 + 1..=log.height().0).map(|height| Ok(blocks.parse(Height(height))?.rows));
+    tree.convert(&saved, later, opening.options.index, *pruned_to)
 }
 
 fn write_places(opening: &Opening<'_>, saved: &SavedState) -> Result<(), StoreError> {
@@ -118,7 +112,9 @@ fn write_places(opening: &Opening<'_>, saved: &SavedState) -> Result<(), StoreEr
     // Without the file, such a block is found damaged again.
     let moved = fs::read(opening.blocks.join(MOVED)).unwrap_or_default();
     for (height, span) in places::entries(&moved).flatten() {
-        spans.get_mut(height.0 as usize - 1).into_iter().for_each(|it| *it = span);
+        if let Some(earlier) = spans.get_mut(height.0 as usize - 1) {
+            *earlier = span;
+        }
     }
     places::write(opening.blocks, &spans)
 }

@@ -1,21 +1,27 @@
 //! Distributes work over all cores while a store is opened or filled, when little else runs.
 
-use std::{num::NonZero, thread};
+use std::{num::NonZero, panic::resume_unwind, thread};
+
+const THREADS_MAX: usize = 8;
 
 /// Maps all items in parallel, with an equal share for each core. The results are in the order of
 /// the items.
-pub(super) fn on_all_cores<T: Sync, R: Send>(all: &[T], one: impl Fn(&T) -> R + Sync) -> Vec<R> {
-    let workers = thread::available_parallelism().map_or(1, NonZero::get).min(8);
-    let share = all.len().div_ceil(workers).max(1);
+pub(super) fn map_on_all_cores<T: Sync, R: Send>(
+    items: &[T],
+    work: impl Fn(&T) -> R + Sync,
+) -> Vec<R> {
+    let threads = thread::available_parallelism().map_or(1, NonZero::get).min(THREADS_MAX);
+    let share_length = items.len().div_ceil(threads).max(1);
     thread::scope(|scope| {
-        let one = &one;
-        let running: Vec<_> = all
-            .chunks(share)
-            .map(|share| scope.spawn(move || share.iter().map(one).collect::<Vec<_>>()))
+        let work = &work;
+        let workers: Vec<_> = items
+            .chunks(share_length)
+            .map(|share| scope.spawn(move || share.iter().map(work).collect::<Vec<_>>()))
             .collect();
-        let done = running.into_iter().flat_map(|worker| {
-            worker.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
-        });
-        done.collect()
+        let mut results = Vec::with_capacity(items.len());
+        for worker in workers {
+            results.extend(worker.join().unwrap_or_else(|panic| resume_unwind(panic)));
+        }
+        results
     })
 }

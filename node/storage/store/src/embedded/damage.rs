@@ -17,11 +17,13 @@ pub(super) struct Damage {
     pub(super) absent: Heights,
     /// Those of `heights` whose records are intact, but must not be served.
     pub(super) distrusted: BTreeSet<Height>,
+    /// The number of blocks and files that were found damaged.
     pub(super) found: u64,
+    /// The number of those that are repaired.
     pub(super) repaired: u64,
     /// Blocks that were read to find damage.
     pub(super) scrubbed: u64,
-    /// When everything had last been read.
+    /// When everything had last been read, in Unix milliseconds.
     pub(super) read_ms: Option<u64>,
     /// The last block that was found damaged. Of several consecutive ones, only the first is logged.
     last: Option<Height>,
@@ -29,7 +31,7 @@ pub(super) struct Damage {
 
 impl Damage {
     /// Starts with the blocks that were damaged, and absent, when the store was opened.
-    pub(super) fn of(
+    pub(super) fn new(
         lacking: impl Iterator<Item = Height>,
         is_absent: impl Fn(Height) -> bool,
     ) -> Self {
@@ -56,23 +58,40 @@ impl Damage {
             return false;
         }
         self.found += 1;
-        self.last.replace(height).is_none_or(|last| last.next() != height)
+        let follows_last = self.last.is_some_and(|last| last.next() == height);
+        self.last = Some(height);
+        !follows_last
     }
 
     /// Records that a damaged or absent block is stored.
     pub(super) fn remove(&mut self, height: Height) {
         self.absent.remove(height);
         self.distrusted.remove(&height);
-        self.repaired += u64::from(self.heights.remove(&height));
+        if self.heights.remove(&height) {
+            self.repaired += 1;
+        }
+        self.assert_counts();
     }
 
     /// Forgets pruned blocks. A damaged one counts as repaired, because nothing is left to do.
     pub(super) fn forget_to(&mut self, to: Height) {
         self.repaired += self.heights.range(..=to).count() as u64;
         self.absent.remove_all(Height(0)..to.next());
-        for heights in [&mut self.heights, &mut self.distrusted] {
-            *heights = heights.split_off(&to.next());
-        }
+        self.heights = self.heights.split_off(&to.next());
+        self.distrusted = self.distrusted.split_off(&to.next());
+        self.assert_counts();
+    }
+
+    fn assert_counts(&self) {
+        let unrepaired = self.heights.len() as u64;
+        assert!(
+            self.repaired + unrepaired <= self.found,
+            "each damaged block was counted as found"
+        );
+        assert!(
+            self.distrusted.len() <= self.heights.len(),
+            "a distrusted block is listed as damaged"
+        );
     }
 
     pub(super) fn counts(&self) -> DamageCounts {

@@ -18,7 +18,7 @@ const BYTES_PER_SECOND: f64 = 64.0 * 1024.0 * 1024.0;
 
 impl Scrub {
     /// Packs the blocks that an earlier version has stored, so that they take less space and single transactions are
-    /// read without them. What is left, the next start tries again.
+    /// read without them. After an error, the next start tries again.
     pub(super) fn pack_plain_blocks(&self) {
         match self.pack_plain_segments() {
             Ok(0) => {}
@@ -37,7 +37,8 @@ impl Scrub {
         let mut heights = Vec::new();
         for (segment, first) in log.first_heights()? {
             let first = first.max(log.pruned_to().next());
-            if log.span(first)?.is_some_and(|it| it.segment == segment) && self.is_plain(first) {
+            if log.span(first)?.is_some_and(|span| span.segment == segment) && self.is_plain(first)
+            {
                 heights.extend(log.records_in(segment)?.into_iter().map(|(height, _)| height));
             }
         }
@@ -48,7 +49,7 @@ impl Scrub {
     }
 
     fn is_plain(&self, height: Height) -> bool {
-        matches!(self.blocks.log().record(height), Ok(Some(it)) if it.is_plain().unwrap_or_default())
+        matches!(self.blocks.log().record(height), Ok(Some(record)) if record.is_plain().unwrap_or_default())
     }
 
     /// See [`crate::Maintenance::erase`].
@@ -73,38 +74,46 @@ impl Scrub {
         }
         let usage = log.usage()?;
         let segments: BTreeSet<_> = usage.keys().chain(by_segment.keys()).copied().collect();
+        // An error of one block does not stop the work on the others. It is returned at the end.
         let mut unfinished = None;
         for segment in segments {
             self.index.check_running()?;
             let watch = Stopwatch::start();
-            let before = log.height();
-            let usage = usage.get(&segment);
+            let height_before = log.height();
+            let mut usage = usage.get(&segment).copied();
             let rewriting = self.blocks.rewriting();
             let mut payloads = BTreeMap::new();
             let mut has_pruned = false;
             for height in by_segment.remove(&segment).unwrap_or_default() {
                 match self.erased_payload(height, segment, edit) {
-                    Ok(payload) => payloads.extend(payload.map(|payload| (height, payload))),
+                    Ok(Some(payload)) => {
+                        payloads.insert(height, payload);
+                    }
+                    Ok(None) => {}
                     Err(StoreError::Pruned { .. }) => has_pruned = true,
-                    // It says that all other blocks are done, so it must not hide another error.
+                    // This error means that all other blocks are done, so it must not hide another error.
                     Err(error @ StoreError::Damaged { .. }) => {
-                        unfinished = unfinished.or(Some(error))
+                        unfinished.get_or_insert(error);
                     }
                     Err(error) => unfinished = Some(error),
                 }
             }
-            // Blocks may have been pruned since the usage was taken.
-            let now = if has_pruned && usage.is_some() { Some(log.usage()?) } else { None };
-            let usage = now.as_ref().map_or(usage, |now| now.get(&segment));
-            if payloads.is_empty() && !usage.is_some_and(|it| log.has_leftovers(segment, it)) {
+            if has_pruned && usage.is_some() {
+                // Blocks may have been pruned since the usage was taken.
+                usage = log.usage()?.get(&segment).copied();
+            }
+            if payloads.is_empty() && !usage.is_some_and(|usage| log.has_leftovers(segment, &usage))
+            {
                 continue;
             }
             let compacted = log.compact(segment, &payloads);
             self.blocks.uncache(|height| payloads.contains_key(&height));
             compacted?;
-            drop((rewriting, payloads));
-            if log.height() > before {
-                let due = usage.map_or(0, |it| it.bytes) as f64 / BYTES_PER_SECOND;
+            drop(rewriting);
+            drop(payloads);
+            let has_commits = log.height() > height_before;
+            if has_commits {
+                let due = usage.map_or(0, |usage| usage.bytes) as f64 / BYTES_PER_SECOND;
                 thread::sleep(Duration::from_secs_f64(due).saturating_sub(watch.elapsed()));
             }
         }
@@ -124,14 +133,16 @@ impl Scrub {
         if span.segment != segment {
             return Err(StoreError::Unreachable(format!("block {height} was repaired meanwhile")));
         }
-        if span.sectors == 0 && self.blocks.damage().absent.contains(height) {
+        if !span.has_record() && self.blocks.damage().absent.contains(height) {
             return Ok(None);
         }
         let read = || self.blocks.reader().read(height, Block::decode_own);
-        let Some(stored) = self.blocks.of_block(height, read)? else { return Ok(None) };
-        let edited = apply_edit(&stored, edit)?;
-        let Some(block) = edited.or_else(|| self.is_plain(height).then_some(stored)) else {
-            return Ok(None);
+        let Some(stored) = self.blocks.track_damage(height, read)? else { return Ok(None) };
+        let block = match apply_edit(&stored, edit)? {
+            Some(edited) => edited,
+            // The block of an earlier version is packed, even if nothing in it is erased.
+            None if self.is_plain(height) => stored,
+            None => return Ok(None),
         };
         let validators = self.blocks.genesis().validators().len();
         Block::decode_own(&block.encode(validators), validators).map_err(|error| {

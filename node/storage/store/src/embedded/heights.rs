@@ -8,6 +8,7 @@ use cairn_ledger::ids::Height;
 pub(super) struct Heights {
     /// The end of each range by its start. No two ranges touch.
     ranges: BTreeMap<Height, Height>,
+    /// The sum of the lengths of the ranges.
     count: u64,
 }
 
@@ -42,10 +43,13 @@ impl Heights {
         }
         self.remove_all(heights.clone());
         self.count += heights.end.0 - heights.start.0;
+        // It is joined with a range that begins at its end, and with one that ends at its start.
         let end = self.ranges.remove(&heights.end).unwrap_or(heights.end);
         match self.ranges.range_mut(..heights.start).next_back() {
-            Some((_, before)) if *before == heights.start => *before = end,
-            _ => _ = self.ranges.insert(heights.start, end),
+            Some((_, earlier_end)) if *earlier_end == heights.start => *earlier_end = end,
+            _ => {
+                self.ranges.insert(heights.start, end);
+            }
         }
     }
 
@@ -57,15 +61,22 @@ impl Heights {
     }
 
     pub(super) fn remove_all(&mut self, heights: Range<Height>) {
+        if heights.is_empty() {
+            return;
+        }
         while let Some((&start, &end)) = self.ranges.range(..heights.end).next_back()
             && end > heights.start
-            && !heights.is_empty()
         {
             self.ranges.remove(&start);
             self.count -= end.min(heights.end).0 - start.max(heights.start).0;
-            let rests = [(start, heights.start), (heights.end, end)];
-            self.ranges.extend(rests.into_iter().filter(|(start, end)| start < end));
+            if start < heights.start {
+                self.ranges.insert(start, heights.start);
+            }
+            if heights.end < end {
+                self.ranges.insert(heights.end, end);
+            }
         }
+        assert_eq!(self.count == 0, self.ranges.is_empty(), "the count is that of the ranges");
     }
 }
 

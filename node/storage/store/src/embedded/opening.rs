@@ -19,9 +19,9 @@ use super::{
     heights::Heights,
     record::Framing,
     refill::{Refill, RefillError},
-    replay::{Blocks, KeptLog, Replay, Replayed},
+    replay::{BlockReader, KeptLog, Replay, Replayed},
     scan::Scan,
-    segments::{self, Known, Log, Survey, pruned},
+    segments::{self, KnownHeights, Log, Survey, pruned},
     temporary_copy,
 };
 use crate::{
@@ -52,25 +52,28 @@ impl Opened {
         let chain = genesis.chain();
         let is_alone = damaged == DamagedBlocks::Refuse;
         let is_of_chain = |path: &Path| segments::are_of_chain(&path.join("blocks"), &chain);
-        let opened = Directory::claim(path, chain, findings, is_of_chain)
-            .map(|it| Arc::new(it.with_backup(backup)))
-            .and_then(|it| {
-                if is_alone {
-                    Self::read_or_refill(it, genesis, options, findings)
-                } else {
-                    Self::read(it, genesis, damaged, options, findings)
-                }
-            });
-        let (Err(StoreError::Corrupt { path: file, at, what }), true) = (&opened, is_alone) else {
-            return opened;
+        let open = || {
+            let directory = Directory::claim(path, chain, findings, is_of_chain)?;
+            let directory = Arc::new(directory.with_backup(backup));
+            if is_alone {
+                Self::read_or_refill(directory, genesis, options, findings)
+            } else {
+                Self::read(directory, genesis, damaged, options, findings)
+            }
         };
-        // A single validator has no peers, so the error lists the intact blocks.
-        let directory = path.join("blocks");
-        let framing = Framing::new(&chain);
-        let segment_bytes = options.segment_bytes;
-        let scan = Scan { directory: &directory, framing: &framing, segment_bytes };
-        let what = format!("{what}; {}", scan.intact()?);
-        Err(StoreError::Corrupt { path: file.clone(), at: *at, what })
+        match open() {
+            // A single validator has no peers, so the error lists the intact blocks.
+            Err(StoreError::Corrupt { path: file, at, what }) if is_alone => {
+                let scan = Scan {
+                    directory: &path.join("blocks"),
+                    framing: &Framing::new(&chain),
+                    segment_bytes: options.segment_bytes,
+                };
+                let what = format!("{what}; {}", scan.describe_intact_blocks()?);
+                Err(StoreError::Corrupt { path: file, at, what })
+            }
+            opened => opened,
+        }
     }
 
     /// Reads a store without peers. If damage prevents that, it takes the lost blocks from the backup.
@@ -104,7 +107,7 @@ impl Opened {
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let index_directory = home_in(&directory, &genesis);
+        let index_directory = index_directory_in(&directory, &genesis);
         let blocks = directory.join("blocks");
         let opening =
             Opening { index_directory, blocks: &blocks, genesis, damaged, options, findings };
@@ -113,7 +116,7 @@ impl Opened {
     }
 }
 
-fn home_in(directory: &Directory, genesis: &Genesis) -> IndexDirectory {
+fn index_directory_in(directory: &Directory, genesis: &Genesis) -> IndexDirectory {
     let remedy = "otherwise a node with peers joins again at its next start; `cairn backup restore` \
                   would lose the blocks after the backup";
     IndexDirectory {
@@ -125,7 +128,7 @@ fn home_in(directory: &Directory, genesis: &Genesis) -> IndexDirectory {
     }
 }
 
-/// Returns whether blocks were written.
+/// Writes lost blocks again from the backup. Returns whether there were any.
 fn refill(
     directory: &Directory,
     genesis: &Genesis,
@@ -133,21 +136,23 @@ fn refill(
     findings: &Findings,
 ) -> Result<bool, RefillError> {
     // The segments of a temporary copy are links to the original.
-    let is_copy = directory.path().ends_with(temporary_copy::NAME);
-    let Some(backup) = directory.backup.as_ref().filter(|_| !is_copy) else { return Ok(false) };
+    if directory.path().ends_with(temporary_copy::NAME) {
+        return Ok(false);
+    }
+    let Some(backup) = &directory.backup else { return Ok(false) };
     let blocks = directory.join("blocks");
-    let saved = &home_in(directory, genesis).saved();
-    let known = known_of(saved, pruned::read(&blocks).max(saved.pruned_to), Height(0));
+    let saved = &index_directory_in(directory, genesis).saved();
+    let known = known_heights(saved, pruned::read(&blocks).max(saved.pruned_to), Height(0));
     let absent_to = known.absent_to;
     let survey = Survey::take(&blocks, &genesis.chain(), options.segment_bytes, known)?;
     Refill { genesis, backup, saved, tree: &directory.block_tree, findings }.run(survey, absent_to)
 }
 
 /// The blocks up to `dropped_to` were pruned before a reset.
-fn known_of(saved: &Progress, pruned_to: Height, dropped_to: Height) -> Known {
-    let unread_to = saved.unread.last().map_or(0, |it| it.end.0 - 1);
+fn known_heights(saved: &Progress, pruned_to: Height, dropped_to: Height) -> KnownHeights {
+    let unread_to = saved.unread.last().map_or(0, |range| range.end.0 - 1);
     let absent_to = pruned_to.max(dropped_to).max(Height(unread_to));
-    Known { committed: saved.height, absent_to, pruned_to }
+    KnownHeights { committed: saved.height, absent_to, pruned_to }
 }
 
 /// What is needed to read a locked directory.
@@ -162,12 +167,14 @@ pub(super) struct Opening<'a> {
 }
 
 impl Opening<'_> {
+    /// Reads the store. If it is pruned and has lost its index, it tries in this order: to rebuild the index from the
+    /// backup, to begin at height 0 and wait for peers, and to go on with the damaged index.
     fn read_or_rebuild(&self) -> Result<(BlockFiles, Head), StoreError> {
         let mut pruned_to = pruned::read(self.blocks);
         let fetches = self.damaged == DamagedBlocks::Fetch;
         self.index_directory.take_back()?;
         self.undo_reset()?;
-        // The index is the only one that there is, and its files may have been put back.
+        // A pruned store without peers depends on its index, and someone may have put the damaged files back.
         let tries_noted_index = !fetches && pruned_to > Height(0);
         if tries_noted_index && self.index_directory.backup.is_none() {
             remove_if_there(&self.index_directory.damage_note())?;
@@ -204,7 +211,8 @@ impl Opening<'_> {
             || {
                 let saved =
                     Progress { height: index_directory.saved_height(), ..Progress::default() };
-                Ok(KeptLog { genesis, log: self.open_log(&saved, pruned_to, Height(0))?.0 })
+                let (log, _) = self.open_log(&saved, pruned_to, Height(0))?;
+                Ok(KeptLog { genesis, log })
             },
         )
     }
@@ -212,11 +220,11 @@ impl Opening<'_> {
     /// Gives a store that waits for peers at height 0 its state back, if the backup answers now.
     fn undo_reset(&self) -> Result<(), StoreError> {
         let pruned_to = pruned::before_reset(self.blocks, self.index_directory.saved_height())?;
-        if pruned_to > Height(0)
-            && self.index_directory.backup.is_some()
-            && let Err(error) =
-                self.rebuild_index(&self.index_directory.irreplaceable(&"it was lost"), pruned_to)
-        {
+        if pruned_to == Height(0) || self.index_directory.backup.is_none() {
+            return Ok(());
+        }
+        let lost = self.index_directory.irreplaceable(&"it was lost");
+        if let Err(error) = self.rebuild_index(&lost, pruned_to) {
             if self.damaged == DamagedBlocks::Refuse {
                 return Err(error);
             }
@@ -251,16 +259,19 @@ impl Opening<'_> {
             DamagedBlocks::Refuse => Height(0),
         };
         let (log, missing) = self.open_log(&saved, *pruned_to, dropped_to)?;
-        let Replayed { head, damaged } = self.replay(index, &log, (*pruned_to, dropped_to))?;
+        let Replayed { head, damaged } = self.replay(index, &log, *pruned_to, dropped_to)?;
         if dropped_to == Height(0) && !log.has_forgotten_blocks() {
             self.index_directory.remove_aside();
         }
         let kept = pruned_to.next()..=head.tip.height;
-        let lacking = damaged.into_iter().chain(missing.iter()).filter(|it| kept.contains(it));
+        let lacking =
+            damaged.into_iter().chain(missing.iter()).filter(|height| kept.contains(height));
         // A validator starts with a damaged last block, but not with an absent one.
-        let is_absent = |it: Height| head.index.progress(|p| p.is_unread(it) && it < p.snapshot);
+        let is_absent = |height: Height| {
+            head.index.progress(|progress| progress.is_unread(height) && height < progress.snapshot)
+        };
         let genesis = Arc::clone(&self.genesis);
-        let damage = Damage::of(lacking, is_absent);
+        let damage = Damage::new(lacking, is_absent);
         let has_peers = self.damaged == DamagedBlocks::Fetch;
         let blocks = BlockFiles::new(genesis, log, damage, has_peers, self.findings.clone());
         blocks.set_pruned(*pruned_to)?;
@@ -274,7 +285,7 @@ impl Opening<'_> {
         pruned_to: Height,
         dropped_to: Height,
     ) -> Result<(Log, Heights), StoreError> {
-        let known = known_of(saved, pruned_to, dropped_to);
+        let known = known_heights(saved, pruned_to, dropped_to);
         let chain = self.genesis.chain();
         let bytes = self.options.segment_bytes;
         Log::open(self.blocks, &chain, bytes, known, self.damaged, self.findings)
@@ -285,29 +296,34 @@ impl Opening<'_> {
         &self,
         index: Index,
         log: &Log,
-        (pruned_to, dropped_to): (Height, Height),
+        pruned_to: Height,
+        dropped_to: Height,
     ) -> Result<Replayed, StoreError> {
-        let blocks = Blocks { genesis: &self.genesis, directory: self.blocks, log };
+        let blocks = BlockReader { genesis: &self.genesis, directory: self.blocks, log };
         let limits = self.options.index;
         let damaged = self.damaged;
         let findings = self.findings;
         let replay = Replay { blocks, limits, damaged, dropped_to, findings };
-        let (height, block, has_state) =
-            index.progress(|it| (it.height, it.block, it.state.is_some()));
-        let why = if height == Height(0) {
+        let height = index.height();
+        if height == Height(0) {
             return replay.run(index);
-        } else if !has_state || !blocks.has(height, block)? {
-            "it does not match the stored blocks".to_owned()
-        } else {
+        }
+        let block = index.progress(|progress| progress.block);
+        let has_state = index.progress(|progress| progress.state.is_some());
+        let why = if has_state && blocks.has_id(height, block)? {
+            let starts_anew_after_any_damage =
+                damaged == DamagedBlocks::Fetch && pruned_to == Height(0);
+            let is_of_index = |path: &str| Path::new(path).starts_with(&self.index_directory.path);
             match replay.run(index) {
                 Err(StoreError::Corrupt { path, what, .. })
-                    if Path::new(&path).starts_with(&self.index_directory.path)
-                        || damaged == DamagedBlocks::Fetch && pruned_to == Height(0) =>
+                    if is_of_index(&path) || starts_anew_after_any_damage =>
                 {
                     what
                 }
                 replayed => return replayed,
             }
+        } else {
+            "it does not match the stored blocks".to_owned()
         };
         replay.run(Index::replace_unusable(&self.index_directory, &why, pruned_to, findings)?)
     }

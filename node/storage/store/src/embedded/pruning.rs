@@ -14,7 +14,8 @@ use crate::StoreError;
 impl Embedded {
     /// See [`crate::Maintenance::prune`].
     pub(super) fn prune_blocks(&self, to: Height) -> Result<Height, StoreError> {
-        let (_pruning, log) = (self.pruning.lock(), self.blocks.log());
+        let _pruning = self.pruning.lock();
+        let log = self.blocks.log();
         let to = to.min(Height(self.index.height().0.saturating_sub(1)));
         if to > log.pruned_to() {
             self.index.check_running()?;
@@ -31,9 +32,11 @@ impl Embedded {
     /// Removes the segments without blocks, and compacts those of which at most half is in use.
     fn remove_segments(&self) -> Result<(), StoreError> {
         let log = self.blocks.log();
-        let open = log.last_segment();
-        let usage = log.usage()?;
-        for (segment, _) in usage.range(..open).filter(|(_, it)| it.bytes <= it.length / 2) {
+        let open_segment = log.last_segment();
+        for (segment, usage) in log.usage()?.range(..open_segment) {
+            if usage.bytes > usage.length / 2 {
+                continue;
+            }
             self.index.check_running()?;
             let _rewriting = self.blocks.rewriting();
             match log.compact(*segment, &BTreeMap::new()) {

@@ -1,4 +1,4 @@
-//! Reads: the block log has the blocks, and the index all else.
+//! The reads of the embedded store. The block log answers those of blocks, and the index all others.
 
 use std::sync::Arc;
 
@@ -20,7 +20,10 @@ impl StoreReader for Embedded {
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         let revision = self.blocks.revision();
         let block = self.committed_block(height, Block::decode)?;
-        Ok(block.inspect(|block| self.blocks.cache(block, Some(revision))))
+        if let Some(block) = &block {
+            self.blocks.cache_read(block, revision);
+        }
+        Ok(block)
     }
 
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
@@ -31,10 +34,12 @@ impl StoreReader for Embedded {
         if height > self.index.height() {
             return Ok(None);
         }
-        let cached = || self.blocks.cached(height).map(|block| block.header.clone());
-        match self.index.header_at(height).or_else(cached) {
+        if let Some(header) = self.index.header_at(height) {
+            return Ok(Some(header));
+        }
+        match self.blocks.cached(height) {
+            Some(block) => Ok(Some(block.header.clone())),
             None => self.blocks.read_header(height),
-            header => Ok(header),
         }
     }
 

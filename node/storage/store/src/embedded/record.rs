@@ -22,18 +22,22 @@ use crate::pool;
 
 /// The unit that a disk writes atomically.
 pub(super) const SECTOR: usize = 512;
-const PIECE: usize = SECTOR - 8;
+const PIECE_BYTES: usize = SECTOR - 8;
+/// The end of each sector.
 const MARK: [u8; 4] = *b"CRNs";
+/// The beginning of each record.
 const MAGIC: [u8; 4] = *b"CRNb";
-const HEAD: usize = 16;
+const HEADER_BYTES: usize = 16;
+/// A mark with at most so many wrong bits is a damaged mark. With more, it is other data.
+const FLIPPED_BITS_MAX: u32 = 2;
 /// So many sectors are as much work as one item of the [`pool`].
 const SECTORS_PER_ITEM: usize = 4;
 
 /// The state of a sector.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Sector {
-    /// It is intact.
-    Whole,
+pub(super) enum SectorState {
+    /// Its checksum and its mark are right.
+    Intact,
     /// Its end is zero: a write was interrupted.
     Unwritten,
     /// It was written and then damaged.
@@ -44,16 +48,16 @@ pub(super) enum Sector {
 
 /// The header in the first sector of a record.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Head {
+pub(super) struct RecordHeader {
     pub(super) height: Height,
     /// Bytes of payload.
     pub(super) length: usize,
 }
 
-impl Head {
+impl RecordHeader {
     /// The number of sectors of the whole record.
     pub(super) fn sectors(&self) -> usize {
-        (HEAD + self.length).div_ceil(PIECE)
+        (HEADER_BYTES + self.length).div_ceil(PIECE_BYTES)
     }
 
     fn encode(&self) -> Vec<u8> {
@@ -62,7 +66,7 @@ impl Head {
     }
 
     /// Reads the header without checking the checksum.
-    pub(super) fn claimed(sector: &[u8]) -> Option<Self> {
+    pub(super) fn decode_unchecked(sector: &[u8]) -> Option<Self> {
         let rest = sector.strip_prefix(&MAGIC)?;
         let (length, rest) = rest.split_first_chunk::<4>()?;
         let (height, _) = rest.split_first_chunk::<8>()?;
@@ -73,7 +77,7 @@ impl Head {
 
 /// The payload of a record, in slices that lie anywhere.
 pub(super) struct Payload<'a> {
-    head: Head,
+    header: RecordHeader,
     slices: &'a [&'a [u8]],
     /// The end of each slice in the payload.
     ends: Vec<usize>,
@@ -82,34 +86,36 @@ pub(super) struct Payload<'a> {
 impl<'a> Payload<'a> {
     pub(super) fn new(height: Height, slices: &'a [&'a [u8]]) -> Self {
         let mut length = 0;
-        let end = |slice: &&[u8]| {
+        let mut ends = Vec::with_capacity(slices.len());
+        for slice in slices {
             length += slice.len();
-            length
-        };
-        let ends = slices.iter().map(end).collect();
-        Self { head: Head { height, length }, slices, ends }
+            ends.push(length);
+        }
+        Self { header: RecordHeader { height, length }, slices, ends }
     }
 
     /// The number of sectors of its record.
     pub(super) fn sectors(&self) -> usize {
-        self.head.sectors()
+        self.header.sectors()
     }
 
-    /// Writes the piece of a sector.
+    /// Writes the piece of the sector with this number. Zeros follow the end of the payload.
     fn fill(&self, number: usize, mut piece: &mut [u8]) {
         if number == 0 {
-            piece[..HEAD].copy_from_slice(&self.head.encode());
-            piece = &mut piece[HEAD..];
+            piece[..HEADER_BYTES].copy_from_slice(&self.header.encode());
+            piece = &mut piece[HEADER_BYTES..];
         }
-        let mut at = (number * PIECE).saturating_sub(HEAD);
-        let first = self.ends.partition_point(|end| *end <= at);
+        let mut offset = (number * PIECE_BYTES).saturating_sub(HEADER_BYTES);
+        let first = self.ends.partition_point(|end| *end <= offset);
         for (slice, end) in self.slices[first..].iter().zip(&self.ends[first..]) {
-            let rest = &slice[slice.len() - (end - at)..];
-            if let Some(last) = rest.get(..piece.len()) {
-                return piece.copy_from_slice(last);
+            let unwritten = &slice[slice.len() - (end - offset)..];
+            if unwritten.len() >= piece.len() {
+                piece.copy_from_slice(&unwritten[..piece.len()]);
+                return;
             }
-            piece[..rest.len()].copy_from_slice(rest);
-            (piece, at) = (&mut piece[rest.len()..], *end);
+            piece[..unwritten.len()].copy_from_slice(unwritten);
+            piece = &mut piece[unwritten.len()..];
+            offset = *end;
         }
         piece.fill(0);
     }
@@ -131,12 +137,13 @@ impl Framing {
     /// # Panics
     /// When the payload has 4 GiB or more, which the limits exclude.
     pub(super) fn frame(&self, payload: &Payload<'_>, first: usize, sectors: &mut [[u8; SECTOR]]) {
+        assert!(first + sectors.len() <= payload.sectors(), "the sectors belong to the record");
         let items = sectors.len() / SECTORS_PER_ITEM;
         pool::map_parts(items, sectors.chunks_mut(SHARE), |share, sectors| {
             for (number, sector) in (first + share * SHARE..).zip(sectors) {
-                let (piece, tail) = sector.split_at_mut(PIECE);
+                let (piece, tail) = sector.split_at_mut(PIECE_BYTES);
                 payload.fill(number, piece);
-                let checksum = self.checksum(payload.head.height, number, piece);
+                let checksum = self.checksum(payload.header.height, number, piece);
                 tail.copy_from_slice([checksum.to_be_bytes(), MARK].as_flattened());
             }
         });
@@ -144,7 +151,7 @@ impl Framing {
 
     /// The sectors that contain a part of the payload.
     pub(super) fn sectors_of(part: &Range<usize>) -> Range<usize> {
-        (HEAD + part.start) / PIECE..(HEAD + part.end).div_ceil(PIECE)
+        (HEADER_BYTES + part.start) / PIECE_BYTES..(HEADER_BYTES + part.end).div_ceil(PIECE_BYTES)
     }
 
     /// Extracts a part of the payload from the sectors of [`Framing::sectors_of`], or returns the
@@ -158,52 +165,58 @@ impl Framing {
         let numbers = Self::sectors_of(part);
         let mut content = Vec::with_capacity(sectors.len());
         for (number, sector) in numbers.clone().zip(sectors.chunks_exact(SECTOR)) {
-            if self.sector_state(height, number, sector) != Sector::Whole {
+            if self.sector_state(height, number, sector) != SectorState::Intact {
                 return Err(number);
             }
-            content.extend(&sector[..PIECE]);
+            content.extend(&sector[..PIECE_BYTES]);
         }
-        let skipped = HEAD + part.start - numbers.start * PIECE;
+        let skipped = HEADER_BYTES + part.start - numbers.start * PIECE_BYTES;
         content.drain(..skipped);
         content.truncate(part.len());
         Ok(content)
     }
 
     /// The state of a sector that should have this height and number.
-    pub(super) fn sector_state(&self, height: Height, number: usize, sector: &[u8]) -> Sector {
-        let (piece, tail) = sector.split_at(PIECE);
-        let (checksum, indexed_block) = tail.split_at(4);
-        let matches = checksum == self.checksum(height, number, piece).to_be_bytes();
-        let flipped: u32 = indexed_block.iter().zip(MARK).map(|(a, b)| (a ^ b).count_ones()).sum();
-        match (matches, flipped) {
-            (true, 0) => Sector::Whole,
-            _ if indexed_block.last() == Some(&0) => Sector::Unwritten,
-            (true, _) | (false, 0..=2) => Sector::Damaged,
-            _ => Sector::Foreign,
+    pub(super) fn sector_state(&self, height: Height, number: usize, sector: &[u8]) -> SectorState {
+        let (piece, tail) = sector.split_at(PIECE_BYTES);
+        let (checksum, mark) = tail.split_at(4);
+        let has_checksum = checksum == self.checksum(height, number, piece).to_be_bytes();
+        let flipped_bits: u32 =
+            mark.iter().zip(MARK).map(|(read, written)| (read ^ written).count_ones()).sum();
+        if has_checksum && flipped_bits == 0 {
+            SectorState::Intact
+        } else if mark.last() == Some(&0) {
+            SectorState::Unwritten
+        } else if has_checksum || flipped_bits <= FLIPPED_BITS_MAX {
+            SectorState::Damaged
+        } else {
+            SectorState::Foreign
         }
     }
 
     /// The header of an intact first sector.
-    pub(super) fn head(&self, sector: &[u8]) -> Option<Head> {
-        let head = Head::claimed(sector)?;
-        (self.sector_state(head.height, 0, sector) == Sector::Whole).then_some(head)
+    pub(super) fn header(&self, sector: &[u8]) -> Option<RecordHeader> {
+        let header = RecordHeader::decode_unchecked(sector)?;
+        (self.sector_state(header.height, 0, sector) == SectorState::Intact).then_some(header)
     }
 
     /// The payload of an intact record, or the number of its first damaged sector.
     pub(super) fn payload(&self, height: Height, record: &[u8]) -> Result<Vec<u8>, usize> {
         let mut content = Vec::with_capacity(record.len());
         for (number, sector) in record.chunks(SECTOR).enumerate() {
-            if sector.len() < SECTOR || self.sector_state(height, number, sector) != Sector::Whole {
+            if sector.len() < SECTOR
+                || self.sector_state(height, number, sector) != SectorState::Intact
+            {
                 return Err(number);
             }
-            content.extend(&sector[..PIECE]);
+            content.extend(&sector[..PIECE_BYTES]);
         }
-        let head = Head::claimed(&content).ok_or(0_usize)?;
-        if head.height != height || head.sectors() * SECTOR != record.len() {
+        let header = RecordHeader::decode_unchecked(&content).ok_or(0_usize)?;
+        if header.height != height || header.sectors() * SECTOR != record.len() {
             return Err(0);
         }
-        content.truncate(HEAD + head.length);
-        content.drain(..HEAD);
+        content.truncate(HEADER_BYTES + header.length);
+        content.drain(..HEADER_BYTES);
         Ok(content)
     }
 
@@ -245,9 +258,9 @@ mod tests {
                 let slices: Vec<_> = payload.chunks(size).flat_map(|it| [it, &[]]).collect();
                 assert!(framed(&slices) == record, "{length} in slices of {size}");
             }
-            let head = framing().head(&record[..SECTOR]).unwrap();
-            assert_eq!((head.height, head.length), (HEIGHT, length));
-            assert_eq!(head.sectors() * SECTOR, record.len());
+            let header = framing().header(&record[..SECTOR]).unwrap();
+            assert_eq!((header.height, header.length), (HEIGHT, length));
+            assert_eq!(header.sectors() * SECTOR, record.len());
             assert_eq!(framing().payload(HEIGHT, &record), Ok(payload));
         }
     }
@@ -284,7 +297,7 @@ mod tests {
             let sector = &flipped[number * SECTOR..][..SECTOR];
             assert_eq!(
                 framing().sector_state(HEIGHT, number, sector),
-                Sector::Damaged,
+                SectorState::Damaged,
                 "bit {bit}"
             );
         }
@@ -300,7 +313,7 @@ mod tests {
             let sector = &torn[number * SECTOR..][..SECTOR];
             assert_eq!(
                 framing().sector_state(HEIGHT, number, sector),
-                Sector::Unwritten,
+                SectorState::Unwritten,
                 "cut {cut}"
             );
         }
@@ -310,11 +323,11 @@ mod tests {
     fn a_sector_in_the_wrong_place_is_damage() {
         let record = framed(&[&[b'x'; 1200]]);
         let second = &record[SECTOR..2 * SECTOR];
-        assert_eq!(framing().sector_state(HEIGHT, 1, second), Sector::Whole);
-        assert_eq!(framing().sector_state(HEIGHT, 2, second), Sector::Damaged);
-        assert_eq!(framing().sector_state(Height(8), 1, second), Sector::Damaged);
+        assert_eq!(framing().sector_state(HEIGHT, 1, second), SectorState::Intact);
+        assert_eq!(framing().sector_state(HEIGHT, 2, second), SectorState::Damaged);
+        assert_eq!(framing().sector_state(Height(8), 1, second), SectorState::Damaged);
         let other = Framing::new(&ChainId([2; 32]));
-        assert_eq!(other.sector_state(HEIGHT, 1, second), Sector::Damaged);
-        assert_eq!(framing().sector_state(HEIGHT, 0, &[0xFF; SECTOR]), Sector::Foreign);
+        assert_eq!(other.sector_state(HEIGHT, 1, second), SectorState::Damaged);
+        assert_eq!(framing().sector_state(HEIGHT, 0, &[0xFF; SECTOR]), SectorState::Foreign);
     }
 }

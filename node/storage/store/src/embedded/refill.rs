@@ -38,9 +38,10 @@ pub(super) struct Refill<'a> {
 
 /// The blocks to write.
 #[derive(Default)]
-struct Lost {
+struct LostBlocks {
+    /// In the order of the chain.
     ids: Vec<(Height, BlockId)>,
-    /// Those from the first of these blocks on. The backup may not have applied them yet.
+    /// The erasures from the first of these blocks on. The backup may not have applied them yet.
     erasures: ErasureSet,
 }
 
@@ -71,25 +72,36 @@ impl Refill<'_> {
     }
 
     /// Reads the lost blocks from the backup, and proves them.
-    fn find_lost(&self, survey: &Survey<'_>, after: Height) -> Result<Lost, RefillError> {
+    fn find_lost(&self, survey: &Survey<'_>, after: Height) -> Result<LostBlocks, RefillError> {
         let last = survey.last().max(Height(self.tree.size()?));
-        let mut lost = Lost::default();
+        let mut lost = LostBlocks::default();
         let mut cursor = None;
         for height in (after.next().0..=last.0).map(Height) {
-            let own = survey.read(height)?;
-            if own.is_some() && lost.ids.is_empty() {
+            let payload = survey.read(height)?;
+            if payload.is_some() && lost.ids.is_empty() {
                 continue;
             }
-            let own = own.and_then(|payload| self.decode(payload));
+            let own = payload.and_then(|payload| self.decode(payload));
             let is_lost = own.is_none();
-            let block = own.map_or_else(|| self.read_backup(&mut cursor, height), Ok)?;
-            if let Some(&(before, id)) = lost.ids.last().filter(|it| it.0.next() == height) {
-                check_id(before, id, Some(block.header.parent))?;
+            let block = match own {
+                Some(block) => block,
+                None => self.read_backup(&mut cursor, height)?,
+            };
+            // Each block proves a lost one before it.
+            if let Some(&(last_lost, id)) = lost.ids.last()
+                && last_lost.next() == height
+            {
+                check_id(last_lost, id, Some(block.header.parent))?;
             }
-            lost.ids.extend(is_lost.then(|| (height, block.header.id())));
+            if is_lost {
+                lost.ids.push((height, block.header.id()));
+            }
             lost.erasures.add(block.erasures());
         }
-        if let Some(&(_, id)) = lost.ids.last().filter(|it| it.0 == last) {
+        // No block follows the last one, so the index or the tree has to prove it.
+        if let Some(&(last_lost, id)) = lost.ids.last()
+            && last_lost == last
+        {
             let indexed = (self.saved.height == last).then_some(self.saved.block);
             check_id(last, id, indexed.or(self.tree.id(last)?))?;
         }
@@ -128,9 +140,9 @@ impl Refill<'_> {
 }
 
 /// Compares a block of the backup with the id that the store has for it.
-fn check_id(height: Height, found: BlockId, own: Option<BlockId>) -> Result<(), RefillError> {
+fn check_id(height: Height, of_backup: BlockId, own: Option<BlockId>) -> Result<(), RefillError> {
     let why = match own {
-        Some(own) if own == found => return Ok(()),
+        Some(own) if own == of_backup => return Ok(()),
         Some(_) => format!("it has another block {height}"),
         None => format!("no file of the store has the id of block {height}"),
     };

@@ -15,7 +15,7 @@ use cairn_ledger::{
 };
 
 use super::{
-    cores::on_all_cores,
+    cores::map_on_all_cores,
     segments::{Log, binary_form},
 };
 use crate::{
@@ -30,9 +30,9 @@ use crate::{
 /// The number of blocks that are read and parsed together, which limits the memory.
 pub(super) const CHUNK_BLOCKS: u64 = 32;
 
-/// The stored blocks of a chain.
+/// Reads and decodes the blocks of a log.
 #[derive(Clone, Copy)]
-pub(super) struct Blocks<'a> {
+pub(super) struct BlockReader<'a> {
     pub(super) genesis: &'a Genesis,
     pub(super) directory: &'a Path,
     pub(super) log: &'a Log,
@@ -41,7 +41,7 @@ pub(super) struct Blocks<'a> {
 /// Decodes a block, with more or fewer checks.
 pub(super) type Decode = fn(&[u8], usize) -> Result<Block, DecodeError>;
 
-impl Blocks<'_> {
+impl BlockReader<'_> {
     /// Reads a block; `None` after the end of the log.
     pub(super) fn read(&self, height: Height, decode: Decode) -> Result<Option<Block>, StoreError> {
         let Some(payload) = self.log.read(height)? else { return Ok(None) };
@@ -57,26 +57,27 @@ impl Blocks<'_> {
     }
 
     /// Reads and parses blocks in parallel. The results are in the order of the chain.
-    pub(super) fn parse(&self, from: Height, to: Height) -> Vec<Result<ParsedBlock, StoreError>> {
+    pub(super) fn parse_range(
+        &self,
+        from: Height,
+        to: Height,
+    ) -> Vec<Result<ParsedBlock, StoreError>> {
         let heights: Vec<_> = (from.0..=to.0).map(Height).collect();
-        on_all_cores(&heights, |height| self.parse_one(*height))
+        map_on_all_cores(&heights, |height| self.parse(*height))
     }
 
-    pub(super) fn parse_one(&self, height: Height) -> Result<ParsedBlock, StoreError> {
+    pub(super) fn parse(&self, height: Height) -> Result<ParsedBlock, StoreError> {
         let block = self.read(height, Block::decode)?;
         let block = block.ok_or_else(|| self.diverged(height, "is not there"))?;
         let rows = Rows::from_block(&block).map_err(|what| self.diverged(height, what))?;
         Ok(ParsedBlock { header: block.header, rows })
     }
 
-    /// Whether the block at a height has this id, if it or the next block can be read.
-    pub(super) fn has(&self, height: Height, id: BlockId) -> Result<bool, StoreError> {
-        let block = match self.read(height, Block::decode) {
-            Err(StoreError::Corrupt { .. }) => None,
-            block => Some(block?.map(|block| block.header.id())),
-        };
-        if let Some(found) = block {
-            return Ok(found == Some(id));
+    /// Whether the block at a height has this id. For a damaged block, the next one decides.
+    pub(super) fn has_id(&self, height: Height, id: BlockId) -> Result<bool, StoreError> {
+        match self.read(height, Block::decode) {
+            Err(StoreError::Corrupt { .. }) => {}
+            block => return Ok(block?.is_some_and(|block| block.header.id() == id)),
         }
         match self.read(height.next(), Block::decode) {
             Ok(Some(next)) => Ok(next.header.parent == id),
@@ -108,7 +109,7 @@ impl KeptBlocks for KeptLog<'_> {
 
     fn read(&self, height: Height) -> Result<Block, StoreError> {
         let Self { genesis, log } = self;
-        let blocks = Blocks { genesis, directory: log.directory(), log };
+        let blocks = BlockReader { genesis, directory: log.directory(), log };
         blocks.read(height, Block::decode)?.ok_or_else(|| blocks.diverged(height, "is not there"))
     }
 }
@@ -123,7 +124,7 @@ pub(super) struct Replayed {
 
 /// The input of a replay.
 pub(super) struct Replay<'a> {
-    pub(super) blocks: Blocks<'a>,
+    pub(super) blocks: BlockReader<'a>,
     pub(super) limits: Limits,
     pub(super) damaged: DamagedBlocks,
     /// Blocks up to this height were pruned before the store lost its state. A missing one is not reported.
@@ -136,23 +137,18 @@ impl Replay<'_> {
     /// blocks after it cannot be executed.
     pub(super) fn run(&self, index: Index) -> Result<Replayed, StoreError> {
         let log = self.blocks.log;
-        let mut state = index.progress(|it| it.state.clone()).unwrap_or_default();
+        let mut state = index.progress(|progress| progress.state.clone()).unwrap_or_default();
         let mut progress = ProgressLog::start("reading blocks", log.height().0);
         while index.height() < log.height() {
-            progress.reached(index.height().0);
+            progress.report(index.height().0);
             let next = index.height().next();
             let to = Height(next.0 + CHUNK_BLOCKS - 1).min(log.height());
-            for (height, parsed) in (next.0..).map(Height).zip(self.blocks.parse(next, to)) {
+            for (height, parsed) in (next.0..).map(Height).zip(self.blocks.parse_range(next, to)) {
                 match parsed {
                     Ok(ParsedBlock { header, rows }) => {
-                        let with_past = |it: &StateHash| self.with_past(it, height);
-                        index.replay(
-                            self.blocks.origin(),
-                            &header,
-                            &rows,
-                            &mut state,
-                            with_past,
-                        )?;
+                        let with_past = |state: &StateHash| self.compute_past(state, height);
+                        let origin = self.blocks.origin();
+                        index.replay(origin, &header, &rows, &mut state, with_past)?;
                     }
                     Err(error @ StoreError::Corrupt { .. })
                         if self.damaged == DamagedBlocks::Fetch =>
@@ -173,10 +169,11 @@ impl Replay<'_> {
         self.finish(index, state)
     }
 
-    /// The state before a block, if that is the first one of protocol 4.
-    fn with_past(&self, state: &StateHash, Height(first): Height) -> Option<StateHash> {
-        let chunks = (1..first).step_by(CHUNK_BLOCKS as usize).flat_map(|from| {
-            self.blocks.parse(Height(from), Height((from + CHUNK_BLOCKS).min(first) - 1))
+    /// Adds the past to the state before the first block of protocol 4. `None` if an earlier block cannot be read.
+    fn compute_past(&self, state: &StateHash, first: Height) -> Option<StateHash> {
+        let chunks = (1..first.0).step_by(CHUNK_BLOCKS as usize).flat_map(|from| {
+            let end = (from + CHUNK_BLOCKS).min(first.0);
+            self.blocks.parse_range(Height(from), Height(end - 1))
         });
         past::from_blocks(state, chunks).ok()
     }
@@ -188,13 +185,16 @@ impl Replay<'_> {
             let tip = Tip { state_root: state.root(), ..Tip::genesis(self.blocks.genesis.chain()) };
             return Ok(Replayed { head: Head { tip, header: None, state, index }, damaged: None });
         }
-        let (header, damaged) = match (self.last(height), index.progress(|it| it.header.clone())) {
-            (Err(StoreError::Corrupt { .. }), Some(header))
+        let mut damaged = None;
+        let indexed = index.progress(|progress| progress.header.clone());
+        let header = match (self.read_last_header(height), indexed) {
+            (Err(StoreError::Corrupt { .. }), Some(indexed))
                 if self.damaged == DamagedBlocks::Fetch =>
             {
-                (header, Some(height))
+                damaged = Some(height);
+                indexed
             }
-            (last, _) => (last?, None),
+            (stored, _) => stored?,
         };
         let tip = Tip::after(&header, state.root());
         Ok(Replayed { head: Head { tip, header: Some(header), state, index }, damaged })
@@ -202,18 +202,17 @@ impl Replay<'_> {
 
     /// The header of the last block, after a check of its certificate if the validators of the genesis
     /// signed it.
-    fn last(&self, height: Height) -> Result<Header, StoreError> {
+    fn read_last_header(&self, height: Height) -> Result<Header, StoreError> {
         let block = self.blocks.read(height, Block::decode)?;
         let block = block.ok_or_else(|| self.blocks.diverged(height, "is not there"))?;
         if block.header.federation.is_some() {
             // Which validators signed it is known only after the replay.
             return Ok(block.header);
         }
-        let verified = block.certificate.verify(self.blocks.genesis);
-        verified.map_err(|error| {
+        if let Err(error) = block.certificate.verify(self.blocks.genesis) {
             let what = format!("has a certificate that proves nothing: {error}");
-            self.blocks.diverged(height, &what)
-        })?;
+            return Err(self.blocks.diverged(height, &what));
+        }
         Ok(block.header)
     }
 }

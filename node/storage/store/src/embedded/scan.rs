@@ -8,6 +8,7 @@
 use std::{
     fs::{self, File},
     io,
+    ops::Range,
     path::Path,
 };
 
@@ -15,9 +16,10 @@ use cairn_ledger::ids::Height;
 
 use super::{
     heights::Heights,
-    record::{Framing, Head, SECTOR, Sector},
+    record::{Framing, RecordHeader, SECTOR, SectorState},
     segments::{
-        Known, Span, is_compacted, lengths, places::Places, read_back, read_padded, segment_path,
+        KnownHeights, Span, is_compacted, places::Places, read_back, read_padded, segment_lengths,
+        segment_path,
     },
 };
 use crate::{
@@ -37,10 +39,10 @@ pub(super) struct Scan<'a> {
 
 /// The result of a scan.
 #[derive(Debug)]
-pub(super) struct Found {
-    /// The place of the next record.
+pub(super) struct ScanResult {
+    /// The segment of the next record.
     pub(super) segment: u32,
-    /// Its first sector.
+    /// The first sector of the next record.
     pub(super) sector: u32,
     /// The rest of a write that was interrupted by a crash. It is overwritten with zeros.
     pub(super) torn: Vec<Span>,
@@ -52,11 +54,11 @@ pub(super) struct Found {
     pub(super) damage: Option<StoreError>,
 }
 
-/// The progress of a scan.
-struct Progress<'a> {
+/// What a running scan has found so far.
+struct ScanState<'a> {
     places: &'a mut Places,
     /// The last record found. Only this one may be incomplete after a crash.
-    last: Option<(Height, Span)>,
+    last: Option<LastRecord>,
     /// The first place without a record where one was expected.
     unreadable: Option<StoreError>,
     /// The maximum height, because each block after the known ones takes at least a sector.
@@ -65,6 +67,12 @@ struct Progress<'a> {
     absent_to: Height,
     /// No block up to this height is looked for.
     checked_to: Height,
+}
+
+#[derive(Clone, Copy)]
+struct LastRecord {
+    height: Height,
+    span: Span,
 }
 
 /// The end of the records of a segment, and the bytes after it.
@@ -78,18 +86,19 @@ impl Scan<'_> {
     /// Finds the records after the known places and adds them, and the missing blocks after `checked_to`.
     pub(super) fn run(
         &self,
-        known: Known,
+        known: KnownHeights,
         places: &mut Places,
         checked_to: Height,
-    ) -> Result<Found, StoreError> {
-        let lengths = lengths(self.directory)?;
-        let Known { committed, absent_to, .. } = known;
+    ) -> Result<ScanResult, StoreError> {
+        let lengths = segment_lengths(self.directory)?;
+        let KnownHeights { committed, absent_to, .. } = known;
         let last = places.get(places.height());
-        let (first, from) = last.map_or((0, 0), |last| (last.segment, last.end()));
+        let first = last.map_or(0, |span| span.segment);
+        let from = last.map_or(0, |span| span.end());
         let last_used = self.last_used(&lengths)?.unwrap_or(first).max(first);
         let sectors = self.segment_bytes / SECTOR as u64;
-        let mut progress = Progress {
-            last: last.map(|last| (places.height(), last)),
+        let mut state = ScanState {
+            last: last.map(|span| LastRecord { height: places.height(), span }),
             places,
             checked_to,
             unreadable: None,
@@ -99,41 +108,43 @@ impl Scan<'_> {
         let mut end = SegmentEnd { segment: first, sector: from, bytes: Vec::new() };
         for segment in first..=last_used {
             let from = if segment == first { from } else { 0 };
-            end = self.walk(segment, from, &mut progress)?;
+            end = self.walk(segment, from, &mut state)?;
             if segment < last_used && end.bytes.iter().any(|byte| *byte != 0) {
                 let what = "no block begins here, and later ones are there";
-                progress.no_record(&segment_path(self.directory, segment), end.sector, what);
+                state.note_unreadable(&segment_path(self.directory, segment), end.sector, what);
             }
         }
-        self.settle(&end, progress, &lengths, committed)
+        self.conclude(&end, state, &lengths, committed)
     }
 
     /// Lists the readable blocks for an error message, by reading all records.
-    pub(super) fn intact(&self) -> Result<String, StoreError> {
+    pub(super) fn describe_intact_blocks(&self) -> Result<String, StoreError> {
         let mut places = Places::temporary(self.directory);
-        self.run(Known::default(), &mut places, Height(0))?;
-        let mut ranges: Vec<(u64, u64)> = Vec::new();
+        self.run(KnownHeights::default(), &mut places, Height(0))?;
+        let mut ranges: Vec<Range<u64>> = Vec::new();
         for (Height(height), span) in places.iter(Height(1)) {
-            let Some(span) = span.filter(|it| it.sectors > 0) else { continue };
+            let Some(span) = span.filter(Span::has_record) else { continue };
             let path = segment_path(self.directory, span.segment);
-            let at = u64::from(span.sector);
-            let record = read_back(&path, at * SECTOR as u64, span.sectors as usize * SECTOR);
-            if !record.is_ok_and(|record| self.is_whole(Height(height), &record)) {
+            let record = read_back(&path, span.offset(), span.bytes() as usize);
+            if !record.is_ok_and(|record| self.is_intact(Height(height), &record)) {
                 continue;
             }
             match ranges.last_mut() {
-                Some((_, last)) if *last + 1 == height => *last = height,
-                _ => ranges.push((height, height)),
+                Some(range) if range.end == height => range.end += 1,
+                _ => ranges.push(height..height + 1),
             }
         }
-        let shown = ranges.iter().take(RANGES_MAX).map(|(first, last)| {
+        if ranges.is_empty() {
+            return Ok("no block is intact".to_owned());
+        }
+        let describe = |range: &Range<u64>| {
+            let first = range.start;
+            let last = range.end - 1;
             if first == last { first.to_string() } else { format!("{first} to {last}") }
-        });
+        };
+        let shown = ranges.iter().take(RANGES_MAX).map(describe).collect::<Vec<_>>().join(", ");
         let more = if ranges.len() > RANGES_MAX { " and others" } else { "" };
-        Ok(match shown.collect::<Vec<_>>().join(", ") {
-            none if none.is_empty() => "no block is intact".to_owned(),
-            shown => format!("blocks {shown}{more} are intact"),
-        })
+        Ok(format!("blocks {shown}{more} are intact"))
     }
 
     /// The last segment with data; the one after it was created in advance.
@@ -155,13 +166,13 @@ impl Scan<'_> {
         &self,
         segment: u32,
         from: u32,
-        progress: &mut Progress<'_>,
+        state: &mut ScanState<'_>,
     ) -> Result<SegmentEnd, StoreError> {
         let path = segment_path(self.directory, segment);
         let file = match File::open(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                progress.no_record(&path, 0, "the segment is missing");
+                state.note_unreadable(&path, 0, "the segment is missing");
                 return Ok(SegmentEnd { segment, sector: from, bytes: Vec::new() });
             }
             Err(error) => return Err(io_error("opening", &path)(error)),
@@ -177,10 +188,10 @@ impl Scan<'_> {
         } else {
             self.segment_bytes.max(length)
         };
-        let record = |progress: &Progress<'_>, sector, first: &[u8]| {
-            let fits =
-                |span: &Span| u64::from(span.end()) * SECTOR as u64 <= end.max(self.segment_bytes);
-            self.record(progress, segment, sector, first).filter(|(_, span)| fits(span))
+        let record_at = |state: &ScanState<'_>, sector, first: &[u8]| {
+            let (height, span) = self.decode_first_sector(state, segment, sector, first)?;
+            let fits = span.offset() + span.bytes() <= end.max(self.segment_bytes);
+            fits.then_some((height, span))
         };
         let mut sector = from;
         loop {
@@ -189,112 +200,115 @@ impl Scan<'_> {
                 return Ok(SegmentEnd { segment, sector, bytes: Vec::new() });
             }
             let first = read(sector, SECTOR)?;
-            if let Some((height, span)) = record(progress, sector, &first) {
+            if let Some((height, span)) = record_at(state, sector, &first) {
                 // A second record of a block counts only if it is intact, because an earlier one
                 // may be.
-                let places = &progress.places;
+                let places = &state.places;
                 let needs_no_check = height > places.height() || places.get(height) == Some(span);
-                if needs_no_check
-                    || self.is_whole(height, &read(sector, span.sectors as usize * SECTOR)?)
-                {
-                    progress.place(height, span);
+                if needs_no_check || self.is_intact(height, &read(sector, span.bytes() as usize)?) {
+                    state.place(height, span);
                 }
                 sector = span.end();
                 continue;
             }
+            // No record begins here. The scan continues at the next sector that begins one.
             let rest = read(sector, usize::try_from(left).expect("a segment fits memory"))?;
             let next = (sector..)
                 .zip(rest.chunks_exact(SECTOR))
                 .skip(1)
-                .find(|(sector, bytes)| record(progress, *sector, bytes).is_some());
+                .find(|(sector, bytes)| record_at(state, *sector, bytes).is_some());
             let Some((next, _)) = next else {
                 return Ok(SegmentEnd { segment, sector, bytes: rest });
             };
-            progress.no_record(&path, sector, "no block begins here, and later ones are there");
+            state.note_unreadable(&path, sector, "no block begins here, and later ones are there");
             sector = next;
         }
     }
 
-    /// The record that begins at a sector.
-    fn record(
+    /// The height and the place of the record that begins with the sector `first`, if one does.
+    fn decode_first_sector(
         &self,
-        progress: &Progress<'_>,
+        state: &ScanState<'_>,
         segment: u32,
         sector: u32,
         first: &[u8],
     ) -> Option<(Height, Span)> {
-        let head = self.framing.head(first)?;
-        let sectors = u32::try_from(head.sectors()).ok()?;
+        let header = self.framing.header(first)?;
+        let sectors = u32::try_from(header.sectors()).ok()?;
         let span = Span { segment, sector, sectors };
         let fits = sector.checked_add(sectors).is_some();
-        let is_possible = (1..=progress.height_max).contains(&head.height.0);
-        (fits && is_possible).then_some((head.height, span))
+        let is_possible = (1..=state.height_max).contains(&header.height.0);
+        (fits && is_possible).then_some((header.height, span))
     }
 
-    fn is_whole(&self, height: Height, record: &[u8]) -> bool {
+    fn is_intact(&self, height: Height, record: &[u8]) -> bool {
         self.framing.payload(height, record).is_ok()
     }
 
     /// Determines the place of the next record, and checks that all committed blocks exist.
-    fn settle(
+    fn conclude(
         &self,
         end: &SegmentEnd,
-        progress: Progress<'_>,
+        state: ScanState<'_>,
         lengths: &[u64],
         committed: Height,
-    ) -> Result<Found, StoreError> {
-        let Progress { places, last, unreadable, absent_to, checked_to, .. } = progress;
-        let mut segment = end.segment;
-        let mut sector = end.sector;
+    ) -> Result<ScanResult, StoreError> {
+        let ScanState { places, last, unreadable, absent_to, checked_to, .. } = state;
+        // The next record is written at the beginning of this span.
+        let mut tail = Span { segment: end.segment, sector: end.sector, sectors: 0 };
+        let after_last_record = tail;
         let mut torn = Vec::new();
         let mut damage = None;
-        let damaged = |Span { segment, sector, .. }: Span, height| {
-            let path = segment_path(self.directory, segment);
-            let at = u64::from(sector);
-            corrupt(&path, at * SECTOR as u64, format!("block {height} is damaged"))
-        };
         let next = places.height().next();
         let mut written = committed;
         match self.classify_rest(next, &end.bytes, committed) {
             AfterLastRecord::Nothing => {}
-            AfterLastRecord::Torn(sectors) => torn.push(Span { segment, sector, sectors }),
+            AfterLastRecord::Torn(sectors) => torn.push(Span { sectors, ..after_last_record }),
             AfterLastRecord::Damaged => {
                 written = written.max(next);
-                damage = Some(damaged(Span { segment, sector, sectors: 0 }, next));
+                damage = Some(self.damaged_block(next, after_last_record));
             }
         }
-        let is_closed =
-            |segment: u32| lengths.get(segment as usize).is_some_and(|it| is_compacted(*it));
-        if let Some((height, last)) = last {
-            match self.state_of_last(height, last)? {
-                Sector::Whole => {}
-                // The first sector exists, and some others do not.
-                Sector::Unwritten if height.next() == next && height > committed => {
+        if let Some(LastRecord { height, span }) = last {
+            match self.state_of_last(height, span)? {
+                SectorState::Intact => {}
+                // A crash has interrupted its write: the first sector exists, and some others do not.
+                SectorState::Unwritten if height.next() == next && height > committed => {
                     places.truncate(Height(height.0 - 1));
-                    (segment, sector) = (last.segment, last.sector);
-                    torn.push(last);
+                    tail = span;
+                    torn.push(span);
                 }
-                Sector::Unwritten | Sector::Damaged | Sector::Foreign => {
-                    damage = damage.or_else(|| Some(damaged(last, height)));
+                SectorState::Unwritten | SectorState::Damaged | SectorState::Foreign => {
+                    damage.get_or_insert_with(|| self.damaged_block(height, span));
                 }
             }
         }
         if damage.is_some() {
             // Damaged data is not overwritten, because it may still be useful.
-            (segment, sector) = (self.empty_after(end.segment, lengths)?, 0);
             torn.clear();
-        } else if is_closed(segment) {
-            (segment, sector) = (self.empty_after(end.segment, lengths)?, 0);
+        }
+        let is_closed =
+            lengths.get(tail.segment as usize).is_some_and(|length| is_compacted(*length));
+        if damage.is_some() || is_closed {
+            tail = Span { segment: self.empty_after(end.segment, lengths)?, ..Span::default() };
         }
         if committed > places.height() {
-            places.set(committed, Span { segment: end.segment, sector: end.sector, sectors: 0 });
+            places.set(committed, after_last_record);
         }
-        let missing = missing(places, checked_to, lengths);
-        if let (Some(height), None) = (missing.iter().find(|it| *it > absent_to), &damage) {
+        let missing = missing_blocks(places, checked_to, lengths);
+        if damage.is_none()
+            && let Some(height) = missing.iter().find(|height| *height > absent_to)
+        {
             let span = places.get(height).unwrap_or_default();
-            damage = unreadable.or_else(|| Some(damaged(span, height)));
+            damage = Some(unreadable.unwrap_or_else(|| self.damaged_block(height, span)));
         }
-        Ok(Found { segment, sector, torn, missing, last: written.max(places.height()), damage })
+        let last = written.max(places.height());
+        Ok(ScanResult { segment: tail.segment, sector: tail.sector, torn, missing, last, damage })
+    }
+
+    fn damaged_block(&self, height: Height, span: Span) -> StoreError {
+        let path = segment_path(self.directory, span.segment);
+        corrupt(&path, span.offset(), format!("block {height} is damaged"))
     }
 
     /// Classifies the data after the last record.
@@ -303,31 +317,35 @@ impl Scan<'_> {
             rest.chunks(SECTOR).rposition(|sector| *sector != [0; SECTOR][..sector.len()]);
         let Some(last) = written else { return AfterLastRecord::Nothing };
         let first = self.framing.sector_state(next, 0, &rest[..SECTOR.min(rest.len())]);
-        let is_record = Head::claimed(rest).is_some() && first != Sector::Unwritten;
-        if committed >= next || first == Sector::Damaged || is_record {
+        let is_record =
+            RecordHeader::decode_unchecked(rest).is_some() && first != SectorState::Unwritten;
+        if committed >= next || first == SectorState::Damaged || is_record {
             return AfterLastRecord::Damaged;
         }
         AfterLastRecord::Torn(u32::try_from(last + 1).expect("a segment has fewer sectors"))
     }
 
     /// The worst state of the sectors of the last record.
-    fn state_of_last(&self, height: Height, last: Span) -> Result<Sector, StoreError> {
+    fn state_of_last(&self, height: Height, last: Span) -> Result<SectorState, StoreError> {
         let path = segment_path(self.directory, last.segment);
         let file = match File::open(&path) {
             Ok(file) => file,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Sector::Foreign),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                return Ok(SectorState::Foreign);
+            }
             Err(error) => return Err(io_error("opening", &path)(error)),
         };
-        let at = u64::from(last.sector) * SECTOR as u64;
-        let record = read_padded(&file, at, last.sectors as usize * SECTOR)
+        let record = read_padded(&file, last.offset(), last.bytes() as usize)
             .map_err(io_error("reading", &path))?;
-        let judged = record.chunks(SECTOR).enumerate();
-        let judged =
-            judged.map(|(number, sector)| self.framing.sector_state(height, number, sector));
-        Ok(judged.fold(Sector::Whole, |worst, sector| match (worst, sector) {
-            (_, Sector::Whole) | (Sector::Damaged | Sector::Foreign, _) => worst,
-            (_, sector) => sector,
-        }))
+        let mut worst = SectorState::Intact;
+        for (number, sector) in record.chunks(SECTOR).enumerate() {
+            match self.framing.sector_state(height, number, sector) {
+                SectorState::Intact => {}
+                SectorState::Unwritten => worst = SectorState::Unwritten,
+                damage @ (SectorState::Damaged | SectorState::Foreign) => return Ok(damage),
+            }
+        }
+        Ok(worst)
     }
 
     /// The first segment after the given one that contains no data.
@@ -348,10 +366,10 @@ impl Scan<'_> {
 }
 
 /// Blocks whose file, or the part of it with their record, is missing.
-fn missing(places: &Places, after: Height, lengths: &[u64]) -> Heights {
+fn missing_blocks(places: &Places, after: Height, lengths: &[u64]) -> Heights {
     let is_missing = |span: Span| {
         let length = lengths.get(span.segment as usize).copied().unwrap_or_default();
-        span.sectors == 0 || u64::from(span.end()) * SECTOR as u64 > length
+        !span.has_record() || span.offset() + span.bytes() > length
     };
     let mut missing = Heights::default();
     for (height, _) in places.iter(after.next()).filter(|(_, span)| span.is_some_and(is_missing)) {
@@ -369,18 +387,18 @@ enum AfterLastRecord {
     Damaged,
 }
 
-impl Progress<'_> {
-    fn no_record(&mut self, path: &Path, sector: u32, what: &str) {
+impl ScanState<'_> {
+    fn note_unreadable(&mut self, path: &Path, sector: u32, what: &str) {
         if self.unreadable.is_none() {
             self.unreadable = Some(corrupt(path, u64::from(sector) * SECTOR as u64, what));
         }
     }
 
-    /// Takes a record as that of its height; heights between the others and it have none so far.
+    /// Sets the place of a block. If that skips heights, those blocks have no record so far.
     fn place(&mut self, height: Height, span: Span) {
         if self.places.get(height) != Some(span) {
             self.places.set(height, span);
         }
-        self.last = Some((height, span));
+        self.last = Some(LastRecord { height, span });
     }
 }

@@ -42,7 +42,7 @@ struct Position {
 }
 
 impl Position {
-    fn of(saved: &ScrubPosition) -> Self {
+    fn from_saved(saved: &ScrubPosition) -> Self {
         Self { height: saved.height.into(), index: CheckedTo::decode(&saved.detail).into() }
     }
 
@@ -92,25 +92,25 @@ impl Scrub {
     /// Reads from the saved position on, until `wait` returns false. Returns whether the pass has ended.
     pub(super) fn continue_pass(&self, period: Duration, wait: &dyn Fn(Duration) -> bool) -> bool {
         let file = RefCell::new(self.position_file());
-        let position = Position::of(&file.borrow().read());
-        let goes_on = Cell::new(true);
+        let position = Position::from_saved(&file.borrow().read());
+        let is_running = Cell::new(true);
         let save_and_wait = |time| {
             file.borrow_mut().save_if_due(|| position.to_saved());
-            goes_on.set(goes_on.get() && wait(time));
-            goes_on.get()
+            is_running.set(is_running.get() && wait(time));
+            is_running.get()
         };
         if position.height.get() == Height(0) {
-            // They have no position, so they are read as fast as a scrub may.
+            // Small files have no saved position, so they are read at the highest pace of a scrub.
             self.scrub_small_files(&Pace::over(Duration::ZERO, 0, &save_and_wait));
         }
         let bytes = self.blocks.log().bytes() + self.index.index().bytes();
-        self.run_from(&position, &Pace::over(period, bytes, &save_and_wait), &goes_on);
-        if goes_on.get() {
+        self.run_from(&position, &Pace::over(period, bytes, &save_and_wait), &is_running);
+        if is_running.get() {
             file.borrow().clear();
         } else {
             file.borrow_mut().save(&position.to_saved());
         }
-        goes_on.get()
+        is_running.get()
     }
 
     pub(super) fn counts(&self) -> DamageCounts {
@@ -124,29 +124,27 @@ impl Scrub {
         self.run_from(&Position::default(), pace, &Cell::new(true));
     }
 
-    fn run_from(&self, position: &Position, pace: &Pace<'_>, goes_on: &Cell<bool>) {
+    fn run_from(&self, position: &Position, pace: &Pace<'_>, is_running: &Cell<bool>) {
         self.scrub_blocks(&position.height, pace);
-        if goes_on.get() {
+        if is_running.get() {
             self.index.scrub_from(&position.index, pace);
         }
     }
 
-    /// Logs and counts a file that is replaced without a peer.
-    fn replaces(&self, problem: Problem, path: &Path, why: &dyn std::fmt::Display) {
+    /// Logs and counts a small file that was damaged, and is written again.
+    fn report_restored(&self, path: &Path) {
+        let why = "it is not as it was written";
         self.blocks.damage().found += 1;
         tracing::warn!(target: "cairn_node::store::embedded::scrub", path = %path.display(), %why, "a file is damaged or missing: it is made again");
-        self.findings.add(problem, path, why);
+        self.findings.add(Problem::DamagedSmallFile, path, why);
+        self.blocks.damage().repaired += 1;
+        self.findings.mark_repaired(Problem::DamagedSmallFile);
     }
 
-    /// The next scrub tries again.
-    fn not_repaired(&self, error: &StoreError) {
+    /// Logs a file that the next scrub has to try again.
+    fn report_unchecked(&self, error: &StoreError) {
         tracing::warn!(target: "cairn_node::store::embedded::scrub", %error, "a file could not be checked or repaired");
         self.findings.add(Problem::UncheckedFile, self.directory.path(), error);
-    }
-
-    fn has_repaired(&self, problem: Problem) {
-        self.blocks.damage().repaired += 1;
-        self.findings.mark_repaired(problem);
     }
 
     fn scrub_small_files(&self, pace: &Pace<'_>) {
@@ -160,38 +158,38 @@ impl Scrub {
         ] {
             match restored {
                 Ok(None) => {}
-                Ok(Some(path)) => {
-                    self.replaces(Problem::DamagedSmallFile, &path, &"it is not as it was written");
-                    self.has_repaired(Problem::DamagedSmallFile);
-                }
-                Err(error) => self.not_repaired(&error),
+                Ok(Some(path)) => self.report_restored(&path),
+                Err(error) => self.report_unchecked(&error),
             }
         }
     }
 
     fn scrub_blocks(&self, read_to: &Cell<Height>, pace: &Pace<'_>) {
+        let first = self.blocks.log().pruned_to().max(read_to.get()).next();
         let mut segment = None;
-        for height in (self.blocks.log().pruned_to().max(read_to.get()).next().0..).map(Height) {
+        for height in (first.0..).map(Height) {
             let span = match self.blocks.log().span(height) {
                 Ok(Some(span)) => span,
                 Ok(None) => return,
-                Err(error) => return self.not_repaired(&error),
+                Err(error) => return self.report_unchecked(&error),
             };
-            if segment.replace(span.segment) != Some(span.segment) {
-                // So that its blocks are read from the disk. A missing file is found below.
+            if segment != Some(span.segment) {
+                segment = Some(span.segment);
+                // This drops the file from the page cache, so that its blocks are read from the disk. A missing file is
+                // found below.
                 let _ = open_uncached(&segment_path(self.blocks.directory(), span.segment));
             }
             if self.blocks.damage().absent.contains(height) {
                 continue;
             }
             let bytes = match self.blocks.log().read(height) {
-                Ok(block) => block.map_or(0, |bytes| bytes.len()),
+                Ok(payload) => payload.map_or(0, |payload| payload.len()),
                 Err(error @ StoreError::Corrupt { .. }) => {
-                    self.blocks.found_damaged(height, &error);
+                    self.blocks.report_damage(height, &error);
                     0
                 }
                 Err(StoreError::Pruned { .. }) => continue,
-                Err(error) => return self.not_repaired(&error),
+                Err(error) => return self.report_unchecked(&error),
             };
             self.blocks.damage().scrubbed += 1;
             read_to.set(height);

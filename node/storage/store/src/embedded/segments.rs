@@ -9,6 +9,7 @@
 //! pruning replace or remove whole segments ([`compaction`]).
 
 mod compaction;
+mod files;
 pub(super) mod places;
 pub(super) mod pruned;
 mod reading;
@@ -18,10 +19,10 @@ mod usage;
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
-    io::{self, Write},
+    fs::File,
+    io,
     ops::RangeInclusive,
-    os::unix::fs::{FileExt, MetadataExt},
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
     sync::{
         Arc,
@@ -37,16 +38,25 @@ use cairn_ledger::{
 };
 use parking_lot::{Mutex, RwLock};
 
-pub(super) use self::{compaction::is_compacted, reading::binary_form, survey::Survey};
-use self::{places::Places, relocation::Segments};
+pub(super) use self::{
+    compaction::is_compacted,
+    files::{are_of_chain, read_back, read_padded, segment_lengths, segment_path},
+    reading::binary_form,
+    survey::Survey,
+};
+use self::{
+    files::{is_named, make_segment, open_segment, wipe},
+    places::Places,
+    relocation::Segments,
+};
 use super::{
     heights::Heights,
     record::{Framing, Payload, SECTOR},
-    scan::Found,
+    scan::ScanResult,
 };
 use crate::{
     DamagedBlocks, Findings, Problem, StoreError,
-    files::{corrupt, damaged_path, io_error, is_damage, remove_if_there, replace, sync_directory},
+    files::{damaged_path, io_error, remove_if_there},
 };
 
 /// The size of a segment. Larger segments make the first start slower, smaller ones need more
@@ -69,13 +79,17 @@ pub(super) struct Span {
 }
 
 impl Span {
+    pub(super) fn has_record(&self) -> bool {
+        self.sectors > 0
+    }
+
     /// The first sector after the record.
     pub(super) fn end(&self) -> u32 {
         self.sector + self.sectors
     }
 
     /// The offset of the record in its file.
-    fn offset(&self) -> u64 {
+    pub(super) fn offset(&self) -> u64 {
         u64::from(self.sector) * SECTOR as u64
     }
 
@@ -87,7 +101,7 @@ impl Span {
 
 /// What is known about a log before its files are read.
 #[derive(Debug, Default)]
-pub(super) struct Known {
+pub(super) struct KnownHeights {
     /// Blocks up to this height were committed.
     pub(super) committed: Height,
     /// Blocks up to this height may be absent, because the store began with a snapshot or prunes.
@@ -109,7 +123,8 @@ pub(super) struct Log {
     has_lost_places: AtomicBool,
     /// A new record is in `places` before this lock is released.
     tail: Mutex<Tail>,
-    /// Readers hold it from the look at a place until its file is open. Commits do not need it.
+    /// A reader shares it from reading a place until it has opened that file, so no segment is replaced in between.
+    /// Commits do not need it.
     names: RwLock<()>,
     pruned_to: AtomicU64,
     /// The last block that [`Log::truncate`] has forgotten.
@@ -118,16 +133,17 @@ pub(super) struct Log {
     zeros_from: Mutex<BTreeMap<u32, u64>>,
 }
 
+/// The end of the log, where records are written.
 #[derive(Debug)]
 struct Tail {
     segment: u32,
     file: Arc<File>,
     /// The place of the next record.
     sector: u32,
-    /// The next segment, which a thread creates.
+    /// The thread that creates the next segment.
     next: Option<JoinHandle<Result<(), StoreError>>>,
     /// A write or sync failed, so nothing more is written.
-    poisoned: bool,
+    is_poisoned: bool,
     /// The buffer of the last write, which is reused because allocating a new one is slower.
     buffer: Vec<[u8; SECTOR]>,
 }
@@ -135,7 +151,7 @@ struct Tail {
 impl Tail {
     /// Fails if nothing more may be written.
     fn check(&self, directory: &Path) -> Result<(), StoreError> {
-        if self.poisoned {
+        if self.is_poisoned {
             let source = io::Error::other("an earlier write or sync failed; start the node again");
             return Err(io_error("committing", &segment_path(directory, self.segment))(source));
         }
@@ -154,16 +170,17 @@ impl Log {
         directory: &Path,
         chain: &ChainId,
         segment_bytes: u64,
-        known: Known,
+        known: KnownHeights,
         damaged: DamagedBlocks,
         findings: &Findings,
     ) -> Result<(Self, Heights), StoreError> {
         let absent_to = known.absent_to;
         let mut survey = Survey::take(directory, chain, segment_bytes, known)?;
-        match survey.found.damage.take() {
+        match survey.scanned.damage.take() {
             Some(damage) if damaged == DamagedBlocks::Refuse => return Err(damage),
             Some(damage) => {
-                let missing = survey.found.missing.iter().filter(|it| *it > absent_to).count();
+                let missing =
+                    survey.scanned.missing.iter().filter(|height| *height > absent_to).count();
                 tracing::warn!(target: "cairn_node::store::embedded", error = %damage, blocks = missing, "the block log is damaged: what is missing is fetched from peers");
                 let path = damaged_path(&damage, directory);
                 findings.add(Problem::DamagedBlockLog { missing }, path, &damage);
@@ -173,12 +190,13 @@ impl Log {
         Self::from_survey(survey, findings)
     }
 
-    /// Does the same whatever damage was found.
+    /// Opens the log like [`Log::open`], whatever damage the survey has found.
     pub(super) fn from_survey(
-        Survey { directory, framing, segment_bytes, mut places, complete_to, found }: Survey<'_>,
+        survey: Survey<'_>,
         findings: &Findings,
     ) -> Result<(Self, Heights), StoreError> {
-        let Found { segment, sector, torn, missing, .. } = found;
+        let Survey { directory, framing, segment_bytes, mut places, complete_to, scanned } = survey;
+        let ScanResult { segment, sector, torn, missing, .. } = scanned;
         let segments = Segments { directory, framing: &framing };
         remove_if_there(&directory.join(compaction::DRAFT))?;
         for span in torn {
@@ -194,6 +212,7 @@ impl Log {
         if complete_to.is_none() || places.has_changed() {
             // The last process may have ended before its sync.
             file.sync_data().map_err(io_error("FSYNC_FAILED: syncing a block", &path))?;
+            // Ignore errors: without a checkpoint, the next start only searches longer.
             let _ = places.save();
         }
         let log = Self {
@@ -212,7 +231,7 @@ impl Log {
                 file: Arc::new(file),
                 sector,
                 next: None,
-                poisoned: false,
+                is_poisoned: false,
                 buffer: Vec::new(),
             }),
         };
@@ -253,6 +272,7 @@ impl Log {
     /// be synced, so that a later sync would succeed.
     pub(super) fn append(&self, height: Height, payload: &[&[u8]]) -> Result<(), StoreError> {
         let mut tail = self.tail.lock();
+        assert!(height > self.height(), "a block is appended above the last one");
         let span = self.write(&mut tail, height, payload)?;
         self.places.write().append(height, span);
         Ok(())
@@ -284,7 +304,7 @@ impl Log {
     /// The size of all segments in use.
     pub(super) fn bytes(&self) -> u64 {
         let last = self.last_segment() as usize;
-        lengths(&self.directory).unwrap_or_default().iter().take(last + 1).sum()
+        segment_lengths(&self.directory).unwrap_or_default().iter().take(last + 1).sum()
     }
 
     /// Continues in the next segment if the file of the last one was removed or replaced, because
@@ -292,16 +312,14 @@ impl Log {
     pub(super) fn leave_lost_segment(&self) -> Result<Option<PathBuf>, StoreError> {
         let mut tail = self.tail.lock();
         let path = segment_path(&self.directory, tail.segment);
-        let open = tail.file.metadata().map_err(io_error("looking at", &path))?;
-        let is_there = fs::metadata(&path)
-            .is_ok_and(|named| (named.dev(), named.ino()) == (open.dev(), open.ino()));
-        if is_there {
+        if is_named(&tail.file, &path).map_err(io_error("looking at", &path))? {
             return Ok(None);
         }
         self.roll(&mut tail)?;
         Ok(Some(path))
     }
 
+    /// Writes and syncs a record at the end of the log, and returns its place.
     fn write(
         &self,
         tail: &mut Tail,
@@ -316,10 +334,11 @@ impl Log {
             self.roll(tail)?;
         }
         let path = segment_path(&self.directory, tail.segment);
-        tail.poisoned = true;
+        // An error of either call leaves the flag set.
+        tail.is_poisoned = true;
         self.write_sectors(tail, &payload).map_err(io_error("writing a block", &path))?;
         tail.file.sync_data().map_err(io_error("FSYNC_FAILED: syncing a block", &path))?;
-        tail.poisoned = false;
+        tail.is_poisoned = false;
         let span = Span { segment: tail.segment, sector: tail.sector, sectors };
         tail.sector += sectors;
         Ok(span)
@@ -342,14 +361,18 @@ impl Log {
         Ok(self.spans(height..=height)?.pop().map(|(_, span)| span))
     }
 
-    /// The height of the first record of each segment that begins with one.
-    pub(super) fn first_heights(&self) -> Result<Vec<(u32, Height)>, StoreError> {
-        let first = |(segment, _)| {
-            let sector = read_back(&segment_path(&self.directory, segment), 0, SECTOR).ok()?;
-            Some((segment, self.framing.head(&sector)?.height))
-        };
-        let files = (0..).zip(lengths(&self.directory)?).filter(|(_, length)| *length > 0);
-        Ok(files.filter_map(first).collect())
+    /// The height of the first record of each segment that begins with one, by the number of the segment.
+    pub(super) fn first_heights(&self) -> Result<BTreeMap<u32, Height>, StoreError> {
+        let mut heights = BTreeMap::new();
+        for (segment, length) in (0..).zip(segment_lengths(&self.directory)?) {
+            if length > 0
+                && let Ok(sector) = read_back(&segment_path(&self.directory, segment), 0, SECTOR)
+                && let Some(header) = self.framing.header(&sector)
+            {
+                heights.insert(segment, header.height);
+            }
+        }
+        Ok(heights)
     }
 
     /// Continues in the next segment. After an error the state is unchanged, and the same call makes the
@@ -378,6 +401,7 @@ impl Log {
         Ok(())
     }
 
+    /// Creates the segment after the open one in the background.
     fn prepare_next(&self, tail: &mut Tail) {
         let path = segment_path(&self.directory, tail.segment + 1);
         let directory = self.directory.clone();
@@ -428,145 +452,4 @@ impl Drop for Log {
             let _ = making.join();
         }
     }
-}
-
-pub(super) fn segment_path(directory: &Path, segment: u32) -> PathBuf {
-    directory.join(format!("{segment:08}.seg"))
-}
-
-/// The length of each segment file by its number; 0 for missing files.
-pub(super) fn lengths(directory: &Path) -> Result<Vec<u64>, StoreError> {
-    let listing = || io_error("listing", directory);
-    let mut lengths = Vec::new();
-    for entry in fs::read_dir(directory).map_err(listing())? {
-        let entry = entry.map_err(listing())?;
-        let name = entry.file_name();
-        let number = name.to_str().and_then(|name| name.strip_suffix(".seg")?.parse().ok());
-        let Some(number) = number.and_then(|number: u32| usize::try_from(number).ok()) else {
-            continue;
-        };
-        if lengths.len() <= number {
-            lengths.resize(number + 1, 0);
-        }
-        lengths[number] = match fs::metadata(entry.path()) {
-            // Another thread has removed it.
-            Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
-            file => file.map_err(listing())?.len(),
-        };
-    }
-    Ok(lengths)
-}
-
-/// Creates a segment of zeros, if it does not exist.
-fn make_segment(path: &Path, bytes: u64) -> Result<(), StoreError> {
-    if path.exists() {
-        return Ok(());
-    }
-    let directory = path.parent().expect("segments lie in a directory");
-    fs::create_dir_all(directory).map_err(io_error("making", directory))?;
-    check_room(directory, bytes).map_err(io_error("making", path))?;
-    // If the directory could not be synced, the next attempt creates the file again.
-    replace(path, |file| fill(file, 0, bytes)).inspect_err(|_| drop(fs::remove_file(path)))
-}
-
-/// Writes zeros instead of leaving holes, which would cause changes of metadata later.
-fn fill(file: &mut File, from: u64, to: u64) -> io::Result<()> {
-    io::Seek::seek(file, io::SeekFrom::Start(from))?;
-    let zeros = vec![0; 256 * 1024];
-    let mut left = to.saturating_sub(from);
-    while left > 0 {
-        let some = usize::try_from(left).unwrap_or(usize::MAX).min(zeros.len());
-        file.write_all(&zeros[..some])?;
-        // In small pieces: a file system that keeps writes in order would otherwise include all of
-        // them in the sync of another file, and a vote would wait for 32 MiB of zeros.
-        file.sync_data()?;
-        left -= some as u64;
-    }
-    Ok(())
-}
-
-/// Opens a segment for writing. Creates or extends it if necessary.
-fn open_segment(path: &Path, bytes: u64) -> Result<File, StoreError> {
-    make_segment(path, bytes)?;
-    let mut file =
-        File::options().read(true).write(true).open(path).map_err(io_error("opening", path))?;
-    let length = file.metadata().map_err(io_error("looking at", path))?.len();
-    if length < bytes {
-        fill(&mut file, length, bytes)
-            .and_then(|()| file.sync_all())
-            .map_err(io_error("filling up", path))?;
-    }
-    Ok(file)
-}
-
-/// Overwrites the rest of an interrupted write with zeros.
-fn wipe(directory: &Path, Span { segment, sector, sectors }: Span) -> Result<(), StoreError> {
-    let path = segment_path(directory, segment);
-    tracing::warn!(target: "cairn_node::store::embedded::segments", path = %path.display(), sector, sectors, "drops a block that was cut short");
-    let at = u64::from(sector) * SECTOR as u64;
-    File::options()
-        .write(true)
-        .open(&path)
-        .and_then(|file| {
-            file.write_all_at(&vec![0; sectors as usize * SECTOR], at)?;
-            file.sync_all()
-        })
-        .map_err(io_error("wiping", &path))?;
-    sync_directory(directory)
-}
-
-/// Whether the blocks in a directory belong to a chain; `None` without blocks.
-pub(super) fn are_of_chain(directory: &Path, chain: &ChainId) -> Result<Option<bool>, StoreError> {
-    let entries = match fs::read_dir(directory) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(io_error("listing", directory)(error)),
-    };
-    let framing = Framing::new(chain);
-    let mut found = None;
-    for entry in entries {
-        let path = entry.map_err(io_error("listing", directory))?.path();
-        if path.extension().is_none_or(|end| end != "seg") {
-            continue;
-        }
-        let first = File::open(&path).and_then(|file| read_padded(&file, 0, SECTOR));
-        let first = first.map_err(io_error("reading", &path))?;
-        if framing.head(&first).is_some() {
-            return Ok(Some(true));
-        }
-        if first.iter().any(|byte| *byte != 0) {
-            found = Some(false);
-        }
-    }
-    Ok(found)
-}
-
-/// Reads bytes of a record. Missing files and unreadable sectors count as damage.
-pub(super) fn read_back(path: &Path, at: u64, length: usize) -> Result<Vec<u8>, StoreError> {
-    File::open(path).and_then(|file| read_padded(&file, at, length)).map_err(unreadable(path, at))
-}
-
-fn unreadable(path: &Path, at: u64) -> impl Fn(io::Error) -> StoreError {
-    move |error| {
-        if is_damage(&error) {
-            corrupt(path, at, error.to_string())
-        } else {
-            io_error("reading", path)(error)
-        }
-    }
-}
-
-/// Reads bytes. Those after the end of the file are zero.
-pub(super) fn read_padded(file: &File, at: u64, length: usize) -> io::Result<Vec<u8>> {
-    let mut bytes = vec![0; length];
-    let mut have = 0;
-    while have < length {
-        match file.read_at(&mut bytes[have..], at + have as u64) {
-            Ok(0) => break,
-            Ok(some) => have += some,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            Err(error) => return Err(error),
-        }
-    }
-    Ok(bytes)
 }

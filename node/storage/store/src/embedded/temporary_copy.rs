@@ -70,7 +70,7 @@ fn copy_or_link(from: &Path, to: &Path) -> io::Result<()> {
             copy_or_link(&from.join(&name), &to.join(&name))?;
         }
         Ok(())
-    } else if from.extension().is_some_and(|it| it == "seg") {
+    } else if from.extension().is_some_and(|extension| extension == "seg") {
         symlink(fs::canonicalize(from)?, to)
     } else {
         fs::copy(from, to).map(drop)

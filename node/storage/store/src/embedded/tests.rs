@@ -25,7 +25,7 @@ use cairn_testing::{Scratch, copy_all, files_below};
 
 use super::{
     record::SECTOR,
-    segments::{Known, Log},
+    segments::{KnownHeights, Log},
     *,
 };
 use crate::{
@@ -71,7 +71,7 @@ fn open_with(
 
 fn open_log(directory: &Path, chain: &ChainId) -> Result<Log, StoreError> {
     let bytes = OPTIONS.segment_bytes;
-    let known = Known::default();
+    let known = KnownHeights::default();
     Log::open(directory, chain, bytes, known, DamagedBlocks::Refuse, &Findings::ignored())
         .map(|(log, _)| log)
 }

@@ -1,4 +1,4 @@
-//! What the index remembers of unspent outputs, in bounded memory.
+//! A cache from unspent outputs to their rows, in bounded memory.
 
 use hashbrown::HashTable;
 
@@ -7,13 +7,22 @@ use super::entry::mix;
 /// The capacity of a table of 9 MB. The cache has two.
 const OUTPUTS_MAX: usize = if cfg!(test) { 3 } else { 400_000 };
 
+/// An unspent output, and where its row is.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct CachedOutput {
+    /// Its [`output_key`](super::entry::output_key).
+    pub(super) key: u64,
+    /// The offset of the row of its transaction.
+    pub(super) row: u64,
+}
+
 /// Maps the keys of the unspent outputs that were created last to their rows, which saves all reads of runs. When
 /// the young table is full, it replaces the old one.
 #[derive(Debug)]
 pub(super) struct UnspentCache {
     salt: u64,
-    young: HashTable<(u64, u64)>,
-    old: HashTable<(u64, u64)>,
+    young: HashTable<CachedOutput>,
+    old: HashTable<CachedOutput>,
 }
 
 impl UnspentCache {
@@ -24,25 +33,30 @@ impl UnspentCache {
     /// A row that has an unspent output with this key.
     pub(super) fn get(&self, key: u64) -> Option<u64> {
         let hash = mix(key, self.salt);
-        let is_it = |it: &(u64, u64)| it.0 == key;
-        self.young.find(hash, is_it).or_else(|| self.old.find(hash, is_it)).map(|it| it.1)
+        let has_key = |output: &CachedOutput| output.key == key;
+        let output = self.young.find(hash, has_key).or_else(|| self.old.find(hash, has_key))?;
+        Some(output.row)
     }
 
-    pub(super) fn insert(&mut self, key: u64, row: u64) {
+    pub(super) fn insert(&mut self, output: CachedOutput) {
         if self.young.len() >= OUTPUTS_MAX {
             std::mem::swap(&mut self.young, &mut self.old);
             self.young.clear();
         }
         let salt = self.salt;
-        self.young.entry(mix(key, salt), |it| it.0 == key, |it| mix(it.0, salt)).insert((key, row));
+        let hash_of = |cached: &CachedOutput| mix(cached.key, salt);
+        self.young
+            .entry(hash_of(&output), |cached| cached.key == output.key, hash_of)
+            .insert(output);
+        assert!(self.young.len() <= OUTPUTS_MAX, "a table never outgrows its capacity");
     }
 
     /// Forgets every output with this key.
     pub(super) fn remove(&mut self, key: u64) {
         let hash = mix(key, self.salt);
         for table in [&mut self.young, &mut self.old] {
-            if let Ok(found) = table.find_entry(hash, |it| it.0 == key) {
-                found.remove();
+            if let Ok(entry) = table.find_entry(hash, |output| output.key == key) {
+                entry.remove();
             }
         }
     }

@@ -4,17 +4,22 @@ use std::cell::Cell;
 
 use cairn_base::{files::open_uncached, pace::Pace};
 
-use super::{Index, Manifest, ROWS, Run, row, unreadable};
-use crate::{StoreError, files::corrupt};
+use super::{Index, Manifest, ROWS, Run, row};
+use crate::{
+    StoreError,
+    files::{corrupt, read_error},
+};
 
 /// How far a check has come. The default is its beginning.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CheckedTo {
     /// The salt of the index, so that the check of another one begins anew.
     salt: u64,
+    /// The offset of the next row.
     row_bytes: u64,
     /// The number of the run that is being read; 0 during the rows.
     run: u64,
+    /// The number of that run's pages that were read.
     pages: u64,
 }
 
@@ -23,7 +28,7 @@ impl CheckedTo {
         [self.salt, self.row_bytes, self.run, self.pages].map(u64::to_be_bytes).concat()
     }
 
-    /// Other bytes give the beginning.
+    /// Bytes of another length give the beginning.
     pub(crate) fn decode(bytes: &[u8]) -> Self {
         let Ok(numbers) = <[[u8; 8]; 4]>::try_from(bytes.as_chunks().0) else {
             return Self::default();
@@ -51,45 +56,48 @@ impl Index {
         if position.get().salt != self.salt {
             position.set(CheckedTo { salt: self.salt, ..CheckedTo::default() });
         }
-        let goes_on = Cell::new(true);
+        let should_continue = Cell::new(true);
+        // Records the position after a read of so many bytes, and returns whether to continue.
         let has_read = |reached: CheckedTo, bytes| {
             position.set(reached);
-            goes_on.set(pace.has_read(bytes));
-            goes_on.get()
+            should_continue.set(pace.has_read(bytes));
+            should_continue.get()
         };
         let start = position.get();
         if start.run == 0 {
             let path = self.directory.path.join(ROWS);
             let check_from = |first, has_read: &dyn Fn(u64, u64) -> bool| {
-                let rows = open_uncached(&path).map_err(unreadable(&path, 0))?;
+                let rows = open_uncached(&path).map_err(read_error(&path, 0))?;
                 row::check(rows, &path, first..manifest.row_bytes, has_read)
             };
             let mut checked = check_from(start.row_bytes, &|row_bytes, bytes| {
                 has_read(CheckedTo { row_bytes, ..start }, bytes)
             });
-            if checked.is_err()
-                && start.row_bytes > 0
-                && position.get().row_bytes == start.row_bytes
-            {
+            let has_failed_at_once =
+                checked.is_err() && position.get().row_bytes == start.row_bytes;
+            if has_failed_at_once && start.row_bytes > 0 {
                 // After the index was put back from a copy, the position may be inside a row.
                 checked = check_from(0, &|_, _| true);
             }
+            // The files of an index that was replaced meanwhile are removed.
             if checked.is_err() && self.saved.lock().is_some() {
                 return checked;
             }
         }
-        manifest.runs.sort_by_key(|it| it.number);
-        for name in manifest.runs.into_iter().filter(|it| it.number >= start.run) {
-            if !goes_on.get() {
+        manifest.runs.sort_by_key(|info| info.number);
+        for info in manifest.runs.into_iter().filter(|info| info.number >= start.run) {
+            if !should_continue.get() {
                 break;
             }
-            let first = if name.number == start.run { start.pages } else { 0 };
+            let first = if info.number == start.run { start.pages } else { 0 };
             let checked =
-                Run::check(&self.directory.path, name, self.salt, first, &|pages, bytes| {
-                    has_read(CheckedTo { run: name.number, pages, ..start }, bytes)
+                Run::check(&self.directory.path, info, self.salt, first, &|pages, bytes| {
+                    has_read(CheckedTo { run: info.number, pages, ..start }, bytes)
                 });
             // A run that was merged into another is removed.
-            if checked.is_err() && self.saved.lock().iter().any(|it| it.runs.contains(&name)) {
+            if checked.is_err()
+                && self.saved.lock().as_ref().is_some_and(|saved| saved.runs.contains(&info))
+            {
                 return checked;
             }
         }

@@ -10,12 +10,12 @@ use cairn_ledger::{
 
 use super::{
     Index,
-    entry::{Family, id_key},
+    entry::{Family, id_key, key_bounds},
     row::{Row, TransactionRow},
 };
 use crate::{
     IdRange, StoreError,
-    chunk::{self, COMMITTED_BYTES, SPENT_BYTES, Status, steps},
+    chunk::{self, COMMITTED_BYTES, CommitStatus, PastRows, SPENT_BYTES, steps},
 };
 
 impl Index {
@@ -26,10 +26,13 @@ impl Index {
         range: IdRange,
         bytes_max: usize,
     ) -> Result<Option<Vec<u8>>, StoreError> {
-        let (oldest, tip) = self.progress(|it| {
-            (it.unlisted_after(Height(0)).map_or(Height(0), |_| it.snapshot), it.height)
+        let heights = self.progress(|progress| {
+            let lacks_history = progress.unlisted_after(Height(0)).is_some();
+            let oldest = if lacks_history { progress.snapshot } else { Height(0) };
+            oldest..=progress.height
         });
-        if !(oldest..=tip).contains(&height) {
+        if !heights.contains(&height) {
+            let (oldest, tip) = heights.into_inner();
             let why =
                 format!("it has the state after blocks {oldest} to {tip}, not after {height}");
             return Err(StoreError::Unreachable(why));
@@ -38,24 +41,28 @@ impl Index {
         let mut rows = ChunkRows::default();
         let first = id_key(ids.start());
         let last = id_key(ids.end());
-        let families = [
-            (Family::Spenders, first << 16, last << 16 | 0xFFFF),
-            (Family::Transactions, first, last),
-        ];
-        for (family, first, last) in families {
-            for entry in self.entries(family, (first, 0)..=(last, u64::MAX), false) {
+        // An output's key is that of its transaction, followed by two bytes of its index.
+        let output_keys = (first << 16)..=(last << 16 | 0xFFFF);
+        for (family, keys) in
+            [(Family::Spenders, output_keys), (Family::Transactions, first..=last)]
+        {
+            for entry in self.entries(family, key_bounds(keys), false) {
                 let entry = entry?;
                 if entry.place().height > height {
                     continue;
                 }
-                match (family, self.look(|it| it.row(family, entry.key, entry.row))?) {
+                match (family, self.with_lookup(|lookup| lookup.row(family, entry.key, entry.row))?)
+                {
                     (Family::Transactions, Row::Transaction(row)) if ids.contains(&row.id) => {
-                        let status = Status { place: entry.place(), created: row.id == row.asset };
+                        let status = CommitStatus {
+                            place: entry.place(),
+                            creates_asset: row.id == row.asset,
+                        };
                         rows.add_transaction(status, &row);
                     }
                     (Family::Spenders, row) => {
                         rows.spent
-                            .extend(row.spenders().filter(|it| ids.contains(&it.0.transaction)));
+                            .extend(row.spenders().filter(|(at, _)| ids.contains(&at.transaction)));
                     }
                     _ => {}
                 }
@@ -64,7 +71,7 @@ impl Index {
                 }
             }
         }
-        Ok((rows.bytes() <= bytes_max).then(|| rows.encode()))
+        Ok(if rows.bytes() <= bytes_max { Some(rows.encode()) } else { None })
     }
 }
 
@@ -72,13 +79,14 @@ impl Index {
 #[derive(Default)]
 struct ChunkRows {
     spent: BTreeMap<OutputReference, TransactionId>,
-    committed: BTreeMap<TransactionId, Status>,
+    committed: BTreeMap<TransactionId, CommitStatus>,
     steps: BTreeMap<OutputReference, Vec<u8>>,
+    /// The sum of the lengths of `steps`.
     step_bytes: usize,
 }
 
 impl ChunkRows {
-    fn add_transaction(&mut self, status: Status, row: &TransactionRow) {
+    fn add_transaction(&mut self, status: CommitStatus, row: &TransactionRow) {
         self.committed.insert(row.id, status);
         for (at, output) in row.outputs() {
             if !self.spent.contains_key(&at)
@@ -102,7 +110,13 @@ impl ChunkRows {
     }
 
     fn encode(self) -> Vec<u8> {
-        let rows = (Vec::from_iter(self.committed), Vec::from_iter(self.spent));
-        chunk::encode(&rows, self.steps.values().map(Vec::as_slice))
+        let counted_bytes = self.bytes();
+        let past = PastRows {
+            committed: Vec::from_iter(self.committed),
+            spent: Vec::from_iter(self.spent),
+        };
+        let encoded = chunk::encode(&past, self.steps.values().map(Vec::as_slice));
+        assert_eq!(encoded.len(), counted_bytes, "the limit was compared with the real length");
+        encoded
     }
 }

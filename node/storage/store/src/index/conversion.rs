@@ -1,7 +1,7 @@
 //! Converts the indexes of versions up to 0.1, which were LSM trees. It is needed only where the blocks cannot rebuild
 //! the index: they are pruned, damaged, or not fetched yet.
 //!
-//! The new index is built as a [`Draft`], and the old files are not changed before it is complete.
+//! The new index is built as a [`DraftIndex`], and the old files are not changed before it is complete.
 
 mod embedded;
 pub(crate) mod saved_state;
@@ -17,7 +17,7 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 
 pub(super) use self::tikv::hashed_id;
 pub(crate) use self::{embedded::EmbeddedTree, tikv::TikvTree};
-use super::{Draft, IndexDirectory};
+use super::{DraftIndex, IndexDirectory};
 use crate::{StoreError, files::corrupt, sorted};
 
 /// Whether an earlier version has made the index.
@@ -26,14 +26,14 @@ pub(crate) fn is_earlier_index(directory: &IndexDirectory) -> bool {
 }
 
 /// Puts a draft in the place of the earlier index.
-fn complete(draft: Draft, directory: &IndexDirectory) -> Result<(), StoreError> {
+fn complete(draft: DraftIndex, directory: &IndexDirectory) -> Result<(), StoreError> {
     draft.finish()?;
     directory.resolve_drafts(Height(u64::MAX))?;
     tracing::info!(target: "cairn_node::store::index", path = %directory.path.display(), "the index of an earlier version is converted");
     Ok(())
 }
 
-/// Runs a conversion. The tree is a library, which may panic on damaged files.
+/// Runs a conversion, and reports a panic as damage. The library of the tree may panic on damaged files.
 pub(crate) fn catch_panics<T>(
     directory: &IndexDirectory,
     convert: impl FnOnce() -> Result<T, StoreError>,
@@ -42,13 +42,13 @@ pub(crate) fn catch_panics<T>(
     catch_unwind(AssertUnwindSafe(convert)).unwrap_or_else(|_| damaged())
 }
 
-/// An open tree.
-struct Tree<'a> {
+/// The open LSM tree of an earlier index.
+struct EarlierTree<'a> {
     path: &'a Path,
     database: Database,
 }
 
-impl<'a> Tree<'a> {
+impl<'a> EarlierTree<'a> {
     fn open(directory: &'a IndexDirectory) -> Result<Self, StoreError> {
         let path = &directory.path;
         // Without that file, the library would create a tree.
@@ -56,27 +56,29 @@ impl<'a> Tree<'a> {
             return Err(corrupt(path, 0, "it is missing or damaged"));
         }
         let database = sorted::open(path, 8 * 1024 * 1024);
-        Ok(Self { path, database: database.map_err(|error| failed(path, error))? })
+        Ok(Self { path, database: database.map_err(|error| tree_error(path, error))? })
     }
 
     fn family(&self, name: &str) -> Result<Keyspace, StoreError> {
         let family = self.database.keyspace(name, KeyspaceCreateOptions::default);
-        family.map_err(|error| failed(self.path, error))
+        family.map_err(|error| tree_error(self.path, error))
     }
 
     fn get(&self, family: &Keyspace, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        Ok(family.get(key).map_err(|error| failed(self.path, error))?.map(|it| it.to_vec()))
+        let value = family.get(key).map_err(|error| tree_error(self.path, error))?;
+        Ok(value.map(|value| value.to_vec()))
     }
 
     /// Decodes the rows whose keys begin with a prefix, in order.
     fn visit(
         &self,
-        (family, prefix): (&Keyspace, &[u8]),
-        mut take: impl FnMut(&[u8], &[u8]) -> Result<(), DecodeError>,
+        family: &Keyspace,
+        prefix: &[u8],
+        mut decode: impl FnMut(&[u8], &[u8]) -> Result<(), DecodeError>,
     ) -> Result<(), StoreError> {
         for guard in family.prefix(prefix) {
-            let (key, value) = guard.into_inner().map_err(|error| failed(self.path, error))?;
-            take(&key, &value).map_err(|error| self.malformed(&error))?;
+            let (key, value) = guard.into_inner().map_err(|error| tree_error(self.path, error))?;
+            decode(&key, &value).map_err(|error| self.malformed(&error))?;
         }
         Ok(())
     }
@@ -86,7 +88,7 @@ impl<'a> Tree<'a> {
     }
 }
 
-fn failed(path: &Path, error: fjall::Error) -> StoreError {
+fn tree_error(path: &Path, error: fjall::Error) -> StoreError {
     if sorted::is_damaged(&error) {
         corrupt(path, 0, error.to_string())
     } else {

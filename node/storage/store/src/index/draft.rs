@@ -14,19 +14,20 @@ use cairn_ledger::{
 use super::{EncodedRows, Index, IndexDirectory, Limits, Progress, memtable::UNKNOWN_ASSET};
 use crate::{
     BlockTree, Rows, SnapshotPart, StoreError,
-    chunk::{ChunkReader, RuleRows, Status, refused, steps},
+    chunk::{ChunkReader, CommitStatus, PastRows, refused, steps},
     files::io_error,
     pool::AllCores,
 };
 
-pub(crate) struct Draft {
+/// An index that is being built.
+pub(crate) struct DraftIndex {
     index: Index,
     limits: Limits,
     /// The hash of the unspent outputs so far.
     pub(super) outputs: StateHash,
 }
 
-impl Draft {
+impl DraftIndex {
     pub(super) fn create(directory: &IndexDirectory, limits: Limits) -> Result<Self, StoreError> {
         Ok(Self {
             index: Index::create(&directory.draft())?,
@@ -35,63 +36,92 @@ impl Draft {
         })
     }
 
-    /// Reads the snapshot after the block `last`, and compares it with the certified state. Returns the hash of that.
-    /// The draft is complete after [`Draft::finish`].
+    /// Reads the snapshot after the block `last`, and compares it with the certified state. Also returns the hash of
+    /// that state. The draft is complete after [`DraftIndex::finish`].
     ///
     /// # Errors
     /// [`StoreError::Foreign`]; no file is left.
-    pub(super) fn of_snapshot(
-        (directory, limits): (&IndexDirectory, Limits),
-        (last, state_root, tree): (&Block, Hash, &BlockTree),
+    pub(super) fn from_snapshot(
+        directory: &IndexDirectory,
+        limits: Limits,
+        last: &Block,
+        state_root: Hash,
+        tree: &BlockTree,
         parts: &mut dyn Iterator<Item = SnapshotPart>,
     ) -> Result<(Self, StateHash), StoreError> {
-        let height = last.header.height;
-        let build = || {
-            let mut draft = Self::create(directory, limits)?;
-            let mut reader = ChunkReader::default();
-            for part in parts {
-                let SnapshotPart::Chunk(chunk) = part else {
-                    reader.end_partition()?;
-                    continue;
-                };
-                // The rest of the disk is for blocks.
-                let path = &draft.index.directory.path;
-                check_room(path, 4 * RESERVE_BYTES).map_err(io_error("making", path))?;
-                let (rows, unspent) = reader.read(&chunk).map_err(refused)?;
-                draft.add_state(height, &rows, &steps::take_created(unspent).map_err(refused)?)?;
-            }
-            let state = reader.finish(draft.outputs.clone(), (tree, height), state_root)?;
-            draft.add(EncodedRows::encode(&Rows::from_block(last).map_err(refused)?))?;
-            draft.index.flush()?;
-            draft.index.update(|it| {
-                (it.height, it.block, it.snapshot) = (height, last.header.id(), height);
-                (it.header, it.state) = (Some(last.header.clone()), Some(state.clone()));
-                it.unread = Vec::from_iter((height > Height(1)).then_some(Height(1)..height));
-            });
+        let built = Self::create(directory, limits).and_then(|mut draft| {
+            let reader = draft.add_parts(last.header.height, parts)?;
+            let state =
+                reader.finish(draft.outputs.clone(), tree, last.header.height, state_root)?;
+            draft.add_last_block(last, &state)?;
             Ok((draft, state))
-        };
-        build().map_err(|error: StoreError| {
-            // Where it cannot be removed, it takes space only.
+        });
+        built.map_err(|error| {
+            // Ignore errors: a leftover draft only wastes space.
             let _ = directory.draft().remove();
             refused(error)
         })
+    }
+
+    /// Adds all chunks of the snapshot at a height. Returns the reader that has summed their rows.
+    fn add_parts(
+        &mut self,
+        height: Height,
+        parts: &mut dyn Iterator<Item = SnapshotPart>,
+    ) -> Result<ChunkReader, StoreError> {
+        let mut reader = ChunkReader::default();
+        for part in parts {
+            let SnapshotPart::Chunk(bytes) = part else {
+                reader.end_partition()?;
+                continue;
+            };
+            // The rest of the disk is for blocks.
+            let path = &self.index.directory.path;
+            check_room(path, 4 * RESERVE_BYTES).map_err(io_error("making", path))?;
+            let chunk = reader.read(&bytes).map_err(refused)?;
+            let unspent = steps::take_created(chunk.steps).map_err(refused)?;
+            self.add_state(height, &chunk.past, &unspent)?;
+        }
+        Ok(reader)
+    }
+
+    /// Adds the block of the snapshot. The manifest names it only after [`DraftIndex::finish`].
+    fn add_last_block(&self, last: &Block, state: &StateHash) -> Result<(), StoreError> {
+        self.add(EncodedRows::encode(&Rows::from_block(last).map_err(refused)?))?;
+        self.index.flush()?;
+        let height = last.header.height;
+        self.index.update(|progress| {
+            progress.height = height;
+            progress.block = last.header.id();
+            progress.header = Some(last.header.clone());
+            progress.state = Some(state.clone());
+            progress.snapshot = height;
+            progress.unread = Progress::unread_before(height);
+        });
+        Ok(())
     }
 
     /// Adds the sorted rows of a range of ids in the state after a block.
     pub(super) fn add_state(
         &mut self,
         height: Height,
-        rows: &RuleRows,
+        rows: &PastRows,
         unspent: &[(OutputReference, OutputRow)],
     ) -> Result<(), StoreError> {
         let hash_of = |_, share: &[(OutputReference, OutputRow)]| {
             let mut hash = StateHash::default();
-            share.iter().for_each(|(at, row)| hash.add(at, row));
+            for (at, row) in share {
+                hash.add(at, row);
+            }
             hash
         };
-        AllCores.map(unspent, hash_of).iter().for_each(|it| self.outputs.merge(it));
-        let misfit = || refused("its outputs are not those of its transactions");
-        self.add(encode(height, rows, unspent).ok_or_else(misfit)?)
+        for hash in AllCores.map(unspent, hash_of) {
+            self.outputs.merge(&hash);
+        }
+        match encode_state(height, rows, unspent) {
+            Some(encoded) => self.add(encoded),
+            None => Err(refused("its outputs are not those of its transactions")),
+        }
     }
 
     pub(super) fn add(&self, rows: EncodedRows) -> Result<(), StoreError> {
@@ -101,7 +131,7 @@ impl Draft {
 
     /// Sets the blocks that it has.
     pub(super) fn set_progress(&self, progress: Progress) {
-        self.index.update(|it| *it = progress);
+        self.index.update(|own| *own = progress);
     }
 
     /// Makes it complete and durable.
@@ -110,29 +140,37 @@ impl Draft {
     }
 }
 
-/// `None` unless reads would find exactly these unspent outputs.
-fn encode(
+/// Encodes the rows of a state; `None` unless reads would find exactly these unspent outputs.
+fn encode_state(
     height: Height,
-    (committed, spent): &RuleRows,
-    unspent: &[(OutputReference, OutputRow)],
+    PastRows { committed, spent }: &PastRows,
+    mut unspent: &[(OutputReference, OutputRow)],
 ) -> Option<EncodedRows> {
     let mut encoded = EncodedRows::default();
-    spent.iter().for_each(|(at, by)| encoded.add_spender(height, at, by));
-    let mut unspent = unspent.chunk_by(|a, b| a.0.transaction == b.0.transaction).peekable();
-    for (id, Status { place, created }) in committed {
-        let own = unspent.next_if(|it| it[0].0.transaction == *id).unwrap_or_default();
-        let asset = if *created { *id } else { own.first().map_or(UNKNOWN_ASSET, |it| it.1.asset) };
+    for (at, spender) in spent {
+        encoded.add_spender(height, at, spender);
+    }
+    for (id, CommitStatus { place, creates_asset }) in committed {
+        let count = unspent.iter().take_while(|(at, _)| at.transaction == *id).count();
+        let (own, later) = unspent.split_at(count);
+        unspent = later;
+        let asset = match own.first() {
+            _ if *creates_asset => *id,
+            Some((_, row)) => row.asset,
+            None => UNKNOWN_ASSET,
+        };
+        // Spent outputs leave gaps.
         let mut outputs = Vec::new();
         for (at, row) in own {
             let is_next = (outputs.len()..TRANSACTION_BYTES_MAX).contains(&(at.index as usize));
-            let is_spent = spent.binary_search_by_key(at, |it| it.0).is_ok();
+            let is_spent = spent.binary_search_by_key(at, |(spent_at, _)| *spent_at).is_ok();
             if !is_next || is_spent || row.asset != asset || place.height > height {
                 return None;
             }
             outputs.resize(at.index as usize, None);
             outputs.push(Some(row));
         }
-        encoded.add_transaction(*place, (id, &asset), &[], &outputs);
+        encoded.add_transaction(*place, id, &asset, &[], &outputs);
     }
-    unspent.next().is_none().then_some(encoded)
+    unspent.is_empty().then_some(encoded)
 }

@@ -38,7 +38,7 @@ impl Family {
     ];
 
     /// Whether single keys are looked up in it. Most are keys that do not exist, so it has hash tables and filters.
-    pub(super) fn is_hot(self) -> bool {
+    pub(super) fn has_point_lookups(self) -> bool {
         matches!(self, Self::Transactions | Self::Spenders | Self::Refusals)
     }
 }
@@ -53,9 +53,27 @@ pub(super) struct Entry {
     pub(super) row: u64,
 }
 
-/// A range of keys with their positions.
-pub(super) type Bounds = RangeInclusive<(u64, u64)>;
+/// The part of an entry by which it is searched.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct SortKey {
+    pub(super) key: u64,
+    pub(super) position: u64,
+}
 
+/// Selects consecutive entries.
+pub(super) type Bounds = RangeInclusive<SortKey>;
+
+/// Selects all entries of these keys.
+pub(super) fn key_bounds(keys: RangeInclusive<u64>) -> Bounds {
+    SortKey { key: *keys.start(), position: 0 }..=SortKey { key: *keys.end(), position: u64::MAX }
+}
+
+/// Selects the entries of one key at these positions.
+pub(super) fn position_bounds(key: u64, positions: RangeInclusive<u64>) -> Bounds {
+    SortKey { key, position: *positions.start() }..=SortKey { key, position: *positions.end() }
+}
+
+/// The low bits of a position are the index in the block, and the others the height.
 const INDEX_BITS: u32 = 24;
 const INDEX_MAX: u32 = (1 << INDEX_BITS) - 1;
 
@@ -76,8 +94,12 @@ impl Entry {
         Place { height, index: self.position as u32 & INDEX_MAX }
     }
 
+    pub(super) fn sort_key(&self) -> SortKey {
+        SortKey { key: self.key, position: self.position }
+    }
+
     pub(super) fn is_in(&self, bounds: &Bounds) -> bool {
-        bounds.contains(&(self.key, self.position))
+        bounds.contains(&self.sort_key())
     }
 }
 
@@ -112,19 +134,23 @@ pub(super) fn mix(key: u64, salt: u64) -> u64 {
 pub(super) type Entries<'a> = Box<dyn Iterator<Item = Result<Entry, StoreError>> + 'a>;
 
 /// Merges entries that are all sorted, or all sorted backwards.
-pub(super) fn merged<'a>(sources: Vec<Entries<'a>>, backwards: bool) -> Entries<'a> {
+pub(super) fn merge_sorted<'a>(sources: Vec<Entries<'a>>, backwards: bool) -> Entries<'a> {
     let mut sources: Vec<Peekable<_>> = sources.into_iter().map(Iterator::peekable).collect();
     Box::new(std::iter::from_fn(move || {
-        let mut first: Option<(usize, Entry)> = None;
+        let mut first_entry: Option<Entry> = None;
+        let mut first_source: Option<usize> = None;
         for (number, source) in sources.iter_mut().enumerate() {
             match source.peek() {
                 Some(Err(_)) => return source.next(),
-                Some(Ok(entry)) if first.is_none_or(|(_, it)| (*entry < it) != backwards) => {
-                    first = Some((number, *entry));
+                Some(Ok(entry))
+                    if first_entry.is_none_or(|first| (*entry < first) != backwards) =>
+                {
+                    first_entry = Some(*entry);
+                    first_source = Some(number);
                 }
                 Some(Ok(_)) | None => {}
             }
         }
-        sources[first?.0].next()
+        sources[first_source?].next()
     }))
 }

@@ -9,27 +9,35 @@ const KEYS_PER_WORD: u64 = 4;
 #[derive(Debug, Default)]
 pub(super) struct Filter(pub(super) Vec<u64>);
 
+/// The bits that stand for one key.
+struct Probe {
+    /// The index of the word that has them.
+    word: usize,
+    bits: u64,
+}
+
 impl Filter {
     pub(super) fn for_keys(keys: u64) -> Self {
-        Self(vec![0; if keys <= KEYS_MAX { keys.div_ceil(KEYS_PER_WORD) as usize } else { 0 }])
+        let words = if keys <= KEYS_MAX { keys.div_ceil(KEYS_PER_WORD) } else { 0 };
+        Self(vec![0; words as usize])
     }
 
-    /// The number of the word for a hash, and the bits in it.
-    fn bits(&self, hash: u64) -> (usize, u64) {
+    /// The upper half of the hash chooses the word, and five groups of six lower bits each choose a bit.
+    fn probe(&self, hash: u64) -> Probe {
         let word = ((hash >> 32) * self.0.len() as u64) >> 32;
-        let bit = |shift: u32| 1 << (hash >> shift & 63);
-        (word as usize, bit(0) | bit(6) | bit(12) | bit(18) | bit(24))
+        let bit = |shift: u32| 1_u64 << (hash >> shift & 63);
+        Probe { word: word as usize, bits: bit(0) | bit(6) | bit(12) | bit(18) | bit(24) }
     }
 
     pub(super) fn add(&mut self, hash: u64) {
-        let (word, bits) = self.bits(hash);
+        let Probe { word, bits } = self.probe(hash);
         if let Some(word) = self.0.get_mut(word) {
             *word |= bits;
         }
     }
 
     pub(super) fn may_have(&self, hash: u64) -> bool {
-        let (word, bits) = self.bits(hash);
+        let Probe { word, bits } = self.probe(hash);
         self.0.get(word).is_none_or(|word| word & bits == bits)
     }
 }

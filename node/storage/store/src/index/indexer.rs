@@ -23,7 +23,7 @@ use parking_lot::RwLock;
 use tokio::sync::watch;
 
 pub(crate) use self::reading::read_from_index;
-use super::{CheckedTo, Draft, EncodedRows, Index, IndexDirectory};
+use super::{CheckedTo, DraftIndex, EncodedRows, Index, IndexDirectory};
 use crate::{
     BlockTree, DamageCounts, Findings, Problem, Rows, SnapshotPart, StoreError,
     chunk::refused,
@@ -44,7 +44,7 @@ pub(crate) trait StoredBlocks: Send + Sync {
     /// The last pruned block; 0 if there is none.
     fn pruned_to(&self) -> Height;
 
-    /// Is called when the index is durable up to a block.
+    /// The indexer calls it when the index is durable up to a block.
     fn on_index_saved(&self, _height: Height, _block: BlockId) {}
 }
 
@@ -92,16 +92,16 @@ pub(crate) struct Head {
 #[derive(Debug, Default)]
 struct Work {
     /// Flush, then end.
-    stopping: bool,
+    is_stopping: bool,
     /// End immediately.
-    abandoned: bool,
+    is_abandoned: bool,
     /// Commits do not wait for the index.
-    interrupted: bool,
+    is_interrupted: bool,
     /// Why the index cannot be written any more.
     error: Option<String>,
     /// The next block for the index that replaces a damaged one, while there is one.
     renewal: Option<Height>,
-    /// When each [`thread::Task`] has failed last, if its last attempt has.
+    /// For each [`thread::Task`] whose last attempt has failed, the time since then.
     failed: [Option<Stopwatch>; 5],
     /// How often the index was found damaged, and how often it was replaced.
     counts: DamageCounts,
@@ -115,7 +115,7 @@ pub(crate) struct Indexer {
     work: Monitor<Work>,
     tips: watch::Sender<Height>,
     /// The durations of flushes.
-    pub(crate) seconds: OnceLock<Histogram>,
+    pub(crate) flush_seconds: OnceLock<Histogram>,
     findings: Findings,
 }
 
@@ -132,12 +132,16 @@ impl Indexer {
         limits: Limits,
         findings: &Findings,
     ) -> Self {
-        let directory = head.index.directory.clone();
-        let tips = watch::Sender::new(head.tip.height);
-        let work = Monitor::default();
-        let seconds = OnceLock::new();
-        let findings = findings.clone();
-        Self { directory, limits, head: RwLock::new(head), blocks, work, tips, seconds, findings }
+        Self {
+            directory: head.index.directory.clone(),
+            limits,
+            tips: watch::Sender::new(head.tip.height),
+            head: RwLock::new(head),
+            blocks,
+            work: Monitor::default(),
+            flush_seconds: OnceLock::new(),
+            findings: findings.clone(),
+        }
     }
 
     /// The index, whatever its height.
@@ -151,7 +155,7 @@ impl Indexer {
 
     /// The header of the last block, if it has this height.
     pub(crate) fn header_at(&self, height: Height) -> Option<Header> {
-        self.head.read().header.as_ref().filter(|it| it.height == height).cloned()
+        self.head.read().header.as_ref().filter(|header| header.height == height).cloned()
     }
 
     /// Waits until the index is not too far behind the commits.
@@ -159,14 +163,13 @@ impl Indexer {
         let mut work = self.work.lock();
         loop {
             if let Some(why) = &work.error {
-                return Err(io_error("writing", &self.directory.path)(std::io::Error::other(
-                    why.clone(),
-                )));
+                let source = std::io::Error::other(why.clone());
+                return Err(io_error("writing", &self.directory.path)(source));
             }
-            if self.complete_index()?.weight() <= self.limits.weight_max || work.stopping {
+            if self.complete_index()?.weight() <= self.limits.weight_max || work.is_stopping {
                 return Ok(());
             }
-            if work.interrupted {
+            if work.is_interrupted {
                 let why = "the query index is behind, and the process is about to end".to_owned();
                 return Err(StoreError::Unreachable(why));
             }
@@ -189,19 +192,22 @@ impl Indexer {
                 Some(changes.state.rows()),
                 "changes and their state hash count the same outputs"
             );
-            (tip, outputs) =
-                (Tip::after(&block.header, changes.state.root()), changes.state.rows());
+            tip = Tip::after(&block.header, changes.state.root());
+            outputs = changes.state.rows();
         }
         tip
     }
 
-    /// Shows the next block to readers. It is durable.
+    /// Shows the next block to readers. The caller has made the block durable.
     pub(crate) fn commit(&self, header: &Header, rows: EncodedRows, state: &StateHash) {
         let tip = Tip::after(header, state.root());
         let index = {
             let head = &mut *self.head.write();
+            assert_eq!(header.height, head.tip.height.next(), "the tip advances by one block");
             head.index.push(header, rows, Some(state));
-            (head.tip, head.header, head.state) = (tip, Some(header.clone()), state.clone());
+            head.tip = tip;
+            head.header = Some(header.clone());
+            head.state = state.clone();
             Arc::clone(&head.index)
         };
         if index.weight() >= self.limits.flush_weight || index.unspent.has_work() {
@@ -214,7 +220,7 @@ impl Indexer {
     pub(crate) fn add_earlier(&self, block: &Block) -> Result<(), StoreError> {
         let index = self.index();
         let height = block.header.height;
-        if index.progress(|it| it.is_unread(height)) {
+        if index.progress(|progress| progress.is_unread(height)) {
             let foreign = |why| StoreError::Foreign(format!("block {height} {why}"));
             self.add_rows(&index, &Rows::from_block(block).map_err(foreign)?);
         }
@@ -254,10 +260,11 @@ impl Indexer {
             return Ok(());
         }
         if head.index.height() == head.tip.height {
-            head.index.update(|it| it.state = Some(state.clone()));
+            head.index.update(|progress| progress.state = Some(state.clone()));
             head.index.flush().map_err(|error| StoreError::Unreachable(error.to_string()))?;
         }
-        (head.tip.state_root, head.state) = (state.root(), state);
+        head.tip.state_root = state.root();
+        head.state = state;
         Ok(())
     }
 
@@ -267,7 +274,7 @@ impl Indexer {
         if self.work.lock().renewal.is_some() || self.directory.damage_note().exists() {
             return Err(StoreError::Unreachable("the query index is damaged".to_owned()));
         }
-        index.update(|it| it.pruned_to = it.pruned_to.max(to));
+        index.update(|progress| progress.pruned_to = progress.pruned_to.max(to));
         self.flush(&index)
     }
 
@@ -275,7 +282,9 @@ impl Indexer {
     pub(crate) fn flush(&self, index: &Index) -> Result<(), StoreError> {
         let watch = Stopwatch::start();
         let saved = index.flush()?;
-        self.seconds.get().inspect(|it| it.observe(watch.seconds()));
+        if let Some(histogram) = self.flush_seconds.get() {
+            histogram.observe(watch.seconds());
+        }
         self.wake();
         self.blocks.on_index_saved(saved.height, saved.block);
         Ok(())
@@ -288,11 +297,11 @@ impl Indexer {
         state_root: Hash,
         tree: &BlockTree,
         parts: &mut dyn Iterator<Item = SnapshotPart>,
-    ) -> Result<(Draft, StateHash), StoreError> {
+    ) -> Result<(DraftIndex, StateHash), StoreError> {
         if last.header.height <= self.height() {
             return Err(refused(format!("block {} is here already", last.header.height)));
         }
-        Draft::of_snapshot((&self.directory, self.limits), (last, state_root, tree), parts)
+        DraftIndex::from_snapshot(&self.directory, self.limits, last, state_root, tree, parts)
     }
 
     /// Continues with the finished draft. Receivers of tips are notified by [`Indexer::announce_tip`].
@@ -300,8 +309,10 @@ impl Indexer {
         let mut work = self.work.lock();
         let head = &mut *self.head.write();
         self.replace(head, &self.directory.draft())?;
-        (head.tip, head.header) = (Tip::after(last, state.root()), Some(last.clone()));
-        (head.state, work.renewal) = (state, None);
+        head.tip = Tip::after(last, state.root());
+        head.header = Some(last.clone());
+        head.state = state;
+        work.renewal = None;
         Ok(())
     }
 
@@ -335,7 +346,9 @@ impl Indexer {
             self.findings.add(Problem::DamagedIndexFile, path, error);
         }
         work.counts.damaged += 1;
-        work.renewal = work.renewal.or((!is_irreplaceable).then_some(Height(1)));
+        if !is_irreplaceable && work.renewal.is_none() {
+            work.renewal = Some(Height(1));
+        }
         self.work.wake();
     }
 
@@ -353,7 +366,7 @@ impl Indexer {
         self.scrub_from(&Cell::default(), pace);
     }
 
-    /// The same from a position, which it advances.
+    /// Continues a scrub from a position, which it advances.
     pub(crate) fn scrub_from(&self, position: &Cell<CheckedTo>, pace: &Pace<'_>) {
         let index = self.index();
         if let Err(error @ StoreError::Corrupt { .. }) = index.check_files(position, pace) {
@@ -374,9 +387,11 @@ impl Indexer {
             return Err(self.directory.irreplaceable(&"a part of it cannot be read"));
         }
         if work.error.is_none() && work.renewal.is_none() && self.complete_index().is_ok() {
-            [Problem::UnusableIndex, Problem::DamagedIndexFile, Problem::IndexWriteFailed]
-                .into_iter()
-                .for_each(|problem| self.findings.mark_repaired(problem));
+            for problem in
+                [Problem::UnusableIndex, Problem::DamagedIndexFile, Problem::IndexWriteFailed]
+            {
+                self.findings.mark_repaired(problem);
+            }
         }
         Ok(())
     }
@@ -396,7 +411,7 @@ impl Indexer {
     /// Ends long work when the process is about to end.
     pub(crate) fn check_running(&self) -> Result<(), StoreError> {
         let work = self.work.lock();
-        if work.stopping || work.abandoned || work.interrupted {
+        if work.is_stopping || work.is_abandoned || work.is_interrupted {
             Err(StoreError::Unreachable("the process is about to end".to_owned()))
         } else {
             Ok(())
@@ -405,16 +420,16 @@ impl Indexer {
 
     /// Lets commits fail instead of waiting for the index.
     pub(crate) fn interrupt(&self) {
-        self.work.update(|work| work.interrupted = true);
+        self.work.update(|work| work.is_interrupted = true);
     }
 
     /// Lets the thread flush and end.
     pub(crate) fn stop(&self) {
-        self.work.update(|work| work.stopping = true);
+        self.work.update(|work| work.is_stopping = true);
     }
 
     /// Lets the thread end at once.
     pub(crate) fn abandon(&self) {
-        self.work.update(|work| work.abandoned = true);
+        self.work.update(|work| work.is_abandoned = true);
     }
 }

@@ -1,7 +1,10 @@
 //! Reads the transactions of an asset and the outputs of an owner. A list may be long, so commits go on while it is
 //! read. Each entry names its block, and those of later blocks are ignored.
 
-use std::{iter, ops::RangeInclusive};
+use std::{
+    iter::{self, Peekable},
+    ops::RangeInclusive,
+};
 
 use cairn_ledger::{
     block::Place,
@@ -10,7 +13,10 @@ use cairn_ledger::{
 
 use super::{
     Index,
-    entry::{Bounds, Entries, Entry, Family, id_key, merged, owner_key, position, positions},
+    entry::{
+        Bounds, Entries, Entry, Family, id_key, merge_sorted, owner_key, position, position_bounds,
+        positions,
+    },
     row::TransactionRow,
 };
 use crate::{AssetRange, OwnedOutput, OwnerRange, Spent, StoreError};
@@ -19,49 +25,46 @@ impl Index {
     /// The number of entries of a family. Those that a snapshot had too count twice.
     pub(super) fn count(&self, family: Family) -> u64 {
         let tables = self.tables.read();
-        let recent = tables.memtables().map(|it| it.count(family) as u64);
+        let recent = tables.memtables().map(|memtable| memtable.count(family) as u64);
         tables.runs.iter().map(|run| run.count(family)).chain(recent).sum()
     }
 
     /// The entries within bounds, in order.
     pub(super) fn entries(&self, family: Family, bounds: Bounds, backwards: bool) -> Entries<'_> {
-        let (mut recent, mut sources): (Vec<_>, Vec<_>) = {
-            let tables = self.tables.read();
-            let recent = tables.memtables().flat_map(|it| it.within(family, &bounds));
-            let runs = tables.runs.iter().map(|run| run.within(family, bounds.clone(), backwards));
-            (recent.collect(), runs.collect())
-        };
+        let tables = self.tables.read();
+        let mut recent: Vec<_> =
+            tables.memtables().flat_map(|memtable| memtable.within(family, &bounds)).collect();
+        let mut sources: Vec<_> =
+            tables.runs.iter().map(|run| run.within(family, bounds.clone(), backwards)).collect();
+        drop(tables);
         recent.sort_unstable_by(|a, b| if backwards { b.cmp(a) } else { a.cmp(b) });
         sources.push(Box::new(recent.into_iter().map(Ok)));
-        merged(sources, backwards)
+        merge_sorted(sources, backwards)
     }
 
     /// The transactions with a key. One that a snapshot had too has two rows, of which the later one counts.
     pub(super) fn transactions(
         &self,
-        (family, key): (Family, u64),
+        family: Family,
+        key: u64,
         positions: RangeInclusive<u64>,
         backwards: bool,
     ) -> impl Iterator<Item = Result<(Place, TransactionRow), StoreError>> {
-        let bounds = (key, *positions.start())..=(key, *positions.end());
-        let mut entries = self.entries(family, bounds, backwards).peekable();
+        let mut entries =
+            self.entries(family, position_bounds(key, positions), backwards).peekable();
         iter::from_fn(move || {
-            Some(entries.next()?.and_then(|mut entry| {
-                let place = entry.place();
-                let is_same =
-                    |it: &Result<_, _>| it.as_ref().map_or(true, |it: &Entry| it.place() == place);
-                while let Some(other) = entries.next_if(is_same) {
-                    entry = entry.max(other?);
-                }
-                Ok((place, self.look(|it| it.transaction_row(family, &entry))?))
+            let entry = next_transaction(&mut entries)?;
+            Some(entry.and_then(|entry| {
+                let row = self.with_lookup(|lookup| lookup.transaction_row(family, &entry))?;
+                Ok((entry.place(), row))
             }))
         })
     }
 
     /// The place of an asset's CREATE.
     pub(super) fn creation(&self, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
-        let found = self.look(|it| it.transaction(asset))?;
-        Ok(found.filter(|(_, row)| row.asset == *asset).map(|(place, _)| place))
+        let transaction = self.with_lookup(|lookup| lookup.transaction(asset))?;
+        Ok(transaction.filter(|(_, row)| row.asset == *asset).map(|(place, _)| place))
     }
 
     /// See [`crate::StoreReader::transactions_along`].
@@ -77,32 +80,35 @@ impl Index {
             Some(after) => first = after,
             None => {}
         }
-        let key = (Family::Assets, id_key(asset));
-        // A read of the CREATE alone does not begin the list.
+        // The list of transfers is opened only when it is needed, so a read of the CREATE alone is cheap.
+        let open =
+            || self.transactions(Family::Assets, id_key(asset), first..=last, range.newest_first);
+        // Another asset may have the same key.
         let transfers =
-            iter::once_with(|| self.transactions(key, first..=last, range.newest_first));
-        let transfers = transfers.flatten();
-        let transfers = transfers.filter_map(|found| {
-            found.map(|(place, row)| (row.asset == *asset).then_some(place)).transpose()
+            iter::once_with(open).flatten().filter_map(|transaction| match transaction {
+                Ok((place, row)) => (row.asset == *asset).then_some(Ok(place)),
+                Err(error) => Some(Err(error)),
+            });
+        let all = with_creation(self.creation(asset)?.map(Ok), transfers, range.newest_first);
+        let selected = all.filter(|place| match place {
+            Ok(place) => range.contains(*place),
+            Err(_) => true,
         });
-        let created = self.creation(asset)?.map(Ok);
-        let (before, after) = if range.newest_first { (None, created) } else { (created, None) };
-        let all = before.into_iter().chain(transfers).chain(after);
-        all.filter(|it| it.as_ref().map_or(true, |it| range.contains(*it)))
-            .take(range.most)
-            .collect()
+        selected.take(range.most).collect()
     }
 
+    /// The outputs that an owner has got in a range of blocks.
     fn outputs(
         &self,
         owner: &PublicKey,
         heights: RangeInclusive<Height>,
         backwards: bool,
     ) -> impl Iterator<Item = Result<OwnedOutput, StoreError>> {
-        let key = (Family::Owners, owner_key(owner));
-        self.transactions(key, positions(heights), backwards).flat_map(move |found| match found {
+        let transactions =
+            self.transactions(Family::Owners, owner_key(owner), positions(heights), backwards);
+        transactions.flat_map(move |transaction| match transaction {
             Ok((place, row)) => {
-                let owned = row.outputs().filter(|(_, it)| it.owners().contains(owner));
+                let owned = row.outputs().filter(|(_, output)| output.owners().contains(owner));
                 let mut owned: Vec<_> =
                     owned.map(|(at, _)| Ok(OwnedOutput { height: place.height, at })).collect();
                 if backwards {
@@ -122,14 +128,22 @@ impl Index {
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
         let tip = self.height();
-        let select = |output: Result<OwnedOutput, StoreError>| {
+        let mut outputs = self.outputs(owner, Height(0)..=tip, false);
+        let mut selected = Vec::new();
+        while selected.len() < most
+            && let Some(output) = outputs.next()
+        {
             let at = output?.at;
-            let is_wanted =
-                spent == Spent::Either || self.is_spent(&at, tip)? == (spent == Spent::Yes);
-            Ok(is_wanted.then_some(at))
-        };
-        let all = self.outputs(owner, Height(0)..=tip, false);
-        all.filter_map(|it| select(it).transpose()).take(most).collect()
+            let is_wanted = match spent {
+                Spent::Either => true,
+                Spent::Yes => self.is_spent(&at, tip)?,
+                Spent::No => !self.is_spent(&at, tip)?,
+            };
+            if is_wanted {
+                selected.push(at);
+            }
+        }
+        Ok(selected)
     }
 
     /// See [`crate::StoreReader::outputs_between`].
@@ -141,4 +155,31 @@ impl Index {
         let heights = *range.heights.start()..=self.height().min(*range.heights.end());
         range.take_whole_blocks(self.outputs(owner, heights, range.newest_first))
     }
+}
+
+/// Takes the entries of the next transaction, and returns the one with the newest row.
+fn next_transaction(entries: &mut Peekable<Entries<'_>>) -> Option<Result<Entry, StoreError>> {
+    let mut newest = match entries.next()? {
+        Ok(entry) => entry,
+        error => return Some(error),
+    };
+    loop {
+        match entries.peek() {
+            Some(Ok(next)) if next.place() == newest.place() => newest = newest.max(*next),
+            // The entry that could not be read may be of the same transaction.
+            Some(Err(_)) => return entries.next(),
+            Some(Ok(_)) | None => return Some(Ok(newest)),
+        }
+        entries.next();
+    }
+}
+
+/// Puts an asset's CREATE before its transfers, or behind them if the newest is first.
+pub(super) fn with_creation<T>(
+    creation: Option<T>,
+    transfers: impl Iterator<Item = T>,
+    newest_first: bool,
+) -> impl Iterator<Item = T> {
+    let (before, after) = if newest_first { (None, creation) } else { (creation, None) };
+    before.into_iter().chain(transfers).chain(after)
 }

@@ -17,11 +17,10 @@ use super::{
     conversion::hashed_id,
     entry::{Entry, Family, id_key, mix, output_key},
     row::{Row, TransactionRow},
-    unreadable,
 };
 use crate::{
-    Committed, Created, Located, Refused, Rows, StoreError,
-    files::corrupt,
+    Committed, Created, Located, Rows, StoreError,
+    files::{corrupt, read_error},
     pool::{self, AllCores},
 };
 
@@ -34,53 +33,87 @@ pub(super) struct Lookup<'a> {
     tables: &'a Tables,
 }
 
+/// Who has spent an output, or the value of an entry of the registry.
+pub(super) struct Spending {
+    pub(super) spender: TransactionId,
+    /// The block that has added it.
+    pub(super) height: Height,
+}
+
+/// The encoded rows of a block.
+struct BlockBytes {
+    /// Their offset in the file.
+    offset: u64,
+    bytes: Vec<u8>,
+}
+
+/// The result of the first read of a row.
+enum FirstRead {
+    Whole(Row),
+    /// The row is longer than the read, and has this length.
+    Longer(usize),
+}
+
 impl Lookup<'_> {
     /// The entries with a key, the newest row first.
     fn entries(&self, family: Family, key: u64) -> Result<Vec<Entry>, StoreError> {
-        let mut found = Vec::new();
-        let hash = mix(key, self.index.salt);
-        self.tables.memtables().for_each(|it| it.find(family, key, &mut found));
-        for run in &self.tables.runs {
-            run.find(family, (key, hash), &mut found)?;
+        let mut entries = Vec::new();
+        for memtable in self.tables.memtables() {
+            memtable.find(family, key, &mut entries);
         }
-        found.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.row));
-        Ok(found)
+        let hash = mix(key, self.index.salt);
+        for run in &self.tables.runs {
+            run.find(family, key, hash, &mut entries)?;
+        }
+        entries.sort_unstable_by_key(|entry| std::cmp::Reverse(entry.row));
+        Ok(entries)
     }
 
-    /// Passes `read` up to `most` bytes from an offset on.
-    fn bytes<T>(
+    /// Decodes the bytes of the rows from an offset on. From the disk it reads at most `length` bytes.
+    fn decode_at<T>(
         &self,
-        (at, most): (u64, u64),
-        read: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
+        offset: u64,
+        length: u64,
+        decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<T, StoreError> {
         let path = || self.index.directory.path.join(ROWS);
-        let memtable = self.tables.memtables().filter(|it| it.start <= at).last();
-        let found = if let Some(memtable) = memtable {
-            read(memtable.rows.get((at - memtable.start) as usize..).unwrap_or_default())
+        let memtable = self.tables.memtables().filter(|memtable| memtable.start <= offset).last();
+        let decoded = if let Some(memtable) = memtable {
+            decode(memtable.rows.get((offset - memtable.start) as usize..).unwrap_or_default())
         } else {
-            let end = self.tables.memtables().map(|it| it.start).min().unwrap_or_default();
-            let mut bytes = vec![0; most.min(end - at) as usize];
-            let done = self.index.rows.read_exact_at(&mut bytes, at);
-            done.map_err(|error| unreadable(&path(), at)(error))?;
-            read(&bytes)
+            let file_end =
+                self.tables.memtables().map(|memtable| memtable.start).min().unwrap_or_default();
+            let mut bytes = vec![0; length.min(file_end - offset) as usize];
+            self.index
+                .rows
+                .read_exact_at(&mut bytes, offset)
+                .map_err(|error| read_error(&path(), offset)(error))?;
+            decode(&bytes)
         };
-        found.map_err(|error| corrupt(&path(), at, error.to_string()))
+        decoded.map_err(|error| corrupt(&path(), offset, error.to_string()))
     }
 
-    /// The row to which a key leads.
-    pub(super) fn row(&self, family: Family, key: u64, at: u64) -> Result<Row, StoreError> {
+    /// The row at an offset, to which an entry with this key leads. A row without that key is damage.
+    pub(super) fn row(&self, family: Family, key: u64, offset: u64) -> Result<Row, StoreError> {
         #[cfg(test)]
         self.index.row_reads.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
-        let read = |bytes: &[u8]| {
+        let decode = |bytes: &[u8]| {
             let mut reader = Reader::new("row of the index", bytes);
             let row = Row::read(&mut reader)?;
             if row.has_key(family, key) { Ok(row) } else { Err(reader.malformed()) }
         };
-        let first = self.bytes((at, FIRST_READ_BYTES), |bytes| match Row::length(bytes)? {
-            length if length > bytes.len() => Ok(Err(length)),
-            _ => read(bytes).map(Ok),
+        let first = self.decode_at(offset, FIRST_READ_BYTES, |bytes| {
+            let length = Row::length(bytes)?;
+            Ok(if length > bytes.len() {
+                FirstRead::Longer(length)
+            } else {
+                FirstRead::Whole(decode(bytes)?)
+            })
         })?;
-        first.or_else(|length| self.bytes((at, length as u64), read))
+        match first {
+            FirstRead::Whole(row) => Ok(row),
+            FirstRead::Longer(length) => self.decode_at(offset, length as u64, decode),
+        }
     }
 
     /// The row of an entry whose family has only transactions.
@@ -102,10 +135,13 @@ impl Lookup<'_> {
         place: Place,
     ) -> Result<Option<TransactionRow>, StoreError> {
         let entries = self.entries(Family::Transactions, key)?;
-        let entry = entries.iter().find(|it| it.place() == place);
-        entry.map(|it| self.transaction_row(Family::Transactions, it)).transpose()
+        let Some(entry) = entries.iter().find(|entry| entry.place() == place) else {
+            return Ok(None);
+        };
+        self.transaction_row(Family::Transactions, entry).map(Some)
     }
 
+    /// The committed transaction with an id.
     pub(super) fn transaction(
         &self,
         id: &TransactionId,
@@ -119,15 +155,12 @@ impl Lookup<'_> {
         Ok(None)
     }
 
-    /// The spender of an output, or the value of an entry of the registry, and the height of its block.
-    pub(super) fn spender(
-        &self,
-        at: &OutputReference,
-    ) -> Result<Option<(TransactionId, Height)>, StoreError> {
+    /// The spender of an output, or the value of an entry of the registry.
+    pub(super) fn spender(&self, at: &OutputReference) -> Result<Option<Spending>, StoreError> {
         for entry in self.entries(Family::Spenders, output_key(at))? {
             let row = self.row(Family::Spenders, entry.key, entry.row)?;
-            if let Some((_, spender)) = row.spenders().find(|it| it.0 == *at) {
-                return Ok(Some((spender, entry.place().height)));
+            if let Some((_, spender)) = row.spenders().find(|(spent, _)| spent == at) {
+                return Ok(Some(Spending { spender, height: entry.place().height }));
             }
         }
         Ok(None)
@@ -152,7 +185,7 @@ impl Lookup<'_> {
             return Ok(OutputState::Unspent(row));
         }
         Ok(match self.spender(at)? {
-            Some((spender, _)) => OutputState::Spent(spender),
+            Some(Spending { spender, .. }) => OutputState::Spent(spender),
             None if registry::is_key(at) => OutputState::Unknown,
             None => self.output_row(at)?.map_or(OutputState::Unknown, OutputState::Unspent),
         })
@@ -172,7 +205,7 @@ impl Lookup<'_> {
         let (outputs, transactions) = pool::join(
             reads.outputs.len(),
             || by_key(&reads.outputs, outputs),
-            || look_up(ids, is_committed).map(|found| by_key(ids, found)),
+            || look_up(ids, is_committed).map(|shares| by_key(ids, shares)),
         );
         Ok(View { transactions: transactions?, outputs })
     }
@@ -181,51 +214,53 @@ impl Lookup<'_> {
         if let Some((place, _)) = self.transaction(id)? {
             return Ok(Some(Located::Committed(place)));
         }
-        let hashed = self.index.directory.earlier_key.map(|key| hashed_id(&key, id));
-        let latest = match (self.refusal(id)?, hashed) {
-            (None, Some(hashed)) => self.refusal(&hashed)?,
-            (found, _) => found,
-        };
-        Ok(latest.map(Located::Refused))
+        let mut refusal = self.refusal(id)?;
+        if refusal.is_none()
+            && let Some(key) = &self.index.directory.earlier_key
+        {
+            refusal = self.refusal(&hashed_id(key, id))?;
+        }
+        Ok(refusal.map(Located::Refused))
     }
 
+    /// The last place at which a transaction was refused.
     fn refusal(&self, id: &TransactionId) -> Result<Option<Place>, StoreError> {
         let mut refusals = self.entries(Family::Refusals, id_key(id))?;
         refusals.sort_unstable();
         for entry in refusals.into_iter().rev() {
             let row = self.row(Family::Refusals, entry.key, entry.row)?;
-            if matches!(row, Row::Refusal(refused, _) if refused == *id) {
+            if matches!(row, Row::Refusal(refused) if refused.id == *id) {
                 return Ok(Some(entry.place()));
             }
         }
         Ok(None)
     }
 
-    /// The encoded rows of a block.
-    fn block(&self, height: Height) -> Result<Option<(u64, Vec<u8>)>, StoreError> {
+    fn block(&self, height: Height) -> Result<Option<BlockBytes>, StoreError> {
         let Some(entry) = self.entries(Family::Blocks, height.0)?.pop() else { return Ok(None) };
-        let Row::Block(_, length) = self.row(Family::Blocks, height.0, entry.row)? else {
+        let Row::Block { length, .. } = self.row(Family::Blocks, height.0, entry.row)? else {
             unreachable!("no other row has such a key");
         };
-        let at = entry.row.saturating_sub(length);
+        let offset = entry.row.saturating_sub(length);
         let copy = |bytes: &[u8]| Reader::new("rows", bytes).raw(length as usize).map(Vec::from);
-        Ok(Some((at, self.bytes((at, length), copy)?)))
+        Ok(Some(BlockBytes { offset, bytes: self.decode_at(offset, length, copy)? }))
     }
 }
 
 impl Index {
-    pub(super) fn look<T>(&self, read: impl FnOnce(&Lookup<'_>) -> T) -> T {
+    /// Runs reads that see one height. Commits wait meanwhile.
+    pub(super) fn with_lookup<T>(&self, read: impl FnOnce(&Lookup<'_>) -> T) -> T {
         read(&Lookup { index: self, tables: &self.tables.read() })
     }
 
     /// See [`crate::StoreReader::view`].
     pub(crate) fn view(&self, reads: &Reads) -> Result<View, StoreError> {
-        self.look(|it| it.view(reads))
+        self.with_lookup(|lookup| lookup.view(reads))
     }
 
     /// See [`crate::StoreReader::locate`].
     pub(crate) fn locate(&self, id: &TransactionId) -> Result<Option<Located>, StoreError> {
-        self.look(|it| it.locate(id))
+        self.with_lookup(|lookup| lookup.locate(id))
     }
 
     /// See [`crate::StoreReader::output_rows`].
@@ -233,12 +268,13 @@ impl Index {
         &self,
         outputs: &[OutputReference],
     ) -> Result<Vec<Option<OutputRow>>, StoreError> {
-        outputs.iter().map(|at| self.look(|it| it.output_row(at))).collect()
+        outputs.iter().map(|at| self.with_lookup(|lookup| lookup.output_row(at))).collect()
     }
 
     /// Whether a block up to a height has spent an output.
-    pub(super) fn is_spent(&self, at: &OutputReference, by: Height) -> Result<bool, StoreError> {
-        Ok(self.look(|it| it.spender(at))?.is_some_and(|(_, height)| height <= by))
+    pub(super) fn is_spent(&self, at: &OutputReference, as_of: Height) -> Result<bool, StoreError> {
+        let spending = self.with_lookup(|lookup| lookup.spender(at))?;
+        Ok(spending.is_some_and(|spending| spending.height <= as_of))
     }
 
     /// The rows of a block; `None` if the index has not read it.
@@ -246,11 +282,15 @@ impl Index {
         Ok(self.block_rows(height)?.map(|rows| rows_of_block(height, rows)))
     }
 
-    /// The same as they are stored.
+    /// The rows of a block in their stored form; `None` if the index has not read it.
     pub(super) fn block_rows(&self, height: Height) -> Result<Option<Vec<Row>>, StoreError> {
-        let Some((at, bytes)) = self.look(|it| it.block(height))? else { return Ok(None) };
-        let damaged =
-            |it: DecodeError| corrupt(&self.directory.path.join(ROWS), at, it.to_string());
+        let Some(BlockBytes { offset, bytes }) = self.with_lookup(|lookup| lookup.block(height))?
+        else {
+            return Ok(None);
+        };
+        let damaged = |error: DecodeError| {
+            corrupt(&self.directory.path.join(ROWS), offset, error.to_string())
+        };
         decode_block(&bytes).map(Some).map_err(damaged)
     }
 
@@ -261,9 +301,13 @@ impl Index {
         state: &mut StateHash,
         rows: &Rows,
     ) -> Result<bool, StoreError> {
-        rows.created.iter().for_each(|it| state.add(&it.at, &it.row));
+        for output in &rows.created {
+            state.add(&output.at, &output.row);
+        }
         for (at, _) in &rows.spent {
-            let Some(row) = self.look(|it| it.output_row(at))? else { return Ok(false) };
+            let Some(row) = self.with_lookup(|lookup| lookup.output_row(at))? else {
+                return Ok(false);
+            };
             state.remove(at, &row);
         }
         state.add_past_rows(|_| rows.sum());
@@ -276,7 +320,7 @@ fn decode_block(bytes: &[u8]) -> Result<Vec<Row>, DecodeError> {
     let mut rows = Vec::new();
     while !reader.is_done() {
         match Row::read(&mut reader)? {
-            Row::Block(..) => return Err(reader.malformed()),
+            Row::Block { .. } => return Err(reader.malformed()),
             row => rows.push(row),
         }
     }
@@ -291,19 +335,23 @@ fn rows_of_block(height: Height, stored: Vec<Row>) -> Rows {
                 let TransactionRow { index, id, asset, .. } = row;
                 rows.committed.push(Committed { id, index, asset });
                 rows.spent.extend(row.spent.iter().map(|at| (*at, id)));
-                let created = row.outputs().filter_map(|(at, it)| Some((at, it.row(asset)?)));
+                let created =
+                    row.outputs().filter_map(|(at, output)| Some((at, output.row(asset)?)));
                 rows.created.extend(created.map(|(at, row)| Created { at, index, row }));
             }
-            Row::Spender(at, value) if registry::is_key(&at) => rows.entries.push((at, value)),
-            Row::Spender(at, spender) => rows.spent.push((at, spender)),
-            Row::Refusal(id, index) => rows.refused.push(Refused { id, index }),
-            Row::Block(..) => unreachable!("it follows the rows of its block"),
+            Row::Spender { at, spender } if registry::is_key(&at) => {
+                rows.entries.push((at, spender))
+            }
+            Row::Spender { at, spender } => rows.spent.push((at, spender)),
+            Row::Refusal(refused) => rows.refused.push(refused),
+            Row::Block { .. } => unreachable!("it follows the rows of its block"),
         }
     }
     rows
 }
 
-/// The value of each key, in shares.
+/// Finds the value of each key on all cores. The values are in the order of the keys, one list for each share of the
+/// work.
 fn look_up<K: Sync, V: Send>(
     keys: &[K],
     find: impl Fn(&K) -> Result<V, StoreError> + Sync,
@@ -312,6 +360,7 @@ fn look_up<K: Sync, V: Send>(
     AllCores.map(keys, find_all).into_iter().collect()
 }
 
+/// Maps each key to its value from [`look_up`].
 fn by_key<K: Copy + Eq + Hash, V>(keys: &[K], shares: Vec<Vec<V>>) -> HashMap<K, V> {
     let mut values = HashMap::with_capacity(keys.len());
     values.extend(keys.iter().copied().zip(shares.into_iter().flatten()));

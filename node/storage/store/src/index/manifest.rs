@@ -9,10 +9,10 @@ use cairn_ledger::{
     state::StateHash,
 };
 
-use super::{IndexDirectory, run::RunName, unreadable};
+use super::{IndexDirectory, run::RunInfo};
 use crate::{
     StoreError,
-    files::{corrupt, replace},
+    files::{corrupt, read_error, replace},
 };
 
 pub(super) const FILE: &str = "manifest";
@@ -24,6 +24,7 @@ const TAG: &[u8] = b"cairn/index/5";
 pub(crate) struct Progress {
     /// The last block.
     pub(crate) height: Height,
+    /// Its id.
     pub(crate) block: BlockId,
     /// Its header, for a start at which that block is damaged.
     pub(crate) header: Option<Header>,
@@ -31,7 +32,7 @@ pub(crate) struct Progress {
     pub(crate) state: Option<StateHash>,
     /// The height of the snapshot with which the index began; 0 if it began with the first block.
     pub(crate) snapshot: Height,
-    /// The earlier blocks that it has not read, in order. It has what the rules need of them. Lists lack the rows of
+    /// The earlier blocks that it has not read, in order. The index has the state after them. Lists lack the rows of
     /// those up to the snapshot.
     pub(crate) unread: Vec<Range<Height>>,
     /// The last pruned block.
@@ -39,47 +40,66 @@ pub(crate) struct Progress {
 }
 
 impl Progress {
+    /// The value of [`Progress::unread`] for an index that has read no block before a height.
+    pub(crate) fn unread_before(height: Height) -> Vec<Range<Height>> {
+        let mut unread = Vec::new();
+        if height > Height(1) {
+            unread.push(Height(1)..height);
+        }
+        unread
+    }
+
     pub(crate) fn is_unread(&self, height: Height) -> bool {
-        self.unread.iter().any(|it| it.contains(&height))
+        self.unread.iter().any(|range| range.contains(&height))
     }
 
     /// The first unread blocks after a height.
     pub(crate) fn unread_after(&self, height: Height) -> Option<Range<Height>> {
-        let ranges = self.unread.iter().map(|it| it.start.max(height.next())..it.end);
-        ranges.into_iter().find(|it| !it.is_empty())
+        let mut later = self.unread.iter().map(|range| range.start.max(height.next())..range.end);
+        later.find(|range| !range.is_empty())
     }
 
     /// The first blocks after a height whose rows the lists lack.
     pub(crate) fn unlisted_after(&self, height: Height) -> Option<Range<Height>> {
         let unread = self.unread_after(height)?;
-        Some(unread.start..unread.end.min(self.snapshot.next())).filter(|it| !it.is_empty())
+        let unlisted = unread.start..unread.end.min(self.snapshot.next());
+        if unlisted.is_empty() { None } else { Some(unlisted) }
     }
 
     pub(super) fn mark_read(&mut self, height: Height) {
-        let around = |it: &Range<Height>| {
-            [it.start..it.end.min(height), it.start.max(height.next())..it.end]
+        let split = |range: &Range<Height>| {
+            [range.start..range.end.min(height), range.start.max(height.next())..range.end]
         };
-        self.unread = self.unread.iter().flat_map(around).filter(|it| !it.is_empty()).collect();
+        self.unread =
+            self.unread.iter().flat_map(split).filter(|range| !range.is_empty()).collect();
     }
 
     fn write(&self, writer: &mut Writer) {
         writer.u64(self.height.0).raw(&self.block.0).u8(self.header.is_some().into());
-        self.header.iter().for_each(|header| _ = writer.raw(&header.encode()));
+        if let Some(header) = &self.header {
+            writer.raw(&header.encode());
+        }
         writer.u8(self.state.is_some().into());
-        self.state.iter().for_each(|state| _ = writer.raw(&state.to_bytes()));
+        if let Some(state) = &self.state {
+            writer.raw(&state.to_bytes());
+        }
         writer.u64(self.snapshot.0).u64(self.pruned_to.0).u64(self.unread.len() as u64);
-        self.unread.iter().for_each(|it| _ = writer.u64(it.start.0).u64(it.end.0));
+        for range in &self.unread {
+            writer.u64(range.start.0).u64(range.end.0);
+        }
     }
 
     fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let height = Height(reader.u64()?);
         let block = BlockId(reader.array()?);
-        let header = reader.flag()?.then(|| Header::read(reader)).transpose()?;
-        let state = reader.flag()?.then(|| StateHash::read(reader)).transpose()?;
+        let header = if reader.flag()? { Some(Header::read(reader)?) } else { None };
+        let state = if reader.flag()? { Some(StateHash::read(reader)?) } else { None };
         let snapshot = Height(reader.u64()?);
         let pruned_to = Height(reader.u64()?);
-        let unread = (0..reader.u64()?).map(|_| Ok(Height(reader.u64()?)..Height(reader.u64()?)));
-        let unread = unread.collect::<Result<_, DecodeError>>()?;
+        let mut unread = Vec::new();
+        for _ in 0..reader.u64()? {
+            unread.push(Height(reader.u64()?)..Height(reader.u64()?));
+        }
         Ok(Self { height, block, header, state, snapshot, unread, pruned_to })
     }
 }
@@ -89,7 +109,7 @@ pub(super) struct Manifest {
     pub(super) salt: u64,
     /// The length of the file with the rows. Any bytes after it are from a flush that did not end.
     pub(super) row_bytes: u64,
-    pub(super) runs: Vec<RunName>,
+    pub(super) runs: Vec<RunInfo>,
     /// The number of the last run that was begun.
     pub(super) last_run: u64,
     pub(super) progress: Progress,
@@ -112,7 +132,7 @@ impl Manifest {
     pub(super) fn read(directory: &IndexDirectory) -> Result<Self, StoreError> {
         let path = directory.path.join(FILE);
         let bytes = read_checked(&path)?;
-        let own = bytes.strip_prefix(TAG).and_then(|it| it.strip_prefix(&directory.label));
+        let own = bytes.strip_prefix(TAG).and_then(|rest| rest.strip_prefix(&directory.label));
         let own = own.ok_or_else(|| corrupt(&path, 0, "it belongs to another store"))?;
         Self::decode(own).map_err(|error| corrupt(&path, 0, error.to_string()))
     }
@@ -124,24 +144,25 @@ impl Manifest {
         let last_run = reader.u64()?;
         let runs = read_runs(&mut reader)?;
         let progress = Progress::read(&mut reader)?;
-        reader.finish().map(|()| Self { salt, row_bytes, runs, last_run, progress })
+        reader.finish()?;
+        Ok(Self { salt, row_bytes, runs, last_run, progress })
     }
 }
 
-pub(super) fn write_runs(writer: &mut Writer, runs: &[RunName]) {
+pub(super) fn write_runs(writer: &mut Writer, runs: &[RunInfo]) {
     writer.u64(runs.len() as u64);
-    for RunName { number, bytes, pages, checksum } in runs {
+    for RunInfo { number, bytes, pages, checksum } in runs {
         writer.u64(*number).u64(*bytes).u64(*pages).u64(*checksum);
     }
 }
 
-pub(super) fn read_runs(reader: &mut Reader<'_>) -> Result<Vec<RunName>, DecodeError> {
+pub(super) fn read_runs(reader: &mut Reader<'_>) -> Result<Vec<RunInfo>, DecodeError> {
     let mut runs = Vec::new();
     for _ in 0..reader.u64()? {
         let number = reader.u64()?;
         let bytes = reader.u64()?;
         let pages = reader.u64()?;
-        runs.push(RunName { number, bytes, pages, checksum: reader.u64()? });
+        runs.push(RunInfo { number, bytes, pages, checksum: reader.u64()? });
     }
     Ok(runs)
 }
@@ -152,11 +173,13 @@ pub(super) fn write_checked(path: &Path, mut bytes: Vec<u8>) -> Result<(), Store
     replace(path, |file| file.write_all(&bytes))
 }
 
-/// The bytes that [`write_checked`] has got.
+/// Reads a file of [`write_checked`], and returns the bytes before the checksum.
 pub(super) fn read_checked(path: &Path) -> Result<Vec<u8>, StoreError> {
-    let bytes = fs::read(path).map_err(unreadable(path, 0))?;
-    let checked =
-        bytes.split_last_chunk().filter(|(it, sum)| crc32fast::hash(it).to_be_bytes() == **sum);
-    let (bytes, _) = checked.ok_or_else(|| corrupt(path, 0, "its checksum does not match"))?;
-    Ok(bytes.to_vec())
+    let bytes = fs::read(path).map_err(read_error(path, 0))?;
+    match bytes.split_last_chunk() {
+        Some((content, checksum)) if crc32fast::hash(content).to_be_bytes() == *checksum => {
+            Ok(content.to_vec())
+        }
+        _ => Err(corrupt(path, 0, "its checksum does not match")),
+    }
 }

@@ -8,10 +8,11 @@ use cairn_ledger::{
 use hashbrown::HashTable;
 
 use super::{
+    cache::CachedOutput,
     entry::{Bounds, Entry, Family, id_key, mix, output_key, owner_key, position},
     row::RowWriter,
 };
-use crate::{Refused, Rows};
+use crate::{Committed, Refused, Rows};
 
 /// The weight of a block beside its rows, because reading it again after a crash takes time, too.
 const BLOCK_WEIGHT: usize = 16;
@@ -23,8 +24,8 @@ const BYTES_PER_WEIGHT: usize = 64;
 pub(crate) struct EncodedRows {
     rows: RowWriter,
     entries: Vec<(Family, Entry)>,
-    /// The keys of the outputs, and their rows.
-    pub(super) created: Vec<(u64, u64)>,
+    /// The outputs that the rows create.
+    pub(super) created: Vec<CachedOutput>,
 }
 
 impl EncodedRows {
@@ -35,17 +36,19 @@ impl EncodedRows {
         let mut created = block.created.iter().peekable();
         let mut spent = &block.spent[..];
         let mut outputs = Vec::new();
-        for it in &block.committed {
+        // All three lists are in the order of the block, so each transaction takes their next elements.
+        for Committed { id, index, asset } in &block.committed {
             outputs.clear();
-            while let Some(made) = created.next_if(|made| made.at.transaction == it.id) {
-                outputs.push(Some(&made.row));
+            while let Some(output) = created.next_if(|output| output.at.transaction == *id) {
+                outputs.push(Some(&output.row));
             }
-            let own;
-            (own, spent) = spent.split_at(spent.iter().take_while(|by| by.1 == it.id).count());
-            encoded.add_transaction(block.place(it.index), (&it.id, &it.asset), own, &outputs);
+            let input_count = spent.iter().take_while(|(_, spender)| spender == id).count();
+            let (inputs, later) = spent.split_at(input_count);
+            spent = later;
+            encoded.add_transaction(block.place(*index), id, asset, inputs, &outputs);
         }
-        for (at, by) in spent.iter().chain(&block.entries) {
-            encoded.add_spender(block.height, at, by);
+        for (at, spender) in spent.iter().chain(&block.entries) {
+            encoded.add_spender(block.height, at, spender);
         }
         for Refused { id, index } in &block.refused {
             encoded.add_refusal(block.place(*index), id);
@@ -59,14 +62,17 @@ impl EncodedRows {
         self.entries.push((family, Entry { key, position: position(place), row }));
     }
 
+    /// Adds a committed transaction. An output is `None` if it was spent before the snapshot that the row is from.
     pub(super) fn add_transaction(
         &mut self,
         place: Place,
-        (id, asset): (&TransactionId, &TransactionId),
+        id: &TransactionId,
+        asset: &TransactionId,
         spent: &[(OutputReference, TransactionId)],
         outputs: &[Option<&OutputRow>],
     ) {
-        let row = self.rows.transaction((place.index, id, asset), spent, outputs);
+        let transaction = Committed { id: *id, index: place.index, asset: *asset };
+        let row = self.rows.transaction(transaction, spent, outputs);
         self.add_entry(Family::Transactions, id_key(id), place, row);
         if id != asset && *asset != UNKNOWN_ASSET {
             self.add_entry(Family::Assets, id_key(asset), place, row);
@@ -77,16 +83,25 @@ impl EncodedRows {
         let mut last_owner = None;
         for (index, output) in (0..).zip(outputs) {
             let Some(output) = output else { continue };
-            self.created.push((output_key(&OutputReference { transaction: *id, index }), row));
-            for owner in output.owners.iter().filter(|it| last_owner.replace(*it) != Some(*it)) {
-                let entry = Entry { key: owner_key(owner), position: position(place), row };
-                self.entries.push((Family::Owners, entry));
+            let key = output_key(&OutputReference { transaction: *id, index });
+            self.created.push(CachedOutput { key, row });
+            for owner in &output.owners {
+                // Consecutive outputs of one owner share an entry. Reads ignore any other duplicates.
+                if last_owner != Some(owner) {
+                    self.add_entry(Family::Owners, owner_key(owner), place, row);
+                }
+                last_owner = Some(owner);
             }
         }
     }
 
-    pub(super) fn add_spender(&mut self, height: Height, at: &OutputReference, by: &TransactionId) {
-        let row = self.rows.spender(at, by);
+    pub(super) fn add_spender(
+        &mut self,
+        height: Height,
+        at: &OutputReference,
+        spender: &TransactionId,
+    ) {
+        let row = self.rows.spender(at, spender);
         self.add_entry(Family::Spenders, output_key(at), Place { height, index: 0 }, row);
     }
 
@@ -100,9 +115,10 @@ impl EncodedRows {
         self.entries.len()
     }
 
-    /// The keys of what is spent.
+    /// The keys of the outputs that the rows spend.
     pub(super) fn spent(&self) -> impl Iterator<Item = u64> {
-        self.entries.iter().filter(|it| it.0 == Family::Spenders).map(|it| it.1.key)
+        let spenders = self.entries.iter().filter(|(family, _)| *family == Family::Spenders);
+        spenders.map(|(_, entry)| entry.key)
     }
 }
 
@@ -117,14 +133,19 @@ pub(super) struct Memtable {
     pub(super) rows: Vec<u8>,
     /// By family, in the order in which they were added.
     entries: [Vec<Entry>; Family::ALL.len()],
-    /// The numbers of the entries of the three hot families, by the hashes of their keys.
+    /// For the first three families, which have point lookups: the index of each entry, by the hash of its key.
     hashed: [HashTable<u32>; 3],
 }
 
 impl Memtable {
     pub(super) fn new(start: u64, salt: u64) -> Self {
-        let (entries, hashed) = Default::default();
-        Self { salt, start, rows: Vec::new(), entries, hashed }
+        Self {
+            salt,
+            start,
+            rows: Vec::new(),
+            entries: Default::default(),
+            hashed: Default::default(),
+        }
     }
 
     /// The offset of the next row.
@@ -138,12 +159,19 @@ impl Memtable {
         self.rows.extend_from_slice(&encoded.rows.rows.finish());
         for (family, entry) in encoded.entries {
             let entries = &mut self.entries[family as usize];
-            if family.is_hot() {
+            if family.has_point_lookups() {
                 let hash = |number: &u32| mix(entries[*number as usize].key, salt);
                 let table = &mut self.hashed[family as usize];
                 table.insert_unique(mix(entry.key, salt), entries.len() as u32, hash);
             }
             entries.push(Entry { row: offset + entry.row, ..entry });
+        }
+        for (table, entries) in self.hashed.iter().zip(&self.entries) {
+            assert_eq!(
+                table.len(),
+                entries.len(),
+                "each entry of such a family is in its hash table"
+            );
         }
     }
 
@@ -160,17 +188,18 @@ impl Memtable {
     /// Adds the entries with a key to a list.
     pub(super) fn find(&self, family: Family, key: u64, found: &mut Vec<Entry>) {
         let entries = &self.entries[family as usize];
-        if family.is_hot() {
+        if family.has_point_lookups() {
             let numbers = self.hashed[family as usize].iter_hash(mix(key, self.salt));
-            found.extend(numbers.map(|it| entries[*it as usize]).filter(|it| it.key == key));
+            let candidates = numbers.map(|number| entries[*number as usize]);
+            found.extend(candidates.filter(|entry| entry.key == key));
         } else {
-            found.extend(entries.iter().filter(|it| it.key == key));
+            found.extend(entries.iter().filter(|entry| entry.key == key));
         }
     }
 
     /// The entries within bounds, in no order.
     pub(super) fn within(&self, family: Family, bounds: &Bounds) -> impl Iterator<Item = Entry> {
-        self.entries[family as usize].iter().filter(|it| it.is_in(bounds)).copied()
+        self.entries[family as usize].iter().filter(|entry| entry.is_in(bounds)).copied()
     }
 
     pub(super) fn sorted(&self, family: Family) -> Vec<Entry> {

@@ -16,7 +16,7 @@ use cairn_ledger::{
 use super::{BlockOrigin, Index, IndexDirectory, Limits};
 use crate::{
     BackupCursor, Findings, Problem, Rows, StoreError,
-    files::{corrupt, io_error, sync_directory},
+    files::{corrupt, io_error},
     progress_log::ProgressLog,
 };
 
@@ -53,26 +53,28 @@ impl Rebuild<'_> {
             other => other.to_string(),
         };
         let Some(backup) = &self.directory.backup else {
-            return Err(self.fail(why));
+            return Err(self.error(why));
         };
         tracing::warn!(target: "cairn_node::store::index", error = %lost, "rebuilds the query index from the backup and the kept blocks");
         self.directory.check_room_for_copy()?;
         let draft = self.directory.renewal();
         let built = backup
             .open()
-            .map_err(|cause| self.fail(cause))
+            .map_err(|cause| self.error(cause))
             .and_then(|backup| self.build(&draft, backup, &open_kept()?));
         if let Err(error) = built {
             // Ignore errors: the next start removes it too.
             let _ = draft.remove();
             let StoreError::Corrupt { what, .. } = error else { return Err(error) };
-            return Err(self.fail(format!("{why}; the rebuild from the backup has failed: {what}")));
+            return Err(
+                self.error(format!("{why}; the rebuild from the backup has failed: {what}"))
+            );
         }
         // Under this name it is taken after a crash too.
         let complete = self.directory.draft();
         complete.remove()?;
         fs::rename(&draft.path, &complete.path).map_err(io_error("renaming", &draft.path))?;
-        sync_directory(&self.directory.path.with_file_name(""))?;
+        self.directory.sync_parent()?;
         self.directory.take(&complete)?;
         self.findings.add(Problem::IndexRebuiltFromBackup, &self.directory.path, "");
         self.findings.mark_repaired(Problem::IndexRebuiltFromBackup);
@@ -88,10 +90,10 @@ impl Rebuild<'_> {
     ) -> Result<(), StoreError> {
         let last = kept.last();
         if last <= self.pruned_to {
-            return Err(self.fail("the store has no block after the pruned ones"));
+            return Err(self.error("the store has no block after the pruned ones"));
         }
         let index = Index::create(draft)?;
-        let mut read_backup = |height| backup.block(height).map_err(|cause| self.fail(cause));
+        let mut read_backup = |height| backup.block(height).map_err(|cause| self.error(cause));
         let mut progress = ProgressLog::start("reading blocks", last.0);
         let origin = BlockOrigin { chain: self.genesis.chain(), path: &self.directory.path };
         let mut state = StateHash::default();
@@ -99,16 +101,20 @@ impl Rebuild<'_> {
         let mut sum = RowSum::default();
         let mut frontier = Frontier::default();
         for height in (1..=last.0).map(Height) {
-            progress.reached(height.0);
-            let block = match (height > self.pruned_to).then(|| kept.read(height)) {
-                None => read_backup(height)?,
-                Some(Err(StoreError::Corrupt { .. })) if height < last => read_backup(height)?,
-                Some(own) => own?,
+            progress.report(height.0);
+            let block = if height <= self.pruned_to {
+                read_backup(height)?
+            } else {
+                match kept.read(height) {
+                    // The last block proves the others, so it must be the store's own.
+                    Err(StoreError::Corrupt { .. }) if height < last => read_backup(height)?,
+                    own => own?,
+                }
             };
             let rows = Rows::from_block(&block)
-                .map_err(|what| self.fail(format!("block {height} {what}")))?;
+                .map_err(|what| self.error(format!("block {height} {what}")))?;
             let with_past =
-                |it: &StateHash| Some(it.clone().with_past(sum.clone(), frontier.clone()));
+                |state: &StateHash| Some(state.clone().with_past(sum.clone(), frontier.clone()));
             index.replay(origin, &block.header, &rows, &mut state, with_past)?;
             if state.blocks().is_none() {
                 sum.merge(&rows.sum());
@@ -116,11 +122,11 @@ impl Rebuild<'_> {
             }
             index.flush_above(self.limits.flush_weight)?;
         }
-        index.update(|it| it.pruned_to = self.pruned_to);
+        index.update(|progress| progress.pruned_to = self.pruned_to);
         index.flush().map(drop)
     }
 
-    fn fail(&self, what: impl Into<String>) -> StoreError {
+    fn error(&self, what: impl Into<String>) -> StoreError {
         corrupt(&self.directory.path, 0, what)
     }
 }

@@ -11,7 +11,7 @@ use cairn_ledger::{
 use super::{EncodedRows, Index};
 use crate::{Rows, StoreError, files::corrupt};
 
-/// The blocks that are replayed.
+/// Where the replayed blocks come from.
 #[derive(Clone, Copy)]
 pub(crate) struct BlockOrigin<'a> {
     pub(crate) chain: ChainId,
@@ -38,23 +38,30 @@ impl Index {
     ) -> Result<(), StoreError> {
         let BlockOrigin { chain, .. } = origin;
         let height = header.height;
-        let parent =
-            if height == Height(1) { BlockId(chain.0) } else { self.progress(|it| it.block) };
+        let parent = if height == Height(1) {
+            BlockId(chain.0)
+        } else {
+            self.progress(|progress| progress.block)
+        };
         if header.parent != parent || header.chain != chain {
             return Err(origin.diverged(height, "does not follow from the block before it"));
         }
         if header.state_root != state.root() {
-            let what = "is built upon another state than its blocks lead to";
-            let with_past = state.blocks().is_none().then(|| with_past(state)).flatten();
-            let with_past = with_past.filter(|it| it.root() == header.state_root);
-            *state = with_past.ok_or_else(|| origin.diverged(height, what))?;
+            let extended = if state.blocks().is_none() { with_past(state) } else { None };
+            let Some(extended) = extended.filter(|extended| extended.root() == header.state_root)
+            else {
+                return Err(
+                    origin.diverged(height, "is built upon another state than its blocks lead to")
+                );
+            };
+            *state = extended;
         }
         self.push(header, EncodedRows::encode(rows), None);
         if !self.apply_to_state(state, rows)? {
             return Err(origin.diverged(height, "spends what is not there"));
         }
         state.end_block(header.id());
-        self.update(|it| it.state = Some(state.clone()));
+        self.update(|progress| progress.state = Some(state.clone()));
         Ok(())
     }
 }

@@ -24,13 +24,10 @@ use cairn_ledger::{
     rules::OutputRow,
 };
 
-use super::{
-    entry::{Family, id_key, output_key, owner_key},
-    unreadable,
-};
+use super::entry::{Family, id_key, output_key, owner_key};
 use crate::{
-    StoreError,
-    files::corrupt,
+    Committed, Refused, StoreError,
+    files::{corrupt, read_error},
     varint::{is_last_byte, put, put_count, take, take_count, take_u32},
 };
 
@@ -54,10 +51,17 @@ const BODY_BYTES_MAX: usize = 4 * TRANSACTION_BYTES_MAX;
 #[derive(Debug)]
 pub(super) enum Row {
     Transaction(TransactionRow),
-    Spender(OutputReference, TransactionId),
-    Refusal(TransactionId, u32),
-    /// The height of a block, and the length of its other rows.
-    Block(Height, u64),
+    /// A spender from a snapshot, or an entry of the registry with its value.
+    Spender {
+        at: OutputReference,
+        spender: TransactionId,
+    },
+    Refusal(Refused),
+    /// The end of a block, whose other rows are the `length` bytes before this one.
+    Block {
+        height: Height,
+        length: u64,
+    },
 }
 
 #[derive(Debug)]
@@ -73,15 +77,19 @@ pub(super) struct TransactionRow {
 /// An output in a row. The condition of a plain one is computed only when it is needed.
 #[derive(Debug)]
 pub(super) enum Output {
-    Plain(u64, PublicKey),
+    Plain {
+        amount: u64,
+        owner: PublicKey,
+    },
     Other(OutputRow),
+    /// It was spent before the snapshot that the row is from.
     Unknown,
 }
 
 impl Output {
     pub(super) fn owners(&self) -> &[PublicKey] {
         match self {
-            Self::Plain(_, owner) => std::slice::from_ref(owner),
+            Self::Plain { owner, .. } => std::slice::from_ref(owner),
             Self::Other(row) => &row.owners,
             Self::Unknown => &[],
         }
@@ -89,7 +97,7 @@ impl Output {
 
     pub(super) fn row(&self, asset: TransactionId) -> Option<OutputRow> {
         match *self {
-            Self::Plain(amount, owner) => {
+            Self::Plain { amount, owner } => {
                 let condition = Fingerprint::of_key(&owner);
                 Some(OutputRow { asset, amount, condition, owners: [owner].into() })
             }
@@ -114,7 +122,9 @@ impl Output {
         writer.u8(if *threshold { THRESHOLD } else { ED25519 }).raw(sha256);
         put(writer, *cost);
         put_count(writer, owners.len());
-        owners.iter().for_each(|owner| _ = writer.raw(&owner.0));
+        for owner in owners {
+            writer.raw(&owner.0);
+        }
     }
 
     /// Reads the number of outputs, and each of them.
@@ -128,7 +138,7 @@ impl Output {
     fn read(reader: &mut Reader<'_>, asset: TransactionId) -> Result<Self, DecodeError> {
         let amount = take(reader)?;
         let threshold = match reader.u8()? {
-            PLAIN => return Ok(Self::Plain(amount, PublicKey(reader.array()?))),
+            PLAIN => return Ok(Self::Plain { amount, owner: PublicKey(reader.array()?) }),
             UNKNOWN => return Ok(Self::Unknown),
             ED25519 => false,
             THRESHOLD => true,
@@ -164,9 +174,9 @@ impl Outputs {
     /// The bytes after so many outputs.
     fn skip(mut bytes: &[u8], count: usize) -> Option<&[u8]> {
         for _ in 0..count {
-            let amount = bytes.iter().position(|byte| is_last_byte(*byte))? + 1;
-            let length = if *bytes.get(amount)? == PLAIN {
-                amount + 1 + size_of::<PublicKey>()
+            let amount_bytes = bytes.iter().position(|byte| is_last_byte(*byte))? + 1;
+            let length = if *bytes.get(amount_bytes)? == PLAIN {
+                amount_bytes + 1 + size_of::<PublicKey>()
             } else {
                 let mut reader = Reader::new("output in the index", bytes);
                 Output::read(&mut reader, TransactionId::default()).ok()?;
@@ -204,12 +214,15 @@ impl TransactionRow {
 impl Row {
     /// The outputs and keys of the registry that it spends, each with its spender or value.
     pub(super) fn spenders(&self) -> impl Iterator<Item = (OutputReference, TransactionId)> {
-        let (many, one) = match self {
-            Self::Transaction(row) => (Some(row.spent.iter().map(|at| (*at, row.id))), None),
-            Self::Spender(at, by) => (None, Some((*at, *by))),
-            Self::Refusal(..) | Self::Block(..) => (None, None),
+        let inputs = match self {
+            Self::Transaction(row) => Some(row.spent.iter().map(|at| (*at, row.id))),
+            _ => None,
         };
-        many.into_iter().flatten().chain(one)
+        let single = match self {
+            Self::Spender { at, spender } => Some((*at, *spender)),
+            _ => None,
+        };
+        inputs.into_iter().flatten().chain(single)
     }
 
     /// Whether an entry with this key may lead to it.
@@ -218,11 +231,13 @@ impl Row {
             (Family::Transactions, Self::Transaction(row)) => id_key(&row.id) == key,
             (Family::Assets, Self::Transaction(row)) => id_key(&row.asset) == key,
             (Family::Owners, Self::Transaction(row)) => {
-                row.outputs().any(|(_, it)| it.owners().iter().any(|it| owner_key(it) == key))
+                let has_owner =
+                    |output: Output| output.owners().iter().any(|owner| owner_key(owner) == key);
+                row.outputs().any(|(_, output)| has_owner(output))
             }
             (Family::Spenders, _) => self.spenders().any(|(at, _)| output_key(&at) == key),
-            (Family::Refusals, Self::Refusal(id, _)) => id_key(id) == key,
-            (Family::Blocks, Self::Block(height, _)) => height.0 == key,
+            (Family::Refusals, Self::Refusal(refused)) => id_key(&refused.id) == key,
+            (Family::Blocks, Self::Block { height, .. }) => height.0 == key,
             _ => false,
         }
     }
@@ -246,15 +261,22 @@ impl Row {
                 let outputs = Outputs::read(&mut reader)?;
                 Self::Transaction(TransactionRow { index, id, asset, spent, outputs })
             }
-            SPENDER => Self::Spender(take_reference(&mut reader)?, TransactionId(reader.array()?)),
+            SPENDER => {
+                let at = take_reference(&mut reader)?;
+                Self::Spender { at, spender: TransactionId(reader.array()?) }
+            }
             REFUSAL => {
                 let index = take_u32(&mut reader)?;
-                Self::Refusal(TransactionId(reader.array()?), index)
+                Self::Refusal(Refused { id: TransactionId(reader.array()?), index })
             }
-            BLOCK => Self::Block(Height(take(&mut reader)?), take(&mut reader)?),
+            BLOCK => {
+                let height = Height(take(&mut reader)?);
+                Self::Block { height, length: take(&mut reader)? }
+            }
             _ => return Err(reader.malformed()),
         };
-        reader.finish().map(|()| row)
+        reader.finish()?;
+        Ok(row)
     }
 }
 
@@ -264,11 +286,15 @@ fn checked_body<'a>(reader: &mut Reader<'a>) -> Result<&'a [u8], DecodeError> {
     if reader.u32()? == crc32fast::hash(body) { Ok(body) } else { Err(reader.malformed()) }
 }
 
+fn put_reference(writer: &mut Writer, at: &OutputReference) {
+    put(writer.raw(&at.transaction.0), at.index);
+}
+
 pub(super) fn take_reference(reader: &mut Reader<'_>) -> Result<OutputReference, DecodeError> {
     Ok(OutputReference { transaction: TransactionId(reader.array()?), index: take_u32(reader)? })
 }
 
-/// Writes rows one after the other.
+/// Writes rows one after the other. Each method returns the offset of its row.
 #[derive(Debug, Default)]
 pub(super) struct RowWriter {
     pub(super) rows: Writer,
@@ -277,7 +303,7 @@ pub(super) struct RowWriter {
 }
 
 impl RowWriter {
-    /// Returns the offset of the row.
+    /// Writes the row whose body `fill` writes.
     fn write(&mut self, fill: impl FnOnce(&mut Writer)) -> u64 {
         self.body.clear();
         let mut body = Writer::after(std::mem::take(&mut self.body));
@@ -291,24 +317,31 @@ impl RowWriter {
 
     pub(super) fn transaction(
         &mut self,
-        (index, id, asset): (u32, &TransactionId, &TransactionId),
+        Committed { id, index, asset }: Committed,
         spent: &[(OutputReference, TransactionId)],
         outputs: &[Option<&OutputRow>],
     ) -> u64 {
         self.write(|body| {
             put(body.u8(if id == asset { CREATE } else { TRANSFER }), index);
-            body.raw(&id.0).raw(if id == asset { &[] } else { &asset.0 });
+            body.raw(&id.0);
+            if id != asset {
+                body.raw(&asset.0);
+            }
             put_count(body, spent.len());
-            spent.iter().for_each(|(at, _)| put(body.raw(&at.transaction.0), at.index));
+            for (at, _) in spent {
+                put_reference(body, at);
+            }
             put_count(body, outputs.len());
-            outputs.iter().for_each(|output| Output::write(body, *output));
+            for output in outputs {
+                Output::write(body, *output);
+            }
         })
     }
 
-    pub(super) fn spender(&mut self, at: &OutputReference, by: &TransactionId) -> u64 {
+    pub(super) fn spender(&mut self, at: &OutputReference, spender: &TransactionId) -> u64 {
         self.write(|body| {
-            put(body.u8(SPENDER).raw(&at.transaction.0), at.index);
-            body.raw(&by.0);
+            put_reference(body.u8(SPENDER), at);
+            body.raw(&spender.0);
         })
     }
 
@@ -334,19 +367,20 @@ impl RowWriter {
 pub(super) fn check(
     mut file: File,
     path: &Path,
-    Range { start: mut at, end }: Range<u64>,
+    offsets: Range<u64>,
     has_read: &dyn Fn(u64, u64) -> bool,
 ) -> Result<(), StoreError> {
-    file.seek(SeekFrom::Start(at)).map_err(unreadable(path, at))?;
+    let mut at = offsets.start;
+    file.seek(SeekFrom::Start(at)).map_err(read_error(path, at))?;
     let mut file = BufReader::with_capacity(256 << 10, file);
     let mut bytes = vec![];
-    while at < end {
+    while at < offsets.end {
         let malformed = |error: DecodeError| corrupt(path, at, error.to_string());
-        // No row is shorter, and no length is longer.
+        // Each row has at least four bytes, and these contain its length.
         bytes.resize(4, 0);
-        file.read_exact(&mut bytes).map_err(unreadable(path, at))?;
+        file.read_exact(&mut bytes).map_err(read_error(path, at))?;
         bytes.resize(Row::length(&bytes).map_err(malformed)?, 0);
-        file.read_exact(&mut bytes[4..]).map_err(unreadable(path, at))?;
+        file.read_exact(&mut bytes[4..]).map_err(read_error(path, at))?;
         Row::read(&mut Reader::new("row of the index", &bytes)).map_err(malformed)?;
         at += bytes.len() as u64;
         if !has_read(at, bytes.len() as u64) {
@@ -364,13 +398,13 @@ mod tests {
     fn any_output_of_a_row_is_found_behind_outputs_of_every_kind() {
         let id = TransactionId([1; 32]);
         let key = PublicKey([2; 32]);
-        let plain = |amount| Output::Plain(amount, key).row(id).unwrap();
+        let plain = |amount| Output::Plain { amount, owner: key }.row(id).unwrap();
         let condition = Fingerprint { threshold: true, sha256: [PLAIN; 32], cost: 70_000 };
         let joint = OutputRow { condition, owners: [key, key].into(), ..plain(300) };
         let kinds = [Some(plain(1)), None, Some(joint), Some(plain(u64::MAX)), Some(plain(128))];
         let outputs: Vec<_> = kinds.iter().cycle().take(200).map(Option::as_ref).collect();
         let mut writer = RowWriter::default();
-        writer.transaction((0, &id, &id), &[], &outputs);
+        writer.transaction(Committed { id, index: 0, asset: id }, &[], &outputs);
         let bytes = writer.rows.finish();
         let Ok(Row::Transaction(row)) = Row::read(&mut Reader::new("row", &bytes)) else {
             panic!("it is the row of a transaction");

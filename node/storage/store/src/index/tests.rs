@@ -2,7 +2,7 @@
 
 mod unspent;
 
-use std::{collections::HashMap, thread, time::Duration};
+use std::{collections::HashMap, path::PathBuf, thread, time::Duration};
 
 use cairn_base::pace::Pace;
 use cairn_ledger::{
@@ -197,7 +197,7 @@ fn an_index_is_built_without_merges_that_the_disk_has_no_room_for() {
         index.flush().unwrap();
     }
     for run in &mut index.tables.write().runs {
-        Arc::get_mut(run).unwrap().name.bytes = 1 << 60;
+        Arc::get_mut(run).unwrap().info.bytes = 1 << 60;
     }
     index.flush_above(0).unwrap();
     assert_eq!(index.runs_to_merge().len(), 4);

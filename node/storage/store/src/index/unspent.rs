@@ -73,13 +73,21 @@ struct Lists {
     saved: Option<Reached>,
     /// The number of the last run that was begun.
     last_run: u64,
+    /// The entries that no run has yet.
     recent: BTreeSet<Entry>,
     /// A measure of the work since they were saved: changes of `recent`, blocks, and scanned outputs.
     changes: usize,
-    /// The entries of the outputs that were spent last, with those heights, for reads at an earlier height.
-    spent: VecDeque<(Height, Entry)>,
+    /// The entries of the outputs that were spent last, oldest first, for reads at an earlier height.
+    spent: VecDeque<SpentEntry>,
     /// The least height at which they can be read.
     oldest: Height,
+}
+
+#[derive(Debug)]
+struct SpentEntry {
+    /// The block that has spent the output.
+    height: Height,
+    entry: Entry,
 }
 
 /// The fields of [`Lists`] that say which outputs they have.
@@ -164,7 +172,7 @@ impl Index {
                 self.unspent.request_work();
                 Ok(None)
             }
-            other => other.map(Some),
+            result => result.map(Some),
         }
     }
 }
@@ -192,7 +200,8 @@ fn entries_of(
         return Vec::new();
     }
     let owners = output.owners().iter();
-    let lists = owners.flat_map(|it| [UnspentList::Owner(*it), UnspentList::Holding(*it, asset)]);
+    let lists =
+        owners.flat_map(|owner| [UnspentList::Owner(*owner), UnspentList::Holding(*owner, asset)]);
     let entry =
         |list| Entry { key: list_key(&list), position: position(place), row: output_key(at) };
     let mut entries: Vec<_> = lists.chain([UnspentList::Asset(asset)]).map(entry).collect();

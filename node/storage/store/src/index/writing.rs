@@ -6,8 +6,9 @@ use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::{block::Header, ids::Height, state::StateHash};
 
 use super::{
-    EncodedRows, Index, Progress, ROWS,
-    entry::{Entries, Entry, Family, merged},
+    EncodedRows, FrozenMemtable, Index, Progress, ROWS,
+    cache::CachedOutput,
+    entry::{Entries, Entry, Family, key_bounds, merge_sorted},
     manifest::Manifest,
     memtable::Memtable,
     run::{Run, RunWriter},
@@ -25,7 +26,8 @@ const RUN_BYTES_MIN: u64 = 1024 * 1024;
 /// A merge asks whether to continue after so many entries.
 const STEP_ENTRIES: usize = 64 * 1024;
 
-pub(super) fn replaced() -> StoreError {
+/// The error of a write to an index whose directory was replaced.
+pub(super) fn replaced_error() -> StoreError {
     StoreError::Unreachable("the query index was replaced".to_owned())
 }
 
@@ -38,10 +40,16 @@ impl Index {
         let offset = tables.active.end();
         let progress = &mut tables.progress;
         assert_eq!(header.height, progress.height.next(), "blocks are indexed in order");
-        (progress.height, progress.block) = (header.height, block);
-        (progress.header, progress.state) = (Some(header.clone()), state);
-        rows.created.iter().for_each(|(key, row)| tables.unspent.insert(*key, offset + row));
-        rows.spent().for_each(|key| tables.unspent.remove(key));
+        progress.height = header.height;
+        progress.block = block;
+        progress.header = Some(header.clone());
+        progress.state = state;
+        for output in &rows.created {
+            tables.unspent.insert(CachedOutput { key: output.key, row: offset + output.row });
+        }
+        for key in rows.spent() {
+            tables.unspent.remove(key);
+        }
         self.unspent.add_backlog(rows.len());
         tables.active.add(rows);
     }
@@ -69,41 +77,65 @@ impl Index {
     /// be repeated, and writes the same bytes again.
     pub(crate) fn flush(&self) -> Result<Progress, StoreError> {
         let mut saved = self.saved.lock();
-        let saved = saved.as_mut().ok_or_else(replaced)?;
-        let earlier = self.tables.read().frozen.clone();
-        earlier.map_or(Ok(()), |frozen| self.write_frozen(saved, &frozen))?;
-        let frozen = {
-            let tables = &mut *self.tables.write();
-            if tables.active.rows.is_empty() && tables.progress == saved.progress {
-                return Ok(saved.progress.clone());
-            }
-            let next = Memtable::new(tables.active.end(), self.salt);
-            let frozen = (mem::replace(&mut tables.active, next), tables.progress.clone());
-            Arc::clone(tables.frozen.insert(Arc::new(frozen)))
-        };
-        self.write_frozen(saved, &frozen).map(|()| saved.progress.clone())
+        let saved = saved.as_mut().ok_or_else(replaced_error)?;
+        // An earlier flush may have failed.
+        let unwritten = self.tables.read().frozen.clone();
+        if let Some(frozen) = unwritten {
+            self.write_frozen(saved, &frozen)?;
+        }
+        if let Some(frozen) = self.freeze(&saved.progress) {
+            self.write_frozen(saved, &frozen)?;
+        }
+        Ok(saved.progress.clone())
     }
 
+    /// Replaces the active memtable by an empty one; `None` if nothing has changed since the saved progress.
+    fn freeze(&self, saved: &Progress) -> Option<Arc<FrozenMemtable>> {
+        let tables = &mut *self.tables.write();
+        assert!(tables.frozen.is_none(), "one memtable is flushed at a time");
+        if tables.active.rows.is_empty() && tables.progress == *saved {
+            return None;
+        }
+        let next = Memtable::new(tables.active.end(), self.salt);
+        let memtable = mem::replace(&mut tables.active, next);
+        let frozen = Arc::new(FrozenMemtable { memtable, progress: tables.progress.clone() });
+        tables.frozen = Some(Arc::clone(&frozen));
+        Some(frozen)
+    }
+
+    /// Appends the rows, writes the entries as a run, and replaces the manifest.
     fn write_frozen(
         &self,
         saved: &mut Manifest,
-        (memtable, progress): &(Memtable, Progress),
+        frozen: &FrozenMemtable,
     ) -> Result<(), StoreError> {
+        let memtable = &frozen.memtable;
+        assert_eq!(memtable.start, saved.row_bytes, "new rows follow the saved ones");
         write_synced(&self.rows, &memtable.rows, memtable.start)
             .map_err(io_error("writing", &self.directory.path.join(ROWS)))?;
         let mut runs = self.tables.read().runs.clone();
         if !memtable.rows.is_empty() {
             let writer = self.begin_run(saved)?;
             let path = writer.path.clone();
-            let entries = |family| memtable.sorted(family).into_iter().map(Ok);
-            let run = write_run(writer, |it| (memtable.count(it) as u64, entries(it)));
-            runs.push(run.inspect_err(|_| remove(&path))?);
+            let run = write_run(writer, |family| FamilyEntries {
+                filter_keys: memtable.count(family) as u64,
+                entries: memtable.sorted(family).into_iter().map(Ok),
+            });
+            let run = run.inspect_err(|_| remove_run(&path))?;
+            for family in Family::ALL {
+                assert_eq!(
+                    run.count(family),
+                    memtable.count(family) as u64,
+                    "a run has each entry of its memtable"
+                );
+            }
+            runs.push(run);
         }
-        let row_bytes = memtable.end();
-        let progress = progress.clone();
-        self.save(saved, Manifest { row_bytes, progress, ..saved.clone() }, &runs)?;
+        let progress = frozen.progress.clone();
+        self.save(saved, Manifest { row_bytes: memtable.end(), progress, ..saved.clone() }, &runs)?;
         let tables = &mut *self.tables.write();
-        (tables.runs, tables.frozen) = (runs, None);
+        tables.runs = runs;
+        tables.frozen = None;
         Ok(())
     }
 
@@ -112,46 +144,52 @@ impl Index {
         RunWriter::create(&self.directory.path, saved.last_run, self.salt)
     }
 
-    /// After an error the disk has either manifest, so the runs of both stay until the next start.
+    /// Replaces the manifest by `new`, with these runs. After an error the disk has either manifest,
+    /// so the runs of both stay until the next start.
     fn save(
         &self,
         saved: &mut Manifest,
         new: Manifest,
         runs: &[Arc<Run>],
     ) -> Result<(), StoreError> {
-        let new = Manifest { runs: runs.iter().map(|run| run.name).collect(), ..new };
+        let new = Manifest { runs: runs.iter().map(|run| run.info).collect(), ..new };
         sync_directory(&self.directory.path)?;
-        new.write(&self.directory).map(|()| *saved = new)
+        new.write(&self.directory)?;
+        *saved = new;
+        Ok(())
     }
 
-    /// The smallest runs that are due to be merged; none if there are none.
+    /// The smallest runs that are due to be merged. It is empty if no merge is due.
     pub(super) fn runs_to_merge(&self) -> Vec<Arc<Run>> {
         due_for_merge(self.tables.read().runs.clone())
     }
 
-    /// Merges runs into one. It calls `goes_on` from time to time, which may flush, and gives up if that returns false.
+    /// Merges runs into one. It calls `should_continue` from time to time, which may flush, and gives up if that
+    /// returns false.
     pub(super) fn merge(
         &self,
         runs: &[Arc<Run>],
-        goes_on: &dyn Fn() -> bool,
+        should_continue: &dyn Fn() -> bool,
     ) -> Result<(), StoreError> {
-        let bytes: u64 = runs.iter().map(|run| run.name.bytes).sum();
+        let bytes: u64 = runs.iter().map(|run| run.info.bytes).sum();
         check_room(&self.directory.path, RESERVE_BYTES + bytes)
             .map_err(io_error("merging", &self.directory.path))?;
-        let writer = self.begin_run(self.saved.lock().as_mut().ok_or_else(replaced)?)?;
+        let writer = self.begin_run(self.saved.lock().as_mut().ok_or_else(replaced_error)?)?;
         let path = writer.path.clone();
-        let run = write_run(writer, |family| {
-            let entries = entries_to_merge(runs, family, goes_on);
-            (runs.iter().map(|run| run.count(family)).sum(), entries)
+        let run = write_run(writer, |family| FamilyEntries {
+            filter_keys: runs.iter().map(|run| run.count(family)).sum(),
+            entries: entries_to_merge(runs, family, should_continue),
         });
         let mut saved = self.saved.lock();
-        let saved = saved.as_mut().ok_or_else(replaced)?;
+        let saved = saved.as_mut().ok_or_else(replaced_error)?;
         let mut all = self.tables.read().runs.clone();
-        all.retain(|run| runs.iter().all(|merged| merged.name != run.name));
-        all.push(run.inspect_err(|_| remove(&path))?);
+        all.retain(|run| runs.iter().all(|merged| merged.info != run.info));
+        all.push(run.inspect_err(|_| remove_run(&path))?);
         self.save(saved, saved.clone(), &all)?;
         self.tables.write().runs = all;
-        runs.iter().for_each(|run| remove(&run.path));
+        for merged in runs {
+            remove_run(&merged.path);
+        }
         Ok(())
     }
 
@@ -175,25 +213,25 @@ impl Index {
     }
 }
 
+/// The smallest [`RUNS_TOGETHER`] runs of about the same size, or none.
 pub(super) fn due_for_merge(mut runs: Vec<Arc<Run>>) -> Vec<Arc<Run>> {
-    runs.sort_by_key(|run| run.name.bytes);
-    let size = |run: &Arc<Run>| run.name.bytes.max(RUN_BYTES_MIN);
-    let is_even = |it: &&[Arc<Run>]| size(&it[RUNS_TOGETHER - 1]) < 3 * size(&it[0]);
-    runs.windows(RUNS_TOGETHER).find(is_even).unwrap_or_default().to_vec()
+    runs.sort_by_key(|run| run.info.bytes);
+    let size = |run: &Arc<Run>| run.info.bytes.max(RUN_BYTES_MIN);
+    let are_similar = |group: &&[Arc<Run>]| size(&group[RUNS_TOGETHER - 1]) < 3 * size(&group[0]);
+    runs.windows(RUNS_TOGETHER).find(are_similar).unwrap_or_default().to_vec()
 }
 
-/// All entries of a family in order. They end with an error once `goes_on` returns false.
+/// All entries of a family in order. They end with an error once `should_continue` returns false.
 pub(super) fn entries_to_merge<'a>(
     runs: &[Arc<Run>],
     family: Family,
-    goes_on: &'a dyn Fn() -> bool,
+    should_continue: &'a dyn Fn() -> bool,
 ) -> Entries<'a> {
-    let all = |run: &Arc<Run>| -> Entries<'a> {
-        run.within(family, (0, 0)..=(u64::MAX, u64::MAX), false)
-    };
-    let entries = merged(runs.iter().map(all).collect(), false).enumerate();
-    Box::new(entries.map(move |(at, entry)| {
-        if at % STEP_ENTRIES != 0 || goes_on() {
+    let all =
+        |run: &Arc<Run>| -> Entries<'a> { run.within(family, key_bounds(0..=u64::MAX), false) };
+    let entries = merge_sorted(runs.iter().map(all).collect(), false).enumerate();
+    Box::new(entries.map(move |(number, entry)| {
+        if number % STEP_ENTRIES != 0 || should_continue() {
             entry
         } else {
             Err(StoreError::Unreachable("the process is about to end".to_owned()))
@@ -201,18 +239,26 @@ pub(super) fn entries_to_merge<'a>(
     }))
 }
 
+/// The input of one section of a run.
+pub(super) struct FamilyEntries<E> {
+    /// The number of keys for which the section's filter is made.
+    pub(super) filter_keys: u64,
+    /// The entries in order.
+    pub(super) entries: E,
+}
+
 pub(super) fn write_run<E: Iterator<Item = Result<Entry, StoreError>>>(
     mut writer: RunWriter,
-    mut entries: impl FnMut(Family) -> (u64, E),
+    mut entries_of: impl FnMut(Family) -> FamilyEntries<E>,
 ) -> Result<Arc<Run>, StoreError> {
     for family in Family::ALL {
-        let (count, entries) = entries(family);
-        writer.add_family(count, entries)?;
+        let FamilyEntries { filter_keys, entries } = entries_of(family);
+        writer.add_family(filter_keys, entries)?;
     }
     writer.finish().map(Arc::new)
 }
 
-/// The next start removes what is left.
-pub(super) fn remove(run: &Path) {
+/// Ignores errors: the next start removes each run that the manifest does not name.
+pub(super) fn remove_run(run: &Path) {
     let _ = fs::remove_file(run);
 }

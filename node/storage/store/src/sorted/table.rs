@@ -51,12 +51,12 @@ const FILE_BYTES: u64 = 4 << 20;
 /// The key of the last save in the tree. No owner's key begins with zero.
 const SAVE_KEY: &[u8] = &[0];
 
-/// A key and its value.
+/// A row that [`Table::range`] returns.
 #[derive(Debug, PartialEq, Eq)]
-pub struct Row {
-    /// The key.
+pub struct TableRow {
+    /// Rows sort by it. Its first byte is not zero.
     pub key: Vec<u8>,
-    /// The value.
+    /// The table does not interpret it.
     pub value: Vec<u8>,
 }
 
@@ -64,13 +64,13 @@ pub struct Row {
 pub struct Table {
     path: PathBuf,
     /// Writers hold it, so no row is added during a save.
-    writing: Mutex<Progress>,
+    writing: Mutex<SaveProgress>,
     content: RwLock<Content>,
     added_bytes: AtomicUsize,
     is_damaged: AtomicBool,
 }
 
-struct Progress {
+struct SaveProgress {
     /// The last attempt to save.
     save: Save,
     /// The number of the last save that the tree is known to have; 0 without a tree.
@@ -80,7 +80,7 @@ struct Progress {
 }
 
 struct Save {
-    /// Tells the tree of this table from one of a table that was cleared.
+    /// A random id, which distinguishes the tree of this table from that of a table that was cleared.
     table: u64,
     number: u64,
     state: Vec<u8>,
@@ -105,7 +105,7 @@ impl Table {
     /// After a [transient](super::is_transient) error. The files stay as they are.
     pub fn open(path: PathBuf) -> Result<Self, StoreError> {
         let (progress, content) =
-            load(&path)?.unwrap_or_else(|| (Progress::new(), Content::default()));
+            load(&path)?.unwrap_or_else(|| (SaveProgress::new(), Content::default()));
         Ok(Self {
             path,
             writing: Mutex::new(progress),
@@ -120,16 +120,16 @@ impl Table {
         self.writing.lock().save.state.clone()
     }
 
-    /// The value of a key.
+    /// The value of a key, saved or not.
     pub fn get(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         let content = self.content.read();
-        self.check()?;
+        self.check_intact()?;
         if let Some(value) = content.tail.get(key) {
             return Ok(Some(value.clone()));
         }
         let Some(tree) = &content.tree else { return Ok(None) };
-        let value = tree.rows.get(key).map_err(|error| self.failed("reading", error))?;
-        Ok(value.map(|it| it.to_vec()))
+        let value = tree.rows.get(key).map_err(|error| self.tree_error("reading", error))?;
+        Ok(value.map(|value| value.to_vec()))
     }
 
     /// The first `most` rows of a range, or the last ones from the end on.
@@ -138,9 +138,9 @@ impl Table {
         keys: RangeInclusive<Vec<u8>>,
         backwards: bool,
         most: usize,
-    ) -> Result<Vec<Row>, StoreError> {
+    ) -> Result<Vec<TableRow>, StoreError> {
         let content = self.content.read();
-        self.check()?;
+        self.check_intact()?;
         if keys.is_empty() {
             return Ok(Vec::new());
         }
@@ -149,17 +149,18 @@ impl Table {
             in_tail.map(|(key, value)| (key.clone(), value.clone())).collect();
         if let Some(tree) = &content.tree {
             for row in super::take_in_order(tree.rows.range(keys), backwards, most) {
-                let (key, value) = row.into_inner().map_err(|it| self.failed("reading", it))?;
+                let (key, value) =
+                    row.into_inner().map_err(|error| self.tree_error("reading", error))?;
                 found.entry(key.to_vec()).or_insert_with(|| value.to_vec());
             }
         }
         let rows = super::take_in_order(found.into_iter(), backwards, most);
-        Ok(rows.map(|(key, value)| Row { key, value }).collect())
+        Ok(rows.map(|(key, value)| TableRow { key, value }).collect())
     }
 
     /// Adds or replaces a row. It is in memory until the next save.
     pub fn put(&self, key: Vec<u8>, value: Vec<u8>) {
-        assert!(key.first().is_some_and(|it| *it != 0), "the first byte of a key is not zero");
+        assert!(key.first().is_some_and(|byte| *byte != 0), "the first byte of a key is not zero");
         let mut progress = self.writing.lock();
         let tail = &mut self.content.write().tail;
         if tail.get(&key) != Some(&value) {
@@ -178,7 +179,7 @@ impl Table {
     pub fn save(&self, state: Vec<u8>) -> Result<(), StoreError> {
         let progress = &mut *self.writing.lock();
         self.added_bytes.store(0, SeqCst);
-        self.check()?;
+        self.check_intact()?;
         if progress.is_saved && progress.save.state == state {
             return Ok(());
         }
@@ -191,7 +192,7 @@ impl Table {
         if tail_bytes > TAIL_BYTES_MAX && self.move_tail(&progress.save).is_ok() {
             progress.in_tree = progress.save.number;
         }
-        self.check()?;
+        self.check_intact()?;
         let bytes = encode(progress, &self.content.read());
         replace(&self.path, |file| file.write_all(&bytes))?;
         progress.is_saved = true;
@@ -225,7 +226,7 @@ impl Table {
     pub fn clear(&self) {
         let mut progress = self.writing.lock();
         let mut content = self.content.write();
-        *progress = Progress::new();
+        *progress = SaveProgress::new();
         *content = Content::default();
         self.added_bytes.store(0, SeqCst);
         self.is_damaged.store(false, SeqCst);
@@ -247,10 +248,11 @@ impl Table {
         damage()
     }
 
-    fn check(&self) -> Result<(), StoreError> {
+    fn check_intact(&self) -> Result<(), StoreError> {
         if self.is_damaged() { Err(damage()) } else { Ok(()) }
     }
 
+    /// Writes the tail and the save to the tree, which is created if necessary.
     fn move_tail(&self, save: &Save) -> Result<(), StoreError> {
         let path = tree_path(&self.path);
         let directory = self.path.parent().expect("a table lies in a directory");
@@ -265,14 +267,15 @@ impl Table {
         };
         let mut rows = vec![(SAVE_KEY.into(), save.encode().into())];
         rows.extend(
-            self.content.read().tail.iter().map(|(key, it)| (key[..].into(), it[..].into())),
+            self.content.read().tail.iter().map(|(key, value)| (key[..].into(), value[..].into())),
         );
-        super::ingest(&tree.rows, rows).map_err(|error| self.failed("writing", error))?;
+        super::ingest(&tree.rows, rows).map_err(|error| self.tree_error("writing", error))?;
         *self.content.write() = Content { tail: BTreeMap::new(), tree: Some(tree) };
         Ok(())
     }
 
-    fn failed(&self, doing: &'static str, error: fjall::Error) -> StoreError {
+    /// Converts an error of the tree, and records it if it is damage.
+    fn tree_error(&self, doing: &'static str, error: fjall::Error) -> StoreError {
         if super::is_damaged(&error) {
             self.mark_damaged(error)
         } else {
@@ -281,7 +284,7 @@ impl Table {
     }
 }
 
-impl Progress {
+impl SaveProgress {
     fn new() -> Self {
         let save = Save { table: u64::from_be_bytes(random()), number: 0, state: Vec::new() };
         Self { save, in_tree: 0, is_saved: false }
@@ -320,14 +323,15 @@ fn tree_path(path: &Path) -> PathBuf {
 }
 
 /// `None` if the table must be made again.
-fn load(path: &Path) -> Result<Option<(Progress, Content)>, StoreError> {
+fn load(path: &Path) -> Result<Option<(SaveProgress, Content)>, StoreError> {
     let bytes = match fs::read(path) {
         Err(error) if super::lacks_resources(&error) => {
             return Err(io_error("reading", path)(error));
         }
         read => read.unwrap_or_default(),
     };
-    let Some((progress, content)) = checked_fields(&bytes).and_then(|it| decode(it).ok()) else {
+    let Some((progress, content)) = checked_fields(&bytes).and_then(|fields| decode(fields).ok())
+    else {
         return Ok(None);
     };
     if progress.in_tree == 0 {
@@ -346,31 +350,36 @@ fn load(path: &Path) -> Result<Option<(Progress, Content)>, StoreError> {
     }
 }
 
+/// The bytes of a file after its hash and its tag; `None` if either is wrong.
 fn checked_fields(file: &[u8]) -> Option<&[u8]> {
     let (hash, rest) = file.split_first_chunk::<32>()?;
-    rest.strip_prefix(TAG).filter(|_| blake3::hash(rest) == *hash)
+    if blake3::hash(rest) != *hash {
+        return None;
+    }
+    rest.strip_prefix(TAG)
 }
 
 /// Adds a tree, whose last save is `in_tree`, to the content of a file. `None` if the file needs another tree.
 fn with_tree(
-    mut progress: Progress,
+    mut progress: SaveProgress,
     mut content: Content,
     tree: Tree,
     in_tree: &[u8],
-) -> Option<(Progress, Content)> {
+) -> Option<(SaveProgress, Content)> {
     let in_tree = Save::read(&mut Reader::new("save of a table", in_tree)).ok()?;
     if in_tree.table != progress.save.table || in_tree.number < progress.in_tree {
         return None;
     }
+    // After a crash between the two writes of a save, the tree is ahead of the file, and has all rows.
     if in_tree.number > progress.save.number {
-        progress = Progress { in_tree: in_tree.number, save: in_tree, is_saved: false };
+        progress = SaveProgress { in_tree: in_tree.number, save: in_tree, is_saved: false };
         content.tail.clear();
     }
     content.tree = Some(tree);
     Some((progress, content))
 }
 
-fn encode(progress: &Progress, content: &Content) -> Vec<u8> {
+fn encode(progress: &SaveProgress, content: &Content) -> Vec<u8> {
     let mut writer = Writer::default();
     writer.raw(TAG).raw(&progress.save.encode()).u64(progress.in_tree);
     for (key, value) in &content.tail {
@@ -380,10 +389,10 @@ fn encode(progress: &Progress, content: &Content) -> Vec<u8> {
     [&blake3::hash(&rest).as_bytes()[..], &rest].concat()
 }
 
-fn decode(fields: &[u8]) -> Result<(Progress, Content), DecodeError> {
+fn decode(fields: &[u8]) -> Result<(SaveProgress, Content), DecodeError> {
     let mut reader = Reader::new("file of a table", fields);
     let save = Save::read(&mut reader)?;
-    let progress = Progress { save, in_tree: reader.u64()?, is_saved: true };
+    let progress = SaveProgress { save, in_tree: reader.u64()?, is_saved: true };
     let mut content = Content::default();
     while !reader.is_done() {
         let key = reader.bytes(usize::MAX)?.to_vec();

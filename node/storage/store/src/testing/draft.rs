@@ -87,7 +87,7 @@ impl Draft {
     pub fn sign(&self) -> Signed {
         let mut prepared = self.prepared();
         prepared.sign(&self.signers.iter().map(Arc::as_ref).collect::<Vec<_>>());
-        Signed::of(prepared.signed().unwrap())
+        Signed::from_json(prepared.signed().unwrap())
     }
 
     fn prepared(&self) -> Prepared {
@@ -116,6 +116,6 @@ impl Signed {
         let second = Fulfillment::Threshold { fulfillments, conditions: Vec::new() };
         let text = text.replace(first, &second.to_text());
         let id = Sha3_256::digest(text.replace(&format!("\"{}\"", self.id), "null"));
-        Self::of(text.replace(&self.id.to_string(), &hex::encode(id)).into_bytes())
+        Self::from_json(text.replace(&self.id.to_string(), &hex::encode(id)).into_bytes())
     }
 }

@@ -57,9 +57,9 @@ impl TermsScenario {
             self.issue(50),
             self.retirement(),
         ];
-        let mut steps: Vec<_> = drafts.iter().map(|it| committed([it.sign()])).collect();
+        let mut steps: Vec<_> = drafts.iter().map(|draft| committed([draft.sign()])).collect();
         steps.push(committed(self.cut()));
-        steps.extend(["colour", "weight"].map(|it| committed([self.statement(it)])));
+        steps.extend(["colour", "weight"].map(|examined| committed([self.statement(examined)])));
         steps.extend(self.election(1, false));
         steps
     }
@@ -75,8 +75,8 @@ impl TermsScenario {
             terms.issue = Some(spare.id);
         });
         let table = [
-            (new().with(|it| it.chain = Some(ChainId([7; 32]))), "CHAIN_MISMATCH"),
-            (new().with(|it| it.until = Some(PAST_MS)), "EXPIRED"),
+            (new().with(|terms| terms.chain = Some(ChainId([7; 32]))), "CHAIN_MISMATCH"),
+            (new().with(|terms| terms.until = Some(PAST_MS)), "EXPIRED"),
             (by(former_issuer, new()), "CLASS_ISSUER"),
             (self.stone(1, "new"), "CLASS_VERSION"),
             (self.stone(2, "ROUGH"), "CLASS_UNIQUE"),
@@ -92,7 +92,7 @@ impl TermsScenario {
             (whole(issuer, &self.statement("weight")), "NOT_TRANSFERABLE"),
         ];
         let mut steps: Vec<_> =
-            table.iter().map(|(it, code)| vec![(it.sign(), Some(*code))]).collect();
+            table.iter().map(|(draft, code)| vec![(draft.sign(), Some(*code))]).collect();
         steps.push(vec![(self.issue(50).sign().with_second_id(), Some("BODY_DUPLICATE"))]);
         let [payment, copy] = self.group([self.take(seller, 5), self.stone(2, "spare")]);
         steps.push(vec![(payment, Some("GROUP_REFUSED")), (copy, Some("CLASS_UNIQUE"))]);
@@ -112,10 +112,10 @@ impl TermsScenario {
             self.take(seller, 3),
             self.issue(7),
             self.stone(2, "later"),
-            whole(issuer, &self.statement("colour")).with(|it| it.retire = Some(0)),
+            whole(issuer, &self.statement("colour")).with(|terms| terms.retire = Some(0)),
             self.class("energy", 2),
         ];
-        drafts.iter().map(|it| committed([it.sign()])).chain([committed(swap)]).collect()
+        drafts.iter().map(|draft| committed([draft.sign()])).chain([committed(swap)]).collect()
     }
 
     /// The votes for a policy and its declaration. The setup elects number 1.
@@ -124,23 +124,27 @@ impl TermsScenario {
         let policy = Policy { number, classes_only, class_makers };
         let votes = self.members.iter().map(|member| policy.vote(self.chain, member));
         let all = votes.chain([policy.declaration(self.chain, &*self.buyer)]);
-        all.map(|bytes| committed([Signed::of(bytes.unwrap())])).collect()
+        all.map(|bytes| committed([Signed::from_json(bytes.unwrap())])).collect()
     }
 
     /// The CREATE of the energy.
     pub fn energy(&self) -> Draft {
         let draft = self.create(&self.issuer, Value::Null).to(&self.seller, 100);
-        draft.with(|it| it.class = Some(reference("energy", 1)))
+        draft.with(|terms| terms.class = Some(reference("energy", 1)))
     }
 
     /// A further issue of the energy.
     pub fn issue(&self, amount: u64) -> Draft {
-        self.energy().to(&self.buyer, amount).with(|it| it.issue = Some(self.energy().sign().id))
+        self.energy()
+            .to(&self.buyer, amount)
+            .with(|terms| terms.issue = Some(self.energy().sign().id))
     }
 
     /// The TRANSFER that retires output 0, puts outputs 1 to 4 in escrow, and keeps output 5.
     pub fn retirement(&self) -> Draft {
-        let keys @ [seller, receiver] = [self.seller.public(), self.buyer.public()];
+        let seller = self.seller.public();
+        let receiver = self.buyer.public();
+        let keys = [seller, receiver];
         let mut draft = whole(&self.seller, &self.energy().sign()).to(&self.seller, 30);
         for (output, until) in (1..).zip([FUTURE_MS, FUTURE_MS, PAST_MS, PAST_MS]) {
             draft
@@ -149,7 +153,7 @@ impl TermsScenario {
             draft.terms.escrow.push(Escrow { output, receiver, until });
         }
         draft.outputs.push(Share::to(seller, 60));
-        draft.with(|it| it.retire = Some(0))
+        draft.with(|terms| terms.retire = Some(0))
     }
 
     /// A key takes an output of the retirement for itself.
@@ -160,7 +164,7 @@ impl TermsScenario {
     }
 
     fn create(&self, signer: &Arc<SigningKey>, data: Value) -> Draft {
-        Draft::create(signer, data).with(|it| it.chain = Some(self.chain))
+        Draft::create(signer, data).with(|terms| terms.chain = Some(self.chain))
     }
 
     fn issuer_of(&self, class: &str, version: u32) -> &Arc<SigningKey> {
@@ -180,7 +184,7 @@ impl TermsScenario {
             data["unique"] = json!(["serial"]);
             data["data_schema"] = json!({"required": ["carat"]});
         }
-        self.create(&self.administrator, data).with(|it| it.declares = Some(Declares::Class))
+        self.create(&self.administrator, data).with(|terms| terms.declares = Some(Declares::Class))
     }
 
     fn stone(&self, version: u32, serial: &str) -> Draft {
@@ -188,26 +192,29 @@ impl TermsScenario {
             ClassReference { unique: vec!["serial".to_owned()], ..reference("stone", version) };
         self.create(self.issuer_of("stone", version), json!({"serial": serial, "carat": 2}))
             .to(&self.seller, 1)
-            .with(|it| it.class = Some(class))
+            .with(|terms| terms.class = Some(class))
     }
 
     /// The rough stone becomes a polished one.
     fn cut(&self) -> [Signed; 2] {
         let rough = self.stone(1, "rough").sign();
         self.group([
-            whole(&self.seller, &rough).with(|it| it.retire = Some(0)),
-            self.stone(2, "polished").with(|it| it.parents = vec![rough.id]),
+            whole(&self.seller, &rough).with(|terms| terms.retire = Some(0)),
+            self.stone(2, "polished").with(|terms| terms.parents = vec![rough.id]),
         ])
     }
 
     fn statement(&self, examined: &str) -> Signed {
         let about = Some(Subject::Asset(self.cut()[1].id));
-        self.create(&self.issuer, json!({"examined": examined})).with(|it| it.about = about).sign()
+        self.create(&self.issuer, json!({"examined": examined}))
+            .with(|terms| terms.about = about)
+            .sign()
     }
 
     fn group(&self, mut members: [Draft; 2]) -> [Signed; 2] {
         for Draft { terms, .. } in &mut members {
-            (terms.chain, terms.until) = (Some(self.chain), Some(FUTURE_MS));
+            terms.chain = Some(self.chain);
+            terms.until = Some(FUTURE_MS);
         }
         Draft::bind(&mut members);
         members.each_ref().map(Draft::sign)

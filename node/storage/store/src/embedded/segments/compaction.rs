@@ -6,7 +6,7 @@
 //! compacted segment = records ‖ hash of their heights and places (16 bytes)
 //! ```
 //!
-//! So its length tells it from other segments, and the hash tells whether the recorded places
+//! So its length distinguishes it from other segments, and the hash shows whether the recorded places
 //! are still right. Nothing is appended to it.
 
 use std::{
@@ -25,7 +25,7 @@ use xxhash_rust::xxh3::xxh3_128;
 use super::{Log, Payload, SECTOR, Span, read_back, read_padded, segment_path, usage::Usage};
 use crate::{
     StoreError,
-    embedded::record::Sector,
+    embedded::record::SectorState,
     files::{io_error, remove_if_there, sync_directory},
 };
 
@@ -49,10 +49,6 @@ impl Log {
     /// Whether a segment has bytes that no block uses: the record of a repaired or pruned block, or
     /// the rest of an interrupted write.
     pub(in crate::embedded) fn has_leftovers(&self, segment: u32, usage: &Usage) -> bool {
-        let written = || {
-            let tail = self.tail.lock();
-            (tail.segment == segment).then(|| u64::from(tail.sector) * SECTOR as u64)
-        };
         if is_compacted(usage.length) {
             return usage.bytes + HASH_BYTES as u64 != usage.length;
         }
@@ -71,7 +67,7 @@ impl Log {
                 at += PIECE_BYTES as u64;
                 continue;
             }
-            match written() {
+            match self.written_bytes(segment) {
                 Some(written) if written > at && self.is_appended(segment, at) => at = written,
                 _ => return true,
             }
@@ -80,11 +76,24 @@ impl Log {
         false
     }
 
+    /// The offset of the next record in the open segment; `None` for any other segment.
+    fn written_bytes(&self, segment: u32) -> Option<u64> {
+        let tail = self.tail.lock();
+        if tail.segment == segment { Some(u64::from(tail.sector) * SECTOR as u64) } else { None }
+    }
+
     /// Whether one of the last blocks has its record at this offset.
     fn is_appended(&self, segment: u32, at: u64) -> bool {
-        let spans = (1..=self.height().0).rev().map_while(|it| self.span(Height(it)).ok()?);
-        let mut last = spans.take_while(|span| span.segment == segment);
-        last.any(|span| (span.offset()..span.offset() + span.bytes()).contains(&at))
+        for height in (1..=self.height().0).rev() {
+            let Ok(Some(span)) = self.span(Height(height)) else { return false };
+            if span.segment != segment {
+                return false;
+            }
+            if (span.offset()..span.offset() + span.bytes()).contains(&at) {
+                return true;
+            }
+        }
+        false
     }
 
     /// Appends to a later segment from now on. Commits do not wait while that one is made.
@@ -101,8 +110,9 @@ impl Log {
             } else if segment_path(&self.directory, tail.segment + 1).exists() {
                 self.roll(&mut tail)?;
             } else {
-                let made = tail.next.take().map(|it| it.join().expect("it does not panic"));
-                made.transpose()?;
+                if let Some(making) = tail.next.take() {
+                    making.join().expect("making a segment does not panic")?;
+                }
                 self.prepare_next(&mut tail);
             }
         }
@@ -148,7 +158,9 @@ impl Log {
         let synced = cairn_base::files::sync_directory(&self.directory);
         let fingerprint = self.segments().fingerprint(segment, length);
         let places = &mut *self.places.write();
-        records.iter().for_each(|(height, span)| places.set(*height, *span));
+        for (height, span) in records {
+            places.set(*height, *span);
+        }
         places.fingerprints.insert(segment, fingerprint);
         synced
     }
@@ -168,9 +180,10 @@ impl Log {
         let mut unsynced = 0;
         for (height, span) in &mut *records {
             let record = match payloads.get(height) {
-                Some(payload) => self.framed(*height, payload),
-                None => self.intact_part(old, *height, span)?,
+                Some(payload) => self.frame_record(*height, payload),
+                None => self.read_intact_sectors(old, *height, span)?,
             };
+            assert!(record.len().is_multiple_of(SECTOR), "a record consists of whole sectors");
             let sectors = u32::try_from(record.len() / SECTOR).expect("a record is below 4 GiB");
             *span = Span { sector, sectors, ..*span };
             sector = span.end();
@@ -188,18 +201,18 @@ impl Log {
         file.sync_all()
     }
 
-    /// A record as it is. Damaged sectors stay damaged but lose their bytes, which may be another block's.
-    fn intact_part(&self, file: &File, height: Height, span: &Span) -> io::Result<Vec<u8>> {
-        let mut record = read_padded(file, span.offset(), span.sectors as usize * SECTOR)?;
+    /// Reads a record. Damaged sectors stay damaged but lose their bytes, which may be another block's.
+    fn read_intact_sectors(&self, file: &File, height: Height, span: &Span) -> io::Result<Vec<u8>> {
+        let mut record = read_padded(file, span.offset(), span.bytes() as usize)?;
         for (number, sector) in record.chunks_mut(SECTOR).enumerate() {
-            if self.framing.sector_state(height, number, sector) != Sector::Whole {
+            if self.framing.sector_state(height, number, sector) != SectorState::Intact {
                 sector.fill(u8::MAX);
             }
         }
         Ok(record)
     }
 
-    fn framed(&self, height: Height, payload: &[u8]) -> Vec<u8> {
+    fn frame_record(&self, height: Height, payload: &[u8]) -> Vec<u8> {
         let slices = [payload];
         let payload = Payload::new(height, &slices);
         let mut sectors = vec![[0; SECTOR]; payload.sectors()];
@@ -208,6 +221,7 @@ impl Log {
     }
 }
 
+/// The hash of one place. The hash at the end of a compacted segment is the XOR of these.
 pub(super) fn hash_of(height: Height, span: &Span) -> u128 {
     xxh3_128(&span.encode(height))
 }

@@ -18,7 +18,7 @@ use std::{
     fs::{self, File},
     io::{self, BufReader, Read, Write},
     ops::RangeInclusive,
-    os::unix::fs::{FileExt, MetadataExt},
+    os::unix::fs::FileExt,
     path::{Path, PathBuf},
 };
 
@@ -29,7 +29,7 @@ use cairn_ledger::{
 };
 use parking_lot::Mutex;
 
-use super::{Span, read_padded, usage::Usage};
+use super::{Span, files::is_named, read_padded, usage::Usage};
 use crate::{StoreError, files::replace};
 
 pub(in crate::embedded) const FILE: &str = "places";
@@ -66,7 +66,7 @@ impl Span {
     }
 }
 
-/// The entries in the bytes of an earlier version's file; `None` for a damaged one.
+/// Decodes consecutive entries; `None` for a damaged one.
 pub(in crate::embedded) fn entries(bytes: &[u8]) -> impl Iterator<Item = Option<(Height, Span)>> {
     bytes.chunks(ENTRY_BYTES).map(Span::decode)
 }
@@ -85,7 +85,7 @@ pub(in crate::embedded) fn pages(
     let page = move |number: u64| {
         Height(first.max(number * PAGE_ENTRIES + 1))..=Height(last.min((number + 1) * PAGE_ENTRIES))
     };
-    (page_of(Height(first))..last.div_ceil(PAGE_ENTRIES)).map(page).filter(|it| !it.is_empty())
+    (page_of(Height(first))..last.div_ceil(PAGE_ENTRIES)).map(page).filter(|page| !page.is_empty())
 }
 
 fn page_of(height: Height) -> u64 {
@@ -96,18 +96,23 @@ fn offset_of(height: Height) -> u64 {
     CHECKPOINT_BYTES as u64 + (height.0 - 1) * ENTRY_BYTES as u64
 }
 
-/// What a start may take for granted.
+/// The facts that a start does not check again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Checkpoint {
     /// The entries up to here are synced.
     pub(super) height: Height,
-    /// Compaction has not kept the entries up to here right.
+    /// The entries up to here may be outdated, because compaction does not update those of pruned blocks.
     pub(super) pruned_to: Height,
     /// No later block up to `height` lacks its record.
     pub(super) last_gap: Height,
-    /// The sum of the fingerprints of the segments up to `segment`. With another one, entries may be outdated.
+    /// The [`digest`] of the segments up to `segment`. If the files have another one, entries may be outdated.
     pub(super) digest: u64,
     pub(super) segment: u32,
+}
+
+/// Combines the fingerprints of segments.
+pub(super) fn digest(fingerprints: &BTreeMap<u32, u64>) -> u64 {
+    fingerprints.values().fold(0, |digest, fingerprint| digest ^ fingerprint)
 }
 
 impl Checkpoint {
@@ -139,14 +144,19 @@ impl Checkpoint {
 pub(in crate::embedded) struct Places {
     directory: PathBuf,
     file: Option<File>,
+    /// Whether `file` has the name [`DRAFT`].
     is_draft: bool,
     height: Height,
+    /// The entries that the file lacks. They take precedence over it.
     unwritten: BTreeMap<Height, Span>,
+    /// The checkpoint in the file.
     saved: Option<Checkpoint>,
-    /// Whether an entry was set since the checkpoint, and whether one that it covers was.
+    /// Whether an entry was set or removed since the checkpoint.
     has_changed: bool,
+    /// Whether the entry of an earlier block was replaced since the checkpoint.
     has_moved: bool,
     pruned_to: Height,
+    /// The last block without a record.
     pub(super) last_gap: Height,
     /// The fingerprint of each segment as the entries describe it.
     pub(super) fingerprints: BTreeMap<u32, u64>,
@@ -157,7 +167,8 @@ pub(in crate::embedded) struct Places {
 }
 
 impl Places {
-    /// Also returns the last block of any intact entry. It has no entries after a damaged one that was not synced.
+    /// Opens the file. The places end before the first damaged entry that was not synced. The second result is the last
+    /// block that any intact entry names, which therefore was committed.
     pub(super) fn open(directory: &Path, pruned_to: Height) -> (Self, Height) {
         let mut places = Self::default();
         places.directory = directory.to_owned();
@@ -188,8 +199,10 @@ impl Places {
         places
     }
 
+    /// Checks the entries after the checkpoint. Returns the last block that an intact entry names.
     fn resume(&mut self, saved: Checkpoint) -> Height {
-        let length = self.file.iter().flat_map(File::metadata).map(|it| it.len()).sum::<u64>();
+        let metadata = self.file.as_ref().and_then(|file| file.metadata().ok());
+        let length = metadata.map_or(0, |metadata| metadata.len());
         let in_file = length.saturating_sub(CHECKPOINT_BYTES as u64) / ENTRY_BYTES as u64;
         self.height = saved.height.max(Height(in_file));
         let mut intact_to = saved.height;
@@ -239,12 +252,13 @@ impl Places {
 
     /// Whether a checkpoint is worth its sync at a start.
     pub(super) fn has_changed(&self) -> bool {
-        self.has_changed || self.saved.is_none_or(|it| it.last_gap != self.last_gap)
+        self.has_changed || self.saved.is_none_or(|saved| saved.last_gap != self.last_gap)
     }
 
     /// `None` if the entry is damaged, or there is none.
     pub(in crate::embedded) fn get(&self, height: Height) -> Option<Span> {
-        self.read(height..=height).pop()?.1
+        let (_, span) = self.read(height..=height).pop()?;
+        span
     }
 
     /// The entries from a height on; `None` for a damaged one.
@@ -255,7 +269,7 @@ impl Places {
         pages(first..=self.height).flat_map(|page| self.read(page))
     }
 
-    /// The same for at most a page.
+    /// The entries of at most a page of blocks; `None` for a damaged one.
     pub(super) fn read(&self, heights: RangeInclusive<Height>) -> Vec<(Height, Option<Span>)> {
         let first = Height(1).max(*heights.start());
         let count = (self.height.min(*heights.end()).0 + 1).saturating_sub(first.0);
@@ -263,13 +277,17 @@ impl Places {
         self.entries_read.fetch_add(count, std::sync::atomic::Ordering::Relaxed);
         let length = count as usize * ENTRY_BYTES;
         let bytes =
-            self.file.as_ref().and_then(|it| read_padded(it, offset_of(first), length).ok());
+            self.file.as_ref().and_then(|file| read_padded(file, offset_of(first), length).ok());
         let bytes = bytes.unwrap_or_else(|| vec![0; length]);
-        let entry = |(height, found): (Height, Option<(Height, Span)>)| {
-            let found = found.filter(|(named, _)| *named == height).map(|(_, span)| span);
-            (height, self.unwritten.get(&height).copied().or(found))
-        };
-        (first.0..).map(Height).zip(entries(&bytes)).map(entry).collect()
+        let mut places = Vec::with_capacity(count as usize);
+        for (height, entry) in (first.0..).map(Height).zip(entries(&bytes)) {
+            let in_file = match entry {
+                Some((named, span)) if named == height => Some(span),
+                _ => None,
+            };
+            places.push((height, self.unwritten.get(&height).copied().or(in_file)));
+        }
+        places
     }
 
     /// The places of at most a page of blocks, of which pruned ones have no sectors. `None` if an entry is damaged.
@@ -288,12 +306,12 @@ impl Places {
     pub(super) fn usage(&self, heights: RangeInclusive<Height>) -> Option<Vec<(u32, Usage)>> {
         let page = page_of(*heights.start());
         let is_whole = heights.end().0 - heights.start().0 + 1 == PAGE_ENTRIES;
-        if is_whole && let Some(known) = self.usage.lock().get(&page) {
-            return Some(known.clone());
+        if is_whole && let Some(cached) = self.usage.lock().get(&page) {
+            return Some(cached.clone());
         }
         let mut usage = BTreeMap::<u32, Usage>::new();
-        for (_, span) in self.spans(heights)?.into_iter().filter(|(_, span)| span.sectors > 0) {
-            usage.entry(span.segment).or_default().add(Usage::of(span));
+        for (_, span) in self.spans(heights)?.into_iter().filter(|(_, span)| span.has_record()) {
+            usage.entry(span.segment).or_default().add(Usage::of_record(span));
         }
         let usage = Vec::from_iter(usage);
         if is_whole {
@@ -320,7 +338,7 @@ impl Places {
         self.has_changed = true;
         self.has_moved |= height <= self.height;
         self.height = self.height.max(height);
-        if span.sectors == 0 {
+        if !span.has_record() {
             self.last_gap = self.last_gap.max(height);
         }
     }
@@ -342,11 +360,12 @@ impl Places {
             let _ = self.save();
         }
         self.set(height, span);
-        let _ = if span.sectors == 0 { self.save() } else { self.write() };
+        let _ = if span.has_record() { self.write() } else { self.save() };
     }
 
+    /// The number of blocks after the checkpoint.
     fn unsynced(&self) -> u64 {
-        self.height.0.saturating_sub(self.saved.map_or(0, |it| it.height.0))
+        self.height.0.saturating_sub(self.saved.map_or(0, |saved| saved.height.0))
     }
 
     /// Forgets the blocks above a height.
@@ -375,9 +394,16 @@ impl Places {
     fn write(&mut self) -> io::Result<()> {
         let file = self.file.as_ref().ok_or(io::ErrorKind::NotFound)?;
         while let Some((&first, _)) = self.unwritten.first_key_value() {
-            let run = self.unwritten.iter().zip(first.0..first.0 + PAGE_ENTRIES);
-            let run = run.take_while(|((height, _), expected)| height.0 == *expected);
-            let entries = Vec::from_iter(run.map(|((height, span), _)| span.encode(*height)));
+            // One write takes at most a page of consecutive heights.
+            let mut entries = Vec::new();
+            for ((height, span), expected) in
+                self.unwritten.iter().zip(first.0..first.0 + PAGE_ENTRIES)
+            {
+                if height.0 != expected {
+                    break;
+                }
+                entries.push(span.encode(*height));
+            }
             file.write_all_at(entries.as_flattened(), offset_of(first))?;
             self.unwritten = self.unwritten.split_off(&Height(first.0 + entries.len() as u64));
         }
@@ -394,7 +420,7 @@ impl Places {
             height: self.height,
             pruned_to: self.pruned_to,
             last_gap: self.last_gap,
-            digest: self.fingerprints.values().fold(0, |sum, it| sum ^ it),
+            digest: digest(&self.fingerprints),
             segment: self.fingerprints.keys().next_back().copied().unwrap_or_default(),
         };
         file.write_all_at(&checkpoint.encode(), 0)?;
@@ -405,7 +431,8 @@ impl Places {
             sync_directory(&self.directory)?;
         }
         self.saved = Some(checkpoint);
-        (self.has_changed, self.has_moved) = (false, false);
+        self.has_changed = false;
+        self.has_moved = false;
         Ok(())
     }
 
@@ -417,9 +444,7 @@ impl Places {
     /// Whether the open file has its name and its checkpoint.
     pub(super) fn is_in_place(&self) -> bool {
         let Some(file) = &self.file else { return false };
-        let identity = |it: fs::Metadata| (it.dev(), it.ino());
-        let named = fs::metadata(self.directory.join(FILE)).map(identity);
-        named.is_ok_and(|named| file.metadata().is_ok_and(|open| identity(open) == named))
+        is_named(file, &self.directory.join(FILE)).unwrap_or(false)
             && Checkpoint::read(file) == self.saved
     }
 
@@ -429,7 +454,7 @@ impl Places {
         for page in pages(Height(1)..=self.height) {
             let at = offset_of(*page.start());
             let encode = |(height, span): (_, Option<Span>)| {
-                span.map_or([0; ENTRY_BYTES], |it| it.encode(height))
+                span.map_or([0; ENTRY_BYTES], |span| span.encode(height))
             };
             let entries = Vec::from_iter(self.read(page).into_iter().map(encode));
             draft.write_all_at(entries.as_flattened(), at)?;

@@ -40,11 +40,12 @@ pub(in crate::embedded) fn before_reset(
     indexed: Height,
 ) -> Result<Height, StoreError> {
     let path = directory.join(BEFORE);
-    match read_file(&path) {
-        Height(0) => Ok(Height(0)),
-        to if to <= indexed => remove_if_there(&path).map(|()| Height(0)),
-        to => Ok(to),
+    let pruned_to = read_file(&path);
+    if pruned_to > Height(0) && pruned_to <= indexed {
+        remove_if_there(&path)?;
+        return Ok(Height(0));
     }
+    Ok(pruned_to)
 }
 
 fn read_file(path: &Path) -> Height {
@@ -53,7 +54,7 @@ fn read_file(path: &Path) -> Height {
     height.filter(|height| encode(*height) == bytes).unwrap_or_default()
 }
 
-/// Writes the file, unless it has this height. Returns its path then.
+/// Writes the file and returns its path; `None` if it has this height already.
 pub(in crate::embedded) fn write(
     directory: &Path,
     to: Height,
@@ -62,7 +63,8 @@ pub(in crate::embedded) fn write(
         return Ok(None);
     }
     let path = directory.join(NAME);
-    replace(&path, |file| file.write_all(&encode(to))).map(|()| Some(path))
+    replace(&path, |file| file.write_all(&encode(to)))?;
+    Ok(Some(path))
 }
 
 fn encode(to: Height) -> Vec<u8> {

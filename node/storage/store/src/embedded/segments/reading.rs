@@ -18,19 +18,19 @@ use cairn_ledger::{
     limits::STORED_TRANSACTION_BYTES_MAX,
 };
 
-use super::{Framing, Log, SECTOR, Span, read_padded, segment_path, unreadable};
+use super::{Framing, Log, SECTOR, Span, read_padded, segment_path};
 use crate::{
     StoreError,
-    files::corrupt,
-    packed_block::{self, Layout, number},
-    pruned::Horizon,
+    files::{corrupt, read_error},
+    packed_block::{self, Layout, decode_number},
+    pruned::PrunedTo,
 };
 
 const ENDS_TAG: &[u8] = b"cairn/ends/1";
 
 /// The binary form of the block in a payload; `None` if the payload is malformed.
 pub(in crate::embedded) fn binary_form(mut payload: Vec<u8>) -> Option<Vec<u8>> {
-    if Layout::of(&payload).is_some() {
+    if Layout::read(&payload).is_some() {
         return packed_block::unpack(&payload);
     }
     payload.drain(..block_at(&payload).min(payload.len()));
@@ -39,11 +39,14 @@ pub(in crate::embedded) fn binary_form(mut payload: Vec<u8>) -> Option<Vec<u8>> 
 
 /// The offset of the block in a payload of an earlier version that begins with these bytes.
 fn block_at(front: &[u8]) -> usize {
-    front.strip_prefix(ENDS_TAG).and_then(number).map_or(0, |count| ENDS_TAG.len() + 4 + 4 * count)
+    match front.strip_prefix(ENDS_TAG).and_then(decode_number) {
+        Some(count) => ENDS_TAG.len() + 4 + 4 * count,
+        None => 0,
+    }
 }
 
 /// A record in an open file. It stays the same when its segment is replaced or removed.
-pub(in crate::embedded) struct Record {
+pub(in crate::embedded) struct OpenRecord {
     file: File,
     path: PathBuf,
     height: Height,
@@ -53,13 +56,16 @@ pub(in crate::embedded) struct Record {
 
 impl Log {
     /// Opens the record of a block; `None` after the end of the log.
-    pub(in crate::embedded) fn record(&self, height: Height) -> Result<Option<Record>, StoreError> {
+    pub(in crate::embedded) fn record(
+        &self,
+        height: Height,
+    ) -> Result<Option<OpenRecord>, StoreError> {
         let _names = self.names.read();
-        Horizon(self.pruned_to()).check(height)?;
+        PrunedTo(self.pruned_to()).check(height)?;
         let Some(span) = self.span(height)? else { return Ok(None) };
         let path = segment_path(&self.directory, span.segment);
-        let file = File::open(&path).map_err(unreadable(&path, span.offset()))?;
-        Ok(Some(Record { file, path, height, span, framing: self.framing }))
+        let file = File::open(&path).map_err(read_error(&path, span.offset()))?;
+        Ok(Some(OpenRecord { file, path, height, span, framing: self.framing }))
     }
 
     /// Reads the payload of a block, and verifies its checksums. See [`binary_form`].
@@ -68,15 +74,15 @@ impl Log {
     }
 }
 
-impl Record {
+impl OpenRecord {
     /// Whether an earlier version has written it.
     pub(in crate::embedded) fn is_plain(&self) -> Result<bool, StoreError> {
-        Ok(Layout::of(&self.part(0..packed_block::HEAD_BYTES)?).is_none())
+        Ok(Layout::read(&self.part(0..packed_block::HEAD_BYTES)?).is_none())
     }
 
     pub(in crate::embedded) fn header(&self) -> Result<Header, StoreError> {
         let head = self.part(0..packed_block::HEAD_BYTES)?;
-        let header = match (Layout::of(&head), block_at(&head)) {
+        let header = match (Layout::read(&head), block_at(&head)) {
             (Some(layout), _) => block::front(&head[layout.front.start..]),
             (None, 0) => block::front(&head),
             (None, at) => block::front(&self.part(at..at + Block::HEAD_BYTES)?),
@@ -89,18 +95,19 @@ impl Record {
         &self,
         index: u32,
     ) -> Result<Option<Arc<[u8]>>, StoreError> {
-        let Some(layout) = Layout::of(&self.part(0..packed_block::HEAD_BYTES)?) else {
+        let Some(layout) = Layout::read(&self.part(0..packed_block::HEAD_BYTES)?) else {
             return self.plain_transaction(index);
         };
         let Some(offsets) = layout.offsets_of(index as usize) else { return Ok(None) };
-        let within = packed_block::between(&self.part(offsets)?).ok_or_else(|| self.damaged(0))?;
+        let within =
+            packed_block::decode_range(&self.part(offsets)?).ok_or_else(|| self.damaged(0))?;
         let mut text = Vec::new();
         cairn_packed::unpack(&self.part(within)?, STORED_TRANSACTION_BYTES_MAX, &mut text)
             .map_err(|_| self.damaged(0))?;
         Ok(Some(text.into()))
     }
 
-    /// The same in a record of an earlier version.
+    /// Reads a transaction from a record of an earlier version, which has to be read whole.
     fn plain_transaction(&self, index: u32) -> Result<Option<Arc<[u8]>>, StoreError> {
         if index >= self.header()?.transactions {
             return Ok(None);
@@ -122,6 +129,7 @@ impl Record {
         self.framing.payload(self.height, &sectors).map_err(|number| self.damaged(number))
     }
 
+    /// Reads a range of the payload, and verifies the checksums of only its sectors.
     fn part(&self, part: Range<usize>) -> Result<Vec<u8>, StoreError> {
         let sectors = self.sectors(Framing::sectors_of(&part))?;
         self.framing.part(self.height, &part, &sectors).map_err(|number| self.damaged(number))
@@ -132,11 +140,12 @@ impl Record {
             return Err(self.damaged(self.span.sectors as usize));
         }
         let at = self.span.offset() + (numbers.start * SECTOR) as u64;
-        read_padded(&self.file, at, numbers.len() * SECTOR).map_err(unreadable(&self.path, at))
+        read_padded(&self.file, at, numbers.len() * SECTOR).map_err(read_error(&self.path, at))
     }
 
-    fn damaged(&self, number: usize) -> StoreError {
-        let at = self.span.offset() + (number * SECTOR) as u64;
+    /// The error for damage in a sector, which is counted from the beginning of the record.
+    fn damaged(&self, sector: usize) -> StoreError {
+        let at = self.span.offset() + (sector * SECTOR) as u64;
         corrupt(&self.path, at, format!("this is not what was written of block {}", self.height))
     }
 }

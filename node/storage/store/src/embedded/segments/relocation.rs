@@ -15,9 +15,8 @@ use xxhash_rust::xxh3::xxh3_64;
 use super::{
     Framing, Log, SECTOR, Span,
     compaction::{HASH_BYTES, hash_of, is_compacted},
-    lengths,
-    places::{FILE, Places, pages},
-    read_back, read_padded, segment_path,
+    places::{Checkpoint, FILE, Places, digest, pages},
+    read_back, read_padded, segment_lengths, segment_path,
 };
 use crate::{StoreError, embedded::heights::Heights, files::io_error};
 
@@ -30,18 +29,21 @@ pub(super) struct Segments<'a> {
 
 /// The blocks whose entries are damaged.
 #[derive(Default)]
-struct Lost {
+struct LostPlaces {
     heights: Heights,
     /// The segment of the block before the first of them.
     near: u32,
 }
 
-impl Lost {
-    fn note(&mut self, (height, span): (Height, Option<Span>)) {
-        match span {
-            None => self.heights.insert(height),
-            Some(span) if self.heights.count() == 0 => self.near = span.segment,
-            Some(_) => {}
+impl LostPlaces {
+    /// Notes the damaged ones among the next entries.
+    fn add(&mut self, entries: impl IntoIterator<Item = (Height, Option<Span>)>) {
+        for (height, span) in entries {
+            match span {
+                None => self.heights.insert(height),
+                Some(span) if self.heights.count() == 0 => self.near = span.segment,
+                Some(_) => {}
+            }
         }
     }
 }
@@ -49,14 +51,15 @@ impl Lost {
 impl Segments<'_> {
     /// A number that changes when the file of a segment is cut or compacted.
     pub(super) fn fingerprint(self, segment: u32, length: u64) -> u64 {
-        let hash = is_compacted(length).then(|| self.hash_in(segment, length)).flatten();
+        let hash = if is_compacted(length) { self.hash_in(segment, length) } else { None };
         let hash = hash.unwrap_or_default().to_be_bytes();
         xxh3_64(&[&segment.to_be_bytes()[..], &length.to_be_bytes(), &hash].concat())
     }
 
     /// The fingerprint of each file up to a segment.
     pub(super) fn fingerprints(self, last: u32) -> Result<BTreeMap<u32, u64>, StoreError> {
-        let files = (0..=last).zip(lengths(self.directory)?).filter(|(_, length)| *length > 0);
+        let files =
+            (0..=last).zip(segment_lengths(self.directory)?).filter(|(_, length)| *length > 0);
         Ok(files.map(|(segment, length)| (segment, self.fingerprint(segment, length))).collect())
     }
 
@@ -71,31 +74,43 @@ impl Segments<'_> {
     /// block is missing, or `None` if all entries had to be read.
     pub(super) fn check(self, places: &mut Places) -> Result<Option<Height>, StoreError> {
         let pruned_to = places.pruned_to();
-        let has_last = places.height() == Height(0)
-            || places.get(places.height()).is_some_and(|it| it.sectors > 0);
-        if let Some(saved) = places.saved().filter(|it| has_last && it.pruned_to <= pruned_to) {
-            let digest = self.fingerprints(saved.segment)?.values().fold(0, |sum, it| sum ^ it);
-            let mut later = lengths(self.directory)?.into_iter().skip(saved.segment as usize + 1);
-            if digest == saved.digest && !later.any(is_compacted) {
-                return Ok(Some(if saved.last_gap > pruned_to { pruned_to } else { saved.height }));
-            }
+        if let Some(saved) = self.valid_checkpoint(places)? {
+            return Ok(Some(if saved.last_gap > pruned_to { pruned_to } else { saved.height }));
         }
-        let mut lost = Lost::default();
-        places.iter(Height(1)).for_each(|entry| lost.note(entry));
+        let mut lost = LostPlaces::default();
+        lost.add(places.iter(Height(1)));
         self.search(lost, pruned_to, |height, span| places.set(height, span))?;
-        self.relocate(places).map(|()| None)
+        self.relocate(places)?;
+        Ok(None)
+    }
+
+    /// The checkpoint of the places, unless the segments have changed in a way that it does not describe.
+    fn valid_checkpoint(self, places: &Places) -> Result<Option<Checkpoint>, StoreError> {
+        let has_last_record = places.height() == Height(0)
+            || places.get(places.height()).is_some_and(|span| span.has_record());
+        let Some(saved) = places.saved() else { return Ok(None) };
+        if !has_last_record || saved.pruned_to > places.pruned_to() {
+            return Ok(None);
+        }
+        let is_unchanged = digest(&self.fingerprints(saved.segment)?) == saved.digest;
+        let mut later_lengths =
+            segment_lengths(self.directory)?.into_iter().skip(saved.segment as usize + 1);
+        let is_valid = is_unchanged && !later_lengths.any(is_compacted);
+        Ok(is_valid.then_some(saved))
     }
 
     /// Gives each lost block a place: that of an intact record if there is one.
     fn search(
         self,
-        Lost { mut heights, near }: Lost,
+        lost: LostPlaces,
         pruned_to: Height,
         mut place: impl FnMut(Height, Span),
     ) -> Result<(), StoreError> {
+        // The search for a block goes on until it has an intact record. A damaged one is its place meanwhile.
+        let LostPlaces { mut heights, near } = lost;
         let mut unplaced = heights.clone();
         heights.remove_all(Height(0)..pruned_to.next());
-        let files = (0..).zip(lengths(self.directory)?).filter(|(_, length)| *length > 0);
+        let files = (0..).zip(segment_lengths(self.directory)?).filter(|(_, length)| *length > 0);
         let (earlier, later): (Vec<_>, Vec<_>) = files.partition(|(segment, _)| *segment < near);
         for (segment, length) in later.into_iter().chain(earlier) {
             if heights.count() == 0 {
@@ -105,22 +120,24 @@ impl Segments<'_> {
                 if !heights.contains(height) {
                     continue;
                 }
-                let is_whole = self.is_whole(height, span)?;
-                if unplaced.remove(height) || is_whole {
+                let is_intact = self.is_intact(height, span)?;
+                if unplaced.remove(height) || is_intact {
                     place(height, span);
                 }
-                if is_whole {
+                if is_intact {
                     heights.remove(height);
                 }
             }
         }
-        unplaced.iter().for_each(|it| place(it, Span { segment: near, ..Span::default() }));
+        for height in unplaced.iter() {
+            place(height, Span { segment: near, ..Span::default() });
+        }
         Ok(())
     }
 
-    fn is_whole(self, height: Height, span: Span) -> Result<bool, StoreError> {
+    fn is_intact(self, height: Height, span: Span) -> Result<bool, StoreError> {
         let path = segment_path(self.directory, span.segment);
-        match read_back(&path, span.offset(), span.sectors as usize * SECTOR) {
+        match read_back(&path, span.offset(), span.bytes() as usize) {
             Err(StoreError::Corrupt { .. }) => Ok(false),
             record => Ok(self.framing.payload(height, &record?).is_ok()),
         }
@@ -129,47 +146,59 @@ impl Segments<'_> {
     /// Corrects the places in segments that were compacted after these were recorded. A block that
     /// is not found there has no record.
     fn relocate(self, places: &mut Places) -> Result<(), StoreError> {
-        let lengths = lengths(self.directory)?;
-        let compacted = (0..).zip(&lengths).filter(|(_, length)| is_compacted(**length));
-        let mut hashes: BTreeMap<u32, u128> = compacted.map(|(segment, _)| (segment, 0)).collect();
-        if hashes.is_empty() {
+        let lengths = segment_lengths(self.directory)?;
+        let is_current = self.compare_hashes(places, &lengths);
+        if is_current.is_empty() {
             return Ok(());
         }
-        for (height, span) in places.iter(Height(1)) {
-            let Some(span) = span.filter(|it| it.sectors > 0) else { continue };
-            hashes.entry(span.segment).and_modify(|hash| *hash ^= hash_of(height, &span));
-        }
-        let is_right = |(segment, hash): (&u32, &u128)| {
-            (*segment, self.hash_in(*segment, lengths[*segment as usize]) == Some(*hash))
-        };
-        let are_right: BTreeMap<u32, bool> = hashes.iter().map(is_right).collect();
         // Only the segments of one page are in memory.
         let mut walked = BTreeMap::<u32, BTreeMap<Height, Span>>::new();
         for page in pages(Height(1)..=places.height()) {
-            let mut before = std::mem::take(&mut walked);
+            let mut walked_before = std::mem::take(&mut walked);
             for (height, span) in places.read(page) {
-                let Some(span) = span.filter(|it| are_right.contains_key(&it.segment)) else {
-                    continue;
-                };
-                let Span { segment, .. } = span;
-                let found = if span.sectors == 0 {
-                    None
-                } else if are_right[&segment] {
-                    continue;
-                } else {
-                    if let Entry::Vacant(entry) = walked.entry(segment) {
-                        let walk = || self.walk(segment, lengths[segment as usize]);
-                        entry.insert(before.remove(&segment).map_or_else(walk, Ok)?);
+                let Some(span) = span else { continue };
+                let segment = span.segment;
+                let without_record = Span { segment, ..Span::default() };
+                let actual = match is_current.get(&segment) {
+                    // The segment is not compacted.
+                    None => continue,
+                    Some(_) if !span.has_record() => without_record,
+                    Some(true) => continue,
+                    Some(false) => {
+                        if let Entry::Vacant(entry) = walked.entry(segment) {
+                            entry.insert(match walked_before.remove(&segment) {
+                                Some(records) => records,
+                                None => self.walk(segment, lengths[segment as usize])?,
+                            });
+                        }
+                        walked[&segment].get(&height).copied().unwrap_or(without_record)
                     }
-                    walked[&segment].get(&height).copied()
                 };
-                let found = found.unwrap_or(Span { segment, ..Span::default() });
-                if found != span {
-                    places.set(height, found);
+                if actual != span {
+                    places.set(height, actual);
                 }
             }
         }
         Ok(())
+    }
+
+    /// For each compacted segment, whether the places in it have the hash at the end of its file.
+    fn compare_hashes(self, places: &Places, lengths: &[u64]) -> BTreeMap<u32, bool> {
+        let compacted = (0..).zip(lengths).filter(|(_, length)| is_compacted(**length));
+        let mut hashes: BTreeMap<u32, u128> = compacted.map(|(segment, _)| (segment, 0)).collect();
+        if hashes.is_empty() {
+            return BTreeMap::new();
+        }
+        for (height, span) in places.iter(Height(1)) {
+            let Some(span) = span.filter(Span::has_record) else { continue };
+            hashes.entry(span.segment).and_modify(|hash| *hash ^= hash_of(height, &span));
+        }
+        let mut is_current = BTreeMap::new();
+        for (segment, hash) in hashes {
+            is_current
+                .insert(segment, self.hash_in(segment, lengths[segment as usize]) == Some(hash));
+        }
+        is_current
     }
 
     /// The records of a segment whose first sector is intact.
@@ -180,9 +209,12 @@ impl Segments<'_> {
             let mut records = BTreeMap::new();
             let mut span = Span { segment, ..Span::default() };
             while span.offset() + SECTOR as u64 <= length {
-                let head = self.framing.head(&read_padded(&file, span.offset(), SECTOR)?);
-                span.sectors = head.and_then(|head| head.sectors().try_into().ok()).unwrap_or(1);
-                records.extend(head.map(|head| (head.height, span)));
+                let header = self.framing.header(&read_padded(&file, span.offset(), SECTOR)?);
+                span.sectors = 1;
+                if let Some(header) = header {
+                    span.sectors = header.sectors().try_into().unwrap_or(1);
+                    records.insert(header.height, span);
+                }
                 span.sector = span.end();
             }
             Ok(records)
@@ -201,8 +233,8 @@ impl Log {
         &self,
         read: impl Fn(&Places) -> Option<T>,
     ) -> Result<T, StoreError> {
-        if let Some(found) = read(&self.places.read()) {
-            return Ok(found);
+        if let Some(result) = read(&self.places.read()) {
+            return Ok(result);
         }
         self.find_lost_places()?;
         let path = self.directory.join(FILE);
@@ -210,12 +242,13 @@ impl Log {
         read(&self.places.read()).ok_or_else(unreadable)
     }
 
-    /// Commits and the reads of other blocks go on meanwhile.
+    /// Searches the segments for the blocks whose entries are damaged. Commits and the reads of other blocks go on
+    /// meanwhile.
     fn find_lost_places(&self) -> Result<(), StoreError> {
         let _moving = self.moving.lock();
-        let mut lost = Lost::default();
+        let mut lost = LostPlaces::default();
         for page in pages(Height(1)..=self.height()) {
-            self.places.read().read(page).into_iter().for_each(|entry| lost.note(entry));
+            lost.add(self.places.read().read(page));
         }
         if lost.heights.count() == 0 {
             return Ok(());
@@ -234,7 +267,7 @@ impl Log {
         pace: &Pace<'_>,
     ) -> Result<Option<PathBuf>, StoreError> {
         let path = self.directory.join(FILE);
-        // So that it is read from the disk. A missing file is found below.
+        // This drops the file from the page cache, so that it is read from the disk. A missing file is found below.
         let _ = open_uncached(&path);
         if !self.places.read().is_in_place() {
             let _names = self.names.write();

@@ -1,15 +1,15 @@
-//! Finds out what the files of a log have, and changes none of them.
+//! Reads the files of a log before it is opened, and changes no segment.
 
 use std::{fs, path::Path};
 
 use cairn_ledger::ids::{ChainId, Height};
 
-use super::{Known, places::Places, read_back, relocation::Segments, segment_path};
+use super::{KnownHeights, Span, places::Places, read_back, relocation::Segments, segment_path};
 use crate::{
     StoreError,
     embedded::{
-        record::{Framing, SECTOR},
-        scan::{Found, Scan},
+        record::Framing,
+        scan::{Scan, ScanResult},
     },
     files::io_error,
 };
@@ -22,7 +22,7 @@ pub(in crate::embedded) struct Survey<'a> {
     pub(super) places: Places,
     /// See [`Segments::check`].
     pub(super) complete_to: Option<Height>,
-    pub(super) found: Found,
+    pub(super) scanned: ScanResult,
 }
 
 impl<'a> Survey<'a> {
@@ -30,7 +30,7 @@ impl<'a> Survey<'a> {
         directory: &'a Path,
         chain: &ChainId,
         segment_bytes: u64,
-        mut known: Known,
+        mut known: KnownHeights,
     ) -> Result<Self, StoreError> {
         fs::create_dir_all(directory).map_err(io_error("making", directory))?;
         let framing = Framing::new(chain);
@@ -39,22 +39,22 @@ impl<'a> Survey<'a> {
         known.committed = known.committed.max(committed);
         let scan = Scan { directory, framing: &framing, segment_bytes };
         let checked_to = complete_to.unwrap_or_default().max(known.pruned_to);
-        let found = scan.run(known, &mut places, checked_to)?;
-        Ok(Self { directory, framing, segment_bytes, places, complete_to, found })
+        let scanned = scan.run(known, &mut places, checked_to)?;
+        Ok(Self { directory, framing, segment_bytes, places, complete_to, scanned })
     }
 
     /// The last block that was written, even if it is lost.
     pub(in crate::embedded) fn last(&self) -> Height {
-        self.found.last
+        self.scanned.last
     }
 
     /// The payload of a block; `None` if it is lost or damaged.
     pub(in crate::embedded) fn read(&self, height: Height) -> Result<Option<Vec<u8>>, StoreError> {
-        let Some(span) = self.places.get(height).filter(|it| it.sectors > 0) else {
+        let Some(span) = self.places.get(height).filter(Span::has_record) else {
             return Ok(None);
         };
         let path = segment_path(self.directory, span.segment);
-        match read_back(&path, span.offset(), span.sectors as usize * SECTOR) {
+        match read_back(&path, span.offset(), span.bytes() as usize) {
             Err(StoreError::Corrupt { .. }) => Ok(None),
             record => Ok(self.framing.payload(height, &record?).ok()),
         }

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, ops::RangeInclusive};
 
 use cairn_ledger::ids::Height;
 
-use super::{Log, Span, lengths, places::pages};
+use super::{Log, Span, places::pages, segment_lengths};
 use crate::StoreError;
 
 /// The part of a segment's file that blocks use.
@@ -19,7 +19,7 @@ pub(in crate::embedded) struct Usage {
 }
 
 impl Usage {
-    pub(super) fn of(span: Span) -> Self {
+    pub(super) fn of_record(span: Span) -> Self {
         Self { length: 0, bytes: span.bytes(), end: span.offset() + span.bytes() }
     }
 
@@ -32,34 +32,35 @@ impl Usage {
 impl Log {
     /// The usage of each segment that has a file.
     pub(in crate::embedded) fn usage(&self) -> Result<BTreeMap<u32, Usage>, StoreError> {
-        let files = (0..).zip(lengths(&self.directory)?).filter(|(_, length)| *length > 0);
-        let mut all: BTreeMap<_, _> =
-            files.map(|(number, length)| (number, Usage { length, ..Usage::default() })).collect();
+        let files = (0..).zip(segment_lengths(&self.directory)?).filter(|(_, length)| *length > 0);
+        let mut by_segment: BTreeMap<_, _> = files
+            .map(|(segment, length)| (segment, Usage { length, ..Usage::default() }))
+            .collect();
         for page in pages(self.kept()) {
-            for (segment, usage) in self.usage_by(&page)? {
-                all.entry(segment).and_modify(|it| it.add(usage));
+            for (segment, usage) in self.page_usage(&page)? {
+                by_segment.entry(segment).and_modify(|total| total.add(usage));
             }
         }
-        Ok(all)
+        Ok(by_segment)
     }
 
     /// The size of the records of the kept blocks.
     pub(in crate::embedded) fn kept_bytes(&self) -> Result<u64, StoreError> {
-        pages(self.kept()).map(|page| self.bytes_of(&page)).sum()
+        pages(self.kept()).map(|page| self.page_bytes(&page)).sum()
     }
 
     /// The least height up to which blocks must be pruned so that at most `bytes` stay.
     pub(in crate::embedded) fn height_for(&self, bytes: u64) -> Result<Height, StoreError> {
-        let mut sum = 0;
+        let mut kept_bytes = 0;
         for page in pages(self.kept()).rev() {
-            let of_page = self.bytes_of(&page)?;
-            if sum + of_page <= bytes {
-                sum += of_page;
+            let page_bytes = self.page_bytes(&page)?;
+            if kept_bytes + page_bytes <= bytes {
+                kept_bytes += page_bytes;
                 continue;
             }
             for (height, span) in self.spans(page)?.into_iter().rev() {
-                sum += span.bytes();
-                if sum > bytes {
+                kept_bytes += span.bytes();
+                if kept_bytes > bytes {
                     return Ok(height);
                 }
             }
@@ -74,20 +75,21 @@ impl Log {
     ) -> Result<Vec<(Height, Span)>, StoreError> {
         let mut records = Vec::new();
         for page in pages(self.kept()) {
-            if self.usage_by(&page)?.iter().any(|(used, _)| *used == segment) {
+            if self.page_usage(&page)?.iter().any(|(used, _)| *used == segment) {
                 let spans = self.spans(page)?.into_iter();
-                records.extend(spans.filter(|(_, it)| it.segment == segment && it.sectors > 0));
+                records
+                    .extend(spans.filter(|(_, span)| span.segment == segment && span.has_record()));
             }
         }
         records.sort_by_key(|(_, span)| span.sector);
         Ok(records)
     }
 
-    fn bytes_of(&self, page: &RangeInclusive<Height>) -> Result<u64, StoreError> {
-        Ok(self.usage_by(page)?.iter().map(|(_, usage)| usage.bytes).sum())
+    fn page_bytes(&self, page: &RangeInclusive<Height>) -> Result<u64, StoreError> {
+        Ok(self.page_usage(page)?.iter().map(|(_, usage)| usage.bytes).sum())
     }
 
-    fn usage_by(&self, page: &RangeInclusive<Height>) -> Result<Vec<(u32, Usage)>, StoreError> {
+    fn page_usage(&self, page: &RangeInclusive<Height>) -> Result<Vec<(u32, Usage)>, StoreError> {
         self.read_places(|places| places.usage(page.clone()))
     }
 }

@@ -11,8 +11,11 @@ fn payload(height: u64) -> Vec<u8> {
 }
 
 fn open_wide(directory: &Path, pruned_to: u64) -> Log {
-    let known =
-        Known { absent_to: Height(pruned_to), pruned_to: Height(pruned_to), ..Known::default() };
+    let known = KnownHeights {
+        absent_to: Height(pruned_to),
+        pruned_to: Height(pruned_to),
+        ..KnownHeights::default()
+    };
     let damaged = DamagedBlocks::Refuse;
     let findings = &Findings::ignored();
     let (log, _) =
@@ -118,8 +121,14 @@ fn a_lost_segment_is_noticed_without_a_read_of_its_blocks() {
     for _ in 0..2 {
         let bytes = 2000 * SECTOR as u64;
         let findings = &Findings::ignored();
-        let opened =
-            Log::open(&scratch.0, &CHAIN, bytes, Known::default(), DamagedBlocks::Fetch, findings);
+        let opened = Log::open(
+            &scratch.0,
+            &CHAIN,
+            bytes,
+            KnownHeights::default(),
+            DamagedBlocks::Fetch,
+            findings,
+        );
         assert!(opened.unwrap().1.iter().eq((1..=2000).map(Height)));
     }
 }

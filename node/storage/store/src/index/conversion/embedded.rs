@@ -14,22 +14,24 @@ use cairn_ledger::{
     ids::{Height, OutputReference, TransactionId},
 };
 
-use super::{Tree, complete, saved_state::SavedState};
+use super::{EarlierTree, complete, saved_state::SavedState};
 use crate::{
-    Rows, StoreError,
-    chunk::Status,
-    index::{Draft, EncodedRows, IndexDirectory, Limits, Progress, unreadable},
+    Committed, Rows, StoreError,
+    chunk::{CommitStatus, PastRows},
+    files::read_error,
+    index::{DraftIndex, EncodedRows, IndexDirectory, Limits, Progress},
     progress_log::ProgressLog,
 };
 
 const MARK: &[u8] = b"mark";
+/// The layouts in a mark: of a store with all blocks, of a pruned one, and of one that began with a snapshot.
 const WHOLE: u8 = 4;
 const PRUNED: u8 = 64 + WHOLE;
 const PARTIAL: u8 = 128 + WHOLE;
 
 pub(crate) struct EmbeddedTree<'a> {
     directory: &'a IndexDirectory,
-    tree: Tree<'a>,
+    tree: EarlierTree<'a>,
     /// The last block whose rows all families have.
     pub(crate) height: Height,
     pub(crate) pruned_to: Height,
@@ -40,23 +42,30 @@ pub(crate) struct EmbeddedTree<'a> {
 /// The rows of the blocks between the heights of the tree and of the saved state, by the first byte of their ids.
 #[derive(Default)]
 struct Partition {
-    committed: BTreeMap<TransactionId, Status>,
+    committed: BTreeMap<TransactionId, CommitStatus>,
     /// `None` for what a block after the saved state has spent.
     spent: BTreeMap<OutputReference, Option<TransactionId>>,
 }
 
 impl<'a> EmbeddedTree<'a> {
     pub(crate) fn open(directory: &'a IndexDirectory) -> Result<Self, StoreError> {
-        let tree = Tree::open(directory)?;
-        let (pruned_to, partial_to) = Default::default();
-        let mut this = Self { directory, tree, height: Height(u64::MAX), pruned_to, partial_to };
+        let tree = EarlierTree::open(directory)?;
+        let mut opened = Self {
+            directory,
+            tree,
+            height: Height(u64::MAX),
+            pruned_to: Height(0),
+            partial_to: Height(0),
+        };
         for name in ["bodies", "transactions", "assets", "owners", "spenders"] {
-            match this.tree.get(&this.tree.family(name)?, MARK)? {
-                Some(mark) => this.add_mark(&mark).map_err(|it| this.tree.malformed(&it))?,
-                None => this.height = Height(0),
+            match opened.tree.get(&opened.tree.family(name)?, MARK)? {
+                Some(mark) => {
+                    opened.add_mark(&mark).map_err(|error| opened.tree.malformed(&error))?
+                }
+                None => opened.height = Height(0),
             }
         }
-        Ok(this)
+        Ok(opened)
     }
 
     fn add_mark(&mut self, mark: &[u8]) -> Result<(), DecodeError> {
@@ -82,34 +91,41 @@ impl<'a> EmbeddedTree<'a> {
         self,
         saved: &SavedState,
         blocks: impl Iterator<Item = Result<Rows, StoreError>>,
-        (limits, pruned_to): (Limits, Height),
+        limits: Limits,
+        pruned_to: Height,
     ) -> Result<(), StoreError> {
         let directory = self.directory;
         let height = saved.height;
         let mut partitions: Vec<_> = (0..=u8::MAX).map(|_| Partition::default()).collect();
-        let mut draft = Draft::create(directory, limits)?;
+        let mut draft = DraftIndex::create(directory, limits)?;
         for rows in blocks {
             let rows = rows?;
             let is_saved = rows.height <= height;
-            for it in rows.committed.iter().filter(|_| is_saved) {
-                let status = Status { place: rows.place(it.index), created: it.id == it.asset };
-                partitions[usize::from(it.id.0[0])].committed.insert(it.id, status);
+            if is_saved {
+                for Committed { id, index, asset } in &rows.committed {
+                    let status =
+                        CommitStatus { place: rows.place(*index), creates_asset: id == asset };
+                    partitions[usize::from(id.0[0])].committed.insert(*id, status);
+                }
             }
-            for (at, by) in rows.spenders() {
-                partitions[usize::from(at.transaction.0[0])]
-                    .spent
-                    .insert(*at, is_saved.then_some(*by));
+            for (at, spender) in rows.spenders() {
+                let partition = &mut partitions[usize::from(at.transaction.0[0])];
+                partition.spent.insert(*at, is_saved.then_some(*spender));
             }
         }
         let mut progress = ProgressLog::start("converting the earlier index", 256);
         for (byte, mut partition) in (0..=u8::MAX).zip(partitions) {
-            progress.reached(u64::from(byte));
-            draft.add(self.read(byte, height, &mut partition)?)?;
-            let spent = partition.spent.into_iter().filter_map(|(at, by)| Some((at, by?)));
-            let rows = (Vec::from_iter(partition.committed), spent.collect());
+            progress.report(u64::from(byte));
+            let refusals = self.read_transactions(byte, height, &mut partition)?;
+            self.read_spenders(byte, &mut partition)?;
+            draft.add(refusals)?;
+            let spent =
+                partition.spent.into_iter().filter_map(|(at, spender)| Some((at, spender?)));
+            let rows =
+                PastRows { committed: Vec::from_iter(partition.committed), spent: spent.collect() };
             let outputs = saved
                 .outputs(byte)
-                .map_err(unreadable(&directory.path.with_file_name("snapshot"), 0))?;
+                .map_err(read_error(&directory.path.with_file_name("snapshot"), 0))?;
             draft.add_state(height, &rows, &outputs).map_err(|error| match error {
                 StoreError::Foreign(why) => self.tree.malformed(&why),
                 other => other,
@@ -120,53 +136,60 @@ impl<'a> EmbeddedTree<'a> {
                 .tree
                 .malformed(&"its outputs do not have the hash that is saved with them"));
         }
-        let block = saved.block;
-        let state = Some(saved.state.clone());
-        let unread = Height(1)..height.next();
-        let header = saved.header.clone();
-        let snapshot = height;
-        let unread = Vec::from_iter(Some(unread));
-        draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
+        draft.set_progress(Progress {
+            height,
+            block: saved.block,
+            header: saved.header.clone(),
+            state: Some(saved.state.clone()),
+            snapshot: height,
+            unread: Progress::unread_before(height.next()),
+            pruned_to,
+        });
         drop(self);
         complete(draft, directory)
     }
 
-    /// Adds its rows up to a height to a partition, and returns its refusals.
-    fn read(
+    /// Adds the committed transactions up to a height to the partition of a first byte, and returns the refused ones.
+    fn read_transactions(
         &self,
         byte: u8,
         height: Height,
-        into: &mut Partition,
+        partition: &mut Partition,
     ) -> Result<EncodedRows, StoreError> {
         let mut refusals = EncodedRows::default();
-        self.tree.visit((&self.tree.family("transactions")?, &[byte]), |key, value| {
-            let (Ok(id), mut reader) =
-                (key.try_into().map(TransactionId), Reader::new("status", value))
-            else {
-                return Ok(());
-            };
-            if value.first() == Some(&0) {
+        self.tree.visit(&self.tree.family("transactions")?, &[byte], |key, value| {
+            // The mark has a key of another length.
+            let Ok(id) = key.try_into().map(TransactionId) else { return Ok(()) };
+            let mut reader = Reader::new("status", value);
+            let is_refused = value.first() == Some(&0);
+            if is_refused {
                 reader.u8()?;
                 let place = Place { height: Height(reader.u64()?), index: reader.u32()? };
                 if place.height <= height {
                     refusals.add_refusal(place, &id);
                 }
             } else {
-                let status = Status::read(&mut reader)?;
-                into.committed.extend((status.place.height <= height).then_some((id, status)));
+                let status = CommitStatus::read(&mut reader)?;
+                if status.place.height <= height {
+                    partition.committed.insert(id, status);
+                }
             }
             Ok(())
         })?;
-        self.tree.visit((&self.tree.family("spenders")?, &[byte]), |key, value| {
+        Ok(refusals)
+    }
+
+    /// Adds the spenders that the partition of a first byte does not have from the blocks.
+    fn read_spenders(&self, byte: u8, partition: &mut Partition) -> Result<(), StoreError> {
+        self.tree.visit(&self.tree.family("spenders")?, &[byte], |key, value| {
             if key != MARK {
                 let mut key = Reader::new("spent output", key);
                 let at =
                     OutputReference { transaction: TransactionId(key.array()?), index: key.u32()? };
                 let spender = TransactionId(Reader::new("spender", value).array()?);
-                into.spent.entry(at).or_insert(Some(spender));
+                partition.spent.entry(at).or_insert(Some(spender));
             }
             Ok(())
-        })?;
-        Ok(refusals)
+        })
     }
 }

@@ -39,10 +39,17 @@ pub(crate) struct SavedState {
     pub(crate) state: StateHash,
     /// Segment, first sector and number of sectors of each block.
     pub(crate) places: Vec<[u32; 3]>,
-    /// The snapshot, and the section of each partition.
-    snapshot: Option<(Sections, Vec<Section>)>,
+    /// `None` if the state has only deltas.
+    snapshot: Option<SnapshotFile>,
     /// For each partition, the steps after its height.
     since: Vec<Vec<u8>>,
+}
+
+/// The file `outputs.snapshot`.
+struct SnapshotFile {
+    sections: SectionReader,
+    /// The section of each partition.
+    partitions: Vec<Section>,
 }
 
 fn invalid(why: impl ToString) -> io::Error {
@@ -51,17 +58,16 @@ fn invalid(why: impl ToString) -> io::Error {
 
 impl SavedState {
     pub(crate) fn read(directory: &Path, chain: ChainId) -> io::Result<Self> {
-        let (height, block, header, state, places, snapshot) = Default::default();
         let mut saved = Self {
-            height,
-            block,
-            header,
-            state,
-            places,
-            snapshot,
+            height: Height(0),
+            block: BlockId::default(),
+            header: None,
+            state: StateHash::default(),
+            places: Vec::new(),
+            snapshot: None,
             since: vec![vec![]; PARTITIONS],
         };
-        let heights = match Sections::open(&directory.join("outputs.snapshot"), chain) {
+        let heights = match SectionReader::open(&directory.join("outputs.snapshot"), chain) {
             Ok(sections) => {
                 saved.find_partitions(sections.ok_or_else(|| invalid("another layout"))?)?
             }
@@ -69,12 +75,12 @@ impl SavedState {
             Err(error) => return Err(error),
         };
         let mut paths: Vec<PathBuf> =
-            fs::read_dir(directory)?.map(|it| Ok(it?.path())).collect::<io::Result<_>>()?;
-        paths.retain(|path| path.extension().is_some_and(|end| end == "delta"));
+            fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
+        paths.retain(|path| path.extension().is_some_and(|extension| extension == "delta"));
         paths.sort();
         let mut reached = heights[0];
         for path in paths {
-            let Some(mut sections) = Sections::open(&path, chain)? else { continue };
+            let Some(mut sections) = SectionReader::open(&path, chain)? else { continue };
             // An incomplete or damaged delta is the last one that counts.
             while let Some(bytes) = sections.next()? {
                 let delta = Delta::decode(&bytes).map_err(invalid)?;
@@ -91,14 +97,16 @@ impl SavedState {
         if reached < saved.height || saved.places.len() as u64 != reached.0 {
             return Err(invalid("deltas are missing"));
         }
-        let last_two = fs::read(directory.join("tip")).unwrap_or_default();
-        let read = |at| Header::read(&mut Reader::new("header", &last_two[at..])).ok();
-        saved.header = (0..last_two.len()).filter_map(read).find(|it| it.id() == saved.block);
+        // The file `tip` has the last two headers. The wanted one is the only one with this id, at whatever offset.
+        let tip = fs::read(directory.join("tip")).unwrap_or_default();
+        let read_header = |offset| Header::read(&mut Reader::new("header", &tip[offset..])).ok();
+        saved.header =
+            (0..tip.len()).filter_map(read_header).find(|header| header.id() == saved.block);
         Ok(saved)
     }
 
     /// Returns the height of each partition.
-    fn find_partitions(&mut self, mut sections: Sections) -> io::Result<Vec<Height>> {
+    fn find_partitions(&mut self, mut sections: SectionReader) -> io::Result<Vec<Height>> {
         let mut heights = Vec::new();
         let mut partitions = Vec::new();
         for _ in 0..PARTITIONS {
@@ -111,22 +119,25 @@ impl SavedState {
         }
         let end = sections.next()?.ok_or(io::ErrorKind::UnexpectedEof)?;
         self.add(Delta::decode(&end).map_err(invalid)?, &heights).map_err(invalid)?;
-        self.snapshot = Some((sections, partitions));
+        self.snapshot = Some(SnapshotFile { sections, partitions });
         Ok(heights)
     }
 
-    fn add(&mut self, delta: Delta<'_>, partitions: &[Height]) -> Result<(), DecodeError> {
+    /// Adds the steps of a delta to each partition that is older. `heights` has the height of each partition.
+    fn add(&mut self, delta: Delta<'_>, heights: &[Height]) -> Result<(), DecodeError> {
         let mut reader = Reader::new("changes of unspent outputs", delta.steps);
         while !reader.is_done() {
             let start = reader.at();
-            let partition = usize::from(steps::take(&mut reader)?.0.transaction.0[0]);
-            if partitions[partition] < delta.height {
+            let partition = usize::from(steps::take(&mut reader)?.at.transaction.0[0]);
+            if heights[partition] < delta.height {
                 self.since[partition].extend(&delta.steps[start..reader.at()]);
             }
         }
         if self.height < delta.height {
             self.places.extend(delta.places);
-            (self.height, self.block, self.state) = (delta.height, delta.block, delta.state);
+            self.height = delta.height;
+            self.block = delta.block;
+            self.state = delta.state;
         }
         Ok(())
     }
@@ -134,7 +145,9 @@ impl SavedState {
     /// The unspent outputs of the transactions whose ids begin with a byte, in order.
     pub(super) fn outputs(&self, partition: u8) -> io::Result<Vec<(OutputReference, OutputRow)>> {
         let section = match &self.snapshot {
-            Some((file, all)) => file.read(&all[usize::from(partition)])?,
+            Some(SnapshotFile { sections, partitions }) => {
+                sections.read(&partitions[usize::from(partition)])?
+            }
             None => Some(vec![0; 8]),
         };
         let section = section.ok_or_else(|| invalid("a checksum does not match"))?;
@@ -142,9 +155,10 @@ impl SavedState {
         for bytes in [section.get(8..).unwrap_or_default(), &self.since[usize::from(partition)]] {
             let mut reader = Reader::new("unspent outputs", bytes);
             while !reader.is_done() {
-                match steps::take(&mut reader).map_err(invalid)? {
-                    (at, Some(row)) => outputs.insert(at, row),
-                    (at, None) => outputs.remove(&at),
+                let step = steps::take(&mut reader).map_err(invalid)?;
+                match step.created {
+                    Some(row) => outputs.insert(step.at, row),
+                    None => outputs.remove(&step.at),
                 };
             }
         }
@@ -174,7 +188,7 @@ impl<'a> Delta<'a> {
 }
 
 /// Iterates over the sections of a file.
-struct Sections {
+struct SectionReader {
     chain: ChainId,
     file: File,
     number: u32,
@@ -188,11 +202,11 @@ struct Section {
     checksum: u32,
 }
 
-impl Sections {
+impl SectionReader {
     /// `None` if the file does not begin with the head.
     fn open(path: &Path, chain: ChainId) -> io::Result<Option<Self>> {
         let mut sections = Self { chain, file: File::open(path)?, number: 0, at: 0 };
-        Ok(sections.next()?.is_some_and(|it| it == HEAD).then_some(sections))
+        Ok(sections.next()?.is_some_and(|section| section == HEAD).then_some(sections))
     }
 
     /// Skips a section; `None` if the file ends before it does.
@@ -204,13 +218,15 @@ impl Sections {
         self.file.read_exact_at(front.as_flattened_mut(), self.at)?;
         let [length, checksum] = front.map(u32::from_be_bytes);
         let section = Section { number: self.number, at: self.at + 8, length, checksum };
-        (self.number, self.at) = (self.number + 1, section.at + u64::from(length));
+        self.number += 1;
+        self.at = section.at + u64::from(length);
         Ok((u64::from(length) <= rest).then_some(section))
     }
 
     /// Reads the next section; `None` if there is no intact one.
     fn next(&mut self) -> io::Result<Option<Vec<u8>>> {
-        self.skip()?.map_or(Ok(None), |section| self.read(&section))
+        let Some(section) = self.skip()? else { return Ok(None) };
+        self.read(&section)
     }
 
     /// `None` if its checksum is wrong.
@@ -218,9 +234,9 @@ impl Sections {
         let mut bytes = vec![0; section.length as usize];
         let mut hasher = crc32fast::Hasher::new();
         self.file.read_exact_at(&mut bytes, section.at)?;
-        [&self.chain.0[..], &section.number.to_be_bytes(), &bytes]
-            .iter()
-            .for_each(|it| hasher.update(it));
+        hasher.update(&self.chain.0);
+        hasher.update(&section.number.to_be_bytes());
+        hasher.update(&bytes);
         Ok((hasher.finalize() == section.checksum).then_some(bytes))
     }
 }

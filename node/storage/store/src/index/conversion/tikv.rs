@@ -13,11 +13,11 @@ use cairn_ledger::{
 };
 use fjall::Keyspace;
 
-use super::{Tree, complete};
+use super::{EarlierTree, complete};
 use crate::{
     StoreError,
     index::{
-        Draft, EncodedRows, IndexDirectory, Limits, Progress,
+        DraftIndex, EncodedRows, IndexDirectory, Limits, Progress,
         row::{Output, take_reference},
     },
     progress_log::ProgressLog,
@@ -27,7 +27,8 @@ use crate::{
 const LAYOUT: u8 = 3;
 const HASH_BYTES: usize = 16;
 
-/// What stands for the id of a transaction that a pruned block has refused, because the earlier index had no more.
+/// The hash under which a converted index has a transaction that a pruned block has refused. The earlier index did not
+/// store the id itself.
 pub(in crate::index) fn hashed_id(key: &[u8; 32], id: &TransactionId) -> TransactionId {
     let mut hash = [0; 32];
     blake3::Hasher::new_keyed(key)
@@ -38,10 +39,19 @@ pub(in crate::index) fn hashed_id(key: &[u8; 32], id: &TransactionId) -> Transac
     TransactionId(hash)
 }
 
+/// Reads the row "base". Returns the height of the snapshot, or 0 if the index has the rows of all blocks before it.
+fn decode_snapshot(base: &[u8]) -> Result<Height, DecodeError> {
+    let mut reader = Reader::new("snapshot of the index", base);
+    let snapshot = reader.u64()?;
+    let filled_to = reader.u64()?;
+    let has_skipped = reader.flag()?;
+    Ok(Height(if has_skipped || filled_to + 1 < snapshot { snapshot } else { 0 }))
+}
+
 pub(crate) struct TikvTree<'a> {
     directory: &'a IndexDirectory,
     rows: Keyspace,
-    tree: Tree<'a>,
+    tree: EarlierTree<'a>,
     /// The last block whose rows it has.
     pub(crate) height: Height,
     /// The height of the snapshot with which it began, if it lacks rows of the blocks before that.
@@ -50,22 +60,16 @@ pub(crate) struct TikvTree<'a> {
 
 impl<'a> TikvTree<'a> {
     pub(crate) fn open(directory: &'a IndexDirectory) -> Result<Self, StoreError> {
-        let tree = Tree::open(directory)?;
+        let tree = EarlierTree::open(directory)?;
         let rows = tree.family("rows")?;
         if tree.get(&rows, b"born")? != Some([&[LAYOUT][..], &directory.label].concat()) {
             return Err(tree.malformed(&"it is another volume's, or lost what it had"));
         }
-        let [reach, base] = [&b"reach"[..], b"base"].map(|key| tree.get(&rows, key));
-        let [reach, base] = [reach?, base?].map(|it| it.unwrap_or_else(|| vec![0; 17]));
-        let read = || {
-            let mut base = Reader::new("snapshot of the index", &base);
-            let snapshot = base.u64()?;
-            let filled_to = base.u64()?;
-            let has_skipped = base.flag()?;
-            let snapshot = if has_skipped || filled_to + 1 < snapshot { snapshot } else { 0 };
-            Ok((Height(Reader::new("reach of the index", &reach).u64()?), Height(snapshot)))
-        };
-        let (height, snapshot) = read().map_err(|it: DecodeError| tree.malformed(&it))?;
+        let reach = tree.get(&rows, b"reach")?.unwrap_or_else(|| vec![0; 17]);
+        let base = tree.get(&rows, b"base")?.unwrap_or_else(|| vec![0; 17]);
+        let snapshot = decode_snapshot(&base).map_err(|error| tree.malformed(&error))?;
+        let height = Reader::new("reach of the index", &reach).u64();
+        let height = Height(height.map_err(|error| tree.malformed(&error))?);
         Ok(Self { directory, rows, tree, height, snapshot })
     }
 
@@ -79,23 +83,31 @@ impl<'a> TikvTree<'a> {
         let directory = self.directory;
         let height = self.height;
         let snapshot = self.snapshot;
-        let draft = Draft::create(directory, limits)?;
-        let prefixes =
-            [b't', b's', b'r'].into_iter().flat_map(|it| (0..=u8::MAX).map(move |byte| [it, byte]));
+        let draft = DraftIndex::create(directory, limits)?;
+        let prefixes = [b't', b's', b'r']
+            .into_iter()
+            .flat_map(|letter| (0..=u8::MAX).map(move |byte| [letter, byte]));
         let mut progress = ProgressLog::start("converting the earlier index", 3 * 256);
         for (step, prefix) in (0..).zip(prefixes) {
-            progress.reached(step);
+            progress.report(step);
             let mut rows = EncodedRows::default();
-            self.tree.visit((&self.rows, &prefix), |key, value| match key {
+            self.tree.visit(&self.rows, &prefix, |key, value| match key {
+                // This key begins like those of refusals.
                 b"reach" => Ok(()),
                 _ => self.add_row(&mut rows, Reader::new("key", key), Reader::new("row", value)),
             })?;
             draft.add(rows)?;
         }
-        let header = None;
-        let state = None;
         let unread = Vec::from_iter(Some(Height(1)..height.next()));
-        draft.set_progress(Progress { height, block, header, state, snapshot, unread, pruned_to });
+        draft.set_progress(Progress {
+            height,
+            block,
+            header: None,
+            state: None,
+            snapshot,
+            unread,
+            pruned_to,
+        });
         drop(self);
         complete(draft, directory)
     }
@@ -113,10 +125,10 @@ impl<'a> TikvTree<'a> {
                     Place { height: Height(take(&mut value)?), index: take_u32(&mut value)? };
                 let asset = if value.flag()? { TransactionId(value.array()?) } else { id };
                 let outputs = Output::read_all(&mut value, asset)?;
-                let outputs: Vec<_> = outputs.iter().map(|it| it.row(asset)).collect();
+                let outputs: Vec<_> = outputs.iter().map(|output| output.row(asset)).collect();
                 if place.height <= self.height {
                     let outputs: Vec<_> = outputs.iter().map(Option::as_ref).collect();
-                    rows.add_transaction(place, (&id, &asset), &[], &outputs);
+                    rows.add_transaction(place, &id, &asset, &[], &outputs);
                 }
             }
             b's' => {

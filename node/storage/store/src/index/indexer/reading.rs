@@ -14,7 +14,7 @@ use crate::{
     AssetRange, IdRange, OwnedOutput, OwnerRange, Spent, StoreError, TipAndState, UnspentList,
     UnspentPart, UnspentRange,
     index::{Index, entry::Family},
-    pruned::Horizon,
+    pruned::PrunedTo,
 };
 
 /// The methods of [`crate::StoreReader`] that both stores answer from their field `index`.
@@ -135,13 +135,15 @@ impl Indexer {
     /// The index, if it has all blocks up to the tip.
     pub(crate) fn complete_index(&self) -> Result<Arc<Index>, StoreError> {
         let head = self.head.read();
-        match (head.index.height(), head.tip.height) {
-            (has, all) if has < all => Err(StoreError::Unreachable(format!(
-                "the query index is being rebuilt, and needs block {} of {all}",
-                has.next()
-            ))),
-            _ => Ok(Arc::clone(&head.index)),
+        let indexed = head.index.height();
+        let tip = head.tip.height;
+        if indexed < tip {
+            let next = indexed.next();
+            return Err(StoreError::Unreachable(format!(
+                "the query index is being rebuilt, and needs block {next} of {tip}"
+            )));
         }
+        Ok(Arc::clone(&head.index))
     }
 
     /// Reads from the index. If that meets damage, the index is rebuilt.
@@ -150,8 +152,10 @@ impl Indexer {
         read: impl FnOnce(&Index) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         let index = self.complete_index()?;
-        let found = read(&index);
-        let Err(error @ StoreError::Corrupt { .. }) = found else { return found };
+        let error = match read(&index) {
+            Err(error @ StoreError::Corrupt { .. }) => error,
+            result => return result,
+        };
         self.report_damage(&index, &error);
         Err(if self.is_irreplaceable() {
             self.directory.irreplaceable(&error)
@@ -160,18 +164,20 @@ impl Indexer {
         })
     }
 
-    /// Reads a list, which needs the rows of all blocks. The horizon is 0 if the index has those of the pruned ones.
-    fn list<T>(
+    /// Reads a list, which needs the rows of all blocks. `read` also gets the last pruned block, or 0 if the index has
+    /// the rows of the pruned blocks too.
+    fn read_list<T>(
         &self,
-        read: impl FnOnce(&Index, Horizon) -> Result<T, StoreError>,
+        read: impl FnOnce(&Index, PrunedTo) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         self.read(|index| {
             let pruned_to = self.blocks.pruned_to();
             if let Some(why) = incomplete_because(index, pruned_to) {
                 return Err(StoreError::Unreachable(why));
             }
-            let unlisted = index.progress(|it| it.unlisted_after(Height(0)));
-            read(index, Horizon(unlisted.map_or(Height(0), |_| pruned_to)))
+            let lacks_rows =
+                index.progress(|progress| progress.unlisted_after(Height(0)).is_some());
+            read(index, PrunedTo(if lacks_rows { pruned_to } else { Height(0) }))
         })
     }
 
@@ -180,8 +186,9 @@ impl Indexer {
         asset: &TransactionId,
         range: &AssetRange,
     ) -> Result<Vec<Place>, StoreError> {
-        self.list(|index, horizon| {
-            horizon.along(beginning(index, asset)?, range, index.transactions_along(asset, range)?)
+        self.read_list(|index, pruned_to| {
+            let creation = first_place(index, asset)?;
+            pruned_to.check_transactions(creation, range, index.transactions_along(asset, range)?)
         })
     }
 
@@ -190,9 +197,12 @@ impl Indexer {
         asset: &TransactionId,
     ) -> Result<Option<Place>, StoreError> {
         let last = AssetRange { to: Height(u64::MAX), newest_first: true, after: None, most: 1 };
-        self.list(|index, horizon| match index.transactions_along(asset, &last)?.pop() {
-            None => horizon.last(beginning(index, asset)?),
-            found => horizon.last(found),
+        self.read_list(|index, pruned_to| {
+            let place = match index.transactions_along(asset, &last)?.pop() {
+                Some(place) => Some(place),
+                None => first_place(index, asset)?,
+            };
+            pruned_to.check_last_transaction(place)
         })
     }
 
@@ -205,10 +215,11 @@ impl Indexer {
         if spent == Spent::No {
             let all = UnspentRange::first(UnspentList::Owner(*owner), self.height(), most);
             let outputs = all.read_all(|range| self.unspent_outputs(range))?;
-            return Ok(outputs.into_iter().map(|it| it.at).collect());
+            return Ok(outputs.into_iter().map(|output| output.at).collect());
         }
-        self.list(|index, horizon| {
-            horizon.spent(spent).and_then(|()| index.outputs_of(owner, spent, most))
+        self.read_list(|index, pruned_to| {
+            pruned_to.check_spent(spent)?;
+            index.outputs_of(owner, spent, most)
         })
     }
 
@@ -229,15 +240,15 @@ impl Indexer {
         as_of: Height,
         read: impl FnOnce(&Index) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        self.list(|index, horizon| {
+        self.read_list(|index, pruned_to| {
             // A snapshot has no output that was spent before it.
-            horizon.require(as_of >= index.progress(|it| it.snapshot))?;
-            let found = read(index);
+            pruned_to.require(as_of >= index.progress(|progress| progress.snapshot))?;
+            let result = read(index);
             // The read may have found that the lists must be merged, or built again.
             if index.unspent.has_work() {
                 self.wake();
             }
-            found
+            result
         })
     }
 
@@ -246,7 +257,9 @@ impl Indexer {
         owner: &PublicKey,
         range: &OwnerRange,
     ) -> Result<Vec<OwnedOutput>, StoreError> {
-        self.list(|index, horizon| horizon.between(range, index.outputs_between(owner, range)?))
+        self.read_list(|index, pruned_to| {
+            pruned_to.check_outputs(range, index.outputs_between(owner, range)?)
+        })
     }
 
     /// See [`crate::Snapshots::output_count`].
@@ -272,12 +285,15 @@ impl Indexer {
     /// See [`crate::StoreReader::snapshot_height`].
     pub(crate) fn snapshot_height(&self) -> Option<Height> {
         let pruned_to = self.blocks.pruned_to();
-        self.index().progress(|it| it.unlisted_after(pruned_to).map(|_| it.snapshot))
+        self.index().progress(|progress| {
+            let is_incomplete = progress.unlisted_after(pruned_to).is_some();
+            is_incomplete.then_some(progress.snapshot)
+        })
     }
 
     /// See [`crate::Maintenance::first_unindexed`].
     pub(crate) fn first_unindexed(&self) -> Option<Height> {
-        let first = self.index().progress(|it| it.unread_after(Height(0)))?.start;
+        let first = self.index().progress(|progress| progress.unread_after(Height(0)))?.start;
         (first <= self.blocks.pruned_to()).then_some(first)
     }
 }
@@ -286,19 +302,21 @@ fn incomplete_because(index: &Index, pruned_to: Height) -> Option<String> {
     index.progress(|progress| {
         progress.unlisted_after(pruned_to)?;
         let first = pruned_to.next();
-        let counts =
-            progress.unread.iter().map(|it| it.end.0.saturating_sub(it.start.max(first).0));
+        let counts = progress
+            .unread
+            .iter()
+            .map(|range| range.end.0.saturating_sub(range.start.max(first).0));
         Some(crate::error::missing_history(counts.sum()))
     })
 }
 
 /// The place of an asset's CREATE, or of the first transaction of a voucher, which has none.
-fn beginning(index: &Index, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
+fn first_place(index: &Index, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
     if let Some(place) = index.creation(asset)? {
         return Ok(Some(place));
     }
-    index.look(|it| match it.spender(&link::first_arrival_key(*asset))? {
-        Some((arrival, _)) => Ok(it.transaction(&arrival)?.map(|(place, _)| place)),
+    index.with_lookup(|lookup| match lookup.spender(&link::first_arrival_key(*asset))? {
+        Some(arrival) => Ok(lookup.transaction(&arrival.spender)?.map(|(place, _)| place)),
         None => Ok(None),
     })
 }

@@ -57,8 +57,15 @@ impl Task {
 /// The index that replaces a damaged one.
 struct Renewal {
     index: Index,
-    /// Set if blocks are pruned.
+    /// The source of pruned blocks; `None` if there are none.
     backup: Option<BackupCursor>,
+}
+
+impl Work {
+    /// Whether the thread takes no more tasks.
+    fn has_ended(&self) -> bool {
+        self.is_stopping || self.is_abandoned || self.error.is_some()
+    }
 }
 
 impl Indexer {
@@ -66,10 +73,10 @@ impl Indexer {
     pub(crate) fn run(&self) {
         lower_priority();
         let mut renewal = None;
-        let mut failures = 0;
+        let mut flush_failures = 0;
         while let Some(task) = self.next_task() {
             let index = self.index();
-            let done = match task {
+            let result = match task {
                 Task::Flush => self.flush_with_lists(&index),
                 Task::Renew => self.renew(&mut renewal),
                 Task::CatchUp => self.catch_up(STEP_BLOCKS),
@@ -77,19 +84,27 @@ impl Indexer {
                 Task::ListUnspent => self.list_unspent(&index),
             };
             let had_failed = self.work.lock().failed[task as usize].is_some();
-            let error = done.err().filter(|_| Arc::ptr_eq(&index, &self.index()));
-            match (task, &error) {
-                (_, None) if task == Task::Flush => failures = 0,
-                (_, None | Some(StoreError::Damaged { .. })) => {}
-                (_, Some(error)) => self.report(task, (&index, error), (had_failed, &mut failures)),
-            }
-            let has_failed = error.is_some_and(|it| !matches!(it, StoreError::Damaged { .. }));
+            let has_failed = match result {
+                // The store fetches a damaged block, and the task is not due until then.
+                Err(StoreError::Damaged { .. }) if self.is_in_use(&index) => false,
+                Err(error) if self.is_in_use(&index) => {
+                    self.report(task, &index, &error, had_failed, &mut flush_failures);
+                    true
+                }
+                // An error of an index that was replaced meanwhile does not count.
+                Ok(()) | Err(_) => {
+                    if task == Task::Flush {
+                        flush_failures = 0;
+                    }
+                    false
+                }
+            };
             self.work.update(|work| work.failed[task as usize] = has_failed.then(Stopwatch::start));
         }
         if renewal.take().is_some() {
             let _ = self.directory.renewal().remove();
         }
-        if !self.work.lock().abandoned
+        if !self.work.lock().is_abandoned
             && let Err(error) = self.flush_with_lists(&self.index())
         {
             tracing::warn!(target: "cairn_node::store::index", %error, "the query index was not written: the next start reads more blocks");
@@ -97,26 +112,30 @@ impl Indexer {
         }
     }
 
+    fn is_in_use(&self, index: &Arc<Index>) -> bool {
+        Arc::ptr_eq(index, &self.index())
+    }
+
     /// Waits until a task is due. `None` if the thread is to end.
     fn next_task(&self) -> Option<Task> {
         let mut work = self.work.lock();
         loop {
-            if work.stopping || work.abandoned || work.error.is_some() {
+            if work.has_ended() {
                 return None;
             }
-            if let Some(task) = Task::ALL.into_iter().find(|it| self.is_due(*it, &work)) {
+            if let Some(task) = Task::ALL.into_iter().find(|task| self.is_due(*task, &work)) {
                 return Some(task);
             }
             if work.failed.iter().any(Option::is_some) {
-                _ = self.work.wait_for(&mut work, PAUSE);
+                self.work.wait_for(&mut work, PAUSE);
             } else {
-                self.work.wait(&mut work)
+                self.work.wait(&mut work);
             }
         }
     }
 
     fn is_due(&self, task: Task, work: &Work) -> bool {
-        if work.failed[task as usize].is_some_and(|at| at.elapsed() < task.retry_after()) {
+        if work.failed[task as usize].is_some_and(|since| since.elapsed() < task.retry_after()) {
             return false;
         }
         let head = self.head.read();
@@ -132,22 +151,25 @@ impl Indexer {
     }
 
     pub(super) fn is_repairing(&self, work: &Work) -> bool {
-        let has_ended = work.stopping || work.abandoned || work.error.is_some();
-        !has_ended && (self.is_due(Task::Renew, work) || self.is_due(Task::CatchUp, work))
+        !work.has_ended() && (self.is_due(Task::Renew, work) || self.is_due(Task::CatchUp, work))
     }
 
-    /// Keeps commits and reads from waiting for a long merge. Returns whether that may continue.
+    /// Does the urgent work during a long merge, so that commits and reads do not wait for its end. Returns whether the
+    /// merge may continue.
     fn flush_if_due(&self) -> bool {
-        let tasks = [Task::Flush, Task::Renew, Task::ListUnspent];
-        let [is_due, renews, lists] = tasks.map(|it| self.is_due(it, &self.work.lock()));
+        let is_due = |task| self.is_due(task, &self.work.lock());
+        let needs_flush = is_due(Task::Flush);
+        let needs_renewal = is_due(Task::Renew);
+        let needs_lists = is_due(Task::ListUnspent);
         let index = self.index();
-        // Each of them is repeated, and its error reported, after the merge has ended.
-        if lists {
+        // A task that fails here is repeated after the merge, and its error is reported then.
+        if needs_lists {
             let _ = index.advance_lists();
         }
-        (!is_due || self.flush_with_lists(&index).is_ok())
-            && !renews
-            && self.check_running().is_ok()
+        if needs_flush && self.flush_with_lists(&index).is_err() {
+            return false;
+        }
+        !needs_renewal && self.check_running().is_ok()
     }
 
     /// Flushes the index, and saves its lists of unspent outputs if that is due.
@@ -171,11 +193,14 @@ impl Indexer {
         index.merge_lists(&|| self.flush_if_due())
     }
 
+    /// Logs the error of a task, and begins a repair if it needs one. `had_failed` is about the attempt before.
     fn report(
         &self,
         task: Task,
-        (index, error): (&Arc<Index>, &StoreError),
-        (had_failed, failures): (bool, &mut usize),
+        index: &Arc<Index>,
+        error: &StoreError,
+        had_failed: bool,
+        flush_failures: &mut usize,
     ) {
         let path = &self.directory.path;
         match (task, error) {
@@ -195,15 +220,17 @@ impl Indexer {
                 self.findings.add(Problem::IndexWriteFailed, path, error);
             }
             (Task::Flush, _) => {
-                *failures += 1;
-                self.report_flush(error, *failures);
+                *flush_failures += 1;
+                self.report_flush(error, *flush_failures);
             }
         }
     }
 
-    /// Its directory may be gone, so a new index is made.
+    /// Handles consecutive errors of a flush. The first is logged. From the second on a new index is made, because the
+    /// directory may be gone. If that is not possible either, commits fail.
     fn report_flush(&self, error: &StoreError, failures: usize) {
-        let (mut work, is_irreplaceable) = (self.work.lock(), self.is_irreplaceable());
+        let mut work = self.work.lock();
+        let is_irreplaceable = self.is_irreplaceable();
         if failures == 1 {
             tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be written: tries again");
             self.findings.add(Problem::IndexWriteFailed, &self.directory.path, error);
@@ -225,11 +252,12 @@ impl Indexer {
         Self::add_next(index, self.blocks.read_rows(index.height().next())?)
     }
 
-    /// The same for a new index, whose next block may be pruned.
+    /// Adds the next block to a new index. A pruned one comes from the backup.
     fn renew_next(&self, Renewal { index, backup }: &mut Renewal) -> Result<(), StoreError> {
         let height = index.height().next();
-        let Some(backup) = backup.as_mut().filter(|_| height <= self.blocks.pruned_to()) else {
-            return self.read_next(index);
+        let backup = match backup {
+            Some(backup) if height <= self.blocks.pruned_to() => backup,
+            _ => return self.read_next(index),
         };
         let block = backup.block(height).map_err(|why| self.backup_error(&why))?;
         let rows = Rows::from_block(&block).map_err(|why| self.backup_error(why))?;
@@ -244,8 +272,9 @@ impl Indexer {
         index: &Index,
         ParsedBlock { header, rows }: ParsedBlock,
     ) -> Result<(), StoreError> {
-        let (height, last) = index.progress(|it| (it.height, it.block));
-        if height > Height(0) && header.parent != last {
+        let follows = index
+            .progress(|progress| progress.height == Height(0) || progress.block == header.parent);
+        if !follows {
             return Err(corrupt(&index.directory.path, 0, "it does not match the stored blocks"));
         }
         index.push(&header, EncodedRows::encode(&rows), None);
@@ -258,13 +287,13 @@ impl Indexer {
         let tip = self.height();
         let mut progress = ProgressLog::start("reading blocks", tip.0);
         for height in (index.height().0..tip.0).take(blocks as usize) {
-            progress.reached(height);
+            progress.report(height);
             self.read_next(&index)?;
             index.flush_above(self.limits.replay_weight())?;
         }
         let head = self.head.read();
         if head.index.height() == head.tip.height {
-            head.index.update(|it| it.state = Some(head.state.clone()));
+            head.index.update(|progress| progress.state = Some(head.state.clone()));
             drop(head);
             self.directory.remove_aside();
         }
@@ -276,12 +305,13 @@ impl Indexer {
         let added = if self.is_irreplaceable() { Ok(true) } else { self.add_blocks(renewal) };
         let next = match &added {
             Ok(false) | Err(StoreError::Damaged { .. }) => {
-                renewal.as_ref().map(|it| it.index.height().next())
+                renewal.as_ref().map(|renewal| renewal.index.height().next())
             }
             Ok(true) | Err(_) => {
                 *renewal = None;
                 let _ = self.directory.renewal().remove();
-                added.is_err().then_some(Height(1))
+                // After an error it begins again.
+                if added.is_err() { Some(Height(1)) } else { None }
             }
         };
         let mut work = self.work.lock();
@@ -299,9 +329,12 @@ impl Indexer {
         let renewal = match renewal {
             Some(renewal) => renewal,
             None => {
-                let backup = self.directory.backup.as_ref().filter(|_| self.is_pruned());
-                let backup = backup.map(|it| it.open()).transpose();
-                let backup = backup.map_err(|why| self.backup_error(&why))?;
+                let backup = match &self.directory.backup {
+                    Some(backup) if self.is_pruned() => {
+                        Some(backup.open().map_err(|why| self.backup_error(&why))?)
+                    }
+                    _ => None,
+                };
                 renewal.insert(Renewal { index: Index::create(&directory)?, backup })
             }
         };
@@ -322,8 +355,9 @@ impl Indexer {
             while new.height() < head.tip.height {
                 self.read_next(new)?;
             }
-            new.update(|it| {
-                (it.state, it.pruned_to) = (Some(head.state.clone()), self.blocks.pruned_to())
+            new.update(|progress| {
+                progress.state = Some(head.state.clone());
+                progress.pruned_to = self.blocks.pruned_to();
             });
             new.flush()?;
             self.replace(head, &directory)?;

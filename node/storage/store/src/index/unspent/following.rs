@@ -8,13 +8,13 @@ use cairn_ledger::{
     registry,
 };
 
-use super::{Lists, Reached, entries_of};
+use super::{Lists, Reached, SpentEntry, entries_of};
 use crate::{
     StoreError,
     files::corrupt,
     index::{
         Index,
-        entry::{Entry, Family, ID_KEY_MAX},
+        entry::{Entry, Family, ID_KEY_MAX, key_bounds},
         row::Row,
     },
 };
@@ -46,7 +46,8 @@ impl Index {
         advanced.map(drop)
     }
 
-    /// The same for a read, which does not wait for a long build. Returns whether the lists have the block.
+    /// Takes one step for a read at a height, unless that would begin a long build. Returns whether the lists have the
+    /// block.
     pub(super) fn prepare_lists(&self, height: Height) -> Result<bool, StoreError> {
         {
             let lists = self.unspent.lists.read();
@@ -90,14 +91,14 @@ impl Index {
     /// Adds the unspent outputs of the next transactions in the order of their ids, which are spread evenly. It reads
     /// them without the lock. Returns whether the lists are built.
     fn scan(&self) -> Result<bool, StoreError> {
-        let (salt, start) = {
-            let mut lists = self.unspent.lists.write();
-            if lists.unscanned == Some(0) {
-                lists.height = self.height();
-                lists.oldest = lists.height;
-            }
-            (lists.salt, lists.reached())
-        };
+        let mut lists = self.unspent.lists.write();
+        if lists.unscanned == Some(0) {
+            lists.height = self.height();
+            lists.oldest = lists.height;
+        }
+        let salt = lists.salt;
+        let start = lists.reached();
+        drop(lists);
         let Reached { height, unscanned: Some(first) } = start else { return Ok(true) };
         let steps = self.count(Family::Transactions).div_ceil(SCANNED_MAX).max(1);
         if first == 0 && steps > 1 {
@@ -106,12 +107,13 @@ impl Index {
         let last = ID_KEY_MAX.min(first + ID_KEY_MAX / steps);
         let mut unscanned = (last < ID_KEY_MAX).then_some(last + 1);
         // A transaction that a snapshot had too has two rows.
-        let mut found = BTreeSet::new();
+        let mut unspent = BTreeSet::new();
         let mut scanned = 0;
         let mut previous_key = first;
-        for entry in self.entries(Family::Transactions, (first, 0)..=(last, u64::MAX), false) {
+        for entry in self.entries(Family::Transactions, key_bounds(first..=last), false) {
             let entry = entry?;
-            if found.len() + scanned >= STEP_CHANGES && entry.key != previous_key {
+            // A step ends only between two keys, because the next one begins with a whole key.
+            if unspent.len() + scanned >= STEP_CHANGES && entry.key != previous_key {
                 unscanned = Some(entry.key);
                 break;
             }
@@ -119,18 +121,21 @@ impl Index {
             if entry.place().height > height {
                 continue;
             }
-            let row = self.look(|it| it.transaction_row(Family::Transactions, &entry))?;
+            let row =
+                self.with_lookup(|lookup| lookup.transaction_row(Family::Transactions, &entry))?;
             for (at, output) in row.outputs() {
                 scanned += 1;
                 if !self.is_spent(&at, height)? {
-                    found.extend(entries_of(entry.place(), &at, row.asset, &output));
+                    unspent.extend(entries_of(entry.place(), &at, row.asset, &output));
                 }
             }
         }
         let lists = &mut *self.unspent.lists.write();
         // Another thread may have taken the same step.
-        if (lists.salt, lists.reached()) == (salt, start) {
-            found.into_iter().for_each(|entry| lists.toggle(entry));
+        if lists.salt == salt && lists.reached() == start {
+            for entry in unspent {
+                lists.toggle(entry);
+            }
             lists.changes += scanned;
             lists.unscanned = unscanned;
             if unscanned.is_none() && first > 0 {
@@ -143,14 +148,16 @@ impl Index {
     fn add_next_block(&self, lists: &mut Lists) -> Result<(), StoreError> {
         let height = lists.height.next();
         let BlockChanges { created, spent } = self.changes_of(height)?;
-        created.iter().chain(&spent).for_each(|entry| lists.toggle(*entry));
+        for entry in created.iter().chain(&spent) {
+            lists.toggle(*entry);
+        }
         for entry in spent {
             if lists.spent.len() >= SPENT_MAX
-                && let Some((forgotten, _)) = lists.spent.pop_front()
+                && let Some(forgotten) = lists.spent.pop_front()
             {
-                lists.oldest = forgotten;
+                lists.oldest = forgotten.height;
             }
-            lists.spent.push_back((height, entry));
+            lists.spent.push_back(SpentEntry { height, entry });
         }
         lists.changes += 1;
         lists.height = height;
@@ -158,12 +165,12 @@ impl Index {
     }
 
     fn changes_of(&self, height: Height) -> Result<BlockChanges, StoreError> {
-        let misfit = || {
+        let mismatch = || {
             corrupt(&self.lists_directory(), 0, format!("block {height} does not follow its lists"))
         };
         let mut changes = BlockChanges::default();
         let mut spent: Vec<OutputReference> = Vec::new();
-        for row in self.block_rows(height)?.ok_or_else(misfit)? {
+        for row in self.block_rows(height)?.ok_or_else(mismatch)? {
             spent.extend(row.spenders().map(|(at, _)| at).filter(|at| !registry::is_key(at)));
             if let Row::Transaction(row) = row {
                 let place = Place { height, index: row.index };
@@ -173,10 +180,11 @@ impl Index {
         }
         spent.sort_unstable();
         for outputs in spent.chunk_by(|a, b| a.transaction == b.transaction) {
-            let found = self.look(|it| it.transaction(&outputs[0].transaction))?;
-            let (place, row) = found.ok_or_else(misfit)?;
+            let transaction =
+                self.with_lookup(|lookup| lookup.transaction(&outputs[0].transaction))?;
+            let (place, row) = transaction.ok_or_else(mismatch)?;
             for at in outputs {
-                let output = row.output_at(at.index).ok_or_else(misfit)?;
+                let output = row.output_at(at.index).ok_or_else(mismatch)?;
                 changes.spent.extend(entries_of(place, at, row.asset, &output));
             }
         }

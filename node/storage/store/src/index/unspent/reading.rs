@@ -9,17 +9,28 @@ use crate::{
     OutputPlace, StoreError, UnspentList, UnspentOutput, UnspentPart, UnspentRange,
     index::{
         Index,
-        entry::{Entries, Entry, Family, id_key, merged, owner_key, position, positions},
+        entry::{
+            Entries, Entry, Family, id_key, merge_sorted, owner_key, position, position_bounds,
+            positions,
+        },
+        lists::with_creation,
         row::TransactionRow,
     },
 };
 
 /// The most outputs of a part. Blocks are not added to the lists while its entries are read.
 const PART_MAX: usize = 2048;
-/// The same for a part that is only counted.
+/// The most outputs of a part that is only counted.
 const COUNTED_MAX: usize = if cfg!(test) { 5 } else { 32 * 1024 };
 /// A part that passes the history ends after so many transactions.
 const PASSED_MAX: usize = if cfg!(test) { 7 } else { 16 * 1024 };
+
+/// A part of a list that was only counted.
+struct CountedPart {
+    count: usize,
+    /// The place of its last output.
+    last: Option<OutputPlace>,
+}
 
 impl Index {
     /// See [`crate::StoreReader::unspent_outputs`].
@@ -29,7 +40,7 @@ impl Index {
     ) -> Result<UnspentPart, StoreError> {
         let as_of = range.as_of.min(self.height());
         let range = UnspentRange { as_of, most: range.most.clamp(1, PART_MAX), ..*range };
-        match self.listed(&range, |entries| entries.collect::<Result<Vec<_>, _>>())? {
+        match self.read_entries(&range, |entries| entries.collect::<Result<Vec<_>, _>>())? {
             Some(entries) => self.outputs_of_entries(&range, &entries),
             None => self.pass_history(&range),
         }
@@ -42,24 +53,20 @@ impl Index {
         as_of: Height,
     ) -> Result<Option<usize>, StoreError> {
         let as_of = as_of.min(self.height());
-        let mut rest = Some(UnspentRange::first(list, as_of, COUNTED_MAX));
+        let mut range = UnspentRange::first(list, as_of, COUNTED_MAX);
         let mut count = 0;
-        while let Some(range) = rest {
-            let counted = self.listed(&range, |mut entries| {
-                entries.try_fold((0_usize, None), |(count, _), it| {
-                    Ok((count + 1, Some(place_of(&it?))))
-                })
-            })?;
-            let Some((length, last)) = counted else { return Ok(None) };
-            let next = last.filter(|_| length == range.most);
-            count += length;
-            rest = next.map(|_| UnspentRange { after: next, ..range });
+        loop {
+            let Some(part) = self.read_entries(&range, count_entries)? else { return Ok(None) };
+            count += part.count;
+            if part.count < range.most {
+                return Ok(Some(count));
+            }
+            range.after = part.last;
         }
-        Ok(Some(count))
     }
 
     /// Passes the entries of a range to `read`. `None` if the lists do not have its height.
-    fn listed<T>(
+    fn read_entries<T>(
         &self,
         range: &UnspentRange,
         read: impl FnOnce(Entries<'_>) -> Result<T, StoreError>,
@@ -71,12 +78,12 @@ impl Index {
         if lists.unscanned.is_some() || !(lists.oldest..=lists.height).contains(&range.as_of) {
             return Ok(None);
         }
-        let found = read(self.entries_in(&lists, range));
+        let result = read(self.entries_in(&lists, range));
         if self.passes_too_much(&lists) {
             self.unspent.request_work();
         }
         drop(lists);
-        self.unless_lists_are_damaged(found)
+        self.unless_lists_are_damaged(result)
     }
 
     fn entries_in<'a>(&'a self, lists: &'a Lists, range: &'a UnspentRange) -> Entries<'a> {
@@ -86,10 +93,11 @@ impl Index {
         if first > last {
             return Box::new(std::iter::empty());
         }
-        let bounds = (key, first)..=(key, last);
+        let bounds = position_bounds(key, first..=last);
         // A third entry brings an output back that was spent after the height.
-        let later = lists.spent.iter().rev().take_while(|(height, _)| *height > range.as_of);
-        let mut later: Vec<_> = later.map(|it| it.1).filter(|it| it.is_in(&bounds)).collect();
+        let later = lists.spent.iter().rev().take_while(|spent| spent.height > range.as_of);
+        let mut later: Vec<_> =
+            later.map(|spent| spent.entry).filter(|entry| entry.is_in(&bounds)).collect();
         later.sort_unstable();
         let start = Entry { key, position: first, row: 0 };
         let recent = lists.recent.range(start..=Entry { key, position: last, row: u64::MAX });
@@ -98,9 +106,10 @@ impl Index {
         for run in &lists.runs {
             sources.push(run.within(SECTION, bounds.clone(), backwards));
         }
-        let entries = without_pairs(merged(sources, backwards), &self.unspent.passed);
-        let is_behind = move |it: &Result<Entry, StoreError>| {
-            it.as_ref().map_or(true, |entry| range.is_behind_start(place_of(entry)))
+        let entries = without_pairs(merge_sorted(sources, backwards), &self.unspent.passed);
+        let is_behind = move |entry: &Result<Entry, StoreError>| match entry {
+            Ok(entry) => range.is_behind_start(place_of(entry)),
+            Err(_) => true,
         };
         Box::new(entries.filter(is_behind).take(range.most))
     }
@@ -110,37 +119,42 @@ impl Index {
         range: &UnspentRange,
         entries: &[Entry],
     ) -> Result<UnspentPart, StoreError> {
-        let next = entries.last().filter(|_| entries.len() == range.most).map(place_of);
+        let next = if entries.len() == range.most { entries.last().map(place_of) } else { None };
         let mut outputs = Vec::with_capacity(entries.len());
         for entries in entries.chunk_by(|a, b| a.position == b.position) {
+            // In place of a row, these entries have the key of their output, which begins with that of its transaction.
             let key = entries[0].row >> 16;
             let place = entries[0].place();
-            let Some(row) = self.look(|it| it.transaction_at(key, place))? else {
+            let Some(row) = self.with_lookup(|lookup| lookup.transaction_at(key, place))? else {
                 return self.pass_history(range);
             };
-            outputs.extend(entries.iter().filter_map(|it| output_of(range, &row, place_of(it))));
+            outputs
+                .extend(entries.iter().filter_map(|entry| output_of(range, &row, place_of(entry))));
         }
         Ok(UnspentPart { outputs, next, examined: entries.len() })
     }
 
+    /// Reads a part without the lists: from all transactions of the owner or the asset, and the spender of each output.
     fn pass_history(&self, range: &UnspentRange) -> Result<UnspentPart, StoreError> {
         let positions = positions_of(range);
         let backwards = range.newest_first;
-        let (key, creation) = match &range.list {
+        let mut creation = None;
+        let (family, key) = match &range.list {
             UnspentList::Owner(owner) | UnspentList::Holding(owner, _) => {
-                ((Family::Owners, owner_key(owner)), None)
+                (Family::Owners, owner_key(owner))
             }
             UnspentList::Asset(asset) => {
-                ((Family::Assets, id_key(asset)), self.look(|it| it.transaction(asset))?)
+                creation = self.with_lookup(|lookup| lookup.transaction(asset))?;
+                (Family::Assets, id_key(asset))
             }
         };
-        let creation = creation.filter(|(place, _)| positions.contains(&position(*place))).map(Ok);
-        let (before, after) = if backwards { (None, creation) } else { (creation, None) };
-        let others = self.transactions(key, positions, backwards);
+        let creation = creation.filter(|(place, _)| positions.contains(&position(*place)));
+        let others = self.transactions(family, key, positions, backwards);
         let mut part = UnspentPart::default();
-        for (passed, found) in (1..).zip(before.into_iter().chain(others).chain(after)) {
-            let (place, row) = found?;
-            let listed = row.outputs().filter(|(_, it)| range.list.has(&row.asset, it.owners()));
+        for (passed, transaction) in (1..).zip(with_creation(creation.map(Ok), others, backwards)) {
+            let (place, row) = transaction?;
+            let listed =
+                row.outputs().filter(|(_, output)| range.list.has(&row.asset, output.owners()));
             let mut listed: Vec<_> = listed.map(|(at, _)| at).collect();
             if backwards {
                 listed.reverse();
@@ -165,10 +179,19 @@ impl Index {
     }
 }
 
+fn count_entries(entries: Entries<'_>) -> Result<CountedPart, StoreError> {
+    let mut part = CountedPart { count: 0, last: None };
+    for entry in entries {
+        part.last = Some(place_of(&entry?));
+        part.count += 1;
+    }
+    Ok(part)
+}
+
 /// The positions of the transactions that may have outputs in a range.
 fn positions_of(range: &UnspentRange) -> RangeInclusive<u64> {
     let last = *positions(range.as_of..=range.as_of).end();
-    match range.after.map(|it| position(it.transaction)) {
+    match range.after.map(|after| position(after.transaction)) {
         Some(after) if range.newest_first => 0..=last.min(after),
         Some(after) => after..=last,
         None => 0..=last,
@@ -192,6 +215,7 @@ fn output_of(
     row: &TransactionRow,
     OutputPlace { transaction: place, index }: OutputPlace,
 ) -> Option<UnspentOutput> {
-    let output = row.output(index).filter(|it| range.list.has(&it.asset, &it.owners))?;
+    let output =
+        row.output(index).filter(|output| range.list.has(&output.asset, &output.owners))?;
     Some(UnspentOutput { place, at: OutputReference { transaction: row.id, index }, row: output })
 }

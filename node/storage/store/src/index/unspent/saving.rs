@@ -28,8 +28,10 @@ use crate::{
         Index,
         entry::{Entries, Entry},
         manifest::{self, FILE},
-        run::{self, Run, RunName, RunWriter},
-        writing::{due_for_merge, entries_to_merge, remove, replaced, write_run},
+        run::{self, Run, RunInfo, RunWriter},
+        writing::{
+            FamilyEntries, due_for_merge, entries_to_merge, remove_run, replaced_error, write_run,
+        },
     },
 };
 
@@ -53,33 +55,43 @@ pub(in crate::index) struct UnsavedLists {
 
 /// The saved lists, or unbuilt ones if they are missing, damaged, or not those of the index on the disk.
 pub(super) fn load(directory: &Path, index_salt: u64, index_height: Height) -> Lists {
-    let read = || {
-        let bytes = manifest::read_checked(&directory.join(FILE)).ok()?;
-        let mut reader = Reader::new("manifest of the unspent outputs", bytes.strip_prefix(TAG)?);
-        let mut number = || reader.u64().ok();
-        let of_index = number()?;
-        let salt = number()?;
-        let height = Height(number()?);
-        let last_run = number()?;
-        let names = manifest::read_runs(&mut reader).ok()?;
-        let unscanned = Some(reader.u64().ok()?).filter(|it| *it != BUILT);
-        if of_index != index_salt || height > index_height {
-            return None;
-        }
-        let open = |name: &RunName| Run::open(directory, *name, salt).ok().map(Arc::new);
-        Some(Lists {
-            salt,
-            height,
-            unscanned,
-            runs: names.iter().map(open).collect::<Option<_>>()?,
-            saved: Some(Reached { height, unscanned }),
-            oldest: height,
-            ..Lists::unbuilt(last_run)
-        })
-    };
-    let lists = read().unwrap_or_else(|| Lists::unbuilt(0));
-    run::remove_others(directory, &Vec::from_iter(lists.runs.iter().map(|it| it.name)));
+    let lists =
+        read_saved(directory, index_salt, index_height).unwrap_or_else(|| Lists::unbuilt(0));
+    run::remove_others(directory, &lists.run_infos());
     lists
+}
+
+fn read_saved(directory: &Path, index_salt: u64, index_height: Height) -> Option<Lists> {
+    let bytes = manifest::read_checked(&directory.join(FILE)).ok()?;
+    let mut reader = Reader::new("manifest of the unspent outputs", bytes.strip_prefix(TAG)?);
+    let saved_index_salt = reader.u64().ok()?;
+    let salt = reader.u64().ok()?;
+    let height = Height(reader.u64().ok()?);
+    let last_run = reader.u64().ok()?;
+    let infos = manifest::read_runs(&mut reader).ok()?;
+    let unscanned = match reader.u64().ok()? {
+        BUILT => None,
+        key => Some(key),
+    };
+    if saved_index_salt != index_salt || height > index_height {
+        return None;
+    }
+    let open = |info: &RunInfo| Run::open(directory, *info, salt).ok().map(Arc::new);
+    Some(Lists {
+        salt,
+        height,
+        unscanned,
+        runs: infos.iter().map(open).collect::<Option<_>>()?,
+        saved: Some(Reached { height, unscanned }),
+        oldest: height,
+        ..Lists::unbuilt(last_run)
+    })
+}
+
+impl Lists {
+    fn run_infos(&self) -> Vec<RunInfo> {
+        self.runs.iter().map(|run| run.info).collect()
+    }
 }
 
 pub(super) fn remove_runs(directory: &Path) {
@@ -91,7 +103,7 @@ impl Index {
     /// ended, or reads pass many cancelled entries.
     pub(in crate::index) fn lists_need_saving(&self) -> bool {
         let lists = self.unspent.lists.read();
-        let is_build_saved = lists.saved.is_some_and(|it| it.unscanned.is_none());
+        let is_build_saved = lists.saved.is_some_and(|saved| saved.unscanned.is_none());
         let is_just_built =
             lists.unscanned.is_none() && !is_build_saved && lists.oldest > Height(0);
         let was_long = !lists.runs.is_empty() || lists.changes >= SAVED_CHANGES_MIN;
@@ -100,6 +112,7 @@ impl Index {
             || self.passes_too_much(&lists)
     }
 
+    /// Whether reads have passed so many cancelled entries that a merge of all runs pays off.
     pub(super) fn passes_too_much(&self, lists: &Lists) -> bool {
         let entries: u64 = lists.runs.iter().map(|run| run.count(SECTION)).sum();
         self.unspent.passed.load(Relaxed) >= entries.max(PASSED_MIN)
@@ -133,11 +146,16 @@ impl Index {
         {
             let lists = &mut *self.unspent.lists.write();
             if lists.salt != unsaved.salt {
-                remove(&run.path);
+                remove_run(&run.path);
                 return Ok(());
             }
             lists.runs.push(run);
+            // An entry that was cancelled since the copy returns, and now cancels the one in the run.
             lists.recent = &lists.recent ^ &unsaved.entries;
+            assert!(
+                lists.changes >= unsaved.changes,
+                "each copy of the lists is saved at most once"
+            );
             lists.changes -= unsaved.changes;
             lists.saved = Some(unsaved.reached);
         }
@@ -145,44 +163,45 @@ impl Index {
         self.write_lists_manifest()
     }
 
-    /// Merges the runs of the lists that are due. `goes_on` is as in [`Self::merge`].
+    /// Merges the runs of the lists that are due. `should_continue` is as in [`Self::merge`].
     pub(in crate::index) fn merge_lists(
         &self,
-        goes_on: &dyn Fn() -> bool,
+        should_continue: &dyn Fn() -> bool,
     ) -> Result<(), StoreError> {
-        let (salt, runs) = {
-            let lists = self.unspent.lists.read();
-            let runs = if self.passes_too_much(&lists) {
-                self.unspent.passed.store(0, Relaxed);
-                lists.runs.clone()
-            } else {
-                due_for_merge(lists.runs.clone())
-            };
-            (lists.salt, runs)
+        let lists = self.unspent.lists.read();
+        let salt = lists.salt;
+        let runs = if self.passes_too_much(&lists) {
+            self.unspent.passed.store(0, Relaxed);
+            lists.runs.clone()
+        } else {
+            due_for_merge(lists.runs.clone())
         };
+        drop(lists);
         if runs.len() < 2 {
             return Ok(());
         }
         // Other runs may be due afterwards, and a merge that fails is repeated.
         self.unspent.request_work();
-        let bytes: u64 = runs.iter().map(|run| run.name.bytes).sum();
+        let bytes: u64 = runs.iter().map(|run| run.info.bytes).sum();
         check_room(&self.directory.path, RESERVE_BYTES + bytes)
             .map_err(io_error("merging", &self.directory.path))?;
         let pairs = AtomicU64::new(0);
-        let entries = without_pairs(entries_to_merge(&runs, SECTION, goes_on), &pairs);
+        let entries = without_pairs(entries_to_merge(&runs, SECTION, should_continue), &pairs);
         let written = self.write_list_run(salt, entries);
         let Some(run) = self.unless_lists_are_damaged(written)? else { return Ok(()) };
         {
             let lists = &mut *self.unspent.lists.write();
             if lists.salt != salt {
-                remove(&run.path);
+                remove_run(&run.path);
                 return Ok(());
             }
-            lists.runs.retain(|it| runs.iter().all(|merged| merged.name != it.name));
+            lists.runs.retain(|kept| runs.iter().all(|merged| merged.info != kept.info));
             lists.runs.push(run);
         }
         self.write_lists_manifest()?;
-        runs.iter().for_each(|run| remove(&run.path));
+        for merged in &runs {
+            remove_run(&merged.path);
+        }
         Ok(())
     }
 
@@ -195,7 +214,7 @@ impl Index {
         };
         let writer = {
             let saved = self.saved.lock();
-            saved.as_ref().ok_or_else(replaced)?;
+            saved.as_ref().ok_or_else(replaced_error)?;
             if !directory.exists() {
                 fs::create_dir(&directory).map_err(io_error("making", &directory))?;
             }
@@ -204,9 +223,11 @@ impl Index {
         let path = writer.path.clone();
         let mut entries = Some(entries);
         let run = write_run(writer, |family| {
-            (0, entries.take_if(|_| family == SECTION).into_iter().flatten())
+            // The other sections stay empty.
+            let entries = if family == SECTION { entries.take() } else { None };
+            FamilyEntries { filter_keys: 0, entries: entries.into_iter().flatten() }
         });
-        run.inspect_err(|_| remove(&path))
+        run.inspect_err(|_| remove_run(&path))
     }
 
     fn write_lists_manifest(&self) -> Result<(), StoreError> {
@@ -215,11 +236,11 @@ impl Index {
             let lists = self.unspent.lists.read();
             let Some(Reached { height, unscanned }) = lists.saved else { return Ok(()) };
             writer.u64(self.salt).u64(lists.salt).u64(height.0).u64(lists.last_run);
-            manifest::write_runs(&mut writer, &Vec::from_iter(lists.runs.iter().map(|it| it.name)));
+            manifest::write_runs(&mut writer, &lists.run_infos());
             writer.u64(unscanned.unwrap_or(BUILT));
         }
         let saved = self.saved.lock();
-        saved.as_ref().ok_or_else(replaced)?;
+        saved.as_ref().ok_or_else(replaced_error)?;
         manifest::write_checked(&self.lists_directory().join(FILE), writer.finish())
     }
 }
