@@ -11,7 +11,7 @@ use cairn_base::exit::Failure;
 use cairn_history::History;
 use cairn_ledger::ids::Height;
 use cairn_mesh::{AskError, Peer};
-use cairn_observer::{Cursor, SourceAddresses, Upstream, forward, repair};
+use cairn_observer::{Cursor, NamedAddress, SourceAddresses, Upstream, forward, repair};
 use cairn_store::{Store, retrying::RetryingStore};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::{
@@ -198,7 +198,8 @@ fn address_book(config: &Config) -> SourceAddresses {
     let peers = config.peers.clone();
     let mut file = AddressFile::of(config);
     SourceAddresses::open(&config.data, move || {
-        peers.clone().into_iter().chain(file.read().clone()).collect()
+        let configured = peers.clone().into_iter().chain(file.read().clone());
+        configured.map(|(name, address)| NamedAddress { name, address }).collect()
     })
 }
 

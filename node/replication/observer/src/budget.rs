@@ -7,7 +7,7 @@ use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::PublicKey;
 use parking_lot::Mutex;
 use tokio::{
-    sync::Semaphore,
+    sync::{OwnedSemaphorePermit, Semaphore},
     task::spawn_blocking,
     time::{Instant, sleep_until},
 };
@@ -27,17 +27,24 @@ const REQUEST_COST: Duration = Duration::from_micros(200);
 /// So much time may be spent without a pause.
 const BURST: Duration = Duration::from_millis(20);
 
+const MIB: u32 = 1 << 20;
+
 /// The limits of all observers.
 pub(crate) struct Budget {
-    /// One entry for each connection.
-    connected: Mutex<Vec<(PublicKey, Arc<MemberBudget>)>>,
+    connections: Mutex<Vec<CountedConnection>>,
     /// Reads of blocks and checks of signatures run one at a time, and at most half of the time.
     work: Arc<tokio::sync::Mutex<Throttle>>,
     mib_per_second: NonZeroU32,
 }
 
+struct CountedConnection {
+    key: PublicKey,
+    member: Arc<MemberBudget>,
+}
+
+/// The limits that the observers of one member have together. It lives while one of them is connected.
 struct MemberBudget {
-    member: String,
+    name: String,
     answers: Arc<Semaphore>,
     requests: tokio::sync::Mutex<Throttle>,
     bandwidth: tokio::sync::Mutex<Throttle>,
@@ -45,99 +52,126 @@ struct MemberBudget {
     turn: tokio::sync::Mutex<()>,
 }
 
-/// The share of one connection. Dropping it frees the place.
+/// The limits that apply to one connection. The connection counts until this is dropped.
 pub(crate) struct Allowance {
     pub(crate) key: PublicKey,
-    all: Arc<Budget>,
-    own: Arc<MemberBudget>,
+    budget: Arc<Budget>,
+    member: Arc<MemberBudget>,
 }
 
 impl Budget {
     pub(crate) fn new(mib_per_second: NonZeroU32) -> Arc<Self> {
-        Arc::new(Self { connected: Mutex::default(), work: Arc::default(), mib_per_second })
+        Arc::new(Self { connections: Mutex::default(), work: Arc::default(), mib_per_second })
     }
 
-    /// `None` if a limit of connections is reached.
-    pub(crate) fn connect(self: &Arc<Self>, key: PublicKey, member: &str) -> Option<Allowance> {
-        let mut connected = self.connected.lock();
-        let mut of_member = connected.iter().map(|it| &it.1).filter(|it| it.member == member);
-        if connected.len() >= CONNECTIONS_MAX
-            || of_member.clone().count() >= CONNECTIONS_PER_MEMBER
-            || connected.iter().filter(|it| it.0 == key).count() >= CONNECTIONS_PER_KEY
+    /// Counts a connection of an observer that this member has admitted. `None` if a limit of connections is reached.
+    pub(crate) fn connect(
+        self: &Arc<Self>,
+        key: PublicKey,
+        member_name: &str,
+    ) -> Option<Allowance> {
+        let mut connections = self.connections.lock();
+        let is_of_member = |connection: &&CountedConnection| connection.member.name == member_name;
+        let member_connections = connections.iter().filter(is_of_member).count();
+        let key_connections = connections.iter().filter(|connection| connection.key == key).count();
+        if connections.len() >= CONNECTIONS_MAX
+            || member_connections >= CONNECTIONS_PER_MEMBER
+            || key_connections >= CONNECTIONS_PER_KEY
         {
             return None;
         }
-        let own = of_member.next().cloned().unwrap_or_else(|| {
-            let (requests, bandwidth, turn) = Default::default();
-            let answers = Arc::new(Semaphore::new(ANSWERS_PER_MEMBER));
-            Arc::new(MemberBudget { member: member.to_owned(), answers, requests, bandwidth, turn })
-        });
-        connected.push((key, Arc::clone(&own)));
-        Some(Allowance { key, all: Arc::clone(self), own })
+        let member = match connections.iter().find(is_of_member) {
+            Some(connection) => Arc::clone(&connection.member),
+            None => Arc::new(MemberBudget::new(member_name)),
+        };
+        connections.push(CountedConnection { key, member: Arc::clone(&member) });
+        Some(Allowance { key, budget: Arc::clone(self), member })
+    }
+}
+
+impl MemberBudget {
+    fn new(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            answers: Arc::new(Semaphore::new(ANSWERS_PER_MEMBER)),
+            requests: tokio::sync::Mutex::default(),
+            bandwidth: tokio::sync::Mutex::default(),
+            turn: tokio::sync::Mutex::default(),
+        }
     }
 }
 
 impl Allowance {
     /// Waits until the member may make another request.
-    pub(crate) async fn request(&self) {
-        let mut requests = self.own.requests.lock().await;
+    pub(crate) async fn charge_request(&self) {
+        let mut requests = self.member.requests.lock().await;
         requests.wait().await;
         requests.spend(Instant::now(), REQUEST_COST);
     }
 
     /// Waits until so many bytes may be sent. They are paid first, so that a new connection gains nothing.
-    pub(crate) async fn send(&self, bytes: usize) {
-        let cost = Duration::from_secs(bytes as u64) / (1 << 20) / self.all.mib_per_second.get();
-        let mut bandwidth = self.own.bandwidth.lock().await;
+    pub(crate) async fn charge_bytes(&self, bytes: usize) {
+        let cost = Duration::from_secs(bytes as u64) / MIB / self.budget.mib_per_second.get();
+        let mut bandwidth = self.member.bandwidth.lock().await;
         bandwidth.spend(Instant::now(), cost);
         bandwidth.wait().await;
     }
 
-    /// The places for answers with blocks.
-    pub(crate) fn answers(&self) -> Arc<Semaphore> {
-        Arc::clone(&self.own.answers)
+    /// Waits until the member may have another answer with blocks in memory.
+    pub(crate) async fn reserve_answer(&self) -> OwnedSemaphorePermit {
+        let permit = Arc::clone(&self.member.answers).acquire_owned().await;
+        permit.expect("the semaphore is never closed")
     }
 
-    /// Runs work that may block, in its turn. It is charged also if the caller is dropped.
-    pub(crate) async fn work<T: Send + 'static>(
+    /// Runs work that may block, in the member's turn. It is charged even if the caller is dropped.
+    pub(crate) async fn run_blocking<T: Send + 'static>(
         &self,
         work: impl FnOnce() -> Result<T, RequestError> + Send + 'static,
     ) -> Result<T, RequestError> {
-        let _turn = self.own.turn.lock().await;
-        let mut throttle = Arc::clone(&self.all.work).lock_owned().await;
+        let _turn = self.member.turn.lock().await;
+        let mut throttle = Arc::clone(&self.budget.work).lock_owned().await;
         throttle.wait().await;
-        let done = spawn_blocking(move || {
+        let task = spawn_blocking(move || {
             let began = Instant::now();
             let watch = Stopwatch::start();
             let result = work();
+            // Twice the time is charged, so an equally long pause follows.
             throttle.spend(began, 2 * watch.elapsed());
             result
         });
-        done.await.map_err(|_| RequestError::Stopping)?
+        task.await.map_err(|_| RequestError::Stopping)?
     }
 }
 
 impl Drop for Allowance {
     fn drop(&mut self) {
-        let mut connected = self.all.connected.lock();
-        let own = connected.iter().position(|it| it.0 == self.key && Arc::ptr_eq(&it.1, &self.own));
-        connected.swap_remove(own.expect("each allowance has an entry"));
+        let mut connections = self.budget.connections.lock();
+        let index = connections.iter().position(|connection| {
+            connection.key == self.key && Arc::ptr_eq(&connection.member, &self.member)
+        });
+        connections.swap_remove(index.expect("each allowance is counted"));
     }
 }
 
-/// The time up to which a budget is spent.
+/// Limits a rate. Each use costs time, and a caller waits while more than [`BURST`] is spent in advance.
 #[derive(Default)]
-struct Throttle(Option<Instant>);
+struct Throttle {
+    spent_until: Option<Instant>,
+}
 
 impl Throttle {
     async fn wait(&self) {
-        if let Some(spent) = self.0.filter(|spent| *spent > Instant::now() + BURST) {
-            sleep_until(spent - BURST).await;
+        if let Some(spent_until) = self.spent_until
+            && spent_until > Instant::now() + BURST
+        {
+            sleep_until(spent_until - BURST).await;
         }
     }
 
+    /// Unused time before `began` earns no credit.
     fn spend(&mut self, began: Instant, cost: Duration) {
-        self.0 = Some(self.0.map_or(began, |spent| spent.max(began)) + cost);
+        let start = self.spent_until.map_or(began, |spent_until| spent_until.max(began));
+        self.spent_until = Some(start + cost);
     }
 }
 
@@ -150,7 +184,7 @@ mod tests {
         let budget = Budget::new(NonZeroU32::new(2).unwrap());
         let began = Instant::now();
         let send = async |key, member| {
-            budget.connect(PublicKey([key; 32]), member).unwrap().send(6 << 20).await;
+            budget.connect(PublicKey([key; 32]), member).unwrap().charge_bytes(6 << 20).await;
             (began.elapsed() + BURST).as_secs()
         };
         assert_eq!(tokio::join!(send(0, "a"), send(1, "a"), send(2, "b")), (3, 6, 3));

@@ -25,16 +25,25 @@ use crate::{
     wire::Request,
 };
 
-/// The interval at which hedged requests are considered: while a block is known to be missing, and otherwise.
-const LOOK_WHILE_BEHIND: Duration = Duration::from_millis(10);
-const LOOK: Duration = Duration::from_millis(250);
+/// The interval at which a hedged request is considered while a block is known to be missing.
+const POLL_WHILE_BEHIND: Duration = Duration::from_millis(10);
 
-/// Follows the chain.
+/// The interval at which a further request is considered while no block is known to be missing.
+const POLL_WHILE_CURRENT: Duration = Duration::from_millis(250);
+
+/// Extends the observer's store with the blocks of its sources.
 pub struct Cursor {
     upstream: Arc<Upstream>,
     store: Arc<dyn Store>,
     executor: Executor,
     turns: Turns,
+}
+
+/// The next blocks of the chain, with verified certificates.
+struct FetchedBlocks {
+    /// The source that has sent them.
+    address: String,
+    blocks: Vec<Block>,
 }
 
 /// The result of one write.
@@ -57,7 +66,7 @@ impl Cursor {
     /// When the store fails, or a certified block contradicts the state or the trust file.
     pub async fn follow_epoch(&mut self) -> Result<(), Fatal> {
         loop {
-            let (address, blocks) = self.fetch().await;
+            let FetchedBlocks { address, blocks } = self.fetch().await;
             let mut rest = &blocks[..];
             while let [first, following @ ..] = rest {
                 self.upstream.ledger.query.history().check_trusted(&first.header)?;
@@ -65,8 +74,10 @@ impl Cursor {
                     Ok(Committed { begins_epoch: true, .. }) => return Ok(()),
                     Ok(Committed { blocks, .. }) => rest = &rest[blocks..],
                     Err(lie @ CommitError::FalseErasure { .. }) => {
-                        if let Some(source) = self.upstream.sources.lock().all.get_mut(&address) {
-                            source.lied(lie.to_string(), self.upstream.now());
+                        if let Some(source) =
+                            self.upstream.sources.lock().by_address.get_mut(&address)
+                        {
+                            source.note_lie(lie.to_string(), self.upstream.now());
                         }
                         break;
                     }
@@ -78,27 +89,28 @@ impl Cursor {
         }
     }
 
-    /// A source, and its next blocks with verified certificates.
-    async fn fetch(&mut self) -> (String, Vec<Block>) {
+    /// Asks the sources in turn until one sends the next block.
+    async fn fetch(&mut self) -> FetchedBlocks {
         let upstream = &*Arc::clone(&self.upstream);
-        let most = Turns::blocks_per_turn(&upstream.sources.lock());
-        let request = &Request::Blocks { from: upstream.ledger.query.height().next(), most };
+        let max_blocks = Turns::blocks_per_turn(&upstream.sources.lock());
+        let request = &Request::Blocks { from: upstream.ledger.query.height().next(), max_blocks };
         let mut answers = FuturesUnordered::new();
         loop {
-            let look = {
+            let poll_after = {
                 let sources = upstream.sources.lock();
-                if let Some(address) = self.turns.next(&sources, upstream.now()) {
+                if let Some(address) = self.turns.choose_source(&sources, upstream.now()) {
                     answers.push(async move {
                         (upstream.ask(&address, request, ANSWER_WITHIN).await, address)
                     });
                 }
-                if sources.best_height() > sources.height() { LOOK_WHILE_BEHIND } else { LOOK }
+                let is_behind = sources.best_height() > sources.height();
+                if is_behind { POLL_WHILE_BEHIND } else { POLL_WHILE_CURRENT }
             };
             let (answer, address) = tokio::select! {
                 biased;
                 Some(answer) = answers.next() => answer,
-                () = upstream.ahead.notified() => continue,
-                () = sleep(look) => continue,
+                () = upstream.source_ahead.notified() => continue,
+                () = sleep(poll_after) => continue,
             };
             let now = upstream.now();
             let blocks = match answer {
@@ -109,34 +121,37 @@ impl Cursor {
             let sources = &mut upstream.sources.lock();
             match blocks {
                 Ok(blocks) => {
-                    self.turns.delivered(sources, (&address, blocks.len() as u64), now);
-                    return (address, blocks);
+                    self.turns.note_delivery(sources, &address, blocks.len() as u64, now);
+                    return FetchedBlocks { address, blocks };
                 }
-                Err(why) => self.turns.failed(sources, (&address, why), now),
+                Err(failure) => self.turns.note_failure(sources, &address, failure, now),
             }
         }
     }
 
-    /// The blocks of an answer, as far as the current validators vote on them. At least one.
+    /// Verifies the blocks of an answer, as far as the current validators vote on them. Returns at least one.
     fn verify(&self, answer: &[u8]) -> Result<Vec<Block>, Undelivered> {
         let query = &self.upstream.ledger.query;
         let history = query.history();
         let tip = query.tip();
-        let height = tip.height.next();
         let mut parent = tip.reference();
         let mut verified = Vec::new();
-        let blocks = decode_blocks(answer, history.epoch().set.founders());
-        let malformed =
-            format!("its blocks from {height} on are malformed, or differ from their headers");
-        for block in blocks.map_err(|_| Undelivered::Lie(malformed))? {
+        let Ok(blocks) = decode_blocks(answer, history.epoch().set.founders()) else {
+            let first = tip.height.next();
+            let why =
+                format!("its blocks from {first} on are malformed, or differ from their headers");
+            return Err(Undelivered::Lie(why));
+        };
+        for block in blocks {
             let header = &block.header;
             let height = parent.height.next();
             check_next(parent, &block, history.at(height))
                 .map_err(|fault| Undelivered::Lie(format!("its block {height}: {fault}")))?;
-            // The signatures of a recovery alone do not make it valid. It is checked on the tip.
-            if is_recovery(header) && !verified.is_empty() {
-                break;
-            } else if is_recovery(header) {
+            if is_recovery(header) {
+                // Signatures alone do not make a recovery valid. Its further check needs its parent in the store.
+                if !verified.is_empty() {
+                    break;
+                }
                 let checked = self.executor.check_recovery(&block);
                 checked.map_err(|fault| match fault {
                     RecoveryFault::Store(error) => Undelivered::Failed(error.to_string()),
@@ -158,18 +173,22 @@ impl Cursor {
         let LocalLedger { query, mempool, .. } = &self.upstream.ledger;
         let history = query.history();
         let has_pending = mempool.pending_count() > 0;
-        let known = |bytes: &[u8]| has_pending.then(|| mempool.find_admitted(bytes)).flatten();
-        let trusted = following.iter().take_while(|it| history.check_trusted(&it.header).is_ok());
-        let run = self.executor.commit_run(first, trusted, known)?;
+        // With an empty mempool, hashing each transaction would find nothing.
+        let find_admitted =
+            |bytes: &[u8]| if has_pending { mempool.find_admitted(bytes) } else { None };
+        let trusted =
+            following.iter().take_while(|block| history.check_trusted(&block.header).is_ok());
+        let run = self.executor.commit_run(first, trusted, find_admitted)?;
         let mut committed = Committed { blocks: run.len(), begins_epoch: false };
         for stored in run {
-            committed.begins_epoch = self.announce(stored)?;
+            committed.begins_epoch = self.publish(stored)?;
         }
         Ok(committed)
     }
 
-    /// Returns whether the block begins an epoch.
-    fn announce(&mut self, stored: Stored) -> Result<bool, CommitError> {
+    /// Applies a stored block to the history, the sources, the mempool and the metrics. Returns whether it begins an
+    /// epoch.
+    fn publish(&mut self, stored: Stored) -> Result<bool, CommitError> {
         let Stored { block, tip, ids, federation, .. } = stored;
         let LocalLedger { query, mempool, .. } = &self.upstream.ledger;
         let history = query.history();
@@ -185,16 +204,17 @@ impl Cursor {
         if begins_epoch {
             query.set_history(Arc::new(history.followed(&*self.store)?));
             self.executor = Executor::new(Arc::clone(&self.store), query.history().tip());
-            let names: Vec<_> = federation.set().validators().iter().map(|it| &*it.name).collect();
+            let names: Vec<_> =
+                federation.set().validators().iter().map(|validator| &*validator.name).collect();
             tracing::info!(target: LOG_TARGET, from = tip.height.next().0, protocol = federation.protocol(), validators = names.join(", "), "the federation has changed");
         }
-        self.upstream.sources.lock().stored(tip.block, federation.set(), self.upstream.now());
+        self.upstream.sources.lock().note_stored(tip.block, federation.set(), self.upstream.now());
         mempool.apply_block(&block, &ids, &DecisionTimes::default());
-        self.count(&block);
+        self.update_metrics(&block);
         Ok(begins_epoch)
     }
 
-    fn count(&self, Block { header, outcomes, .. }: &Block) {
+    fn update_metrics(&self, Block { header, outcomes, .. }: &Block) {
         let metrics = &self.upstream.ledger.metrics;
         metrics.height.set(value_of(header.height.0));
         metrics.sync_blocks.inc();

@@ -5,7 +5,7 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 
 use cairn_base::clock;
 use cairn_ledger::limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX};
-use cairn_mempool::Outgoing;
+use cairn_mempool::{Mempool, Outgoing};
 use cairn_mesh::{Decline, SourceError};
 use tokio::time::{sleep, timeout};
 
@@ -16,6 +16,7 @@ const DECIDED_WITHIN: Duration = Duration::from_secs(3);
 
 const ANSWER_WITHIN: Duration = Duration::from_secs(3);
 
+/// The pause after a failure, and the interval at which forwarded batches are checked while no new one comes.
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
 /// Why no validator has taken a batch.
@@ -29,12 +30,25 @@ enum ForwardError {
     Declined(Decline),
 }
 
-/// Runs until the future is dropped.
+/// A batch that a validator has taken. Dropping it queues its pending transactions again.
+struct ForwardedBatch {
+    batch: Outgoing,
+    sent_at: Duration,
+}
+
+impl ForwardedBatch {
+    fn is_decided(&self, mempool: &Mempool) -> bool {
+        self.batch.transactions().iter().all(|transaction| !mempool.is_pending(&transaction.id()))
+    }
+}
+
+/// Forwards transactions until the future is dropped.
 pub async fn forward(upstream: Arc<Upstream>) {
     let mempool = &upstream.ledger.mempool;
     // All batches go to one validator until it fails, so that a transaction follows its inputs.
-    let mut choice = usize::from(clock::random::<1>()[0]);
-    let mut sent: VecDeque<(Duration, Outgoing)> = VecDeque::new();
+    let [first_choice] = clock::random::<1>();
+    let mut choice = usize::from(first_choice);
+    let mut forwarded: VecDeque<ForwardedBatch> = VecDeque::new();
     loop {
         let next = mempool.next_batch(BATCH_TRANSACTIONS_MAX, BATCH_BYTES_MAX / 2);
         if let Ok(batch) = timeout(RETRY_AFTER, next).await {
@@ -44,26 +58,32 @@ pub async fn forward(upstream: Arc<Upstream>) {
                 sleep(RETRY_AFTER).await;
             } else {
                 batch.note_sent();
-                sent.push_back((upstream.now(), batch));
+                forwarded.push_back(ForwardedBatch { batch, sent_at: upstream.now() });
             }
         }
-        let is_decided =
-            |batch: &Outgoing| !batch.transactions().iter().any(|it| mempool.is_pending(&it.id()));
-        while sent.pop_front_if(|(_, batch)| is_decided(batch)).is_some() {}
+        while forwarded.front().is_some_and(|oldest| oldest.is_decided(mempool)) {
+            forwarded.pop_front();
+        }
+        // An observer that is behind may miss a decision, so only the time up to `current_at` counts.
         let current_at = upstream.sources.lock().current_at();
-        if sent.front().is_some_and(|(at, _)| current_at > Some(*at + DECIDED_WITHIN)) {
-            // Dropped batches are queued again.
-            sent.clear();
+        let is_overdue =
+            |oldest: &ForwardedBatch| current_at > Some(oldest.sent_at + DECIDED_WITHIN);
+        if forwarded.front().is_some_and(is_overdue) {
+            forwarded.clear();
             choice += 1;
         }
     }
 }
 
+/// Sends a batch to one of the validators that take this observer's transactions. `choice` selects it.
 async fn send(upstream: &Upstream, batch: &Outgoing, choice: usize) -> Result<(), ForwardError> {
-    let takers = upstream.validators(|report| report.takes_writes);
-    let (_, address) =
-        &takers[choice.checked_rem(takers.len()).ok_or(ForwardError::NoValidator)?];
-    let body = batch.transactions().iter().map(|it| Arc::clone(it.bytes())).collect();
+    let validators = upstream.answering_validators(|report| report.takes_writes);
+    if validators.is_empty() {
+        return Err(ForwardError::NoValidator);
+    }
+    let address = &validators[choice % validators.len()].address;
+    let body =
+        batch.transactions().iter().map(|transaction| Arc::clone(transaction.bytes())).collect();
     match upstream.ask(address, &Request::Forward(body), ANSWER_WITHIN).await {
         Ok(_) => Ok(()),
         Err(SourceError::Silent) => Err(ForwardError::Silent),

@@ -4,10 +4,10 @@
 //! | module | does |
 //! |---|---|
 //! | [`wire`] | the requests and their answers |
-//! | `serving`, `budget` | the validator's side, and its limits |
+//! | `serving`, `budget`, `request_error` | the validator's side, its limits, and why it declines |
 //! | `sources` | what each source reports, which are passed over, and when the observer was last current. Pure |
 //! | `turns` | which source is asked for the next blocks. Pure |
-//! | `addresses`, `upstream` | where the validators listen, and the connections to them |
+//! | `addresses`, `upstream` | where the validators listen, the connections to them, and whether a read is current |
 //! | `cursor`, `repair` | fetch, verify, execute and store blocks |
 //! | `forwarding` | passes transactions on |
 //! | `status` | the state in words and metrics |
@@ -48,7 +48,7 @@ use cairn_store::Store;
 use cairn_telemetry::metrics::Metrics;
 
 pub use self::{
-    addresses::SourceAddresses,
+    addresses::{NamedAddress, SourceAddresses},
     cursor::Cursor,
     forwarding::forward,
     repair::repair,

@@ -10,7 +10,7 @@ use cairn_ledger::ids::Height;
 
 use crate::{LOG_TARGET, LocalLedger, Upstream};
 
-/// Runs until the future is dropped.
+/// Repairs blocks until the future is dropped. `write` stores the verified copies.
 pub async fn repair(upstream: Arc<Upstream>, write: StoreRepaired) {
     let LocalLedger { store, query, .. } = upstream.ledger.clone();
     let history = Box::new(move || query.history());

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_base::clock::Stopwatch;
-use cairn_chain::shell::{CertifiedHeader, ChainStatus, answer_snapshot};
+use cairn_chain::shell::{CertifiedHeader, ChainStatus, SnapshotRequest, answer_snapshot};
 use cairn_ledger::{
     block::Body,
     encoding,
@@ -33,7 +33,7 @@ const ANSWER_BYTES: usize = 1 << 20;
 /// No further block is read for an answer after this time, because observers at the tip wait behind it.
 const READ_WITHIN: Duration = Duration::from_millis(10);
 
-/// The interval at which the admission of a connection is checked.
+/// The interval at which a connection checks whether its observer is revoked.
 const CHECK_EVERY: Duration = Duration::from_millis(250);
 
 /// Observers whose transactions a validator takes. They bypass the access control of its API.
@@ -48,12 +48,13 @@ pub enum AllowedWriter {
 }
 
 impl AllowedWriter {
-    pub(crate) fn covers(&self, admission: &Observer, validator: &str) -> bool {
-        let is_own = admission.is_of(validator);
+    /// Whether the validator with this name takes the transactions of an observer that is enrolled so.
+    pub(crate) fn covers(&self, enrolment: &Observer, validator: &str) -> bool {
+        let is_own = enrolment.is_of(validator);
         match self {
             Self::Own => is_own,
-            Self::Named(name) => is_own && admission.name == *name,
-            Self::Key(key) => admission.key == *key,
+            Self::Named(name) => is_own && enrolment.name == *name,
+            Self::Key(key) => enrolment.key == *key,
         }
     }
 }
@@ -72,6 +73,7 @@ pub struct ObserverPort {
     ledger: LocalLedger,
     member_key: PublicKey,
     writers: Vec<AllowedWriter>,
+    /// The encoded answer to [`Request::Addresses`].
     addresses: Mutex<Bytes>,
     budget: Arc<Budget>,
     epoch: Mutex<Option<ServedEpoch>>,
@@ -91,15 +93,19 @@ impl ObserverPort {
         PortSettings { writers, mib_per_second }: PortSettings,
         peers: &BTreeMap<String, String>,
     ) -> Arc<Self> {
-        let addresses = Mutex::default();
-        let budget = Budget::new(mib_per_second);
-        let epoch = Mutex::default();
-        let port = Arc::new(Self { ledger, member_key, writers, addresses, budget, epoch });
+        let port = Arc::new(Self {
+            ledger,
+            member_key,
+            writers,
+            addresses: Mutex::default(),
+            budget: Budget::new(mib_per_second),
+            epoch: Mutex::default(),
+        });
         port.set_addresses(peers);
         port
     }
 
-    /// Replaces the addresses of validators that observers are told.
+    /// Replaces the addresses of validators that observers get.
     pub fn set_addresses(&self, peers: &BTreeMap<String, String>) {
         *self.addresses.lock() = serde_json::to_vec(peers).expect("texts are JSON").into();
     }
@@ -109,12 +115,12 @@ impl ObserverPort {
         *self.epoch.lock() = Some(ServedEpoch { chain, read_signer });
     }
 
-    fn admission(&self, key: &PublicKey) -> Option<Observer> {
+    fn enrolment(&self, key: &PublicKey) -> Option<Observer> {
         self.ledger.query.history().tip().record().observer(key).cloned()
     }
 
     async fn serve(self: Arc<Self>, key: PublicKey, connection: ObserverConnection) {
-        let Some(Observer { name, member, .. }) = self.admission(&key) else {
+        let Some(Observer { name, member, .. }) = self.enrolment(&key) else {
             return connection.refuse(ObserverRefusal::NotAdmitted).await;
         };
         let Some(allowance) = self.budget.connect(key, &member).map(Arc::new) else {
@@ -123,7 +129,7 @@ impl ObserverPort {
         tracing::debug!(target: LOG_TARGET, peer = name, "an observer has connected");
         self.ledger.metrics.observers_connected.inc();
         let revoked = async {
-            while self.admission(&key).is_some() {
+            while self.enrolment(&key).is_some() {
                 sleep(CHECK_EVERY).await;
             }
         };
@@ -139,91 +145,111 @@ impl ObserverPort {
 
     async fn answer(
         self: Arc<Self>,
-        from: Arc<Allowance>,
+        allowance: Arc<Allowance>,
         request: Bytes,
     ) -> Result<Bytes, Decline> {
-        from.request().await;
-        let key = from.key;
+        allowance.charge_request().await;
+        let key = allowance.key;
         match Request::decode(&request)? {
             Request::Report(height) => {
                 self.ledger.query.reaches(height, REPORT_WAIT).await;
                 Ok(self.report(&key).encode())
             }
-            Request::Blocks { from: first, most } => {
-                if !self.ledger.query.reaches(first, BLOCKS_WAIT).await {
+            Request::Blocks { from, max_blocks } => {
+                if !self.ledger.query.reaches(from, BLOCKS_WAIT).await {
                     return Ok(Bytes::new());
                 }
-                let place = from.answers().acquire_owned().await.expect("it is never closed");
-                let bytes = from.work(move || self.blocks(&key, first, most)).await?;
-                from.send(bytes.len()).await;
-                Ok(Bytes::from_owner(UnsentAnswer { bytes, _place: place }))
+                let read = move || self.read_blocks(&key, from, max_blocks);
+                Ok(read_large_answer(&allowance, read).await?)
             }
             Request::CertifiedHeader(height) => {
-                let bytes = from.work(move || self.header(height)).await?;
-                from.send(bytes.len()).await;
-                Ok(bytes)
+                let header = allowance.run_blocking(move || self.read_header(height)).await?;
+                allowance.charge_bytes(header.len()).await;
+                Ok(header)
             }
             Request::Snapshot(request) => {
-                let place = from.answers().acquire_owned().await.expect("it is never closed");
-                let read = move || {
-                    let answer =
-                        answer_snapshot(&*self.ledger.store, &self.ledger.query.history(), request);
-                    self.admission(&key).ok_or(RequestError::Revoked)?;
-                    answer.map_err(RequestError::Store)
-                };
-                let bytes = from.work(read).await?;
-                from.send(bytes.len()).await;
-                Ok(Bytes::from_owner(UnsentAnswer { bytes, _place: place }))
+                let read = move || self.read_snapshot(&key, request);
+                Ok(read_large_answer(&allowance, read).await?)
             }
             Request::Addresses => Ok(self.addresses.lock().clone()),
-            Request::Forward(body) if self.takes_writes(&key) => {
-                from.work(move || self.submit(&key, &body)).await?;
+            Request::Forward(body) => {
+                if !self.takes_writes(&key) {
+                    return Err(RequestError::NotWriter.into());
+                }
+                allowance.run_blocking(move || self.submit(&key, &body)).await?;
                 Ok(Bytes::new())
             }
-            Request::Forward(_) => Err(RequestError::NotWriter.into()),
             Request::SignRead(request) => {
                 let epoch = self.epoch.lock().clone().ok_or(RequestError::Starting)?;
+                // An observer has no index, and counts like any peer that is no validator.
                 epoch.read_signer.answer(Peer::MAX, request).await
             }
         }
     }
 
     fn report(&self, key: &PublicKey) -> Report {
-        let heard = self.epoch.lock().as_ref().and_then(|it| {
-            let height = it.chain.borrow().highest_precommit();
-            // The status of an epoch that has ended says nothing about the next.
-            height.filter(|_| it.chain.has_changed().is_ok())
-        });
+        let precommitted = self.highest_precommit();
         let tip = self.ledger.query.tip();
         Report {
             height: tip.height,
             block: tip.block,
-            votes: heard.is_some(),
-            is_deciding: heard > Some(tip.height),
+            votes: precommitted.is_some(),
+            is_deciding: precommitted > Some(tip.height),
             takes_writes: self.takes_writes(key),
         }
     }
 
-    fn takes_writes(&self, key: &PublicKey) -> bool {
-        let tip = self.ledger.query.history().tip();
-        let me = tip.set().validators().iter().find(|it| it.member_key == self.member_key);
-        let Some(me) = me else { return false };
-        let mut admissions = tip.record().observers().iter().filter(|it| it.key == *key);
-        admissions.any(|it| self.writers.iter().any(|writer| writer.covers(it, &me.name)))
-            && self.ledger.mempool.admission_mode() == AdmissionMode::Open
+    /// `None` if this validator does not vote.
+    fn highest_precommit(&self) -> Option<Height> {
+        let epoch = self.epoch.lock();
+        let chain = &epoch.as_ref()?.chain;
+        let height = chain.borrow().highest_precommit();
+        // The status of an epoch that has ended says nothing about the next.
+        let has_ended = chain.has_changed().is_err();
+        if has_ended { None } else { height }
     }
 
-    fn blocks(&self, key: &PublicKey, first: Height, most: u16) -> Result<Vec<u8>, RequestError> {
+    fn takes_writes(&self, key: &PublicKey) -> bool {
+        let tip = self.ledger.query.history().tip();
+        let mut validators = tip.set().validators().iter();
+        let Some(me) = validators.find(|validator| validator.member_key == self.member_key) else {
+            return false;
+        };
+        // Several members may have admitted the same key.
+        let mut enrolments =
+            tip.record().observers().iter().filter(|observer| observer.key == *key);
+        let is_writer = enrolments
+            .any(|enrolment| self.writers.iter().any(|writer| writer.covers(enrolment, &me.name)));
+        is_writer && self.ledger.mempool.admission_mode() == AdmissionMode::Open
+    }
+
+    fn read_snapshot(
+        &self,
+        key: &PublicKey,
+        request: SnapshotRequest,
+    ) -> Result<Vec<u8>, RequestError> {
+        let answer = answer_snapshot(&*self.ledger.store, &self.ledger.query.history(), request);
+        // Checked after the read, so that no state after a revocation is sent.
+        self.enrolment(key).ok_or(RequestError::Revoked)?;
+        Ok(answer?)
+    }
+
+    fn read_blocks(
+        &self,
+        key: &PublicKey,
+        first: Height,
+        max_blocks: u16,
+    ) -> Result<Vec<u8>, RequestError> {
         let LocalLedger { store, query, metrics, .. } = &self.ledger;
-        // In this order, so that no block after a revocation is sent.
+        // The height is read before the enrolment, so that no block after a revocation is sent.
         let last = query.height();
-        self.admission(key).ok_or(RequestError::Revoked)?;
+        self.enrolment(key).ok_or(RequestError::Revoked)?;
         if first <= store.pruned_to() {
             return Err(RequestError::Pruned(first));
         }
         let mut writer = encoding::Writer::default();
         let watch = Stopwatch::start();
-        for height in (first.0..=last.0).take(most.into()).map(Height) {
+        for height in (first.0..=last.0).take(max_blocks.into()).map(Height) {
             // The observer checks the block.
             let Ok(Some(block)) = store.block_to_index(height) else { break };
             writer.bytes(&block.encode(query.genesis().validators().len()));
@@ -235,14 +261,16 @@ impl ObserverPort {
         if writer.is_empty() { Err(RequestError::Unreadable(first)) } else { Ok(writer.finish()) }
     }
 
-    fn header(&self, at_most: Height) -> Result<Bytes, RequestError> {
+    fn read_header(&self, at_most: Height) -> Result<Bytes, RequestError> {
         let height = at_most.min(self.ledger.query.height());
         let LocalLedger { query, store, .. } = &self.ledger;
         let block = query.history().block_to_compare(&**store, height).ok().flatten();
-        Ok(CertifiedHeader::of(&*block.ok_or(RequestError::Unreadable(height))?).encode().into())
+        let block = block.ok_or(RequestError::Unreadable(height))?;
+        Ok(CertifiedHeader::of(&block).encode().into())
     }
 
-    /// The state rejects nothing here: the observer has checked it, and only a block can answer its client.
+    /// Submits forwarded transactions without checking them against the state. The observer has done that, and only a
+    /// block can answer its client.
     fn submit(&self, observer: &PublicKey, body: &Body) -> Result<(), RequestError> {
         let LocalLedger { query, mempool, .. } = &self.ledger;
         let tip = query.history().tip();
@@ -262,7 +290,8 @@ impl ObserverPort {
 
 impl ObserverService for ObserverPort {
     fn keys(&self) -> Vec<PublicKey> {
-        self.ledger.query.history().tip().record().observers().iter().map(|it| it.key).collect()
+        let tip = self.ledger.query.history().tip();
+        tip.record().observers().iter().map(|observer| observer.key).collect()
     }
 
     fn accept(self: Arc<Self>, key: PublicKey, connection: ObserverConnection) {
@@ -270,10 +299,21 @@ impl ObserverService for ObserverPort {
     }
 }
 
-/// Keeps its place in the budget until the connection has written it.
+/// Reads an answer with blocks or a part of a snapshot, within the member's limits on memory, work and bandwidth.
+async fn read_large_answer(
+    allowance: &Allowance,
+    read: impl FnOnce() -> Result<Vec<u8>, RequestError> + Send + 'static,
+) -> Result<Bytes, RequestError> {
+    let permit = allowance.reserve_answer().await;
+    let bytes = allowance.run_blocking(read).await?;
+    allowance.charge_bytes(bytes.len()).await;
+    Ok(Bytes::from_owner(UnsentAnswer { bytes, _permit: permit }))
+}
+
+/// An answer that counts against its member's budget until the connection has written it.
 struct UnsentAnswer {
     bytes: Vec<u8>,
-    _place: OwnedSemaphorePermit,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl AsRef<[u8]> for UnsentAnswer {

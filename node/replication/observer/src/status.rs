@@ -1,12 +1,16 @@
 //! Describes an observer and its sources: in the status, in metrics, and each change in the log.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use cairn_api_types::{NodeStatus, ObserverState, ObserverStatus, SourceState, SourceStatus};
 use cairn_ledger::ids::Height;
 use cairn_telemetry::metrics::{advance_to, value_of};
 
-use crate::{LOG_TARGET, LocalLedger, Upstream, sources::Sources};
+use crate::{LOG_TARGET, LocalLedger, Upstream, sources::Sources, wire::Report};
 
 /// An observer stays ready so much longer than its reads may be old. Reads wait meanwhile.
 const READY_GRACE: Duration = Duration::from_secs(2);
@@ -14,97 +18,145 @@ const READY_GRACE: Duration = Duration::from_secs(2);
 /// Sources that have not answered yet are not logged for so long after the start.
 const CONNECTED_WITHIN: Duration = Duration::from_secs(3);
 
+const NO_QUORUM: &str = "this observer reaches too few validators that vote";
 const NO_FORWARDING: &str = "`observer.forward_writes` is off";
 const NO_TAKER: &str = "no validator that answers takes its transactions; a member allows that with `federation.observer_writes`";
+
+/// The reason of an unreachable observer names the faults of so many sources.
+const FAULTS_SHOWN: usize = 4;
 
 /// Judges the state of an observer.
 pub struct ObserverReporter {
     upstream: Arc<Upstream>,
     max_staleness: Duration,
-    forwards: bool,
-    /// The height, and when it was first seen if it has grown since the start.
-    progress: (Height, Option<Duration>),
-    logged: Option<ObserverState>,
+    forwards_writes: bool,
+    /// The observer's height at the last status.
+    height: Height,
+    /// When that height was first seen. `None` until the height has grown.
+    grew_at: Option<Duration>,
+    logged_state: Option<ObserverState>,
+    /// By the name of the source.
     logged_sources: BTreeMap<String, SourceState>,
 }
 
+/// The state of an observer, with its explanation.
+struct Diagnosis {
+    state: ObserverState,
+    /// `None` if the observer is current.
+    why: Option<String>,
+}
+
 impl ObserverReporter {
-    /// `forwards` is whether the observer is configured to forward transactions.
-    pub fn new(upstream: Arc<Upstream>, max_staleness: Duration, forwards: bool) -> Self {
-        let progress = (upstream.ledger.query.height(), None);
-        let (logged, logged_sources) = Default::default();
-        Self { upstream, max_staleness, forwards, progress, logged, logged_sources }
+    /// `forwards_writes` is whether the observer is configured to forward transactions.
+    pub fn new(upstream: Arc<Upstream>, max_staleness: Duration, forwards_writes: bool) -> Self {
+        Self {
+            height: upstream.ledger.query.height(),
+            upstream,
+            max_staleness,
+            forwards_writes,
+            grew_at: None,
+            logged_state: None,
+            logged_sources: BTreeMap::new(),
+        }
     }
 
     /// The fields of the status that follow from the sources. Updates their metrics, and logs changes.
     pub fn status(&mut self) -> NodeStatus {
+        let peers = self.answering_names(|_| true);
+        let voting_validators = self.answering_names(|report| report.votes);
+        let reads_only_because = self.why_reads_only();
         let upstream = Arc::clone(&self.upstream);
-        let names = |select| {
-            let by_name: BTreeMap<_, _> = upstream.validators(select).into_iter().collect();
-            by_name.into_keys().collect::<Vec<_>>()
-        };
-        let peers = names(|_| true);
-        let voting_validators = names(|it| it.votes);
-        let reads_only_because = if self.forwards {
-            names(|it| it.takes_writes).is_empty().then_some(NO_TAKER)
-        } else {
-            Some(NO_FORWARDING)
-        };
-        let (sources, now) = (upstream.sources.lock(), upstream.now());
-        if sources.height() > self.progress.0 {
-            self.progress = (sources.height(), Some(now));
+        let sources = upstream.sources.lock();
+        let now = upstream.now();
+        if sources.height() > self.height {
+            self.height = sources.height();
+            self.grew_at = Some(now);
         }
         let is_current = sources.is_current(self.max_staleness + READY_GRACE, now);
-        let listed = self.list(&sources, is_current, now);
-        let (state, why) = if is_current {
-            (ObserverState::Current, None)
+        let listed = self.list_sources(&sources, is_current, now);
+        let Diagnosis { state, why } = if is_current {
+            Diagnosis { state: ObserverState::Current, why: None }
         } else {
-            self.why_not_current(&sources, &listed, now)
+            self.diagnose_staleness(&sources, &listed, now)
         };
         let quorum = sources.reaches_quorum(now);
-        let best = sources.best_height();
-        let observer = ObserverStatus { key: upstream.key(), state, sources: listed };
-        self.measure(&sources, &observer, now);
+        let best_height = sources.best_height();
+        let observer = ObserverStatus { key: upstream.own_key(), state, sources: listed };
+        self.update_metrics(&sources, &observer, now);
         drop(sources);
-        self.log(&observer, why.as_deref(), now);
+        let is_starting = now < CONNECTED_WITHIN;
+        self.log_state(state, why.as_deref(), is_starting);
+        self.log_sources(&observer.sources, is_starting);
         NodeStatus {
             not_ready_because: why,
             reads_only_because: reads_only_because.map(str::to_owned),
             peers,
-            best_peer: best.0,
+            best_peer: best_height.0,
             lag_known: quorum,
             quorum,
-            no_quorum_because: (!quorum)
-                .then(|| "this observer reaches too few validators that vote".to_owned()),
+            no_quorum_because: if quorum { None } else { Some(NO_QUORUM.to_owned()) },
             voting_validators,
             observer: Some(observer),
             ..NodeStatus::default()
         }
     }
 
-    /// One entry for each name, with the best of its addresses.
-    fn list(&self, sources: &Sources, is_current: bool, now: Duration) -> Vec<SourceStatus> {
-        let expected = self.upstream.expected.lock();
+    /// The sorted names of the validators that answer with a report for which `is_selected` holds.
+    fn answering_names(&self, is_selected: fn(&Report) -> bool) -> Vec<String> {
+        let validators = self.upstream.answering_validators(is_selected);
+        let names: BTreeSet<_> = validators.into_iter().map(|validator| validator.name).collect();
+        names.into_iter().collect()
+    }
+
+    fn why_reads_only(&self) -> Option<&'static str> {
+        if !self.forwards_writes {
+            Some(NO_FORWARDING)
+        } else if self.upstream.answering_validators(|report| report.takes_writes).is_empty() {
+            Some(NO_TAKER)
+        } else {
+            None
+        }
+    }
+
+    /// One entry for each name, with the best of its addresses and the blocks of all. An observer that is not current
+    /// also lists the sources that are no validators of its next block.
+    fn list_sources(
+        &self,
+        sources: &Sources,
+        is_current: bool,
+        now: Duration,
+    ) -> Vec<SourceStatus> {
+        let expected_names = self.upstream.expected_names.lock();
         let mut listed = BTreeMap::<String, SourceStatus>::new();
-        for (address, source) in &sources.all {
-            let name = sources.validator(source).map(|it| &it.name);
-            let name = name.or(expected.get(address).filter(|_| source.last.is_none()));
-            let name = name.unwrap_or(address).clone();
-            let (state, why) = sources.fault(source, now).unzip();
-            let state = state.unwrap_or(SourceState::Serving);
-            let height = source.last.map(|it| it.report.height.0);
-            let new =
-                SourceStatus { name, address: address.clone(), state, why, height, blocks: 0 };
-            let entry = listed.entry(new.name.clone()).or_insert_with(|| new.clone());
-            if state < entry.state {
-                *entry = SourceStatus { blocks: entry.blocks, ..new };
+        for (address, source) in &sources.by_address {
+            let name = match sources.validator(source) {
+                Some(validator) => &validator.name,
+                None if source.last_report.is_none() => {
+                    expected_names.get(address).unwrap_or(address)
+                }
+                // A process that answers with another key does not get the name that was expected there.
+                None => address,
+            };
+            let fault = sources.fault(source, now);
+            let status = SourceStatus {
+                name: name.clone(),
+                address: address.clone(),
+                state: fault.as_ref().map_or(SourceState::Serving, |fault| fault.state),
+                why: fault.map(|fault| fault.why),
+                height: source.last_report.map(|last| last.report.height.0),
+                blocks: 0,
+            };
+            let best = listed.entry(name.clone()).or_insert_with(|| status.clone());
+            // The states are ordered from the best to the worst.
+            if status.state < best.state {
+                *best = SourceStatus { blocks: best.blocks, ..status };
             }
-            entry.blocks += source.blocks;
+            best.blocks += source.blocks;
         }
         let validators = sources.set.validators();
-        for name in validators.iter().map(|it| &it.name) {
-            listed.entry(name.clone()).or_insert_with(|| SourceStatus {
-                name: name.clone(),
+        for validator in validators {
+            listed.entry(validator.name.clone()).or_insert_with(|| SourceStatus {
+                name: validator.name.clone(),
                 address: String::new(),
                 state: SourceState::Unreachable,
                 why: Some("no known address has answered with its key".to_owned()),
@@ -112,46 +164,52 @@ impl ObserverReporter {
                 blocks: 0,
             });
         }
-        listed.retain(|name, _| !is_current || validators.iter().any(|it| it.name == *name));
+        if is_current {
+            listed.retain(|name, _| validators.iter().any(|validator| validator.name == *name));
+        }
         listed.into_values().collect()
     }
 
-    fn why_not_current(
+    /// Explains why the observer is not current.
+    fn diagnose_staleness(
         &self,
         sources: &Sources,
         listed: &[SourceStatus],
         now: Duration,
-    ) -> (ObserverState, Option<String>) {
+    ) -> Diagnosis {
         let height = sources.height();
-        let best = sources.best_height();
-        let refusing = listed.iter().filter(|it| it.state == SourceState::Refusing);
-        let refusing: Vec<_> = refusing.map(|it| it.name.as_str()).collect();
-        let answering = listed.iter().filter(|it| it.height.is_some()).count();
-        let (state, why) = if refusing.len() > answering {
+        let best_height = sources.best_height();
+        let refusing = listed.iter().filter(|source| source.state == SourceState::Refusing);
+        let refusing: Vec<_> = refusing.map(|source| source.name.as_str()).collect();
+        let answering = listed.iter().filter(|source| source.height.is_some()).count();
+        if refusing.len() > answering {
             let names = refusing.join(", ");
-            let key = self.upstream.key();
+            let key = self.upstream.own_key();
             let chain = sources.set.chain();
             let why = format!(
                 "it is not admitted, according to {names}: a member admits it, also after a revocation, with `cairn observer admit NAME {key} --key member.key`. That needs protocol 3 or later. Validators of another chain than {chain} refuse it too"
             );
-            (ObserverState::NotAdmitted, why)
-        } else if best > height {
-            (ObserverState::Behind, format!("it has {height} of {best} blocks"))
-        } else if self.progress.1.is_some_and(|at| now < at + READY_GRACE) {
-            (ObserverState::Behind, format!("it has {height} blocks, and fetches more"))
-        } else {
-            let faults =
-                listed.iter().filter_map(|it| Some(format!("; {}: {}", it.name, it.why.as_ref()?)));
-            let faults: String = faults.take(4).collect();
-            let why = format!(
-                "no quorum of validators that vote confirms block {height} as the last{faults}"
-            );
-            (ObserverState::Unreachable, why)
-        };
-        (state, Some(why))
+            return Diagnosis { state: ObserverState::NotAdmitted, why: Some(why) };
+        }
+        if best_height > height {
+            let why = format!("it has {height} of {best_height} blocks");
+            return Diagnosis { state: ObserverState::Behind, why: Some(why) };
+        }
+        if self.grew_at.is_some_and(|grew_at| now < grew_at + READY_GRACE) {
+            let why = format!("it has {height} blocks, and fetches more");
+            return Diagnosis { state: ObserverState::Behind, why: Some(why) };
+        }
+        let faults = listed
+            .iter()
+            .filter_map(|source| Some(format!("; {}: {}", source.name, source.why.as_ref()?)));
+        let faults: String = faults.take(FAULTS_SHOWN).collect();
+        let why = format!(
+            "no quorum of validators that vote confirms block {height} as the last{faults}"
+        );
+        Diagnosis { state: ObserverState::Unreachable, why: Some(why) }
     }
 
-    fn measure(&self, sources: &Sources, observer: &ObserverStatus, now: Duration) {
+    fn update_metrics(&self, sources: &Sources, observer: &ObserverStatus, now: Duration) {
         let LocalLedger { metrics, .. } = &self.upstream.ledger;
         metrics.best_peer_height.set(value_of(sources.best_height().0));
         metrics.observer_admitted.set((observer.state != ObserverState::NotAdmitted).into());
@@ -161,42 +219,46 @@ impl ObserverReporter {
             let is_passed_over = *state != SourceState::Serving;
             metrics.source_passed_over.with_label_values(&[name]).set(is_passed_over.into());
             advance_to(&metrics.source_blocks.with_label_values(&[name]), *blocks);
-            let own = sources.all.iter().filter(|(address, it)| {
-                sources.validator(it).map_or(*address, |it| &it.name) == name
-            });
-            advance_to(
-                &metrics.source_lies.with_label_values(&[name]),
-                own.map(|it| it.1.lies).sum(),
-            );
+            advance_to(&metrics.source_lies.with_label_values(&[name]), count_lies(sources, name));
         }
-        let is_gone = |name: &&String| observer.sources.iter().all(|it| it.name != **name);
-        for name in self.logged_sources.keys().filter(is_gone) {
-            // These fail only for a series that is absent.
-            let _ = metrics.source_passed_over.remove_label_values(&[name]);
-            let _ = metrics.source_blocks.remove_label_values(&[name]);
-            let _ = metrics.source_lies.remove_label_values(&[name]);
+        for name in self.logged_sources.keys() {
+            let is_listed = observer.sources.iter().any(|source| source.name == *name);
+            if !is_listed {
+                // These fail only for a series that is absent.
+                let _ = metrics.source_passed_over.remove_label_values(&[name]);
+                let _ = metrics.source_blocks.remove_label_values(&[name]);
+                let _ = metrics.source_lies.remove_label_values(&[name]);
+            }
         }
     }
 
-    fn log(&mut self, observer: &ObserverStatus, why: Option<&str>, now: Duration) {
-        let is_starting = now < CONNECTED_WITHIN;
-        let is_due = !is_starting || observer.state != ObserverState::Unreachable;
-        if is_due && self.logged.replace(observer.state) != Some(observer.state) {
-            match why {
-                None => {
-                    tracing::info!(target: LOG_TARGET, height = self.progress.0.0, "the observer is current")
-                }
-                Some(why) => tracing::warn!(target: LOG_TARGET, why, "the observer is not current"),
-            }
+    /// Logs the observer's state if it has changed.
+    fn log_state(&mut self, state: ObserverState, why: Option<&str>, is_starting: bool) {
+        let is_still_connecting = is_starting && state == ObserverState::Unreachable;
+        if is_still_connecting || self.logged_state == Some(state) {
+            return;
         }
-        let before = std::mem::take(&mut self.logged_sources);
-        for SourceStatus { name: peer, state, why, .. } in &observer.sources {
-            let was = before.get(peer).copied().unwrap_or(SourceState::Serving);
-            let state =
-                if is_starting && *state == SourceState::Unreachable { was } else { *state };
+        self.logged_state = Some(state);
+        match why {
+            None => {
+                tracing::info!(target: LOG_TARGET, height = self.height.0, "the observer is current")
+            }
+            Some(why) => tracing::warn!(target: LOG_TARGET, why, "the observer is not current"),
+        }
+    }
+
+    /// Logs each source whose state has changed. A new source counts as having served before.
+    fn log_sources(&mut self, listed: &[SourceStatus], is_starting: bool) {
+        let previous_states = std::mem::take(&mut self.logged_sources);
+        for SourceStatus { name: peer, state, why, .. } in listed {
+            let previous = previous_states.get(peer).copied().unwrap_or(SourceState::Serving);
+            let is_still_connecting = is_starting && *state == SourceState::Unreachable;
+            let state = if is_still_connecting { previous } else { *state };
             self.logged_sources.insert(peer.clone(), state);
+            if state == previous {
+                continue;
+            }
             match why {
-                _ if state == was => {}
                 None => tracing::info!(target: LOG_TARGET, peer, "a source gets its turns again"),
                 Some(why) => {
                     tracing::warn!(target: LOG_TARGET, peer, why, "a source is passed over")
@@ -204,4 +266,16 @@ impl ObserverReporter {
             }
         }
     }
+}
+
+/// The lies at all addresses of a validator, or at the one address that stands for a name.
+fn count_lies(sources: &Sources, name: &str) -> u64 {
+    let mut lies = 0;
+    for (address, source) in &sources.by_address {
+        let source_name = sources.validator(source).map_or(address, |validator| &validator.name);
+        if source_name == name {
+            lies += source.lies;
+        }
+    }
+    lies
 }

@@ -14,7 +14,7 @@ use cairn_verifier::read::Confirmation;
 
 use crate::{
     AllowedWriter,
-    sources::{Claim, Sources},
+    sources::{Sources, TimedReport},
     turns::{Turns, Undelivered},
     wire::{Report, Request, SignedConfirmation},
 };
@@ -49,7 +49,7 @@ struct World {
     sources: Sources,
     turns: Turns,
     /// The report that is on its way from each validator, with its time of arrival.
-    reports: [Option<(u64, Claim)>; 4],
+    reports: [Option<(u64, TimedReport)>; 4],
     /// The validator, the earliest time of its answer, and the time of the request.
     requests: Vec<(usize, u64, u64)>,
     named: BTreeSet<(usize, SourceState)>,
@@ -66,25 +66,26 @@ fn ms(time: u64) -> Duration {
     Duration::from_millis(time)
 }
 
-fn claim(asked: u64, height: u64) -> Claim {
-    let (height, block) = (Height(height), id(height));
+fn claim(asked: u64, height: u64) -> TimedReport {
+    let block = id(height);
+    let height = Height(height);
     let report = Report { height, block, votes: true, is_deciding: false, takes_writes: false };
-    Claim { asked: ms(asked), report }
+    TimedReport { asked: ms(asked), report }
 }
 
 /// The source at an address answers a request for a confirmation.
 fn sign(sources: &mut Sources, address: &str, key: &SigningKey) {
     let statement = Confirmation { height: 0, time_ms: 0 };
     let signature = key.sign(&statement.sign_bytes(&sources.set.chain().0));
-    sources.signed(address, &SignedConfirmation { statement, signature });
+    sources.note_signature(address, &SignedConfirmation { statement, signature });
 }
 
 fn connected() -> Sources {
     let Federation { genesis, keys } = Federation::new(4);
     let set = Arc::clone(genesis.set());
-    let mut sources = Sources::new((Height(0), id(0)), Arc::clone(&set));
+    let mut sources = Sources::new(Height(0), id(0), Arc::clone(&set));
     for (at, validator) in set.validators().iter().enumerate() {
-        sources.connected(&at.to_string(), validator.member_key);
+        sources.note_connection(&at.to_string(), validator.member_key);
         sign(&mut sources, &at.to_string(), &keys[at]);
     }
     sources
@@ -134,7 +135,7 @@ impl World {
             if planted!(ReportsCountFromArrival) {
                 claim.asked = ms(now);
             }
-            self.sources.reported(&at.to_string(), claim, ms(now));
+            self.sources.note_report(&at.to_string(), claim, ms(now));
         }
         let conduct = self.conducts[at];
         if self.reports[at].is_none() && conduct != Silent {
@@ -149,7 +150,7 @@ impl World {
             let address = &*at.to_string();
             let conduct = self.conducts[at];
             let has = self.height_of(at, now).saturating_sub(self.sources.height().0);
-            let mut fail = |why| self.turns.failed(&mut self.sources, (address, why), ms(now));
+            let mut fail = |why| self.turns.note_failure(&mut self.sources, address, why, ms(now));
             if now < earliest || conduct == Withholds || has == 0 && now < asked + 2000 {
                 self.requests.push(request);
             } else if has == 0 {
@@ -160,15 +161,15 @@ impl World {
                 let most = if conduct == Drips { 1 } else { Turns::blocks_per_turn(&self.sources) };
                 let count = has.min(most.into());
                 let set = Arc::clone(&self.sources.set);
-                self.turns.delivered(&mut self.sources, (address, count), ms(now));
+                self.turns.note_delivery(&mut self.sources, address, count, ms(now));
                 for _ in 0..count {
-                    self.sources.stored(id(self.sources.height().0 + 1), &set, ms(now));
+                    self.sources.note_stored(id(self.sources.height().0 + 1), &set, ms(now));
                 }
                 self.requests.clear();
                 break;
             }
         }
-        if let Some(address) = self.turns.next(&self.sources, ms(now)) {
+        if let Some(address) = self.turns.choose_source(&self.sources, ms(now)) {
             let at: usize = address.parse().unwrap();
             let delay = if self.conducts[at] == Drips { 40 } else { self.below(20) };
             self.requests.push((at, now + delay, now));
@@ -184,8 +185,8 @@ impl World {
         if now > END / 2 {
             let missing_since = self.chain.partition_point(|it| *it <= height) as u64 * STEP;
             self.worst_delay = self.worst_delay.max(now.saturating_sub(missing_since));
-            let faults = self.sources.all.values().map(|it| self.sources.fault(it, ms(now)));
-            self.named.extend(faults.enumerate().filter_map(|(at, it)| Some((at, it?.0))));
+            let faults = self.sources.by_address.values().map(|it| self.sources.fault(it, ms(now)));
+            self.named.extend(faults.enumerate().filter_map(|(at, it)| Some((at, it?.state))));
         }
     }
 }
@@ -194,7 +195,7 @@ impl World {
 fn correct_validators_send_equal_shares() {
     for seed in 0..8 {
         let World { sources, named, .. } = World::run(seed, [Correct; 4]);
-        let most = sources.all.values().map(|it| it.blocks).max().unwrap();
+        let most = sources.by_address.values().map(|it| it.blocks).max().unwrap();
         assert!(100 * most <= 28 * sources.height().0, "seed {seed}: {most} blocks");
         assert!(named.is_empty(), "seed {seed}: {named:?}");
     }
@@ -253,12 +254,12 @@ fn only_a_third_validator_that_votes_on_this_branch_completes_a_quorum() {
     ];
     for (key, third, expected, why) in table {
         let mut sources = connected();
-        sources.connected("third", key);
+        sources.note_connection("third", key);
         for consensus_key in &Federation::new(4).keys {
             sign(&mut sources, "third", consensus_key);
         }
         for (address, report) in [("0", report), ("1", report), ("third", third)] {
-            sources.reported(address, Claim { asked: ms(5), report }, ms(9));
+            sources.note_report(address, TimedReport { asked: ms(5), report }, ms(9));
         }
         assert_eq!(sources.current_at(), expected.then_some(ms(5)), "{why}");
     }
@@ -272,10 +273,10 @@ fn a_replaced_machine_completes_no_quorum() {
     let mut validators = sources.set.validators().to_vec();
     validators[2].consensus_key = new.public();
     let set = Arc::new(sources.set.with(validators).unwrap());
-    sources.stored(id(1), &set, ms(1));
+    sources.note_stored(id(1), &set, ms(1));
     let confirm = |sources: &mut Sources, third: &str, asked: u64| {
         for address in ["0", "1", third] {
-            sources.reported(address, claim(asked, 1), ms(asked));
+            sources.note_report(address, claim(asked, 1), ms(asked));
         }
         (sources.current_at(), sources.reaches_quorum(ms(asked)))
     };
@@ -286,10 +287,10 @@ fn a_replaced_machine_completes_no_quorum() {
     assert_eq!(confirm(&mut sources, "2", 3), (None, false), "it signs with other keys");
 
     let member_key = set.validators()[2].member_key;
-    sources.connected("new", member_key);
+    sources.note_connection("new", member_key);
     sign(&mut sources, "new", &new);
     assert_eq!(confirm(&mut sources, "new", 4), (Some(ms(4)), true));
-    sources.connected("new", member_key);
+    sources.note_connection("new", member_key);
     assert_eq!(confirm(&mut sources, "new", 5), (Some(ms(4)), false), "another connection");
 }
 
@@ -320,7 +321,7 @@ fn another_member_cannot_grant_writes_by_its_choice_of_a_name() {
 #[test]
 fn requests_survive_the_wire_and_their_counts_are_bounded() {
     let forward = |count| Request::Forward(vec![Arc::from(&b"{}"[..]); count]);
-    let blocks = Request::Blocks { from: Height(7), most: 9 };
+    let blocks = Request::Blocks { from: Height(7), max_blocks: 9 };
     for request in [Request::Report(Height(7)), blocks, Request::Addresses, forward(1024)] {
         let bytes = request.encode();
         assert!(Request::decode(&bytes[..bytes.len() - 1]).is_err());

@@ -28,25 +28,39 @@ const STRANGERS_AFTER: Duration = Duration::from_secs(3);
 /// The number of last answers that give the usual time.
 const SAMPLES: usize = 8;
 
+/// A source sends its part of the chain in at least so many turns.
+const TURNS_PER_SOURCE: u64 = 8;
+
 const BLOCKS_PER_TURN_MAX: u16 = 256;
 
 /// Why a request brought no block.
 #[derive(Debug)]
 pub(crate) enum Undelivered {
-    /// The source says that there is none.
+    /// The source answered that it has no such block.
     NoBlock,
-    /// It declined, or did not answer.
+    /// The source declined or did not answer, for this reason.
     Failed(String),
-    /// Its answer is not the next block of this chain.
+    /// The source's answer is not the next block of this chain, for this reason.
     Lie(String),
 }
 
+/// One request for the next block.
 #[derive(Debug)]
 struct Attempt {
     address: String,
     asked: Duration,
     is_hedged: bool,
-    failed: Option<Duration>,
+    /// `None` while the request is open.
+    failed_at: Option<Duration>,
+}
+
+/// The order in which sources are asked, the least first. Earlier fields decide.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Preference {
+    state: SourceState,
+    is_stranger: bool,
+    had_last_turn: bool,
+    credit: u64,
 }
 
 /// The requests for the next block.
@@ -56,115 +70,157 @@ pub(crate) struct Turns {
     /// Since when the next block is known to exist.
     known_since: Option<Duration>,
     /// The source of the last answer. It has no two turns in a row, however few blocks it sends.
-    last: Option<String>,
+    last_address: Option<String>,
+    /// How long the last answers took after their block was known to exist, the newest first.
     durations: VecDeque<Duration>,
 }
 
 impl Turns {
-    /// The address to ask now, if any. Call it after each report, and some times within the grace.
-    pub(crate) fn next(&mut self, sources: &Sources, now: Duration) -> Option<String> {
+    /// Returns the address to ask now, if any, and counts it as asked. Call it after each report, and several times
+    /// within the grace.
+    pub(crate) fn choose_source(&mut self, sources: &Sources, now: Duration) -> Option<String> {
         if sources.best_height() > sources.height() {
             self.known_since.get_or_insert(now);
         }
-        self.attempts.retain(|it| it.failed.is_none_or(|at| now < at + RETRY_AFTER));
-        let open = || self.attempts.iter().filter(|it| it.failed.is_none());
-        let is_hedged = open().any(|it| !it.is_hedged);
-        let asked = open().map(|it| it.asked).max().unwrap_or_default();
-        let grace = self.grace();
-        let is_due = |source: &Source| match (source.ahead_since(), self.known_since) {
-            (None, _) => !is_hedged && sources.validator(source).is_some(),
-            (Some(_), _) if !is_hedged => true,
-            (Some(_), Some(known)) => now >= known.max(asked) + grace,
-            (Some(since), None) => now >= since.max(asked) + grace + UNCONFIRMED_GRACE,
-        };
-        let candidates = sources.all.iter().filter(|(address, source)| {
-            source.last.is_some()
-                && is_due(source)
-                && self.attempts.iter().all(|it| it.address != **address)
+        self.attempts.retain(|attempt| {
+            attempt.failed_at.is_none_or(|failed_at| now < failed_at + RETRY_AFTER)
         });
-        let (address, _) = candidates.min_by_key(|(address, source)| {
-            let state = sources.fault(source, now).map_or(SourceState::Serving, |it| it.0);
-            let is_stranger =
-                sources.validator(source).is_none() && sources.is_current(STRANGERS_AFTER, now);
-            (state, is_stranger, self.last.as_ref() == Some(*address), source.credit)
+        // A request is hedged if an ordinary one is open.
+        let is_hedged = self.open_attempts().any(|attempt| !attempt.is_hedged);
+        let last_asked =
+            self.open_attempts().map(|attempt| attempt.asked).max().unwrap_or_default();
+        let grace = self.grace();
+        let is_due = |source: &Source| {
+            let Some(ahead_since) = source.ahead_since() else {
+                // A validator that lacks the block holds an ordinary request until it has the block.
+                return !is_hedged && sources.validator(source).is_some();
+            };
+            if !is_hedged {
+                return true;
+            }
+            match self.known_since {
+                Some(known_since) => now >= known_since.max(last_asked) + grace,
+                None => now >= ahead_since.max(last_asked) + grace + UNCONFIRMED_GRACE,
+            }
+        };
+        let candidates = sources.by_address.iter().filter(|(address, source)| {
+            source.last_report.is_some() && is_due(source) && self.find_attempt(address).is_none()
+        });
+        let (address, _) = candidates.min_by_key(|(address, source)| Preference {
+            state: sources.fault(source, now).map_or(SourceState::Serving, |fault| fault.state),
+            is_stranger: sources.validator(source).is_none()
+                && sources.is_current(STRANGERS_AFTER, now),
+            had_last_turn: self.last_address.as_ref() == Some(*address),
+            credit: source.credit,
         })?;
         self.attempts.push(Attempt {
             address: address.clone(),
             asked: now,
             is_hedged,
-            failed: None,
+            failed_at: None,
         });
         Some(address.clone())
     }
 
-    /// The number of blocks to ask for: an eighth of one source's share, so that the shares stay close.
+    /// The number of blocks to ask for: a small part of those that one source sends in all, so that all sources send
+    /// nearly the same number.
     pub(crate) fn blocks_per_turn(sources: &Sources) -> u16 {
-        let fetched: u64 = sources.all.values().map(|it| it.blocks).sum();
-        let all = fetched.saturating_add(sources.best_height().0 - sources.height().0);
-        let part = all / (8 * sources.set.validators().len() as u64);
-        u16::try_from(part).unwrap_or(u16::MAX).clamp(1, BLOCKS_PER_TURN_MAX)
+        let fetched: u64 = sources.by_address.values().map(|source| source.blocks).sum();
+        let missing = sources.best_height().0 - sources.height().0;
+        let turns = TURNS_PER_SOURCE * sources.set.validators().len() as u64;
+        let blocks = fetched.saturating_add(missing) / turns;
+        u16::try_from(blocks).unwrap_or(u16::MAX).clamp(1, BLOCKS_PER_TURN_MAX)
     }
 
-    /// A request has ended without a block.
-    pub(crate) fn failed(
+    /// Notes that a request has ended without a block.
+    pub(crate) fn note_failure(
         &mut self,
         sources: &mut Sources,
-        (address, why): (&str, Undelivered),
+        address: &str,
+        failure: Undelivered,
         now: Duration,
     ) {
-        let Some(at) = self.attempts.iter().position(|it| it.address == address) else { return };
-        self.attempts[at].failed = Some(now);
-        let has_waited = now >= self.attempts[at].asked + BLOCKS_WAIT / 2;
+        let Some(index) = self.find_attempt(address) else { return };
+        self.attempts[index].failed_at = Some(now);
+        let has_waited = now >= self.attempts[index].asked + BLOCKS_WAIT / 2;
         let next = sources.height().next();
-        let Some(source) = sources.all.get_mut(address) else { return };
-        match why {
+        let Some(source) = sources.by_address.get_mut(address) else { return };
+        match failure {
             // The chain is idle, and the source keeps its turn.
             Undelivered::NoBlock if has_waited && source.ahead_since().is_none() => {
-                self.attempts.remove(at);
+                self.attempts.remove(index);
             }
-            Undelivered::NoBlock => source.missed_turn(format!("it withholds block {next}"), now),
-            Undelivered::Failed(why) => source.missed_turn(why, now),
-            Undelivered::Lie(why) => source.lied(why, now),
+            Undelivered::NoBlock => {
+                source.note_missed_turn(format!("it withholds block {next}"), now)
+            }
+            Undelivered::Failed(why) => source.note_missed_turn(why, now),
+            Undelivered::Lie(why) => source.note_lie(why, now),
         }
     }
 
-    /// A source has sent so many certified blocks, which are not stored yet. The other requests end.
-    pub(crate) fn delivered(
+    /// Notes that a source has sent so many certified blocks, which are not stored yet. The other requests end.
+    pub(crate) fn note_delivery(
         &mut self,
         sources: &mut Sources,
-        (address, blocks): (&str, u64),
+        address: &str,
+        blocks: u64,
         now: Duration,
     ) {
         let grace = self.grace();
         let next = sources.height().next();
-        let known = self.known_since.take();
-        for attempt in self.attempts.drain(..).filter(|it| it.failed.is_none()) {
-            let Some(source) = sources.all.get_mut(&attempt.address) else { continue };
-            // The word of one other source does not make a source late. Its own does.
-            let due = known.or(source.ahead_since().map(|since| since + UNCONFIRMED_GRACE));
-            let took = due.map_or(Duration::ZERO, |due| now.saturating_sub(due.max(attempt.asked)));
+        let known_since = self.known_since.take();
+        for attempt in self.attempts.drain(..).filter(|attempt| attempt.failed_at.is_none()) {
+            let Some(source) = sources.by_address.get_mut(&attempt.address) else { continue };
+            // The report of one other source does not make a source late. Its own report does.
+            let own_due = source.ahead_since().map(|since| since + UNCONFIRMED_GRACE);
+            let delay = match known_since.or(own_due) {
+                Some(due) => now.saturating_sub(due.max(attempt.asked)),
+                None => Duration::ZERO,
+            };
             if attempt.address == address {
-                source.served(blocks);
+                source.note_delivery(blocks);
                 self.durations.truncate(SAMPLES - 1);
-                self.durations.push_front(took);
-            } else if took >= grace {
-                let ms = took.as_millis();
-                source.missed_turn(format!("it had not sent block {next} after {ms} ms"), now);
+                self.durations.push_front(delay);
+            } else if delay >= grace {
+                let ms = delay.as_millis();
+                source.note_missed_turn(format!("it had not sent block {next} after {ms} ms"), now);
             }
         }
-        self.last = Some(address.to_owned());
-        let Some(&Source { key, credit, .. }) = sources.all.get(address) else { return };
+        self.last_address = Some(address.to_owned());
+        Self::add_credit(sources, address, blocks);
+    }
+
+    /// Credits all addresses of the validator that has sent blocks, and raises the credit of every other source to two
+    /// turns below its earlier one.
+    fn add_credit(sources: &mut Sources, address: &str, blocks: u64) {
+        let Some(&Source { member_key, credit, .. }) = sources.by_address.get(address) else {
+            return;
+        };
         let floor = credit.saturating_sub(2 * u64::from(Self::blocks_per_turn(sources)));
-        for source in sources.all.values_mut() {
-            source.credit =
-                if source.key == key { credit + blocks } else { source.credit.max(floor) };
+        for source in sources.by_address.values_mut() {
+            if source.member_key == member_key {
+                source.credit = credit + blocks;
+            } else {
+                source.credit = source.credit.max(floor);
+            }
         }
     }
 
-    /// The usual time is the lower median, which a source with every second turn cannot raise.
+    fn open_attempts(&self) -> impl Iterator<Item = &Attempt> {
+        self.attempts.iter().filter(|attempt| attempt.failed_at.is_none())
+    }
+
+    fn find_attempt(&self, address: &str) -> Option<usize> {
+        self.attempts.iter().position(|attempt| attempt.address == address)
+    }
+
+    /// The time after which an answer is late.
     fn grace(&self) -> Duration {
         let mut sorted = Vec::from(self.durations.clone());
         sorted.sort_unstable();
-        GRACE_MIN + 3 * sorted.get(sorted.len().saturating_sub(1) / 2).copied().unwrap_or_default()
+        // The usual time is the lower median, which a source with every second turn cannot raise.
+        let middle = sorted.len().saturating_sub(1) / 2;
+        let usual = sorted.get(middle).copied().unwrap_or_default();
+        GRACE_MIN + 3 * usual
     }
 }

@@ -31,7 +31,7 @@ pub enum Request {
         /// The first height.
         from: Height,
         /// The greatest number of blocks.
-        most: u16,
+        max_blocks: u16,
     },
     /// The header at a height with its certificate, or the last one if that is lower.
     CertifiedHeader(Height),
@@ -46,16 +46,22 @@ pub enum Request {
 }
 
 impl Request {
-    /// The bytes that are sent.
+    /// A byte for the kind, and then the fields.
     pub fn encode(&self) -> Bytes {
         let mut writer = Writer::default();
         match self {
             Self::Report(height) => writer.u8(0).u64(height.0),
-            Self::Blocks { from, most } => writer.u8(1).u64(from.0).u16(*most),
+            Self::Blocks { from, max_blocks } => writer.u8(1).u64(from.0).u16(*max_blocks),
             Self::CertifiedHeader(height) => writer.u8(2).u64(height.0),
             Self::Addresses => writer.u8(3),
             Self::Snapshot(request) => request.write(writer.u8(7)),
-            Self::Forward(body) => body.iter().fold(writer.u8(4), |writer, it| writer.bytes(it)),
+            Self::Forward(body) => {
+                writer.u8(4);
+                for transaction in body {
+                    writer.bytes(transaction);
+                }
+                &mut writer
+            }
             Self::SignRead(request) => writer.u8(5).raw(request),
         };
         writer.finish().into()
@@ -66,7 +72,7 @@ impl Request {
         let mut reader = Reader::new("request of an observer", bytes);
         let request = match reader.u8()? {
             0 => Self::Report(Height(reader.u64()?)),
-            1 => Self::Blocks { from: Height(reader.u64()?), most: reader.u16()? },
+            1 => Self::Blocks { from: Height(reader.u64()?), max_blocks: reader.u16()? },
             2 => Self::CertifiedHeader(Height(reader.u64()?)),
             3 => Self::Addresses,
             4 => {
@@ -85,7 +91,7 @@ impl Request {
     }
 }
 
-/// What a validator says about itself.
+/// A validator's unsigned report of its own state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Report {
     /// The height of its last block.
@@ -102,7 +108,7 @@ pub struct Report {
 }
 
 impl Report {
-    /// The bytes that are sent.
+    /// The height, the block's id, and one byte for each flag.
     pub fn encode(&self) -> Bytes {
         let mut writer = Writer::default();
         writer.u64(self.height.0).raw(&self.block.0);
@@ -115,7 +121,9 @@ impl Report {
         let mut reader = Reader::new("report", bytes);
         let height = Height(reader.u64()?);
         let block = BlockId(reader.array()?);
-        let [votes, is_deciding, takes_writes] = reader.array::<3>()?.map(|flag| flag != 0);
+        let votes = reader.u8()? != 0;
+        let is_deciding = reader.u8()? != 0;
+        let takes_writes = reader.u8()? != 0;
         Ok(Self { height, block, votes, is_deciding, takes_writes })
     }
 }
@@ -131,10 +139,10 @@ pub struct SignedConfirmation {
 }
 
 impl SignedConfirmation {
-    /// The request for it. An observer sends it in [`Request::SignRead`].
+    /// The request for a confirmation. An observer sends it in [`Request::SignRead`].
     pub const REQUEST: &[u8] = &[0];
 
-    /// The bytes that are sent.
+    /// The height, the time and the signature.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         writer.u64(self.statement.height).u64(self.statement.time_ms).raw(&self.signature);
@@ -149,10 +157,8 @@ impl SignedConfirmation {
 
     /// Whether the consensus key of this validator has signed it.
     pub fn is_by(&self, set: &ValidatorSet, validator: Peer) -> bool {
+        let Some(validator) = set.validators().get(usize::from(validator)) else { return false };
         let message = self.statement.sign_bytes(&set.chain().0);
-        let signature = self.signature;
-        let validator = set.validators().get(usize::from(validator));
-        validator
-            .is_some_and(|it| holds(&Claim { key: it.consensus_key, message: &message, signature }))
+        holds(&Claim { key: validator.consensus_key, message: &message, signature: self.signature })
     }
 }
