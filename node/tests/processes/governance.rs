@@ -46,8 +46,8 @@ fn removal(genesis: &Genesis, proposer: &SigningKey) -> Vec<u8> {
     let validator = Validator { power: 0, ..genesis.validators().last().unwrap().clone() };
     let change = Member { validator, address: String::new() };
     let seed = clock::random::<8>();
-    let voters = (genesis.chain(), genesis.validators());
-    build::proposal(&change, &hex::encode(seed), voters, proposer).unwrap()
+    let voters = genesis.validators();
+    build::propose_change(&change, &hex::encode(seed), genesis.chain(), voters, proposer).unwrap()
 }
 
 /// The answer of API v2 to a transaction.
@@ -129,8 +129,8 @@ fn registrations_and_elections_of_another_chain_are_refused() {
             let other = other.unwrap();
             replayed.extend(Record::founded(&other).registration(&key, Height(0), &member));
             let moved = Member { validator: founders[0].clone(), address: "host:1".to_owned() };
-            replayed
-                .push(build::proposal(&moved, "1", (other.chain(), founders), &member).unwrap());
+            let election = build::propose_change(&moved, "1", other.chain(), founders, &member);
+            replayed.push(election.unwrap());
         }
         for transaction in replayed {
             let said = post(node.api, &transaction);

@@ -151,13 +151,14 @@ impl Changes {
     /// Where equal proposals add up, two members propose the change, and each gets half of the votes.
     fn elect(&mut self, kind: &'static str, validator: Validator, scene: &mut Scene<'_>) {
         let voters: Vec<_> = self.expected.values().cloned().collect();
-        let voters = (scene.federation.genesis.chain(), &voters[..]);
+        let chain = scene.federation.genesis.chain();
         let seed = scene.network.random.number().to_string();
         let change = Member { validator: validator.clone(), address: "host:1".to_owned() };
         let honest = self.expected.keys().filter(|it| scene.invariants.byzantine != Some(**it));
         let proposers = honest.take(1 + usize::from(self.protocol.counts_votes_by_change()));
         let propose = |node: &Peer| {
-            let election = build::proposal(&change, &seed, voters, &member_key(*node)).unwrap();
+            let election =
+                build::propose_change(&change, &seed, chain, &voters, &member_key(*node)).unwrap();
             parse(election.into(), Strictness::Strict).unwrap()
         };
         let elections: Vec<_> = proposers.map(propose).collect();

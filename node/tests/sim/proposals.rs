@@ -39,8 +39,9 @@ impl LyingMember {
         let kind = random.below(4);
         let seed = random.number();
         let removal = |number: u64| {
-            let voters = (record.set().chain(), record.set().validators());
-            build::proposal(&change, &format!("{seed}-{number}"), voters, &member_key(liar))
+            let set = record.set();
+            let seed = format!("{seed}-{number}");
+            build::propose_change(&change, &seed, set.chain(), set.validators(), &member_key(liar))
                 .unwrap()
         };
         let (kind, mut lies) = match kind {

@@ -12,14 +12,19 @@ use crate::{
     cores::{Cores, OneCore},
     election::Electorate,
     execution::{Candidate, Decisions, Outcome, decide},
-    genesis::Genesis,
-    ids::{Hash, Height, OutputReference, Position, TransactionId},
+    federation::Member,
+    genesis::{Genesis, Validator},
+    ids::{ChainId, Hash, Height, OutputReference, Position, TransactionId},
     receipt::{BlockProof, Receipt, SetChange, digest_file},
     refusal::Refusal,
     registry::Registry,
     rules::{Checker, Reads, Time, View},
+    signature::Sign,
     state::{Changes, RowSum, StateHash},
-    transaction::Parsed,
+    transaction::{
+        Parsed,
+        build::{BuildError, propose_change},
+    },
     trust::Trust,
     validator_set::ValidatorSet,
     vote::{Certificate, CertificateError},
@@ -154,6 +159,17 @@ pub fn certified_digest(
     changes: &[SetChange],
 ) -> Option<serde_json::Value> {
     digest_file(block, state, path, voters, changes)
+}
+
+/// Use [`propose_change`].
+#[doc(hidden)]
+pub fn proposal(
+    change: &Member,
+    seed: &str,
+    (chain, voters): (ChainId, &[Validator]),
+    proposer: &dyn Sign,
+) -> Result<Vec<u8>, BuildError> {
+    propose_change(change, seed, chain, voters, proposer)
 }
 
 impl Receipt {

@@ -247,7 +247,7 @@ impl Ledger {
         change.validator.power ^= 1;
         let seed = self.tip.height.to_string();
         let proposal =
-            build::proposal(&change, &seed, (self.chain(), set.validators()), &*members[0])
+            build::propose_change(&change, &seed, self.chain(), set.validators(), &*members[0])
                 .unwrap();
         self.commit(&[&proposal]);
         let votes =

@@ -319,7 +319,8 @@ impl Chain {
         for change in changes {
             let set = self.tip().set();
             let member = &self.private_keys[&process.member_key];
-            let proposal = build::proposal(change, &seed, (set.chain(), set.validators()), member);
+            let proposal =
+                build::propose_change(change, &seed, set.chain(), set.validators(), member);
             let proposal = parsed(proposal.unwrap());
             let why = match self.tip().change(&proposal) {
                 Ok(_) => {

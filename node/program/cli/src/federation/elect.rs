@@ -166,8 +166,9 @@ pub(super) fn propose(
     // Elections with the same change need different ids.
     let seed = hex::encode(cairn_base::clock::random::<8>());
     let named = Member { address, ..change.clone() };
-    let voters = (chain.chain_id, &known.validators[..]);
-    let bytes = key.sign_with(|key| build::proposal(&named, &seed, voters, key))?;
+    let voters = &known.validators[..];
+    let bytes =
+        key.sign_with(|key| build::propose_change(&named, &seed, chain.chain_id, voters, key))?;
     let bytes = bytes.map_err(Failure::general)?;
     let open = open_elections(&client)?.0.elections;
     if let Some(own) = open.iter().find(|it| it.proposer == key.public() && change_of(it) == change)

@@ -254,7 +254,7 @@ impl Elections {
         let seed = hex::encode(cairn_base::clock::random::<8>());
         for change in changes {
             let build = |key: &dyn Sign| {
-                build::proposal(change, &seed, (record.set().chain(), voters), key)
+                build::propose_change(change, &seed, record.set().chain(), voters, key)
             };
             // A refused change comes again every second, and must cost no signature.
             let draft = parsed(build(&Draft(self.member.public())))?;

@@ -66,8 +66,8 @@ impl Chain {
     fn propose(&mut self, by: u8, change: &Member) -> Result<TransactionId, String> {
         let voters = self.federation.set().validators();
         let seed = self.height.to_string();
-        let voters = (self.federation.set().chain(), voters);
-        let bytes = build::proposal(change, &seed, voters, &member(by)).unwrap();
+        let chain = self.federation.set().chain();
+        let bytes = build::propose_change(change, &seed, chain, voters, &member(by)).unwrap();
         let id = crate::transaction::claimed_id(&bytes).unwrap();
         match self.block(bytes) {
             refusal if refusal.is_empty() => Ok(id),
@@ -357,7 +357,7 @@ fn an_election_names_its_chain_from_protocol_3_on() {
         let voters = chain.federation.set().validators().to_vec();
         let change = founder(4, 1);
         let unnamed = build::validator_election(&change, "1", &voters, &member(0));
-        let foreign = build::proposal(&change, "1", (ChainId([1; 32]), &voters), &member(0));
+        let foreign = build::propose_change(&change, "1", ChainId([1; 32]), &voters, &member(0));
         for election in [unnamed, foreign] {
             assert_eq!(chain.block(election.unwrap()).split(' ').next(), Some(expected));
         }

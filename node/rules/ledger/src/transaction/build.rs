@@ -17,6 +17,9 @@ use crate::{
     signature::{Sign, SigningKey},
 };
 
+#[doc(hidden)]
+pub use crate::superseded::proposal;
+
 /// Why a transaction cannot be built.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BuildError {
@@ -100,35 +103,37 @@ pub fn election(
     create_asset(operation, data, "null", &votes, &[proposer])
 }
 
-/// Builds and signs the election of a validator of a chain: as it will be, or of power 0 to remove it.
-/// An empty address stays as it is. `seed` makes the id unique.
-pub fn proposal(
+/// Builds and signs a `VALIDATOR_ELECTION`. `change` is the validator as it will be, with the power 0 to remove it. An
+/// empty address leaves its address as it is. `seed` makes the id unique.
+pub fn propose_change(
     change: &Member,
     seed: &str,
-    (chain, voters): (ChainId, &[Validator]),
+    chain: ChainId,
+    voters: &[Validator],
     proposer: &dyn Sign,
 ) -> Result<Vec<u8>, BuildError> {
-    election_of(change, seed, (Some(chain), voters), proposer)
+    sign_validator_election(change, seed, Some(chain), voters, proposer)
 }
 
-/// The same as [`proposal`] without a chain. Only protocol 2 accepts it.
+/// Like [`propose_change`], but the election names no chain. Only protocol 2 accepts it.
 pub fn validator_election(
     change: &Member,
     seed: &str,
     voters: &[Validator],
     proposer: &SigningKey,
 ) -> Result<Vec<u8>, BuildError> {
-    election_of(change, seed, (None, voters), proposer)
+    sign_validator_election(change, seed, None, voters, proposer)
 }
 
-fn election_of(
+fn sign_validator_election(
     change: &Member,
     seed: &str,
-    (chain, voters): (Option<ChainId>, &[Validator]),
+    chain: Option<ChainId>,
+    voters: &[Validator],
     proposer: &dyn Sign,
 ) -> Result<Vec<u8>, BuildError> {
-    let Member { validator: Validator { name, consensus_key, member_key, power }, address } =
-        change;
+    let Member { validator, address } = change;
+    let Validator { name, consensus_key, member_key, power } = validator;
     let key = hex::encode_upper(consensus_key.0);
     let data = format!(
         r#"{{"node_id":"{name}","power":{power},"public_key":{{"type":"ed25519-base16","value":"{key}"}},"seed":"{seed}"}}"#

@@ -69,7 +69,8 @@ pub(super) fn seeds() -> Vec<Vec<u8>> {
 
     let voters = &GENESIS.validators()[..2];
     let change = Member { validator: voters[1].clone(), address: "peer:9987".to_owned() };
-    let election = build::proposal(&change, "seed", (GENESIS.chain(), voters), alice).expect(VALID);
+    let election =
+        build::propose_change(&change, "seed", GENESIS.chain(), voters, alice).expect(VALID);
     let ballot = Spend::of(payer, OutputReference { transaction: asset, index: 0 });
     let vote = build::vote(asset, &[ballot], &[Share::vote_for(asset, 4)], &[bob]).expect(VALID);
 
