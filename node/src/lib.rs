@@ -13,7 +13,7 @@ pub use cairn_search as search;
 pub use cairn_server::{self as node, config};
 pub use cairn_telemetry::{metrics, traces};
 
-/// The voting protocol, and the shell that runs it.
+/// The voting protocol, and the chain that runs it.
 pub mod chain {
     pub use cairn_chain::*;
     pub use cairn_consensus::*;

@@ -80,7 +80,7 @@ impl World {
 
     pub(crate) fn committed(&mut self, tip: Tip) -> String {
         self.tip = Some(tip.clone());
-        // The shell empties the journal with each block.
+        // The chain empties the journal with each block.
         self.journal.clear();
         self.tell(Input::Committed(tip))
     }

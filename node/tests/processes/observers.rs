@@ -139,7 +139,7 @@ impl Liar {
             }
             (Request::Blocks { .. }, Ok(bytes)) if !bytes.is_empty() => {
                 let mut block: Block =
-                    cairn_chain::shell::decode_blocks(&bytes, 4).unwrap().remove(0);
+                    cairn_chain::requests::decode_blocks(&bytes, 4).unwrap().remove(0);
                 block.certificate.signatures[0].1[0] ^= 1;
                 let mut writer = Writer::default();
                 writer.bytes(&block.encode(4));

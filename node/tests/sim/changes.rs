@@ -201,7 +201,7 @@ impl Changes {
             self.expected.get_mut(&me).unwrap().consensus_key = key;
             registrations.push(registration(me, key, scene));
             lost.push(me);
-            let made = nodes[survivor].executor().recovery(&registrations);
+            let made = nodes[survivor].executor().build_recovery(&registrations);
             let has_quorum = is_quorum(self.power(&lost), self.power(&[]));
             if has_quorum && self.protocol.recovers_with_kept_keys() {
                 continue;

@@ -11,8 +11,8 @@ use std::{
 };
 
 use crate::under_test::chain::{
+    deterministic::Clock,
     journal::{Disk, SimulatedDisk},
-    shell::Clock,
 };
 use cairn_ledger::{
     block::{Block, Place, Tip},

@@ -16,11 +16,12 @@ use crate::{
     hardware::Power,
     under_test::{
         chain::{
-            executor::Stored,
+            deterministic::Host,
+            executor::StoredBlock,
             journal::{OwnSignature, SignKind, SimulatedDisk},
             machine::Record,
             message::{Evidence, Message},
-            shell::{Host, ProposedBodies},
+            requests::ProposedBodies,
         },
         traces::DecisionTimes,
     },
@@ -99,7 +100,7 @@ impl Host for SimulatedHost {
         self.transmit(None, message);
     }
 
-    fn will_precommit(&mut self, height: Height) {
+    fn announce_precommit(&mut self, height: Height) {
         self.announced = height;
     }
 
@@ -107,7 +108,7 @@ impl Host for SimulatedHost {
         self.transmit(Some(to), message);
     }
 
-    fn direct(&mut self, action: Action) {
+    fn run_direct_action(&mut self, action: Action) {
         self.record(Output::Direct(action));
     }
 
@@ -134,7 +135,7 @@ impl Host for SimulatedHost {
     /// The log of a run keeps all entries.
     fn release_log(&mut self, _: Position) {}
 
-    fn stored(&mut self, stored: &Stored, _: &DecisionTimes, _: usize) {
+    fn announce_block(&mut self, stored: &StoredBlock, _: &DecisionTimes, _: usize) {
         self.bodies.clear();
         self.record(Output::Stored(Arc::clone(&stored.block), stored.tip.clone()));
     }

@@ -1,4 +1,4 @@
-//! The seeded simulation: four or seven validators in one process, with the shipped shell, machine,
+//! The seeded simulation: four or seven validators in one process, with the shipped chain, machine,
 //! executor and journal. It loses, reorders, duplicates and forges messages, tears writes and crashes
 //! validators. In seeds from 1,000,000 on, the validators and the protocol change meanwhile. From
 //! 2,000,000 on, a leader of the log lies, a link is cut or thin, a member floods, or the order changes.

@@ -39,15 +39,16 @@ use crate::{
     under_test::{
         chain::{
             ValidatorIndex,
-            executor::{Executor, prepare},
+            deterministic::{AbstentionRequest, Chain, ChainStart, Event as ChainEvent, PathKind},
+            executor::Executor,
+            fatal::Fatal,
             identity::SignatureCheck,
             journal::{Journal, OwnSignature, SignKind, SimulatedDisk},
+            log_path::check_entries,
             message::{self, CheckCounts, Message},
             reports::ReportResponse,
+            requests::ProposedBodies,
             role::{Role, Signer},
-            shell::{
-                AbstentionRequest, Chain, ChainStart, Event as ChainEvent, Fatal, ProposedBodies,
-            },
         },
         history::History,
         metrics::Metrics,
@@ -353,9 +354,9 @@ impl Node {
         let role = match (ValidatorIndex::from_peer(&self.roster.set, me), key) {
             (Some(index), Some(key)) => {
                 let key = SigningKey::from_seed(key.seed());
-                let from = recovered.may_sign_from;
+                let signs_from = recovered.may_sign_from;
                 let replay = recovered.records;
-                Role::Voter(index, Signer { key, from, journal, replay })
+                Role::Voter(index, Signer { key, signs_from, journal, replay })
             }
             (Some(index), None) => Role::WithoutKey(index),
             (None, _) => Role::Guest,
@@ -364,6 +365,7 @@ impl Node {
             history: Arc::clone(history),
             set: Arc::clone(&self.roster.set),
             tip,
+            path: PathKind::for_protocol(history.rules()),
             log_wait: if has_log {
                 cairn_consensus::direct::LOG_WAIT_DEFAULT
             } else {
@@ -389,7 +391,8 @@ impl Node {
         let Some(check) = self.process.as_ref().and_then(|process| process.check.as_ref()) else {
             return;
         };
-        for of in self.peers(scene).filter(|peer| !check.has_answer_of(self.roster.index(*peer))) {
+        for of in self.peers(scene).filter(|peer| !check.has_answer_from(self.roster.index(*peer)))
+        {
             scene.network.send(by, of, Event::SignatureWanted { of, by, life });
         }
         scene.network.at(ASK_AGAIN_MS, Event::Ask { node: by, life });
@@ -402,7 +405,7 @@ impl Node {
         let index_at = |height| process.history.at(height).index_of(&asking?.consensus_key);
         let newest = process.chain.verifier().newest_signatures();
         let index = self.roster.index(peer);
-        let message = newest.of(index, &*process.store, &index_at);
+        let message = newest.find(index, &*process.store, &index_at);
         Some(message.map(|message| message.encode()).unwrap_or_default())
     }
 
@@ -410,7 +413,7 @@ impl Node {
     pub(crate) fn answered(&mut self, from: Peer, answer: &[u8], scene: &mut Scene<'_>) {
         let Some(process) = &mut self.process else { return };
         let Some(check) = &mut process.check else { return };
-        check.answered(self.roster.index(from), answer);
+        check.record_answer(self.roster.index(from), answer);
         if !check.is_complete() {
             return;
         }
@@ -484,8 +487,8 @@ impl Node {
         let reports = process.chain.reports();
         let status = process.chain.status();
         process.clock.set(scene.network.now_ms, scene.network.unix_ms(self.me));
-        reports.set_votes(status.signing && status.takes_part);
-        Some(ReportResponse::Report(reports.own(&status)))
+        reports.set_voting(status.signing && status.takes_part);
+        Some(ReportResponse::Report(reports.own_report(&status)))
     }
 
     pub(crate) fn reported(
@@ -504,10 +507,11 @@ impl Node {
         } else {
             answer
         };
-        process.chain.reports().answered(
+        process.chain.reports().record_response(
             self.roster.index(from),
             answer,
-            (asked, scene.network.now()),
+            asked,
+            scene.network.now(),
             self.stored,
         );
     }
@@ -518,7 +522,7 @@ impl Node {
         let votes = |peer: &Peer| match self.report(scene) {
             _ if planted!(ReachableVotes) => true,
             Some(ReportResponse::Report(own)) if *peer == self.me => own.votes,
-            _ => *peer == self.me || process.chain.reports().peer_votes(*peer),
+            _ => *peer == self.me || process.chain.reports().is_peer_voting(*peer),
         };
         (0..scene.network.faults.validators.into()).filter(votes).collect()
     }
@@ -552,10 +556,10 @@ impl Node {
         self.log_end = self.log_end.max(end);
         if self.has_direct_path() {
             self.read_references(scene);
-        } else if self.is_up() {
-            let entries = scene.log.read(self.me, self.executor().end().0, self.log_end);
-            let prepared = prepare(&entries, |bytes| scene.invariants.known(bytes));
-            self.handle(ChainEvent::Prepared(prepared), scene);
+        } else if let Some(process) = &self.process {
+            let entries = scene.log.read(self.me, process.chain.log_end().0, self.log_end);
+            let checked = check_entries(&entries, |bytes| scene.invariants.known(bytes));
+            self.handle(ChainEvent::LogEntries(checked), scene);
         }
     }
 

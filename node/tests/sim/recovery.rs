@@ -91,7 +91,7 @@ fn draft(replaced: &[Peer], by: Peer, nodes: &mut [Node], scene: &mut Scene<'_>)
         bytes
     };
     let registrations: Body = replaced.iter().map(register).collect();
-    let (block, after) = nodes[usize::from(by)].executor().recovery(&registrations).unwrap();
+    let (block, after) = nodes[usize::from(by)].executor().build_recovery(&registrations).unwrap();
     Document::new(&block, after.set())
 }
 

@@ -9,7 +9,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use cairn_base::{backoff::Backoff, clock};
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
-    shell::SnapshotRequest,
+    requests::SnapshotRequest,
 };
 use cairn_ledger::{
     ids::{Hash, Height},
@@ -159,7 +159,7 @@ pub(crate) async fn complete(
     };
     for peer in source.reachable() {
         while let Some(known) = Some(tree.size()?).filter(|known| *known < size) {
-            let request = SnapshotRequest::BlockIds(Height(known), Height(size));
+            let request = SnapshotRequest::BlockIds { after: Height(known), up_to: Height(size) };
             let page = source.fetch(peer, Fetch::Snapshot(request)).await;
             // The ids after a damaged one need not be fetched.
             let add =

@@ -24,7 +24,7 @@ use std::{sync::Arc, time::Duration};
 use bytes::Bytes;
 use cairn_api::Api;
 use cairn_base::exit::Failure;
-use cairn_chain::{role::Role, shell::Shell};
+use cairn_chain::{role::Role, runtime::RunningChain};
 use cairn_erasure::Eraser;
 use cairn_mesh::{AskError, Channel, Mesh, Peer, Service};
 use cairn_query::Query;
@@ -107,11 +107,11 @@ impl Certifier {
         &self,
         config: &Config,
         epoch: &OpenedEpoch,
-        shell: &Shell,
+        chain: &RunningChain,
     ) -> Result<(), Failure> {
         let read_key = || block_in_place(|| cairn_keys::read(&config.data.join("consensus.key")));
         let key = matches!(epoch.role, Role::Voter(..)).then(read_key).transpose()?;
-        *self.signer.voter.write() = key.map(|key| Arc::new(Voter { key, status: shell.status() }));
+        *self.signer.voter.write() = key.map(|key| Arc::new(Voter { key, status: chain.status() }));
         epoch.mesh.serve(Channel::Reads, self.service());
         self.set_connections(Arc::clone(&epoch.mesh) as _);
         Ok(())

@@ -15,7 +15,7 @@ use cairn_base::{
     text,
     toml_text::parse_toml,
 };
-use cairn_chain::shell::{LOG_WAIT_DEFAULT, LOG_WAIT_MAX};
+use cairn_consensus::direct::{LOG_WAIT_DEFAULT, LOG_WAIT_MAX};
 use cairn_links::LinksFile;
 use cairn_mempool::MempoolLimits;
 use cairn_query::streams::StreamLimits;

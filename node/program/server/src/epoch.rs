@@ -21,8 +21,11 @@ use std::sync::{Arc, OnceLock, atomic::AtomicBool};
 use cairn_api::NodeStatus;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::{
+    deterministic::PathKind,
+    fatal::Fatal,
+    repair::StoreRepaired,
     role::{Role, Signer},
-    shell::{BlockInbox, End, Fatal, Parts, QuorumHeightReader, Shell, StoreRepaired},
+    runtime::{ChainEnd, ChainHandle, ChainParts, QuorumHeightReader, RunningChain},
 };
 use cairn_history::History;
 use cairn_keys::member::MemberKey;
@@ -90,7 +93,7 @@ pub(crate) struct Node {
     pub(crate) pruner: Arc<cairn_pruning::Pruner>,
     pub(crate) catching_up: Arc<CatchingUp>,
     /// The chain of the current epoch. An observer has none.
-    pub(crate) chain_inbox: parking_lot::Mutex<Option<BlockInbox>>,
+    pub(crate) chain_handle: parking_lot::Mutex<Option<ChainHandle>>,
     pub(crate) eraser: Arc<cairn_erasure::Eraser>,
 }
 
@@ -134,6 +137,8 @@ pub(crate) struct EpochOpener {
 pub(crate) struct OpenedEpoch {
     pub(crate) history: Arc<History>,
     pub(crate) role: Role,
+    /// How transactions reach a block. Log, mempool, chain and status all follow this choice.
+    pub(crate) path: PathKind,
     /// The address of this process in the mesh.
     pub(crate) me: Peer,
     /// The consensus key on the volume, whether it is the registered one or not.
@@ -150,7 +155,7 @@ pub(crate) struct OpenedEpoch {
 
 /// A running epoch.
 pub(crate) struct EpochRuntime {
-    pub(crate) shell: Shell,
+    pub(crate) chain: RunningChain,
     order: Arc<dyn Order>,
     pub(crate) log_ended: watch::Receiver<Option<LogEnd>>,
     /// Set when a snapshot should replace the blocks that this validator lacks.
@@ -210,14 +215,16 @@ impl EpochOpener {
         let mesh = self.mesh.open(node, peers, &history);
         set_consensus_keys(&mesh, &config.data, &history.epoch().set)?;
         mesh.serve(Channel::Recovery, Arc::clone(&self.recovery) as Arc<dyn Service>);
-        let log = LogOpener { node, history: &history, me, mesh: &mesh };
+        let path = PathKind::for_protocol(history.rules());
+        let log = LogOpener { node, history: &history, path, me, mesh: &mesh };
         let (order, log_ended) = log.order(&signing, tip.order).await?;
 
         let Signing { mut role, consensus_key, highest_stored_height, not_because } = signing;
-        let signs_from = role.signer().map(|signer| signer.from);
+        let signs_from = role.signer_mut().map(|signer| signer.signs_from);
         let epoch = OpenedEpoch {
             history,
-            role: role.plain(),
+            role: role.without_signer(),
+            path,
             me,
             consensus_key,
             highest_stored_height,
@@ -228,17 +235,17 @@ impl EpochOpener {
         };
         node.query.set_history(Arc::clone(&epoch.history));
         let (allow_fetching, may_fetch) = watch::channel(false);
-        let shell = self.start_chain(&epoch, role, may_fetch);
-        node.certifier.begin(config, &epoch, &shell)?;
-        self.observers.attach(shell.status(), node.certifier.service());
+        let chain = self.start_chain(&epoch, role, may_fetch);
+        node.certifier.begin(config, &epoch, &chain)?;
+        self.observers.attach(chain.status(), node.certifier.service());
         epoch.mesh.serve_observers(Arc::clone(&self.observers) as _);
         let addresses =
             block_in_place(|| AddressUpdater::open(config, &epoch, Arc::clone(&self.observers)));
         self.mesh.start(&epoch.mesh)?;
         let unknown_peers = UnknownPeers::new(&node.config, &epoch.history);
-        self.attach(&epoch, &shell, signs_from, Arc::clone(&unknown_peers));
+        self.attach(&epoch, &chain, signs_from, Arc::clone(&unknown_peers));
 
-        let mut tasks = vec![self.status.start_reporter(node, &epoch, &shell)];
+        let mut tasks = vec![self.status.start_reporter(node, &epoch, &chain)];
         tasks.push(tokio::spawn(addresses.run()).abort_handle());
         let wants_snapshot = Arc::default();
         tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
@@ -251,11 +258,11 @@ impl EpochOpener {
             crate::block_tree::run(Arc::clone(&self.node), Arc::clone(&epoch.mesh) as _);
         tasks.push(tokio::spawn(block_tree).abort_handle());
         let duties =
-            Duties { node, status: &self.status, epoch: &epoch, shell: &shell, unknown_peers };
+            Duties { node, status: &self.status, epoch: &epoch, chain: &chain, unknown_peers };
         tasks.extend(duties.start(&self.recovery, &self.fork));
         let OpenedEpoch { mesh, order, .. } = epoch;
         let fork = Arc::clone(&self.fork);
-        Ok(EpochRuntime { shell, order, log_ended, wants_snapshot, fork, mesh, tasks })
+        Ok(EpochRuntime { chain, order, log_ended, wants_snapshot, fork, mesh, tasks })
     }
 
     /// Starts the chain, which registers its services at the mesh before that is started.
@@ -264,17 +271,18 @@ impl EpochOpener {
         epoch: &OpenedEpoch,
         mut role: Role<Signer>,
         may_fetch: watch::Receiver<bool>,
-    ) -> Shell {
-        if let (Some(signer), Some(promised)) = (role.signer(), self.recovery.promised()) {
-            signer.from = signer.from.max(promised.next());
+    ) -> RunningChain {
+        if let (Some(signer), Some(promised)) = (role.signer_mut(), self.recovery.promised()) {
+            signer.signs_from = signer.signs_from.max(promised.next());
         }
         let node = &self.node;
         let consents = self.node.consent_signer();
         let linker = Arc::clone(&node.linker);
-        let parts = Parts {
+        let parts = ChainParts {
             on_stored: Arc::new(move |stored| linker.stored(&stored.block, &stored.transactions)),
             store_repaired: self.node.store_repaired(),
             history: Arc::clone(&epoch.history),
+            path: epoch.path,
             me: epoch.me,
             credential: node.credential.clone(),
             store: Arc::clone(&node.store),
@@ -287,33 +295,36 @@ impl EpochOpener {
             sign_consent: Arc::new(move |protocol| Ok(consents.sign(protocol)?)),
             may_fetch,
         };
-        let shell = Shell::start(parts, role, &tokio::runtime::Handle::current());
+        let chain = RunningChain::start(parts, role, &tokio::runtime::Handle::current());
         match epoch.role {
             Role::Voter(..) | Role::WithoutJournal(_) | Role::WithoutKey(_) => {}
             // The validators compare it with the key that an election proposes.
-            Role::Removed | Role::Guest => shell.reports().set_key(epoch.consensus_key),
+            Role::Removed | Role::Guest => chain.reports().set_key(epoch.consensus_key),
         }
-        shell
+        chain
     }
 
     /// Points mempool, reads and recovery at a new epoch.
     fn attach(
         &self,
         epoch: &OpenedEpoch,
-        shell: &Shell,
+        chain: &RunningChain,
         signs_from: Option<Height>,
         unknown_peers: Arc<UnknownPeers>,
     ) {
         let mesh = Arc::clone(&epoch.mesh);
         let set = Arc::clone(&epoch.history.epoch().set);
-        let has_direct_path = epoch.history.rules().has_direct_path();
-        self.node.mempool.set_order((!has_direct_path).then(|| Arc::clone(&epoch.order)));
+        self.node.mempool.set_order(match epoch.path {
+            // The chain takes the transactions from the mempool, for its batches.
+            PathKind::Direct => None,
+            PathKind::Log => Some(Arc::clone(&epoch.order)),
+        });
         let reader =
-            QuorumHeightReader::new(Arc::clone(&mesh), Arc::clone(&set), epoch.me, shell.status());
+            QuorumHeightReader::new(Arc::clone(&mesh), Arc::clone(&set), epoch.me, chain.status());
         self.quorum_height.set(reader);
-        *self.node.chain_inbox.lock() = Some(shell.block_inbox());
+        *self.node.chain_handle.lock() = Some(chain.handle());
         let recovery = RecoveryEpoch {
-            chain: shell.block_inbox(),
+            chain: chain.handle(),
             mesh,
             set,
             me: epoch.role.index(),
@@ -369,9 +380,9 @@ impl EpochOpener {
 
 impl EpochRuntime {
     /// Stops everything that belongs to it.
-    pub(crate) async fn end(self) -> Result<End, Fatal> {
-        let shell = self.shell;
-        let ended = block_in_place(|| shell.stop());
+    pub(crate) async fn end(self) -> Result<ChainEnd, Fatal> {
+        let chain = self.chain;
+        let ended = block_in_place(|| chain.stop());
         self.order.stop().await;
         self.mesh.stop().await;
         self.tasks.iter().for_each(AbortHandle::abort);

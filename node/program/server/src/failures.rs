@@ -6,7 +6,7 @@ use cairn_base::files::advise;
 use cairn_store::StoreError;
 
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_chain::{journal, shell::Fatal};
+use cairn_chain::{fatal::Fatal, journal};
 
 /// The failure to make a directory.
 pub(super) fn create_dir_failure(path: &Path, error: std::io::Error) -> Failure {

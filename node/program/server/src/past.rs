@@ -132,7 +132,7 @@ mod tests {
         }
 
         async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
-            let Fetch::Blocks(..) = request else { return Err(AskError::Silent(peer)) };
+            let Fetch::Blocks { .. } = request else { return Err(AskError::Silent(peer)) };
             let mut writer = Writer::default();
             writer.bytes(&self.0.encode(4));
             Ok(writer.finish().into())

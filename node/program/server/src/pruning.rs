@@ -13,7 +13,7 @@ use cairn_api_types::{NodeStatus, SinkState, SinkStatus};
 use cairn_base::exit::Failure;
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
-    shell::{SnapshotRequest, StoredRange},
+    requests::{SnapshotRequest, StoredRange},
 };
 use cairn_ledger::{genesis::Genesis, ids::Height};
 use cairn_mesh::Peer;

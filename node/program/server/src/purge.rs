@@ -106,13 +106,13 @@ impl Purger {
     }
 
     fn purge_journals(&self, stored: Height) -> Result<(), PurgeError> {
-        let Node { config, genesis, chain_inbox, .. } = &*self.node;
+        let Node { config, genesis, chain_handle, .. } = &*self.node;
         let journal = config.data.join("journal");
         if config.observer.is_some() {
             // The directory may have been a validator's.
             Journal::purge_file(&journal, genesis.chain(), stored)?;
         } else {
-            let chain = chain_inbox.lock().clone();
+            let chain = chain_handle.lock().clone();
             chain.and_then(|chain| chain.purge(journal)).ok_or(PurgeError::Chain)??;
         }
         Ok(Journal::purge_file(&config.data.join("journal.old"), genesis.chain(), stored)?)

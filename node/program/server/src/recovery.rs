@@ -19,7 +19,7 @@ mod unknown_peers;
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_api::{ApprovalRequest, NodeStatus, Recovery, RecoveryRequest};
-use cairn_chain::{executor::Executor, shell::BlockInbox};
+use cairn_chain::{executor::Executor, runtime::ChainHandle};
 use cairn_consensus::ValidatorIndex;
 use cairn_keys::member::{MemberKey, SignerError};
 use cairn_ledger::{
@@ -54,7 +54,7 @@ const QUORUM_AFTER_START_WITHIN: Duration = Duration::from_secs(8);
 
 /// What a recovery needs of the running epoch.
 pub(super) struct RecoveryEpoch {
-    pub(super) chain: BlockInbox,
+    pub(super) chain: ChainHandle,
     pub(super) mesh: Arc<Mesh>,
     pub(super) set: Arc<ValidatorSet>,
     /// `None` if this process is no validator.
@@ -232,7 +232,7 @@ impl ChainRecovery {
         if document.chain_id != self.query.genesis().chain() {
             return Err(format!("the document is of another chain: {}", document.chain_id));
         }
-        let after = self.executor().recovered_by(&block);
+        let after = self.executor().examine_recovery(&block);
         let after = after
             .map_err(|why| format!("{why}: if the chain is still stuck, make a new document"))?;
         if after.set().validators() != document.validators {

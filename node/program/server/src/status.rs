@@ -17,7 +17,7 @@ use std::sync::Arc;
 
 use cairn_api::NodeStatus;
 use cairn_base::clock::Stopwatch;
-use cairn_chain::shell::Shell;
+use cairn_chain::runtime::RunningChain;
 use cairn_telemetry::metrics::Metrics;
 use tokio::{sync::watch, task::AbortHandle};
 
@@ -67,7 +67,7 @@ impl StatusPublisher {
         &self,
         node: &Node,
         epoch: &OpenedEpoch,
-        shell: &Shell,
+        chain: &RunningChain,
     ) -> AbortHandle {
         let set = Arc::clone(&epoch.history.epoch().set);
         node.metrics.forget_validators();
@@ -83,6 +83,7 @@ impl StatusPublisher {
             signer: node.member_key.signer().cloned(),
             me: epoch.me,
             role: epoch.role,
+            path: epoch.path,
             consensus_key_retired: epoch.history.tip().record().is_retired(&epoch.consensus_key),
             has_no_key: epoch.not_voting_because.subscribe(),
             unconnected_because: self.unconnected_because.subscribe(),
@@ -91,7 +92,7 @@ impl StatusPublisher {
             catching_up: Arc::clone(&node.catching_up),
             catch_up_target: None,
             known_height: KnownHeight::open(&node.config.data),
-            reports: shell.reports(),
+            reports: chain.reports(),
             mesh: Arc::clone(&epoch.mesh),
             order: Arc::clone(&epoch.order),
             store: Arc::clone(&node.store),
@@ -104,9 +105,9 @@ impl StatusPublisher {
             undecided: None,
             recovery: Arc::clone(&self.recovery),
         };
-        let first = reporter.status(&shell.status().borrow());
+        let first = reporter.status(&chain.status().borrow());
         self.sender.send_modify(|old| begin_epoch(old, first));
-        tokio::spawn(reporter.run(shell.status(), Arc::clone(&self.sender))).abort_handle()
+        tokio::spawn(reporter.run(chain.status(), Arc::clone(&self.sender))).abort_handle()
     }
 
     /// Reports between two epochs that the validator is not ready and does not vote.

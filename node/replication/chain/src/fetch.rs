@@ -10,18 +10,28 @@ use cairn_ledger::{block::Block, ids::Height, validator_set::ValidatorSet};
 use cairn_mesh::{AskError, Channel, Mesh, Peer};
 use tokio::task::spawn_blocking;
 
-use crate::shell::{CertifiedHeader, Request, SnapshotRequest, decode_blocks};
+use crate::requests::{CertifiedHeader, Request, SnapshotRequest, decode_blocks};
 
 const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
 
 /// The number of blocks in a request of a caller that needs many.
 pub const MANY_BLOCKS: u16 = 256;
 
+/// The timeout of a request over the mesh whose answer is quick, or is cut short in time.
+const QUICK_TIMEOUT: Duration = Duration::from_secs(5);
+/// The timeout of any other request over the mesh.
+const SLOW_TIMEOUT: Duration = Duration::from_secs(20);
+
 /// A request for decided data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fetch {
-    /// So many blocks from a height on. Over the mesh, the validator chooses their number.
-    Blocks(Height, u16),
+    /// Consecutive blocks.
+    Blocks {
+        /// The height of the first block.
+        from: Height,
+        /// The maximum number of blocks. Over the mesh, the validator ignores it and chooses the number.
+        count: u16,
+    },
     /// The header at a height with its certificate, or the validator's last header if that is lower.
     Header(Height),
     /// A part of a snapshot, or a description of the stored blocks.
@@ -47,7 +57,7 @@ pub trait BlockSource: Send + Sync {
 
     /// The blocks that a validator sends from a height on. There are none if its response is missing or malformed.
     async fn blocks(&self, peer: Peer, from: Height, count: u16, set: &ValidatorSet) -> Vec<Block> {
-        match self.fetch(peer, Fetch::Blocks(from, count)).await {
+        match self.fetch(peer, Fetch::Blocks { from, count }).await {
             Ok(bytes) => decode(bytes, set).await,
             Err(error) => {
                 tracing::debug!(target: LOG_TARGET, %error, from = peer, height = from.0, "blocks did not come");
@@ -56,7 +66,7 @@ pub trait BlockSource: Send + Sync {
         }
     }
 
-    /// The header at a height. A validator keeps that of a change of the federation even when it prunes the block.
+    /// The header at a height. A validator keeps the header of a change of the federation even when it prunes the block.
     async fn header(
         &self,
         peer: Peer,
@@ -66,9 +76,10 @@ pub trait BlockSource: Send + Sync {
         match self.fetch(peer, Fetch::Header(height)).await {
             // Earlier programs send whole blocks only.
             Err(AskError::Declined { .. }) => {
-                self.blocks(peer, height, 1, set).await.first().map(CertifiedHeader::of)
+                self.blocks(peer, height, 1, set).await.first().map(CertifiedHeader::from_block)
             }
-            response => CertifiedHeader::decode(&response.ok()?),
+            Err(_) => None,
+            Ok(response) => CertifiedHeader::decode(&response),
         }
     }
 }
@@ -80,13 +91,15 @@ impl BlockSource for Mesh {
     }
 
     async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
-        let (request, seconds) = match request {
-            Fetch::Blocks(from, _) => (Request::BlocksFrom(from), 5),
-            Fetch::Header(height) => (Request::CertifiedHeader(height), 20),
-            Fetch::Snapshot(offer @ SnapshotRequest::Offer) => (Request::Snapshot(offer), 5),
-            Fetch::Snapshot(part) => (Request::Snapshot(part), 20),
+        let (request, timeout) = match request {
+            Fetch::Blocks { from, .. } => (Request::BlocksFrom(from), QUICK_TIMEOUT),
+            Fetch::Header(height) => (Request::CertifiedHeader(height), SLOW_TIMEOUT),
+            Fetch::Snapshot(offer @ SnapshotRequest::Offer) => {
+                (Request::Snapshot(offer), QUICK_TIMEOUT)
+            }
+            Fetch::Snapshot(part) => (Request::Snapshot(part), SLOW_TIMEOUT),
         };
-        self.ask(peer, Channel::Blocks, request.encode(), Duration::from_secs(seconds)).await
+        self.ask(peer, Channel::Blocks, request.encode(), timeout).await
     }
 
     fn name_of(&self, peer: Peer) -> String {
@@ -101,6 +114,8 @@ impl BlockSource for Mesh {
 /// The blocks of a response, or none if it is malformed. Their hashes are computed on a thread that may block.
 pub async fn decode(response: Bytes, set: &ValidatorSet) -> Vec<Block> {
     let founders = set.founders();
-    let decoded = spawn_blocking(move || decode_blocks(&response, founders)).await;
-    decoded.ok().and_then(Result::ok).unwrap_or_default()
+    match spawn_blocking(move || decode_blocks(&response, founders)).await {
+        Ok(Ok(blocks)) => blocks,
+        Ok(Err(_)) | Err(_) => Vec::new(),
+    }
 }

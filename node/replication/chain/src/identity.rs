@@ -30,22 +30,27 @@
 //! Peers detect two processes with one consensus key, keep the connection of the earlier one, and send
 //! a notice to both (`cairn_mesh::duplicate`). So the newer process gets no answers to its question, and
 //! signs nothing. A process that peers with more than a third of the voting power have notified stops
-//! signing (`duplicate`): one of these peers is honest.
+//! signing ([`is_more_than_a_third`]): one of these peers is honest.
 //!
 //! When the notices have expired, the process begins its epoch again, with the journal read from the disk
 //! and with rule 1. That is as safe as a restart: a peer answers only the process that has its connection,
 //! and two quorums share an honest peer. For the same reason a new epoch need not know of earlier notices.
+//!
+//! This module has the decisions. The tasks that ask and wait are in `runtime/identity.rs`.
 
-mod ask;
-mod duplicate;
 mod newest;
 mod signature_check;
 #[cfg(test)]
 mod tests;
 
-pub use self::duplicate::is_more_than_a_third;
-pub(super) use self::{
-    ask::{answer, ask_peers},
-    duplicate::{await_duplicate, await_no_duplicate},
-};
+use cairn_ledger::{ids::Peer, quorum::includes_correct, validator_set::ValidatorSet};
+
 pub use self::{newest::NewestSignatures, signature_check::SignatureCheck};
+
+/// Whether these peers have more than a third of the voting power: then one of them is honest. Guests
+/// have no power.
+pub fn is_more_than_a_third(set: &ValidatorSet, peers: impl Iterator<Item = Peer>) -> bool {
+    let validators = peers.filter_map(|peer| set.validators().get(usize::from(peer)));
+    let power = validators.map(|validator| validator.power).sum();
+    includes_correct(power, set.total_power())
+}

@@ -1,17 +1,34 @@
 //! Runs [`cairn_consensus`] on a network, a clock and a disk.
 //!
-//! Read in this order: [`role`], whether a process votes or follows; [`executor`] builds, checks and
-//! commits blocks; [`journal`], signing state and write-ahead log; [`identity`] prevents two signers
-//! with one key; [`shell`] runs the effects of the machine; [`fetch`] requests decided blocks from
-//! validators; [`repair`] replaces the blocks that the store lacks.
+//! Read in this order. A module imports only those above it; `node/tests/layers.rs` checks that.
+//!
+//! | module | does |
+//! |---|---|
+//! | [`journal`] | keeps the signing state and the write-ahead log |
+//! | [`role`] | says whether a process votes or follows |
+//! | [`identity`] | prevents two signers with one key |
+//! | `recent_blocks` | caches the newest proposed blocks |
+//! | [`executor`] | builds, examines and commits blocks |
+//! | [`log_path`] | takes transactions from the ordered log, in protocols 1 and 2 only |
+//! | [`fatal`] | has the errors that stop a chain |
+//! | [`deterministic`] | has the [`Chain`](deterministic::Chain), which runs the machine's effects and has no thread |
+//! | [`requests`] | encodes and answers the requests between peers |
+//! | [`fetch`] | requests decided blocks from validators |
+//! | [`repair`] | replaces the blocks that the store lacks |
+//! | [`runtime`] | gives the chain a thread, and starts the tasks around it |
 //!
 //! A vote is on disk before it is sent: the machine returns the record of a signature before the
-//! message that contains it, and [`shell`] syncs the journal before it sends anything.
+//! message that contains it, and the chain syncs the journal before it sends anything.
 
+pub mod deterministic;
 pub mod executor;
+pub mod fatal;
 pub mod fetch;
 pub mod identity;
 pub mod journal;
+pub mod log_path;
+mod recent_blocks;
 pub mod repair;
+pub mod requests;
 pub mod role;
-pub mod shell;
+pub mod runtime;

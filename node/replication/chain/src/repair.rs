@@ -9,27 +9,27 @@ use cairn_mesh::Peer;
 use cairn_store::{Store, StoreError};
 use tokio::{task::block_in_place, time::sleep};
 
-use crate::{
-    fetch::{BlockSource, MANY_BLOCKS},
-    shell::StoreRepaired,
-};
+use crate::fetch::{BlockSource, MANY_BLOCKS};
 
 const LOG_TARGET: &str = "cairn_node::chain::shell::mend";
 
 /// The interval at which the store is asked for damaged blocks.
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The interval while blocks are missing and no peer is connected, because the chain may wait for these blocks.
-const AGAIN_AFTER: Duration = Duration::from_millis(250);
+const UNCONNECTED_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The number of requests without a response after which the next peer is asked.
 const UNANSWERED_MAX: usize = 3;
 /// The next peer is asked at once if a single request has failed after this long.
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 
+/// Stores a peer's copy of a damaged block, or of consecutive absent ones. Their certificates are verified.
+pub type StoreRepaired = Arc<dyn Fn(&[Block]) -> Result<(), StoreError> + Send + Sync>;
+
 /// The task that repairs a store.
 pub struct Repair {
     /// The validators that have the blocks.
     pub source: Arc<dyn BlockSource>,
-    /// The store that lacks them.
+    /// Reports which blocks are damaged or absent.
     pub store: Arc<dyn Store>,
     /// Stores verified blocks.
     pub write: StoreRepaired,
@@ -42,7 +42,7 @@ pub struct Repair {
 /// The result of storing the blocks of one response. Of several errors in a row, only the first is reported.
 #[derive(Clone, Copy, Debug)]
 pub enum RepairOutcome<'a> {
-    /// So many damaged blocks were replaced.
+    /// This number of damaged blocks was replaced.
     Replaced(usize),
     /// A damaged block was not replaced.
     NotReplaced(&'a StoreError),
@@ -50,24 +50,33 @@ pub enum RepairOutcome<'a> {
     NotBackfilled(&'a StoreError),
 }
 
+/// How far the blocks of one response were stored.
+struct Progress {
+    stored: usize,
+    /// The error that stopped the remaining blocks.
+    error: Option<StoreError>,
+}
+
 impl Repair {
     /// Runs until the future is dropped.
     pub async fn run(self) {
+        // Whether the last attempt failed, so that a repeated error is logged once.
         let mut has_failed = false;
         loop {
             for peer in self.source.reachable() {
                 self.replace_damaged(peer, &mut has_failed).await;
             }
-            let mut goes_on = false;
+            let mut has_backfilled = false;
             for peer in self.source.reachable() {
-                goes_on |= self.backfill(peer, &mut has_failed).await;
+                has_backfilled |= self.backfill(peer, &mut has_failed).await;
             }
-            if goes_on {
+            if has_backfilled {
                 continue;
             }
-            let lacks = !self.store.damaged().is_empty() || first_absent(&*self.store).is_some();
-            let alone = self.source.reachable().is_empty() && lacks;
-            sleep(if alone { AGAIN_AFTER } else { LOOK_EVERY }).await;
+            let lacks_blocks =
+                !self.store.damaged().is_empty() || first_absent(&*self.store).is_some();
+            let waits_for_peers = self.source.reachable().is_empty() && lacks_blocks;
+            sleep(if waits_for_peers { UNCONNECTED_POLL_INTERVAL } else { POLL_INTERVAL }).await;
         }
     }
 
@@ -76,52 +85,65 @@ impl Repair {
         let mut next = Height(0);
         let mut unanswered = 0;
         while unanswered < UNANSWERED_MAX {
-            let damaged = self.store.damaged().into_iter().find(|height| *height >= next);
-            let Some(height) = damaged else { return };
+            let first_damaged = self.store.damaged().into_iter().find(|height| *height >= next);
+            let Some(height) = first_damaged else { return };
             next = height.next();
-            // The response contains the following blocks as well, which are often damaged, too.
-            let asked = Stopwatch::start();
+            let watch = Stopwatch::start();
             let blocks = self.fetch(peer, height).await;
-            if blocks.is_empty() && asked.elapsed() > SILENCE_MAX {
-                return;
-            } else if blocks.is_empty() {
+            if blocks.is_empty() {
+                if watch.elapsed() > SILENCE_MAX {
+                    return;
+                }
                 unanswered += 1;
                 continue;
             }
+            // The response contains the following blocks as well, which are often damaged, too.
+            let received_heights = height.0..height.0 + blocks.len() as u64;
             let mut damaged = self.store.damaged();
-            damaged.retain(|it| (height.0..height.0 + blocks.len() as u64).contains(&it.0));
-            let wanted = blocks.chunks(1).filter(|it| damaged.contains(&it[0].header.height));
-            let (count, error) = self.store_blocks(wanted);
-            let log = |outcome| (self.log)(&self.source.name_of(peer), height, outcome);
-            if count > 0 {
-                log(RepairOutcome::Replaced(count));
+            damaged.retain(|height| received_heights.contains(&height.0));
+            let wanted = blocks.iter().filter(|block| damaged.contains(&block.header.height));
+            let Progress { stored, error } = self.store_groups(wanted.map(std::slice::from_ref));
+            if stored > 0 {
+                self.report(peer, height, RepairOutcome::Replaced(stored));
             }
-            if let Some(error) = error.as_ref().filter(|_| !*has_failed) {
-                log(RepairOutcome::NotReplaced(error));
+            if let Some(error) = &error
+                && !*has_failed
+            {
+                self.report(peer, height, RepairOutcome::NotReplaced(error));
             }
             *has_failed = error.is_some();
         }
     }
 
-    /// Requests blocks before the snapshot from one peer, for [`LOOK_EVERY`] at most. Returns whether the peer has
+    /// Requests blocks before the snapshot from one peer, for [`POLL_INTERVAL`] at most. Returns whether the peer has
     /// provided any.
     async fn backfill(&self, peer: Peer, has_failed: &mut bool) -> bool {
         let watch = Stopwatch::start();
         let first = first_absent(&*self.store);
         let mut next = first;
-        while let Some(height) = next.filter(|_| watch.elapsed() < LOOK_EVERY) {
+        while let Some(height) = next
+            && watch.elapsed() < POLL_INTERVAL
+        {
             let blocks = self.fetch(peer, height).await;
-            let absent =
-                (height.0..).take(self.store.snapshots().map_or(0, |it| it.absent_count()));
-            let wanted = blocks.iter().zip(absent).take_while(|(it, at)| it.header.height.0 == *at);
-            let wanted = &blocks[..wanted.count()];
-            let (count, error) = self.store_blocks(wanted.chunks(MANY_BLOCKS.into()));
+            let absent_count = self.store.snapshots().map_or(0, |store| store.absent_count());
+            let absent_heights = (height.0..).map(Height).take(absent_count);
+            let usable_count = blocks
+                .iter()
+                .zip(absent_heights)
+                .take_while(|(block, absent)| block.header.height == *absent)
+                .count();
+            let groups = blocks[..usable_count].chunks(MANY_BLOCKS.into());
+            let Progress { stored, error } = self.store_groups(groups);
             next = first_absent(&*self.store);
-            if let Some(error) = error.as_ref().filter(|_| !*has_failed) {
-                (self.log)(&self.source.name_of(peer), height, RepairOutcome::NotBackfilled(error));
+            if let Some(error) = &error {
+                if !*has_failed {
+                    self.report(peer, height, RepairOutcome::NotBackfilled(error));
+                }
+                *has_failed = true;
+            } else if stored > 0 {
+                *has_failed = false;
             }
-            *has_failed = error.is_some() || *has_failed && count == 0;
-            if count == 0 {
+            if stored == 0 {
                 break;
             }
         }
@@ -132,29 +154,45 @@ impl Repair {
         self.source.blocks(peer, from, MANY_BLOCKS, &(self.history)().epoch().set).await
     }
 
-    /// Verifies blocks, and stores each group in one write. Returns how many were stored, and the error that stopped
-    /// the rest. It runs within the task, so a caller that aborts and awaits the task knows that no block is being written.
-    fn store_blocks<'a>(
-        &self,
-        mut groups: impl Iterator<Item = &'a [Block]>,
-    ) -> (usize, Option<StoreError>) {
+    fn report(&self, peer: Peer, height: Height, outcome: RepairOutcome<'_>) {
+        (self.log)(&self.source.name_of(peer), height, outcome);
+    }
+
+    /// Verifies blocks, and stores each group in one write. It runs within the task, so a caller that aborts and
+    /// awaits the task knows that no block is being written.
+    fn store_groups<'a>(&self, groups: impl Iterator<Item = &'a [Block]>) -> Progress {
         let history = (self.history)();
-        let mut count = 0;
-        let store = |group: &[Block]| {
-            let mut verified = 0;
-            let verdict = group.iter().try_for_each(|block| {
-                let foreign =
-                    |error| StoreError::Foreign(format!("block {}: {error}", block.header.height));
-                history.verify(block).map_err(foreign).map(|_| verified += 1)
-            });
-            if verified > 0 {
-                (self.write)(&group[..verified])?;
+        block_in_place(|| {
+            let mut stored = 0;
+            for group in groups {
+                let progress = self.store_group(group, &history);
+                stored += progress.stored;
+                if progress.error.is_some() {
+                    return Progress { stored, error: progress.error };
+                }
             }
-            count += verified;
-            verdict
-        };
-        let error = block_in_place(|| groups.try_for_each(store)).err();
-        (count, error)
+            Progress { stored, error: None }
+        })
+    }
+
+    /// Stores the blocks before the first one that cannot be verified.
+    fn store_group(&self, group: &[Block], history: &History) -> Progress {
+        let mut verified = 0;
+        let mut error = None;
+        for block in group {
+            if let Err(fault) = history.verify(block) {
+                let height = block.header.height;
+                error = Some(StoreError::Foreign(format!("block {height}: {fault}")));
+                break;
+            }
+            verified += 1;
+        }
+        if verified > 0
+            && let Err(write_error) = (self.write)(&group[..verified])
+        {
+            return Progress { stored: 0, error: Some(write_error) };
+        }
+        Progress { stored: verified, error }
     }
 }
 
@@ -162,7 +200,7 @@ fn first_absent(store: &dyn Store) -> Option<Height> {
     store.snapshots()?.first_absent()
 }
 
-/// The log lines of a validator.
+/// Writes an outcome to a validator's log.
 pub fn log(peer: &str, Height(height): Height, outcome: RepairOutcome<'_>) {
     match outcome {
         RepairOutcome::Replaced(blocks) => {
@@ -198,8 +236,8 @@ mod tests {
         }
 
         async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
-            let block =
-                self.0.iter().find(|it| request == Fetch::Blocks(it.header.height, MANY_BLOCKS));
+            let Fetch::Blocks { from, .. } = request else { return Err(AskError::Silent(peer)) };
+            let block = self.0.iter().find(|block| block.header.height == from);
             let mut writer = Writer::default();
             writer.bytes(&block.ok_or(AskError::Silent(peer))?.encode(4));
             Ok(writer.finish().into())

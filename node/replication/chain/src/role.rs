@@ -10,7 +10,7 @@ use cairn_ledger::{
     signature::SigningKey,
 };
 
-use crate::journal::{self, Journal};
+use crate::journal::{Journal, JournalRecord};
 
 /// What a process does in one epoch. Every role but [`Role::Voter`] follows the chain: it verifies
 /// and serves blocks, and signs no vote.
@@ -19,7 +19,7 @@ use crate::journal::{self, Journal};
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role<S = ()> {
     /// A validator with its registered consensus key and the journal of that key. It signs when the
-    /// rules of [`crate::identity`] allow it.
+    /// rules of the module `identity` allow it.
     Voter(ValidatorIndex, S),
     /// A validator with its registered consensus key, whose journal is lost or damaged.
     WithoutJournal(ValidatorIndex),
@@ -33,24 +33,24 @@ pub enum Role<S = ()> {
     Guest,
 }
 
-/// What a voter signs with.
+/// The consensus key of a voter, with its signing state.
 pub struct Signer {
     /// The registered consensus key.
     pub key: SigningKey,
-    /// The first height at which it may sign.
-    pub from: Height,
-    /// The journal of the key.
+    /// The first height at which the key may sign.
+    pub signs_from: Height,
+    /// Records each signature of the key before that is sent.
     pub journal: Journal,
     /// The records of the journal for the height after the tip.
-    pub replay: Vec<journal::JournalRecord>,
+    pub replay: Vec<JournalRecord>,
 }
 
 impl Role {
     /// The role that a federation gives to a member. A validator is [`Role::WithoutKey`] until its
     /// signing state is opened.
-    pub fn of(federation: &Federation, member_key: &PublicKey) -> Self {
+    pub fn for_member(federation: &Federation, member_key: &PublicKey) -> Self {
         let was_removed =
-            federation.left().is_some_and(|it| it.validator.member_key == *member_key);
+            federation.left().is_some_and(|removed| removed.validator.member_key == *member_key);
         match ValidatorIndex::from_member_key(federation.set(), member_key) {
             Some(index) => Self::WithoutKey(index),
             None if was_removed => Self::Removed,
@@ -60,7 +60,7 @@ impl Role {
 }
 
 impl<S> Role<S> {
-    /// Its index, if it is a validator.
+    /// The index of a validator; `None` for other roles.
     pub fn index(&self) -> Option<ValidatorIndex> {
         match self {
             Self::Voter(index, _) | Self::WithoutJournal(index) | Self::WithoutKey(index) => {
@@ -70,16 +70,16 @@ impl<S> Role<S> {
         }
     }
 
-    /// The signer of a voter.
-    pub fn signer(&mut self) -> Option<&mut S> {
+    /// `None` unless the role is that of a voter.
+    pub fn signer_mut(&mut self) -> Option<&mut S> {
         match self {
             Self::Voter(_, signer) => Some(signer),
             Self::WithoutJournal(_) | Self::WithoutKey(_) | Self::Removed | Self::Guest => None,
         }
     }
 
-    /// The same role without the signer.
-    pub fn plain(&self) -> Role {
+    /// A copy for the parts that must not have the key.
+    pub fn without_signer(&self) -> Role {
         match *self {
             Self::Voter(index, _) => Role::Voter(index, ()),
             Self::WithoutJournal(index) => Role::WithoutJournal(index),

@@ -33,7 +33,7 @@
 //! Each process has a random incarnation, which it sends when it connects. Of two incarnations of a validator,
 //! the one with the chain's consensus key gets the connection. If both have the same key and the first still
 //! answers, it keeps its connection, and both get a notice. If peers with more than a third of the
-//! voting power send it such notices, a validator stops signing until they expire (`node/replication/chain/src/identity/`).
+//! voting power send it such notices, a validator stops signing until they expire (`node/replication/chain/src/identity.rs`).
 //!
 //! An *inquiry* is one request on a short connection of its own, for a process that gets no other. The asking
 //! side accepts any key and verifies the certificates in the answer. It finds an abandoned branch

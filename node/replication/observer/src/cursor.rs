@@ -6,8 +6,9 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_chain::{
-    executor::{CommitError, Executor, RecoveryFault, Stored},
-    shell::{Fatal, decode_blocks},
+    executor::{CommitError, Executor, RecoveryFault, StoredBlock},
+    fatal::Fatal,
+    requests::decode_blocks,
 };
 use cairn_ledger::{block::Block, chain::check_next, execution::Outcome, recovery::is_recovery};
 use cairn_store::Store;
@@ -188,8 +189,8 @@ impl Cursor {
 
     /// Applies a stored block to the history, the sources, the mempool and the metrics. Returns whether it begins an
     /// epoch.
-    fn publish(&mut self, stored: Stored) -> Result<bool, CommitError> {
-        let Stored { block, tip, ids, federation, .. } = stored;
+    fn publish(&mut self, stored: StoredBlock) -> Result<bool, CommitError> {
+        let StoredBlock { block, tip, ids, federation, .. } = stored;
         let LocalLedger { query, mempool, .. } = &self.upstream.ledger;
         let history = query.history();
         let mut begins_epoch = false;

@@ -2,10 +2,7 @@
 
 use std::sync::Arc;
 
-use cairn_chain::{
-    repair::{Repair, RepairOutcome},
-    shell::StoreRepaired,
-};
+use cairn_chain::repair::{Repair, RepairOutcome, StoreRepaired};
 use cairn_ledger::ids::Height;
 
 use crate::{LOG_TARGET, LocalLedger, Upstream};

@@ -4,7 +4,10 @@ use std::{collections::BTreeMap, num::NonZeroU32, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_base::clock::Stopwatch;
-use cairn_chain::shell::{CertifiedHeader, ChainStatus, SnapshotRequest, answer_snapshot};
+use cairn_chain::{
+    deterministic::ChainStatus,
+    requests::{CertifiedHeader, SnapshotRequest, answer_snapshot},
+};
 use cairn_ledger::{
     block::Body,
     encoding,
@@ -266,7 +269,7 @@ impl ObserverPort {
         let LocalLedger { query, store, .. } = &self.ledger;
         let block = query.history().block_to_compare(&**store, height).ok().flatten();
         let block = block.ok_or(RequestError::Unreadable(height))?;
-        Ok(CertifiedHeader::of(&block).encode().into())
+        Ok(CertifiedHeader::from_block(&block).encode().into())
     }
 
     /// Submits forwarded transactions without checking them against the state. The observer has done that, and only a

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use cairn_base::{clock::Stopwatch, terminal::harmless};
 use cairn_chain::{
     fetch::{BlockSource, Fetch, MANY_BLOCKS},
-    shell::CertifiedHeader,
+    requests::CertifiedHeader,
 };
 use cairn_ledger::ids::{Height, PublicKey};
 use cairn_mesh::{
@@ -226,9 +226,10 @@ impl BlockSource for Upstream {
 
     async fn fetch(&self, peer: Peer, request: Fetch) -> Result<Bytes, AskError> {
         // A repair has other validators to ask, so it gives up sooner than a step of a join.
-        let seconds = if matches!(request, Fetch::Blocks(_, MANY_BLOCKS)) { 10 } else { 20 };
+        let seconds =
+            if matches!(request, Fetch::Blocks { count: MANY_BLOCKS, .. }) { 10 } else { 20 };
         let request = match request {
-            Fetch::Blocks(from, max_blocks) => Request::Blocks { from, max_blocks },
+            Fetch::Blocks { from, count: max_blocks } => Request::Blocks { from, max_blocks },
             Fetch::Header(height) => Request::CertifiedHeader(height),
             Fetch::Snapshot(request) => Request::Snapshot(request),
         };

@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use cairn_chain::shell::SnapshotRequest;
+use cairn_chain::requests::SnapshotRequest;
 use cairn_ledger::{
     block::Body,
     encoding::{DecodeError, Reader, Writer},

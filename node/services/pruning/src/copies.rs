@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use cairn_chain::shell::StoredRange;
+use cairn_chain::requests::StoredRange;
 use cairn_ledger::{genesis::Validator, ids::Height, quorum::includes_correct};
 
 /// What the other validators and the backup have at one moment.

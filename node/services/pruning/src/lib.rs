@@ -18,7 +18,7 @@ use std::{sync::Arc, time::Duration};
 use cairn_api_types::{HistoryHolders, PruningStatus};
 use cairn_archive::backup::unreadable_by;
 use cairn_base::clock::{self, Stopwatch};
-use cairn_chain::shell::StoredRange;
+use cairn_chain::requests::StoredRange;
 use cairn_history::History;
 use cairn_ledger::{
     ids::{BlockId, ChainId, Height, Peer},

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use cairn_chain::shell::{CertifiedHeader, Request, SnapshotRequest, decode_blocks};
+use cairn_chain::requests::{CertifiedHeader, Request, SnapshotRequest, decode_blocks};
 use cairn_ledger::{
     block::{self, Block, Header},
     encoding::{Reader, Writer},
@@ -58,7 +58,7 @@ fn seeds() -> Vec<Vec<u8>> {
         last.header.encode(),
         first.certificate.encode(VALIDATORS),
         first.certificate.encode(VALIDATORS_MAX),
-        CertifiedHeader::of(last).encode(),
+        CertifiedHeader::from_block(last).encode(),
         Batch { transactions: first.body.clone() }.encode(),
         Request::Body(first.header.id()).encode().to_vec(),
         Request::Snapshot(SnapshotRequest::StepAfter(HEIGHT)).encode().to_vec(),
@@ -84,7 +84,7 @@ fn check_block(input: &[u8]) {
     assert_eq!(Block::join(&shared, &certificate).as_deref(), Ok(input));
 
     if bounded(input, || Block::decode(input, VALIDATORS)).is_ok()
-        && CertifiedHeader::of(&block).is_decided_by(GENESIS.set())
+        && CertifiedHeader::from_block(&block).is_decided_by(GENESIS.set())
     {
         let is_same = |it: &Block| {
             (&it.header, &it.body, &it.outcomes) == (&block.header, &block.body, &block.outcomes)

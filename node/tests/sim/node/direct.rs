@@ -7,7 +7,11 @@ use cairn_ledger::execution::candidates;
 use cairn_order::Batch;
 
 use super::*;
-use crate::{federation::member_key, links::Orders, under_test::chain::shell::DirectEvent};
+use crate::{
+    federation::member_key,
+    links::Orders,
+    under_test::chain::deterministic::{CheckedBatch, DirectEvent},
+};
 
 /// A batch that a proposer has held for so long is due, whatever it has waited for.
 const DUE_MS: u64 = 110;
@@ -80,7 +84,7 @@ impl Node {
 
     fn handle_direct(&mut self, event: DirectEvent, scene: &mut Scene<'_>) {
         self.write_diary("in", &event, scene);
-        self.handle(ChainEvent::Direct(event, None), scene);
+        self.handle(ChainEvent::Direct(event), scene);
     }
 
     fn hold(&mut self, batch: &Arc<SignedBatch>, scene: &Scene<'_>) {
@@ -105,7 +109,8 @@ impl Node {
 
     pub(crate) fn check(&mut self, batch: &Arc<SignedBatch>, scene: &mut Scene<'_>) {
         let checked = candidates(batch.transactions(), |bytes| scene.invariants.known(bytes));
-        self.handle_direct(DirectEvent::Checked(vec![(batch.id(), checked)]), scene);
+        let checked = CheckedBatch { id: batch.id(), candidates: checked };
+        self.handle_direct(DirectEvent::Checked(vec![checked]), scene);
     }
 
     /// Reads the references in the log, from its beginning after each start.

@@ -6,7 +6,7 @@ use axum::http::StatusCode;
 use bytes::Bytes;
 use cairn_api::certified::{ReadResults, Uncertified};
 use cairn_base::clock::unix_ms;
-use cairn_chain::shell::ChainStatus;
+use cairn_chain::deterministic::ChainStatus;
 use cairn_erasure::Eraser;
 use cairn_ledger::{ids::Height, limits::VALIDATORS_MAX, planted, signature::SigningKey};
 use cairn_mesh::{Decline, Peer, Service};

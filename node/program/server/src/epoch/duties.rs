@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 
 use cairn_base::exit::Failure;
-use cairn_chain::{role::Role, shell::Shell};
+use cairn_chain::{role::Role, runtime::RunningChain};
 use cairn_consensus::ValidatorIndex;
 use tokio::task::AbortHandle;
 
@@ -19,7 +19,7 @@ pub(super) struct Duties<'a> {
     pub(super) node: &'a Node,
     pub(super) status: &'a StatusPublisher,
     pub(super) epoch: &'a OpenedEpoch,
-    pub(super) shell: &'a Shell,
+    pub(super) chain: &'a RunningChain,
     pub(super) unknown_peers: Arc<UnknownPeers>,
 }
 
@@ -54,7 +54,7 @@ impl Duties<'_> {
             history: Arc::clone(&self.epoch.history),
             store: Arc::clone(&self.node.store),
             mesh: Arc::clone(&self.epoch.mesh),
-            reports: self.shell.reports(),
+            reports: self.chain.reports(),
             me: self.epoch.me,
             data: self.node.config.data.clone(),
         };
@@ -66,8 +66,8 @@ impl Duties<'_> {
             history: Arc::clone(&self.epoch.history),
             query: Arc::clone(&self.node.query),
             mesh: Arc::clone(&self.epoch.mesh),
-            reports: self.shell.reports(),
-            chain: self.shell.block_inbox(),
+            reports: self.chain.reports(),
+            chain: self.chain.handle(),
             status: self.status.subscribe(),
             configured: self.node.config.peers.values().cloned().collect(),
             name: self.node.config.name.clone(),
@@ -126,7 +126,7 @@ impl Duties<'_> {
             query: Arc::clone(&node.query),
             mempool: Arc::clone(mempool),
             mesh: Arc::clone(mesh),
-            reports: self.shell.reports(),
+            reports: self.chain.reports(),
             status: self.status.subscribe(),
         });
         let observers = ObserverEnrolments {

@@ -28,7 +28,7 @@ use cairn_base::{clock::Stopwatch, exit::Failure};
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
     repair::{self, Repair},
-    shell::{CertifiedHeader, Offer, SnapshotRequest},
+    requests::{CertifiedHeader, SnapshotOffer, SnapshotRequest},
 };
 use cairn_history::{History, SkipError};
 use cairn_ledger::{
@@ -142,7 +142,7 @@ impl Joiner<'_> {
         self.node.store.snapshots().filter(|_| !attempts.has_joined.load(Ordering::Relaxed))?;
         may_fetch.send_replace(attempts.has_waited.load(Ordering::Relaxed));
         let store = Arc::clone(&self.node.store);
-        let is_worthwhile = move |offer: &Offer| {
+        let is_worthwhile = move |offer: &SnapshotOffer| {
             let own = store.snapshots().map_or(u64::MAX, Snapshots::output_count);
             let is_ahead = offer.height > store.tip().height.next();
             is_ahead && offer.outputs >= least && offer.outputs / LARGER_BY > own
@@ -289,7 +289,7 @@ impl SnapshotFetch<'_> {
         let source = &*known.source;
         let ask = |peer| {
             let answer = source.fetch(peer, Fetch::Snapshot(SnapshotRequest::Offer));
-            async move { Some((peer, Offer::decode(&answer.await.ok()?).ok()?)) }
+            async move { Some((peer, SnapshotOffer::decode(&answer.await.ok()?).ok()?)) }
         };
         let offers = join_all(source.reachable().into_iter().map(ask)).await;
         let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
@@ -351,7 +351,7 @@ impl SnapshotFetch<'_> {
             .filter(|it| **it <= store.tip().height)
             .filter_map(|it| history.copy(*it))
             .find(|it| !is_stored(&it.header))?;
-        let recovery = CertifiedHeader::of(&recovery);
+        let recovery = CertifiedHeader::from_block(&recovery);
         let stopped =
             if config.observer.is_some() { Stopped::Observer } else { Stopped::Validator };
         let why = stopped.abandoned_by(&recovery.header);
@@ -368,7 +368,7 @@ impl SnapshotFetch<'_> {
 async fn are_far_ahead(
     mesh: &Mesh,
     set: &ValidatorSet,
-    is_worthwhile: impl Fn(&Offer) -> bool,
+    is_worthwhile: impl Fn(&SnapshotOffer) -> bool,
     may_fetch: &watch::Sender<bool>,
 ) -> bool {
     let ask = |peer| async move {
@@ -391,7 +391,7 @@ async fn are_far_ahead(
                 }
             }
             Some((peer, answer)) = answers.next() => {
-                match answer.map(|offer| Offer::decode(&offer)) {
+                match answer.map(|offer| SnapshotOffer::decode(&offer)) {
                     Ok(Ok(offer)) if is_worthwhile(&offer) => drop(offers.insert(peer, offer)),
                     Err(AskError::Disconnected(_)) => continue,
                     _ => drop(may_fetch.send_replace(true)),

@@ -34,13 +34,14 @@ use cairn_base::{
     exit::{ExitCode, Failure},
     files::{in_file, sync_directory},
 };
-use cairn_chain::role::Role;
+use cairn_chain::{deterministic::PathKind, role::Role};
 use cairn_history::{Epoch, History};
 
 /// What opening the log needs.
 pub(super) struct LogOpener<'a> {
     pub(super) node: &'a Node,
     pub(super) history: &'a History,
+    pub(super) path: PathKind,
     pub(super) me: Peer,
     pub(super) mesh: &'a Arc<Mesh>,
 }
@@ -120,7 +121,10 @@ impl LogOpener<'_> {
         let set = &self.history.epoch().set;
         let validators = set.validators().len();
         check_order(config, protocol, set)?;
-        let blocks = (!protocol.has_direct_path()).then_some(tip);
+        let blocks = match self.path {
+            PathKind::Direct => None,
+            PathKind::Log => Some(tip),
+        };
         let order: Arc<dyn Order> = match config.order {
             OrderKind::Raft => return self.raft_of_epoch(signing, blocks).await,
             OrderKind::Direct => {

@@ -3,7 +3,7 @@
 use std::{path::Path, sync::Arc};
 
 use cairn_base::{clock, exit::Failure};
-use cairn_chain::{role::Role, shell::guests};
+use cairn_chain::{role::Role, runtime::guest_contacts};
 use cairn_history::History;
 use cairn_keys as keys;
 use cairn_keys::member::MemberKey;
@@ -68,7 +68,7 @@ impl Peers {
         }
         let index = me.unwrap_or(contacts.len() - 1);
         let index = Peer::try_from(index).expect("a chain has at most 128 validators");
-        Ok(Self { contacts, me: index, role: Role::of(record, &own.public()) })
+        Ok(Self { contacts, me: index, role: Role::for_member(record, &own.public()) })
     }
 }
 
@@ -102,7 +102,7 @@ impl MeshOpener {
             member_key: node.credential.clone(),
             incarnation: self.incarnation,
         });
-        mesh.set_guests(guests(&history.tip()));
+        mesh.set_guests(guest_contacts(&history.tip()));
         // Each of them may be on a branch that the recovery has abandoned.
         let recovered = history.recoveries().iter().flat_map(|at| history.at(*at).validators());
         mesh.allow_inquiries(recovered.map(|it| it.member_key).collect());

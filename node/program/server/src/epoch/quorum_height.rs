@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use cairn_api as api;
-use cairn_chain::shell::QuorumHeightReader;
+use cairn_chain::runtime::QuorumHeightReader;
 use cairn_ledger::ids::Height;
 use parking_lot::RwLock;
 

@@ -176,9 +176,13 @@ pub(crate) fn open_signing(
         tracing::warn!(target: "cairn_node::node", why = warning, "the signing state is not as it was left");
         findings.add(Problem::ChangedJournal, &journal_path, warning);
     }
-    let journal::Recovered { may_sign_from: from, highest_stored_height, records: replay, .. } =
-        recovered;
+    let journal::Recovered {
+        may_sign_from: signs_from,
+        highest_stored_height,
+        records: replay,
+        ..
+    } = recovered;
     let consensus_key = key.public();
-    let role = Role::Voter(me, Signer { key, from, journal, replay });
+    let role = Role::Voter(me, Signer { key, signs_from, journal, replay });
     Ok(Signing { role, consensus_key, highest_stored_height, not_because: None })
 }

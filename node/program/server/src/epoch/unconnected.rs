@@ -12,9 +12,11 @@ use std::{collections::BTreeSet, path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_api::NodeStatus;
 use cairn_chain::{
+    deterministic::PeerReports,
     fetch,
     identity::is_more_than_a_third,
-    shell::{BlockInbox, CertifiedHeader, PeerReports, Request},
+    requests::{CertifiedHeader, Request},
+    runtime::ChainHandle,
 };
 use cairn_history::History;
 use cairn_ledger::ids::{Height, PublicKey};
@@ -41,7 +43,7 @@ pub(super) struct UnconnectedCatchUp {
     pub(super) query: Arc<Query>,
     pub(super) mesh: Arc<Mesh>,
     pub(super) reports: Arc<PeerReports>,
-    pub(super) chain: BlockInbox,
+    pub(super) chain: ChainHandle,
     pub(super) status: watch::Receiver<NodeStatus>,
     /// The addresses in the configuration. They may be those of validators that are not known yet.
     pub(super) configured: Vec<String>,
@@ -153,10 +155,12 @@ impl UnconnectedCatchUp {
         let answer = self.mesh.inquire(address, request, BLOCKS_WITHIN).await?;
         let blocks = fetch::decode(answer.bytes, set).await;
         for (height, block) in (first.0..).map(Height).zip(blocks) {
-            if block.header.height != height || !CertifiedHeader::of(&block).is_decided_by(set) {
+            if block.header.height != height
+                || !CertifiedHeader::from_block(&block).is_decided_by(set)
+            {
                 return None;
             }
-            self.chain.put(block);
+            self.chain.offer_block(block);
             self.query.reaches(height, BLOCKS_WITHIN).await.then_some(())?;
         }
         (self.query.height() >= first).then_some(())

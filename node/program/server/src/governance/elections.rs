@@ -11,7 +11,7 @@ use std::{
 };
 
 use cairn_api::NodeStatus;
-use cairn_chain::shell::PeerReports;
+use cairn_chain::deterministic::PeerReports;
 use cairn_consensus::ValidatorIndex;
 use cairn_keys::member::{Draft, MemberKey};
 use cairn_ledger::{

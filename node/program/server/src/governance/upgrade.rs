@@ -3,7 +3,7 @@
 
 use std::{path::PathBuf, sync::Arc};
 
-use cairn_chain::shell::ask_consent;
+use cairn_chain::requests::ask_consent;
 use cairn_consensus::ValidatorIndex;
 use cairn_keys::member::{MemberKey, SignerError};
 use cairn_ledger::{

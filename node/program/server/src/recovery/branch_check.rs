@@ -13,8 +13,9 @@ use std::{
 
 use cairn_base::exit::Failure;
 use cairn_chain::{
+    deterministic::PeerReports,
     fetch::BlockSource,
-    shell::{CertifiedHeader, PeerReports, Request},
+    requests::{CertifiedHeader, Request},
 };
 use cairn_history::History;
 use cairn_ledger::{block::Header, ids::Height};
@@ -106,7 +107,7 @@ impl BranchCheck {
                     .blocks(peer, height, 1, &self.history.epoch().set)
                     .await
                     .first()
-                    .map(CertifiedHeader::of)
+                    .map(CertifiedHeader::from_block)
             }
             Err(AskError::Disconnected(_) | AskError::Silent(_)) => {
                 self.inquire(peer, at_most).await

@@ -195,7 +195,7 @@ impl ChainRecovery {
         let mut intact = intact.into_iter();
         loop {
             registrations.sort();
-            let why = match block_in_place(|| self.executor().recovery(&registrations)) {
+            let why = match block_in_place(|| self.executor().build_recovery(&registrations)) {
                 Ok((block, after)) => return Ok(Document::new(&block, after.set())),
                 Err(fault) => fault.to_string(),
             };
@@ -243,7 +243,7 @@ impl ChainRecovery {
         }
         let block = document.block().map_err(|error| error.to_string())?;
         block_in_place(|| self.executor().check_recovery(&block)).map_err(|it| it.to_string())?;
-        epoch.chain.put(block);
+        epoch.chain.offer_block(block);
         if self.query.reaches(height, STORED_WITHIN).await
             && block_in_place(|| self.store.header(height)).is_ok_and(|it| it == Some(header))
         {

@@ -10,7 +10,7 @@ use cairn_ledger::{
 use cairn_store::replace;
 
 use cairn_base::exit::{ExitCode, Failure};
-use cairn_chain::shell::CertifiedHeader;
+use cairn_chain::requests::CertifiedHeader;
 
 /// The file in the data directory. Its first line is the reason, its second the evidence.
 const FILE: &str = "fork";

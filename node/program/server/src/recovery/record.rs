@@ -16,7 +16,10 @@ use cairn_store::replace;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 
-use cairn_chain::shell::{AbstainError, BlockInbox};
+use cairn_chain::{
+    deterministic::{AbstainError, PrecommittedBlock},
+    runtime::ChainHandle,
+};
 
 const FILE: &str = "recovery.promise";
 
@@ -123,7 +126,7 @@ impl PromiseFile {
         &self,
         document: &Document,
         by: Approver,
-        chain: &BlockInbox,
+        chain: &ChainHandle,
     ) -> Result<(), String> {
         let (round, block) = subject_of(document)?;
         self.update(document, chain, |promised| {
@@ -134,7 +137,7 @@ impl PromiseFile {
     }
 
     /// The same for the signature of its certificate.
-    pub(super) fn sign(&self, document: &Document, chain: &BlockInbox) -> Result<(), String> {
+    pub(super) fn sign(&self, document: &Document, chain: &ChainHandle) -> Result<(), String> {
         let (round, block) = subject_of(document)?;
         self.update(document, chain, |promised| {
             promised.step(|it| it.sign(round, block))?;
@@ -149,7 +152,7 @@ impl PromiseFile {
     fn update(
         &self,
         document: &Document,
-        chain: &BlockInbox,
+        chain: &ChainHandle,
         change: impl FnOnce(&mut Promised) -> Result<(), String>,
     ) -> Result<(), String> {
         let (data, height) = (self.data.lock(), document.height.next());
@@ -165,7 +168,7 @@ impl PromiseFile {
             AbstainError::Decided | AbstainError::Silent => error.to_string(),
         })?;
         *self.height.lock() = Some(height);
-        for (block, body) in precommitted {
+        for PrecommittedBlock { id: block, body } in precommitted {
             if !promised.precommitted.contains(&block) {
                 promised.precommitted.push(block);
                 promised.transactions.extend(body.iter().flatten().map(hex::encode));

@@ -8,7 +8,7 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc, time::Duration};
 
-use cairn_chain::shell::Request;
+use cairn_chain::requests::Request;
 use cairn_consensus::reports::Report;
 use cairn_history::History;
 use cairn_ledger::ids::Height;

@@ -4,7 +4,7 @@ use std::sync::{Arc, atomic::Ordering};
 
 use cairn_api::{NodeStatus, QuorumHeight, Recovery};
 use cairn_base::exit::Failure;
-use cairn_chain::shell::End;
+use cairn_chain::runtime::ChainEnd;
 use cairn_history::History;
 use tokio::{net::TcpListener, sync::watch};
 
@@ -103,9 +103,9 @@ async fn run_epochs(
                     Err(failure) => Err(failure),
                 }
             }
-            Ok(End::ValidatorsChanged) => epochs.next().await,
-            Ok(End::DuplicateGone) => epochs.without_duplicate().await,
-            Ok(End::Stopped) => epochs.again().await,
+            Ok(ChainEnd::ValidatorsChanged) => epochs.next().await,
+            Ok(ChainEnd::DuplicateGone) => epochs.without_duplicate().await,
+            Ok(ChainEnd::Stopped) => epochs.again().await,
             Err(fatal) => break (Err(fatal_failure(fatal)), None),
         };
         match next {
@@ -124,7 +124,7 @@ async fn reason_to_end(
     loop {
         tokio::select! {
             () = shutdown.requested() => return Some(Ok(())),
-            () = epoch.shell.ended() => return None,
+            () = epoch.chain.ended() => return None,
             _ = look.tick() => {
                 if let Some(failure) = epoch.fork.get() {
                     return Some(Err(failure.clone()));

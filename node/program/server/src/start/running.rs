@@ -121,7 +121,7 @@ impl Running {
             metrics,
             certifier,
             eraser,
-            chain_inbox: parking_lot::Mutex::default(),
+            chain_handle: parking_lot::Mutex::default(),
         };
         let node = Arc::new(node);
         let voting = signing.zip(listeners.mesh);

@@ -6,8 +6,8 @@ use cairn_api::{MemberEntry, NodeStatus, OpenElection, Phase};
 use cairn_api_types::attention::{DISK_FULL, SEVERAL_LOGS};
 use cairn_base::clock::Stopwatch;
 use cairn_chain::{
+    deterministic::{ChainStatus, PathKind, PeerReports},
     role::Role,
-    shell::{ChainStatus, PeerReports},
 };
 use cairn_consensus::reports::ClockOffset;
 use cairn_history::History;
@@ -77,6 +77,7 @@ pub(super) struct StatusReporter {
     pub(super) signer: Option<Arc<Signer>>,
     pub(super) me: Peer,
     pub(super) role: Role,
+    pub(super) path: PathKind,
     /// Whether the chain has retired the consensus key on the volume.
     pub(super) consensus_key_retired: bool,
     /// Why it has no key to sign with.
@@ -268,12 +269,12 @@ impl StatusReporter {
         let behind = best.0.saturating_sub(chain.tip.height.0);
         let unavailable_because = self.store.unavailable_because();
         let not_voting_because = self.not_voting_because(chain, behind, &lead);
-        self.reports.set_votes(not_voting_because.is_none());
+        self.reports.set_voting(not_voting_because.is_none());
         let votes = |peer: &Peer| {
             if *peer == self.me {
                 not_voting_because.is_none()
             } else {
-                self.reports.peer_votes(*peer)
+                self.reports.is_peer_voting(*peer)
             }
         };
         let mut voting: Vec<Peer> = reachable.iter().copied().filter(votes).collect();
@@ -386,7 +387,7 @@ impl StatusReporter {
 
     /// Whether the chain decides only what the log has ordered.
     fn needs_log(&self) -> bool {
-        !self.history.rules().has_direct_path()
+        self.path == PathKind::Log
     }
 
     fn voting_power(&self) -> BTreeMap<String, u64> {

@@ -4,19 +4,20 @@
 use std::sync::Arc;
 
 use cairn_ledger::{
-    block::{self, Block, BlockReference, Body, HeaderDraft, HeaderFault},
+    block::{self, Block, BlockReference, Body, FederationLink, HeaderDraft, HeaderFault},
     chain::{ChainFault, check_decided, check_parent},
     cores::OneCore,
     execution::{Outcome, candidates, committed},
     federation::FederationTip,
     ids::Height,
     planted,
-    recovery::{RecoveryError, is_recovery},
+    recovery::{MARK, RecoveryError, is_recovery},
     vote::Certificate,
+    work::Meter,
 };
 use cairn_store::StoreError;
 
-use super::{Executed, Executor};
+use super::{ExecutedBlock, Executor, NO_OVERRUN};
 
 /// Why a recovery cannot be made, or is not the next block.
 #[derive(Debug, thiserror::Error)]
@@ -48,20 +49,23 @@ pub enum RecoveryFault {
     /// The header differs from the result of executing the block.
     #[error(transparent)]
     Header(#[from] HeaderFault),
-    /// The members have not certified it.
+    /// The members have not certified the block.
     #[error(transparent)]
     Undecided(#[from] ChainFault),
 }
 
 impl Executor {
-    /// The next block, which registers these consensus keys; without signatures. Returns the
-    /// federation after it, too.
-    pub fn recovery(&self, registrations: &Body) -> Result<(Block, FederationTip), RecoveryFault> {
-        let Executed { candidates, decisions, federation, link } =
+    /// Builds a recovery that registers these consensus keys, as the next block. Its certificate has no signatures
+    /// yet. Returns the federation after the block, too.
+    pub fn build_recovery(
+        &self,
+        registrations: &Body,
+    ) -> Result<(Block, FederationTip), RecoveryFault> {
+        let ExecutedBlock { candidates, decisions, federation, link } =
             self.execute_recovery(registrations)?;
         for outcome in &decisions.outcomes {
-            if let Outcome::Refused(why) = outcome {
-                return Err(RecoveryFault::Refused(why.text.to_string()));
+            if let Outcome::Refused(refusal) = outcome {
+                return Err(RecoveryFault::Refused(refusal.text.to_string()));
             }
         }
         let tip = self.store.tip();
@@ -84,14 +88,15 @@ impl Executor {
         Ok((Block { header, body, outcomes, certificate }, federation))
     }
 
-    /// Checks whether a signed recovery is the next block. It is not stored.
+    /// Checks whether a signed recovery is the next block. Stores nothing.
     pub fn check_recovery(&self, block: &Block) -> Result<(), RecoveryFault> {
         check_decided(&block.header, &block.certificate, self.federation.set())?;
-        self.recovered_by(block).map(|_| ())
+        self.examine_recovery(block)?;
+        Ok(())
     }
 
-    /// The federation after a recovery that is the next block, whoever has signed it.
-    pub fn recovered_by(&self, block: &Block) -> Result<FederationTip, RecoveryFault> {
+    /// Checks that a recovery is the next block, whoever has signed it. Returns the federation after it.
+    pub fn examine_recovery(&self, block: &Block) -> Result<FederationTip, RecoveryFault> {
         let header = &block.header;
         if !is_recovery(header) {
             return Err(RecoveryFault::NoRecovery);
@@ -109,23 +114,22 @@ impl Executor {
         }
         block::follows(&tip, header, header.time_ms)?;
         let executed = self.execute_recovery(&block.body)?;
-        executed.matches(header)?;
+        executed.check_against(header)?;
         Ok(executed.federation)
     }
 
-    pub(super) fn execute_recovery(&self, body: &Body) -> Result<Executed, RecoveryFault> {
+    pub(super) fn execute_recovery(&self, body: &Body) -> Result<ExecutedBlock, RecoveryFault> {
         let candidates: Arc<[_]> = candidates(body, |_| None).into();
-        let decisions =
-            self.run(&candidates, 0, super::Meter::unlimited())?.expect(super::UNLIMITED);
+        // The time 0 gives the earliest time after the tip, which a recovery must have.
+        let decisions = self.decide(&candidates, 0, Meter::unlimited())?.expect(NO_OVERRUN);
         let height = self.store.tip().height.next();
         let committed = committed(&candidates, &decisions.outcomes);
         if planted!(RecoveryWithQuorum) {
             let (federation, link) = self.federation.after(height, committed);
-            let extension = cairn_ledger::recovery::MARK;
-            let link = link.map(|link| block::FederationLink { extension, ..link });
-            return Ok(Executed { candidates, decisions, federation, link });
+            let link = link.map(|link| FederationLink { extension: MARK, ..link });
+            return Ok(ExecutedBlock { candidates, decisions, federation, link });
         }
         let (federation, link) = self.federation.recovered(height, committed)?;
-        Ok(Executed { candidates, decisions, federation, link: Some(link) })
+        Ok(ExecutedBlock { candidates, decisions, federation, link: Some(link) })
     }
 }

@@ -19,21 +19,21 @@ use cairn_ledger::{
 };
 use cairn_store::TipAndState;
 
-use super::{CommitError, Decided, Executor, RecoveryFault, Stored, Subject};
+use super::{BlockOrigin, CommitError, DecidedBlock, Executor, RecoveryFault, StoredBlock};
 
 /// The maximum number of blocks in a run. Together they are also no larger than one block may be.
 const RUN_BLOCKS_MAX: usize = 256;
 
 /// The changes of the blocks of a run that are executed, and not stored yet.
 #[derive(Default)]
-pub(super) struct Unstored {
-    /// The last of them, and the hash of the state after it.
+pub(super) struct UnstoredChanges {
+    /// The last of those blocks, and the hash of the state after it.
     pub(super) last: Option<TipAndState>,
     committed: HashSet<TransactionId>,
     outputs: HashMap<OutputReference, OutputState>,
 }
 
-impl Unstored {
+impl UnstoredChanges {
     /// Applies the changes to rows that the store has returned.
     pub(super) fn apply(&self, mut view: View) -> View {
         if self.last.is_none() {
@@ -42,22 +42,22 @@ impl Unstored {
         for (id, is_committed) in &mut view.transactions {
             *is_committed |= self.committed.contains(id);
         }
-        for (at, output) in &mut view.outputs {
-            if let Some(changed) = self.outputs.get(at) {
+        for (reference, output) in &mut view.outputs {
+            if let Some(changed) = self.outputs.get(reference) {
                 output.clone_from(changed);
             }
         }
         view
     }
 
-    fn add(&mut self, decided: &Decided) {
+    fn add(&mut self, decided: &DecidedBlock) {
         let changes = &decided.changes;
         self.committed.extend(changes.committed.iter().map(|(id, _)| *id));
-        for (at, row) in &changes.created {
-            self.outputs.insert(*at, OutputState::Unspent(row.clone()));
+        for (reference, row) in &changes.created {
+            self.outputs.insert(*reference, OutputState::Unspent(row.clone()));
         }
-        for (at, by) in changes.spent.iter().chain(&changes.entries) {
-            self.outputs.insert(*at, OutputState::Spent(*by));
+        for (reference, spender) in changes.spent.iter().chain(&changes.entries) {
+            self.outputs.insert(*reference, OutputState::Spent(*spender));
         }
         self.last =
             Some(TipAndState { tip: decided.stored.tip.clone(), state: changes.state.clone() });
@@ -68,13 +68,13 @@ impl Executor {
     /// Stores a block that others decided. Its encoding and certificate were verified. Its
     /// transactions are nevertheless parsed, checked and executed here, because a certificate
     /// proves the decision and not the state of this validator.
-    pub fn commit_synced(&mut self, synced: &Block) -> Result<Stored, CommitError> {
+    pub fn commit_synced(&mut self, synced: &Block) -> Result<StoredBlock, CommitError> {
         Ok(self.commit_run(synced, [], |_| None)?.remove(0))
     }
 
-    /// Does the same for `first`, and in the same write for as many of the `following` blocks as possible. Only the
-    /// last stored block can change the federation. `known` returns a transaction that was checked here before, by its
-    /// exact bytes.
+    /// Stores `first` as [`Executor::commit_synced`] does, and as many of the `following` blocks as fit in the same
+    /// write. Only the last stored block can change the federation. `find_admitted` returns a transaction that was
+    /// checked here before, by its exact bytes.
     ///
     /// # Errors
     /// Those of `first`, and of the write. A following block with a fault ends the run, and fails as the first of the
@@ -83,57 +83,67 @@ impl Executor {
         &mut self,
         first: &Block,
         following: impl IntoIterator<Item = &'a Block>,
-        known: impl Fn(&[u8]) -> Option<Arc<Admitted>>,
-    ) -> Result<Vec<Stored>, CommitError> {
-        let mut last = self.execute_synced(first, &known).inspect_err(|error| {
-            if matches!(error, CommitError::Diverged { .. }) {
-                self.store.report_divergence();
-            }
-        })?;
-        let mut run = Vec::new();
+        find_admitted: impl Fn(&[u8]) -> Option<Arc<Admitted>>,
+    ) -> Result<Vec<StoredBlock>, CommitError> {
+        let result = self.execute_synced(first, &find_admitted);
+        if matches!(result, Err(CommitError::Diverged { .. })) {
+            self.store.report_divergence();
+        }
+        let mut run = vec![result?];
         let mut transactions = first.body.len();
         let mut bytes = body_bytes(first);
         for block in following.into_iter().take(RUN_BLOCKS_MAX - 1) {
+            let previous = run.last().expect("a run has a block");
             transactions += block.body.len();
             bytes += body_bytes(block);
             let fits = transactions <= BLOCK_TRANSACTIONS_MAX && bytes <= BLOCK_BYTES_MAX;
-            if !fits || is_recovery(&block.header) || self.is_changed(&last.stored.federation) {
+            if !fits || is_recovery(&block.header) || self.is_changed(&previous.stored.federation) {
                 break;
             }
-            self.unstored.add(&last);
-            let Ok(next) = self.execute_synced(block, &known) else { break };
-            run.push(std::mem::replace(&mut last, next));
+            self.unstored.add(previous);
+            let Ok(decided) = self.execute_synced(block, &find_admitted) else { break };
+            run.push(decided);
         }
-        self.unstored = Unstored::default();
-        run.push(last);
-        self.store_all(run)
+        self.unstored = UnstoredChanges::default();
+        self.store_run(run)
     }
 
     fn execute_synced(
         &self,
         synced: &Block,
-        known: impl Fn(&[u8]) -> Option<Arc<Admitted>>,
-    ) -> Result<Decided, CommitError> {
+        find_admitted: impl Fn(&[u8]) -> Option<Arc<Admitted>>,
+    ) -> Result<DecidedBlock, CommitError> {
         let header = &synced.header;
-        let diverged = |what: String| CommitError::Diverged { height: header.height, what };
-        // The voters have accepted its time.
-        block::follows(&self.tip(), header, header.time_ms)
-            .map_err(|fault| diverged(fault.to_string()))?;
-        // The certificate proves no mark, so with one a difference may be the sender's doing.
-        let differs = |what: String| match synced.marks().next() {
-            Some(_) => CommitError::FalseErasure { height: header.height, what },
-            None => diverged(what),
-        };
+        // The voters have accepted the block's time, so no clock is asked.
+        if let Err(fault) = block::follows(&self.tip(), header, header.time_ms) {
+            let difference = fault.to_string();
+            return Err(CommitError::Diverged { height: header.height, difference });
+        }
         let executed = if is_recovery(header) {
-            self.execute_recovery(&synced.body).map_err(|fault| match fault {
-                RecoveryFault::Store(error) => error.into(),
-                fault => differs(fault.to_string()),
-            })?
+            match self.execute_recovery(&synced.body) {
+                Ok(executed) => executed,
+                Err(RecoveryFault::Store(error)) => return Err(error.into()),
+                Err(fault) => return Err(blame_difference(synced, fault.to_string())),
+            }
         } else {
-            self.execute(replayed(synced, known), Subject::Given(header))?
+            self.execute(replayed(synced, find_admitted).into(), BlockOrigin::Received(header))?
         };
-        executed.matches(header).map_err(|fault| differs(fault.to_string()))?;
-        Ok(self.accept(executed).decide(header.clone(), synced.certificate.clone()))
+        if let Err(fault) = executed.check_against(header) {
+            return Err(blame_difference(synced, fault.to_string()));
+        }
+        let valid = executed.into_valid(self.tip_and_state().state);
+        Ok(valid.into_decided(header.clone(), synced.certificate.clone()))
+    }
+}
+
+/// The error for a block whose execution differs from its header. The certificate does not prove the marks of
+/// erasures, so the sender of a block with marks may have caused the difference.
+fn blame_difference(synced: &Block, difference: String) -> CommitError {
+    let height = synced.header.height;
+    if synced.marks().next().is_some() {
+        CommitError::FalseErasure { height, difference }
+    } else {
+        CommitError::Diverged { height, difference }
     }
 }
 

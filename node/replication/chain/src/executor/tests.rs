@@ -1,15 +1,20 @@
 //! Blocks are built, examined and stored, by two validators with stores in memory.
 
-use cairn_ledger::{cores::SHARE, ids::PublicKey, state::StateHash};
-
-use super::*;
-use cairn_order::Batch;
+use cairn_ledger::{
+    block::Block,
+    cores::SHARE,
+    execution::Outcome,
+    ids::{PublicKey, TransactionId},
+    state::StateHash,
+};
 use cairn_store::testing::{Federation, Signed, TermsScenario, create, key, transfer};
 use cairn_store::{DamagedBlocks, StoreReader, embedded::Embedded, memory::MemoryStore};
 
-fn entry(position: u64, transactions: &[&Signed]) -> Ordered {
-    let transactions = transactions.iter().map(|one| Arc::clone(&one.bytes)).collect();
-    Ordered { position: Position(position), batch: Batch { transactions } }
+use super::*;
+
+fn checked(transactions: &[&Signed]) -> Vec<Candidate> {
+    let body: Body = transactions.iter().map(|signed| Arc::clone(&signed.bytes)).collect();
+    candidates(&body, |_| None)
 }
 
 fn executor(federation: &Federation) -> Executor {
@@ -17,8 +22,16 @@ fn executor(federation: &Federation) -> Executor {
     Executor::new(store, FederationTip::founded(&federation.genesis))
 }
 
-fn proposer(federation: &Federation) -> ValidatorIndex {
-    ValidatorIndex::from_peer(federation.genesis.set(), 0).unwrap()
+/// Builds a block of one batch, as the first validator.
+fn build(builder: &mut Executor, transactions: &[&Signed], now_ms: u64) -> Header {
+    let draft = BlockDraft {
+        candidates: checked(transactions),
+        ordered_batches: 1,
+        proposer: ValidatorIndex::from_peer(builder.federation.set(), 0).unwrap(),
+        now_ms,
+        extension: [0; 16],
+    };
+    builder.build_block(draft).unwrap().unwrap()
 }
 
 fn asset(note: &str) -> Signed {
@@ -31,21 +44,18 @@ fn validators_accept_and_store_the_same_block() {
     let federation = Federation::new(4);
     let one = asset("one");
     let two = asset("two");
-    let entries = [entry(3, &[&one]), entry(5, &[]), entry(7, &[&two, &one])];
+    let transactions = [&one, &two, &one];
     let mut tips = Vec::new();
     let mut builder = executor(&federation);
-    builder.take(prepare(&entries, |_| None));
-    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
-    assert_eq!((header.order_to, header.transactions, header.committed), (Position(7), 3, 2));
+    let header = build(&mut builder, &transactions, 1000);
+    assert_eq!((header.order_to, header.transactions, header.committed), (Position(1), 3, 2));
     for _ in 1..4 {
         let mut examiner = executor(&federation);
-        examiner.take(prepare(&entries, |_| None));
+        examiner.offer_candidates(header.id(), checked(&transactions));
         assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Valid);
-        let Stored { block, tip, .. } =
+        let StoredBlock { block, tip, .. } =
             examiner.commit(&header, federation.certify(&header)).unwrap();
         assert_eq!(block.body.len(), 3);
-        assert!(!examiner.has_work());
-        assert_eq!(examiner.end(), Position(7));
         tips.push(tip);
         // A validator that is behind receives the complete block.
         let mut synced = executor(&federation);
@@ -59,13 +69,12 @@ fn validators_agree_on_votes_and_on_the_one_that_would_conclude() {
     let federation = Federation::new(4);
     let election = federation.election(2, "go on elsewhere");
     let votes = [0, 1, 3].map(|voter| federation.vote(&election, voter, None));
-    let entries = [entry(1, &[&election, &votes[0]]), entry(2, &[&votes[1], &votes[2]])];
+    let transactions = [&election, &votes[0], &votes[1], &votes[2]];
     let mut builder = executor(&federation);
-    builder.take(prepare(&entries, |_| None));
-    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
+    let header = build(&mut builder, &transactions, 1000);
     assert_eq!((header.transactions, header.committed), (4, 3));
     let mut examiner = executor(&federation);
-    examiner.take(prepare(&entries, |_| None));
+    examiner.offer_candidates(header.id(), checked(&transactions));
     assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Valid);
     let stored = examiner.commit(&header, federation.certify(&header)).unwrap();
     let Outcome::Refused(why) = &stored.block.outcomes[3] else { panic!("it concludes") };
@@ -75,17 +84,16 @@ fn validators_agree_on_votes_and_on_the_one_that_would_conclude() {
 }
 
 #[test]
-fn a_lying_log_is_found_out_and_the_body_of_a_peer_is_taken() {
+fn wrong_batches_are_found_out_and_the_body_of_a_peer_is_taken() {
     let federation = Federation::new(4);
     let one = asset("one");
     let two = asset("two");
     let mut builder = executor(&federation);
-    builder.take(prepare(&[entry(1, &[&one])], |_| None));
-    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
+    let header = build(&mut builder, &[&one], 1000);
     let mut examiner = executor(&federation);
-    assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "no log yet");
-    examiner.take(prepare(&[entry(1, &[&two])], |_| None));
-    assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "another log");
+    assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "no batches yet");
+    examiner.offer_candidates(header.id(), checked(&[&two]));
+    assert_eq!(examiner.examine(&header, 1000).unwrap(), Verdict::Missing, "other batches");
     examiner.offer_body(header.id(), vec![Arc::clone(&two.bytes)]);
     assert!(matches!(examiner.examine(&header, 1000).unwrap(), Verdict::Mismatch(_)));
     examiner.offer_body(header.id(), builder.body_of(&header.id()).unwrap().unwrap());
@@ -97,8 +105,7 @@ fn headers_that_do_not_follow_are_not_voted_for() {
     let federation = Federation::new(4);
     let one = asset("one");
     let mut builder = executor(&federation);
-    builder.take(prepare(&[entry(1, &[&one])], |_| None));
-    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
+    let header = build(&mut builder, &[&one], 1000);
     let wrong = [
         Header { state_root: cairn_ledger::ids::Hash([1; 32]), ..header.clone() },
         Header { height: Height(2), ..header.clone() },
@@ -111,9 +118,11 @@ fn headers_that_do_not_follow_are_not_voted_for() {
         assert!(matches!(builder.examine(&wrong, 1000).unwrap(), Verdict::Invalid(_)), "{wrong:?}");
     }
     let late = Header { time_ms: 1_000_000, ..header.clone() };
+    builder.offer_candidates(late.id(), checked(&[&one]));
     assert_eq!(builder.examine(&late, 1000).unwrap(), Verdict::Untimely);
     assert_eq!(builder.examine(&late, 990_000).unwrap(), Verdict::Valid, "by another clock");
     let wrong = Header { outcomes_root: cairn_ledger::ids::Hash([1; 32]), ..header };
+    builder.offer_candidates(wrong.id(), checked(&[&one]));
     assert_eq!(builder.examine(&wrong, 1000).unwrap(), Verdict::Missing);
 }
 
@@ -130,8 +139,7 @@ fn erased_data_is_taken_only_from_a_certified_block_that_does_not_need_it() {
     let upgrade = Signed { id: TransactionId::default(), bytes };
     let mut builder = executor(&federation);
     let mut behind = executor(&federation);
-    builder.take(prepare(&[entry(1, &[&asset("name"), &upgrade])], |_| None));
-    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
+    let header = build(&mut builder, &[&asset("name"), &upgrade], 1000);
     let stored = builder.commit(&header, federation.certify(&header)).unwrap();
     let mut block = Block::clone(&stored.block);
     block.erase(0, Mark { erasure: upgrade.id, height: Height(9), time_ms: 9 }).unwrap();
@@ -197,9 +205,8 @@ fn a_run_ends_with_a_change_of_the_federation() {
     let bytes = Upgrade { protocol: 2, consents }.transaction(Height(0), &member).into();
     let upgrade = Signed { id: TransactionId::default(), bytes };
     let mut builder = executor(&federation);
-    let commit = |(position, transaction): (u64, Signed)| {
-        builder.take(prepare(&[entry(position, &[&transaction])], |_| None));
-        let header = builder.build_block(proposer(&federation), position).unwrap().unwrap();
+    let commit = |(now_ms, transaction): (u64, Signed)| {
+        let header = build(&mut builder, &[&transaction], now_ms);
         Block::clone(&builder.commit(&header, federation.certify(&header)).unwrap().block)
     };
     let blocks = Vec::from_iter((1..).zip([asset("one"), upgrade, asset("two")]).map(commit));
@@ -208,29 +215,19 @@ fn a_run_ends_with_a_change_of_the_federation() {
 }
 
 #[test]
-fn nothing_to_cut_without_a_transaction() {
-    let federation = Federation::new(4);
-    let mut builder = executor(&federation);
-    assert_eq!(builder.build_block(proposer(&federation), 1).unwrap(), None);
-    builder.take(prepare(&[entry(4, &[])], |_| None));
-    assert_eq!(builder.build_block(proposer(&federation), 1).unwrap(), None);
-    assert_eq!(builder.end(), Position(4));
-}
-
-#[test]
 fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
     use cairn_ledger::upgrade::{Consent, Upgrade};
     let federation = Federation::new(1);
     let member = federation.member(0);
     let consents = vec![Consent::new(federation.genesis.chain(), 2, true, &member)];
-    let body = vec![Upgrade { protocol: 2, consents }.transaction(Height(0), &member).into()];
-    let entries = [Ordered { position: Position(1), batch: Batch { transactions: body.clone() } }];
+    let bytes = Upgrade { protocol: 2, consents }.transaction(Height(0), &member).into();
+    let upgrade = Signed { id: TransactionId::default(), bytes };
     for protocol in [1, 2] {
         let mut executor = executor(&federation);
-        executor.take(prepare(&entries, |_| None));
         let tip = executor.store.tip();
-        let candidates = candidates(&body, |_| None);
-        let outcomes = executor.run(&candidates, 0, Meter::unlimited()).unwrap().unwrap().outcomes;
+        let candidates = checked(&[&upgrade]);
+        let outcomes =
+            executor.decide(&candidates, 0, Meter::unlimited()).unwrap().unwrap().outcomes;
         let draft = HeaderDraft {
             tip: &tip,
             order_to: Position(1),
@@ -240,8 +237,9 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
         };
         let header = match protocol {
             1 => block::build_header(&AllCores, draft, &candidates, &outcomes),
-            _ => executor.build_block(proposer(&federation), 1000).unwrap().unwrap(),
+            _ => build(&mut executor, &[&upgrade], 1000),
         };
+        executor.offer_candidates(header.id(), candidates);
         let stored = executor.commit(&header, federation.certify(&header)).unwrap();
         assert_eq!(stored.federation.protocol(), protocol);
     }
@@ -251,8 +249,7 @@ fn an_upgrade_has_no_effect_in_a_block_of_an_earlier_program() {
 fn a_body_from_the_journal_outlasts_any_number_of_others() {
     let federation = Federation::new(4);
     let mut builder = executor(&federation);
-    builder.take(prepare(&[entry(1, &[&asset("locked")])], |_| None));
-    let header = builder.build_block(proposer(&federation), 1000).unwrap().unwrap();
+    let header = build(&mut builder, &[&asset("locked")], 1000);
     let mut restarted = executor(&federation);
     restarted.restore_body(header.id(), builder.body_of(&header.id()).unwrap().unwrap());
     for other in 0..100 {

@@ -3,27 +3,28 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use cairn_ledger::{ids::Height, vote::VoteKind};
-use parking_lot::Mutex;
-
 use cairn_consensus::{
     machine::{Record, SignedKind},
     message::{Message, SignedVote},
 };
-use cairn_mesh::Peer;
+use cairn_ledger::{
+    ids::{Height, Peer},
+    vote::VoteKind,
+};
 use cairn_store::Store;
+use parking_lot::Mutex;
 
-/// How many of the last blocks are searched for a validator's signature. One that signed none of them has
+/// How many of the last blocks are searched for a validator's signature. A validator that signed none of them has
 /// to catch up before it can sign, and its older signatures are at decided heights.
 const BLOCKS_SEARCHED: u64 = 8;
 
-/// The newest vote or proposal of each validator that has come here. In memory: after a restart it is
-/// filled from the journal, and for what that lacks there are the certificates of the last blocks.
+/// The newest vote or proposal of each validator that has arrived here. They are kept in memory. After a restart,
+/// the journal and the certificates of the last blocks take their place.
 #[derive(Clone, Debug, Default)]
 pub struct NewestSignatures(Arc<Mutex<BTreeMap<Peer, Message>>>);
 
 impl NewestSignatures {
-    /// Takes in a message whose signatures hold.
+    /// Records the signatures of a verified message.
     pub fn remember(&self, message: &Message) {
         let mut signed: Vec<_> = message.votes().into_iter().map(Message::Vote).collect();
         if let Message::Proposal(proposal) = message {
@@ -31,15 +32,15 @@ impl NewestSignatures {
         }
         let mut newest = self.0.lock();
         for message in signed {
-            let Some((signer, place)) = place_of(&message) else { continue };
-            let known = newest.get(&signer).and_then(place_of);
-            if known.is_none_or(|(_, known)| known < place) {
+            let Some((signer, step)) = signer_and_step(&message) else { continue };
+            let previous = newest.get(&signer).and_then(signer_and_step);
+            if previous.is_none_or(|(_, previous_step)| previous_step < step) {
                 newest.insert(signer, message);
             }
         }
     }
 
-    /// Takes in what the journal holds of other validators' messages.
+    /// Records the signatures in the records of a journal.
     pub fn remember_journal(&self, records: &[Record]) {
         for record in records {
             match record {
@@ -55,27 +56,30 @@ impl NewestSignatures {
 
     /// The newest vote or proposal of a validator, here or in the certificates of the last blocks.
     /// `index_at` gives its index at earlier heights.
-    pub fn of(
+    pub fn find(
         &self,
         validator: Peer,
         store: &dyn Store,
         index_at: &dyn Fn(Height) -> Option<Peer>,
     ) -> Option<Message> {
-        let heard = self.0.lock().get(&validator).cloned();
-        let above = heard.as_ref().map_or(Height(0), Message::height);
-        in_last_blocks(index_at, above, store).map(Message::Vote).or(heard)
+        let received = self.0.lock().get(&validator).cloned();
+        let above = received.as_ref().map_or(Height(0), Message::height);
+        match find_in_last_blocks(index_at, above, store) {
+            Some(precommit) => Some(Message::Vote(precommit)),
+            None => received,
+        }
     }
 }
 
 /// The newest precommit of a validator in the last blocks above a height, as far as they can be read.
-fn in_last_blocks(
+fn find_in_last_blocks(
     index_at: &dyn Fn(Height) -> Option<Peer>,
     above: Height,
     store: &dyn Store,
 ) -> Option<SignedVote> {
     let tip = store.tip().height.0;
-    let first = above.0.max(tip.saturating_sub(BLOCKS_SEARCHED));
-    for height in (first + 1..=tip).rev() {
+    let searched_after = above.0.max(tip.saturating_sub(BLOCKS_SEARCHED));
+    for height in (searched_after + 1..=tip).rev() {
         let Some(block) = store.block(Height(height)).ok()? else { continue };
         let Some(validator) = index_at(Height(height)) else { continue };
         let certificate = &block.certificate;
@@ -94,15 +98,25 @@ fn in_last_blocks(
     None
 }
 
-/// Who signed a vote or a proposal, and its place in the order in which a validator signs.
-fn place_of(message: &Message) -> Option<(Peer, (Height, u32, SignedKind))> {
+/// A validator signs its messages in the order of these fields.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+struct SigningStep {
+    height: Height,
+    round: u32,
+    kind: SignedKind,
+}
+
+/// `None` for a message that is neither a vote nor a proposal.
+fn signer_and_step(message: &Message) -> Option<(Peer, SigningStep)> {
     match message {
         Message::Vote(vote) => {
-            Some((vote.validator, (vote.height, vote.round, SignedKind::from(vote.kind))))
+            let kind = SignedKind::from(vote.kind);
+            Some((vote.validator, SigningStep { height: vote.height, round: vote.round, kind }))
         }
         Message::Proposal(proposal) => {
-            let place = (proposal.header.height, proposal.round, SignedKind::Proposal);
-            Some((proposal.validator, place))
+            let height = proposal.header.height;
+            let step = SigningStep { height, round: proposal.round, kind: SignedKind::Proposal };
+            Some((proposal.validator, step))
         }
         Message::PolkaCertificate(_) | Message::RoundCertificate(_) | Message::Status(_) => None,
     }

@@ -3,7 +3,13 @@
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use cairn_consensus::{
+    ValidatorIndex,
+    machine::Record,
+    message::{Message, SignedProposal, SignedVote},
+};
 use cairn_ledger::{
+    ids::Peer,
     limits::VALIDATORS_MAX,
     signature::{self, Claim},
     validator_set::ValidatorSet,
@@ -11,12 +17,6 @@ use cairn_ledger::{
 };
 
 use crate::journal::OwnSignature;
-use cairn_consensus::{
-    ValidatorIndex,
-    machine::Record,
-    message::{Message, SignedProposal, SignedVote},
-};
-use cairn_mesh::Peer;
 
 /// Gathers the answers of peers to the question which signature of this validator is the newest.
 #[derive(Debug)]
@@ -28,55 +28,61 @@ pub struct SignatureCheck {
 }
 
 impl SignatureCheck {
-    /// No peer has answered yet.
+    /// A check that no peer has answered yet.
     pub fn new(set: Arc<ValidatorSet>, me: ValidatorIndex) -> Self {
         Self { set, me, answered: BTreeSet::new(), signatures: Vec::new() }
     }
 
-    /// A peer's answer: the binary form of the newest message with this validator's signature, or nothing.
-    /// An answer that does not hold counts as nothing: its sender could have said that as well.
-    pub fn answered(&mut self, peer: Peer, answer: &[u8]) {
+    /// Records the answer of a peer: the encoded newest message with this validator's signature, or no bytes.
+    /// An invalid answer counts as an empty one, which its sender could have given as well.
+    pub fn record_answer(&mut self, peer: Peer, answer: &[u8]) {
         self.answered.insert(peer);
-        self.signatures.extend(self.own_signature(answer));
+        if let Some(signature) = self.verify_answer(answer) {
+            self.signatures.push(signature);
+        }
     }
 
-    /// Only the key proves that a signature is this validator's: its index may be another one at the
-    /// height of the message.
-    fn own_signature(&self, answer: &[u8]) -> Option<OwnSignature> {
+    /// Only the key proves that a signature is this validator's, because the validator may have had another index at
+    /// the height of the message. So the index in the message is replaced.
+    fn verify_answer(&self, answer: &[u8]) -> Option<OwnSignature> {
         let chain = self.set.chain();
         let me = self.me.peer();
-        let (record, message) = match Message::decode(answer, VALIDATORS_MAX).ok()? {
+        let (record, sign_bytes) = match Message::decode(answer, VALIDATORS_MAX).ok()? {
             Message::Vote(vote) => {
                 let SignedVote { kind, height, round, block, .. } = vote;
-                let message = vote_sign_bytes(&chain, kind, height, round, block);
-                (Record::Vote(SignedVote { validator: me, ..vote }), message)
+                let sign_bytes = vote_sign_bytes(&chain, kind, height, round, block);
+                (Record::Vote(SignedVote { validator: me, ..vote }), sign_bytes)
             }
             Message::Proposal(mut proposal) => {
                 proposal.validator = me;
                 let SignedProposal { header, round, valid_round, .. } = &*proposal;
-                let height = header.height;
-                let block = header.id();
-                let message = proposal_sign_bytes(&chain, height, *round, *valid_round, block);
-                (Record::Proposal(proposal), message)
+                let sign_bytes =
+                    proposal_sign_bytes(&chain, header.height, *round, *valid_round, header.id());
+                (Record::Proposal(proposal), sign_bytes)
             }
-            _ => return None,
+            Message::PolkaCertificate(_) | Message::RoundCertificate(_) | Message::Status(_) => {
+                return None;
+            }
         };
         let signed = record.signed_by(me)?;
         let key = self.me.validator(&self.set).consensus_key;
-        let claim = Claim { key, message: &message, signature: signed.signature };
-        signature::holds(&claim).then(|| signed.into())
+        let claim = Claim { key, message: &sign_bytes, signature: signed.signature };
+        if !signature::holds(&claim) {
+            return None;
+        }
+        Some(signed.into())
     }
 
-    /// Whether that peer has answered.
-    pub fn has_answer_of(&self, peer: Peer) -> bool {
+    /// An empty or invalid answer counts, too.
+    pub fn has_answer_from(&self, peer: Peer) -> bool {
         self.answered.contains(&peer)
     }
 
-    /// Whether those that answered are a quorum together with this validator.
+    /// Whether the peers that have answered are a quorum together with this validator.
     pub fn is_complete(&self) -> bool {
         let validators = (0..).zip(self.set.validators());
         let counted =
-            validators.filter(|(peer, _)| *peer == self.me.peer() || self.has_answer_of(*peer));
+            validators.filter(|(peer, _)| *peer == self.me.peer() || self.has_answer_from(*peer));
         let power = counted.map(|(_, validator)| validator.power).sum();
         is_quorum(power, self.set.total_power())
     }

@@ -66,9 +66,9 @@ fn a_validator_signs_once_a_quorum_has_answered_with_it() {
     for (powers, answered, enough, why) in table {
         let mut check = check_by_the_first(genesis(powers));
         for peer in answered {
-            assert!(!check.has_answer_of(*peer), "{why}");
-            check.answered(*peer, &[]);
-            check.answered(*peer, &[]);
+            assert!(!check.has_answer_from(*peer), "{why}");
+            check.record_answer(*peer, &[]);
+            check.record_answer(*peer, &[]);
         }
         assert_eq!(check.is_complete(), enough, "{why}");
         assert!(check.into_signatures().is_empty(), "{why}");
@@ -100,8 +100,8 @@ fn answers_without_a_valid_signature_count_as_none() {
     ];
     for (answer, proves, why) in table {
         let mut check = check_by_the_first(Arc::clone(&set));
-        check.answered(1, &answer);
-        assert!(check.has_answer_of(1), "{why}: it counts as an answer");
+        check.record_answer(1, &answer);
+        assert!(check.has_answer_from(1), "{why}: it counts as an answer");
         let seen = check.into_signatures();
         assert_eq!(seen.len(), usize::from(proves), "{why}");
         for seen in seen {
@@ -118,7 +118,7 @@ fn the_newest_signature_is_found_in_messages_certificates_and_blocks() {
     let store = MemoryStore::new(&federation.genesis);
     let newest = NewestSignatures::default();
     let found = |of| {
-        let message = newest.of(of, &store, &|_| Some(of))?;
+        let message = newest.find(of, &store, &|_| Some(of))?;
         message::verify(set, &message, 3).unwrap();
         let Message::Vote(vote) = message else { panic!("{message:?}") };
         assert_eq!(vote.validator, of);
@@ -150,7 +150,7 @@ fn the_newest_signature_is_found_in_messages_certificates_and_blocks() {
     assert_eq!([1, 3].map(found), [Some((2, 0)); 2], "the certificate of the last block");
     let restarted = NewestSignatures::default();
     restarted.remember_journal(&[Record::Vote(vote(1, 3, 0))]);
-    let message = restarted.of(1, &store, &|_| Some(1));
+    let message = restarted.find(1, &store, &|_| Some(1));
     assert_eq!(
         message,
         Some(Message::Vote(vote(1, 3, 0))),

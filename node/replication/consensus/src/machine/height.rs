@@ -22,7 +22,7 @@ use crate::{
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct ProposalTurn {
     pub(super) round: u32,
-    /// Whether the shell still has to answer an [`Effect::BuildBlock`].
+    /// Whether the chain still has to answer an [`Effect::BuildBlock`].
     is_building: bool,
 }
 
@@ -182,7 +182,7 @@ impl Machine {
         }
     }
 
-    /// Requests a block from the shell if this validator is the proposer and there are transactions.
+    /// Requests a block from the chain if this validator is the proposer and there are transactions.
     fn request_block(&mut self, effects: &mut Vec<Effect>) {
         let height = self.tip.height.next();
         if let Some(turn) = &mut self.own_turn
@@ -194,7 +194,7 @@ impl Machine {
         }
     }
 
-    /// Proposes the block that the shell has built, unless the round for which it was built is over.
+    /// Proposes the block that the chain has built, unless the round for which it was built is over.
     pub(super) fn propose(
         &mut self,
         height: Height,

@@ -19,9 +19,9 @@ use crate::{
 /// The state of a block's examination.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Examination {
-    /// The shell has not been asked yet.
+    /// The chain has not been asked yet.
     Pending,
-    /// The shell examines it.
+    /// The chain examines it.
     Examining,
     /// The body is missing, and has been requested so many times.
     Fetching { requests: usize },
@@ -132,7 +132,7 @@ impl Machine {
         }
     }
 
-    /// Checks what needs no body. The time is compared only with that of the parent, because the shell has the clock.
+    /// Checks what needs no body. The time is compared only with that of the parent, because the chain has the clock.
     fn check_header(&self, header: &Header) -> Result<(), String> {
         follows(&self.tip, header, header.time_ms).map_err(|fault| fault.to_string())?;
         self.check_scores(header)

@@ -103,7 +103,7 @@ pub enum Verdict {
     Mismatch(String),
 }
 
-/// An action for the shell. The shell executes effects in order. Before a `Broadcast` or `Send` it syncs
+/// An action for the chain. The chain executes effects in order. Before a `Broadcast` or `Send` it syncs
 /// the journal up to the last record with a signature of this validator.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
@@ -176,7 +176,7 @@ pub enum Effect {
         certificate: Certificate,
     },
     /// Request the certified block at a height from a peer, and respond with [`Input::Certified`]
-    /// or [`Input::Unanswered`]. The shell may request several blocks at once.
+    /// or [`Input::Unanswered`]. The chain may request several blocks at once.
     FetchBlocks {
         /// The peer to ask.
         from: Peer,

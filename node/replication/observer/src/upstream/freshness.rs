@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cairn_chain::shell::highest_of_a_quorum;
+use cairn_chain::runtime::highest_of_a_quorum;
 use cairn_ledger::{genesis::Validator, ids::Height, planted};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::time::{sleep, timeout};

@@ -13,7 +13,7 @@ use std::{
 use bytes::Bytes;
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
-    shell::SnapshotRequest,
+    requests::SnapshotRequest,
 };
 use cairn_ledger::{ids::Height, quorum::includes_correct, validator_set::ValidatorSet};
 use cairn_mesh::{AskError, Peer};

@@ -1,0 +1,181 @@
+//! Takes the decided blocks that peers send, offers them to the machine one by one, and stores those that it accepts.
+
+use std::collections::VecDeque;
+
+use cairn_consensus::machine::Input;
+use cairn_ledger::{
+    block::Block,
+    ids::{BlockId, Height, Peer},
+    recovery::is_recovery,
+    validator_set::ValidatorSet,
+};
+
+use super::{Chain, Host, LOG_TARGET, PeerReports, commit::DecidedBy};
+use crate::{
+    executor::{CommitError, StoredBlock},
+    fatal::Fatal,
+};
+
+/// Certified blocks on their way from a peer to the store.
+#[derive(Default)]
+pub(super) struct BlockSync {
+    /// The blocks that the machine has not received yet, with their sender, in the order of heights.
+    received: VecDeque<(Peer, Block)>,
+    /// The block whose certificate the machine verifies.
+    offered: Option<(BlockId, Block)>,
+    /// The highest block whose certificate a peer has shown.
+    highest_certified: Height,
+}
+
+impl BlockSync {
+    /// The height that the chain is known to have: by a certificate, or by the reports of enough peers.
+    pub(super) fn best_height(&self, reports: &PeerReports) -> Height {
+        reports.height().max(self.highest_certified)
+    }
+
+    /// Replaces the waiting blocks by the response of a peer.
+    fn receive(&mut self, from: Peer, blocks: Vec<Block>, set: &ValidatorSet) {
+        // The machine verifies one block after the other. The last block of a long response shows how far the chain is.
+        if blocks.len() > 2
+            && let Some(last) = blocks.last()
+            && last.certificate.verify_by(set).is_ok()
+        {
+            self.highest_certified = self.highest_certified.max(last.header.height);
+        }
+        self.received = blocks.into_iter().map(|block| (from, block)).collect();
+    }
+
+    /// Removes the blocks up to a height, and returns the block of that height with its sender.
+    fn take(&mut self, height: Height) -> Option<(Peer, Block)> {
+        while let Some((from, block)) = self.received.pop_front() {
+            if block.header.height == height {
+                return Some((from, block));
+            }
+            if block.header.height > height {
+                break;
+            }
+        }
+        None
+    }
+
+    /// Removes the offered block, and returns it if it has this id.
+    fn take_offered(&mut self, id: BlockId) -> Option<Block> {
+        let (offered_id, block) = self.offered.take()?;
+        (offered_id == id).then_some(block)
+    }
+}
+
+impl<H: Host> Chain<H> {
+    pub(super) fn fetch_blocks(&mut self, from: Peer, height: Height) {
+        // The last response may contain further blocks.
+        if !self.offer_received(height) {
+            self.host.fetch_blocks(from, height);
+        }
+    }
+
+    /// Handles the response to a request for the blocks from a height on.
+    pub(super) fn handle_blocks(
+        &mut self,
+        from: Peer,
+        height: Height,
+        blocks: Vec<Block>,
+    ) -> Result<(), Fatal> {
+        if let Some((header, _)) = &self.pending_commit.block {
+            return self.complete_commit(from, header.id(), &blocks);
+        }
+        self.block_sync.receive(from, blocks, &self.set);
+        if !self.offer_received(height) {
+            self.queue_input(Input::Unanswered { from });
+        }
+        Ok(())
+    }
+
+    /// Stores the offered block, whose certificate the machine has accepted.
+    pub(super) fn commit_synced(&mut self, from: Peer, id: BlockId) -> Result<(), Fatal> {
+        let Some(block) = self.block_sync.take_offered(id) else {
+            return Err(Fatal::Bug(
+                "a decided block was never received, which is a bug".to_owned(),
+            ));
+        };
+        let Some(run) = self.store_synced(from, &block)? else {
+            // The decision stands, and the peers are asked for its body in turn.
+            self.block_sync.received.clear();
+            return self.begin_commit(block.header, block.certificate);
+        };
+        self.metrics.sync_blocks.inc_by(run.len() as u64);
+        self.finish_run(&run, DecidedBy::Certificate)
+    }
+
+    /// Stores the block that the machine has decided without its body, if a response contains it.
+    fn complete_commit(&mut self, from: Peer, id: BlockId, blocks: &[Block]) -> Result<(), Fatal> {
+        let Some(block) = blocks.iter().find(|block| block.header.id() == id) else {
+            return Ok(());
+        };
+        if block.certificate.verify_by(&self.set).is_err() {
+            return Ok(());
+        }
+        match self.store_synced(from, block)? {
+            Some(run) => self.finish_run(&run, DecidedBy::Votes),
+            None => Ok(()),
+        }
+    }
+
+    /// Passes the block of a height to the machine. If the last response has no usable one, drops that response and
+    /// returns false.
+    fn offer_received(&mut self, height: Height) -> bool {
+        if let Some((from, block)) = self.block_sync.take(height)
+            && self.passes_recovery_rules(from, &block)
+        {
+            let header = block.header.clone();
+            let certificate = block.certificate.clone();
+            self.block_sync.offered = Some((header.id(), block));
+            self.queue_input(Input::Certified { from, header, certificate });
+            return true;
+        }
+        self.block_sync.received.clear();
+        false
+    }
+
+    /// Applies the rules for recoveries, which the machine does not know.
+    fn passes_recovery_rules(&self, from: Peer, block: &Block) -> bool {
+        let height = block.header.height;
+        if height != self.machine.tip().height.next() {
+            // A stored recovery overrules an ordinary block of its height.
+            return !self.history.recoveries().contains(&height);
+        }
+        // Signatures alone do not make a recovery valid, and an invalid certified block would end the process.
+        if is_recovery(&block.header)
+            && let Err(why) = self.executor.check_recovery(block)
+        {
+            let from = self.name_of(from);
+            tracing::warn!(
+                target: LOG_TARGET, height = height.0, from, %why, "a recovery was refused"
+            );
+            return false;
+        }
+        true
+    }
+
+    /// Stores a certified block, with the decided blocks that a peer has sent after it. `None` if the peer has erased
+    /// data that the rules need. A following block that fails a check stays in the response, for the machine.
+    fn store_synced(
+        &mut self,
+        from: Peer,
+        block: &Block,
+    ) -> Result<Option<Vec<StoredBlock>>, Fatal> {
+        let received = self.block_sync.received.iter().map(|(_, block)| block);
+        let following = received.take_while(|next| {
+            self.machine.is_decided(&next.header, &next.certificate)
+                && self.history.check_trusted(&next.header).is_ok()
+        });
+        match self.path.commit_run(&mut self.executor, block, following) {
+            Ok(run) => Ok(Some(run)),
+            Err(error @ CommitError::FalseErasure { .. }) => {
+                let from = self.name_of(from);
+                tracing::warn!(target: LOG_TARGET, from, %error, "a peer sent a falsely erased block");
+                Ok(None)
+            }
+            Err(error) => Err(error.into()),
+        }
+    }
+}

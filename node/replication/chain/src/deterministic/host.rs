@@ -1,0 +1,76 @@
+//! What a [`Chain`](super::Chain) needs from its surroundings, besides the disks behind journal and
+//! store. A validator and the simulation each implement it.
+
+use std::{io, time::Duration};
+
+use cairn_consensus::{
+    direct::Action,
+    message::{Evidence, Message},
+};
+use cairn_ledger::{
+    block::{Body, Header},
+    federation::FederationTip,
+    ids::{BlockId, Height, Peer, Position},
+};
+use cairn_telemetry::traces::DecisionTimes;
+
+use crate::executor::StoredBlock;
+
+/// The clocks by which a chain decides. Metrics and traces measure with their own stopwatches.
+pub trait Clock: std::fmt::Debug + Send + Sync {
+    /// The time of a monotonic clock.
+    fn now(&self) -> Duration;
+
+    /// Unix time in milliseconds. It may jump.
+    fn unix_ms(&self) -> u64;
+}
+
+/// The peers, the log and the clients of a chain. No call waits for an answer: answers come back as
+/// [`Event`](super::Event)s.
+pub trait Host {
+    /// Sends a message to all other validators.
+    fn broadcast(&mut self, message: &Message);
+
+    /// Announces that a precommit for a block is about to be sent. Others may decide that block long before
+    /// this turn ends.
+    fn announce_precommit(&mut self, height: Height);
+
+    /// Sends a message to one validator.
+    fn send(&mut self, to: Peer, message: &Message);
+
+    /// Runs an action of the direct path.
+    fn run_direct_action(&mut self, action: Action);
+
+    /// Requests the body of a proposed block.
+    fn fetch_body(&mut self, from: Peer, header: Header);
+
+    /// Requests decided blocks, beginning at a height.
+    fn fetch_blocks(&mut self, from: Peer, height: Height);
+
+    /// Lets peers request the body of a valid block, until the next block is stored.
+    fn serve_body(&mut self, block: BlockId, body: Body);
+
+    /// Lets the guests of a changed federation connect.
+    fn admit_guests(&mut self, federation: &FederationTip);
+
+    /// Announces a stored block. In protocols 1 and 2, `waiting_log_bytes` is the size of the transactions that the
+    /// chain has taken from the log and that are in no block yet.
+    fn announce_block(
+        &mut self,
+        stored: &StoredBlock,
+        times: &DecisionTimes,
+        waiting_log_bytes: usize,
+    );
+
+    /// Keeps the proof that a validator signed two conflicting messages.
+    ///
+    /// # Errors
+    /// When the proof cannot be written.
+    fn keep_evidence(&mut self, evidence: &Evidence) -> io::Result<()>;
+
+    /// Whether the log keeps its entries on this validator's disk. Only protocols 1 and 2 ask.
+    fn is_log_durable(&self) -> bool;
+
+    /// Lets the log delete its entries up to a position. Only protocols 1 and 2 call it.
+    fn release_log(&mut self, up_to: Position);
+}

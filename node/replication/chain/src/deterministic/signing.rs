@@ -1,0 +1,252 @@
+//! Decides when a chain may sign. [`crate::identity`] explains the rules.
+
+use cairn_consensus::{
+    ValidatorIndex,
+    machine::{Input, Machine, Record, Timeouts},
+};
+use cairn_ledger::{block::Tip, ids::Height, signature::SigningKey, vote::is_quorum};
+
+use super::{Chain, ChainStart, Host, abstention::OwnPrecommits};
+use crate::{
+    fatal::Fatal,
+    journal::{Journal, JournalRecord, OwnSignature},
+    role::{Role, Signer},
+};
+
+const LOG_TARGET: &str = "cairn_node::chain::shell::signing";
+
+/// Why a validator that has just started does not sign yet.
+const NOT_CHECKED: &str = "it waits until a quorum of its peers has said what it signed last";
+
+/// What is known about other users of this validator's key.
+#[derive(Default)]
+enum Identity {
+    /// Peers have not reported the signatures of this validator that they have seen.
+    #[default]
+    Unchecked,
+    /// Peers have reported them, or this validator is a quorum by itself.
+    Checked,
+    /// Another process runs as this validator; the sentence says where. This chain never signs
+    /// again. When the other process is gone, the runtime ends this chain, and a new one may sign.
+    Duplicate(String),
+}
+
+/// A key that the machine does not have yet.
+struct HeldKey {
+    key: SigningKey,
+    /// The first height at which the key may sign.
+    signs_from: Height,
+}
+
+/// Whether this validator signs, and what it has signed. The default is that of a non-voter.
+#[derive(Default)]
+pub(super) struct SigningState {
+    /// Whether the machine has the key.
+    is_active: bool,
+    held_key: Option<HeldKey>,
+    /// The seed of the key, for the next height after an abstention.
+    seed: Option<[u8; 32]>,
+    identity: Identity,
+    /// Whether the key had to wait for a height. Then the log says when it signs again.
+    has_waited: bool,
+    pub(super) journal: Option<Journal>,
+    /// The records of the journal, until a signing machine gets them.
+    replay: Vec<Record>,
+    pub(super) precommits: OwnPrecommits,
+}
+
+impl SigningState {
+    /// The state of a chain that begins in a role. Also returns the key if the first machine may sign.
+    pub(super) fn new(role: Role<Signer>, start: &mut ChainStart) -> (Self, Option<SigningKey>) {
+        match role {
+            Role::Voter(me, signer) => Self::for_voter(me, signer, start),
+            Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {
+                (Self::default(), None)
+            }
+        }
+    }
+
+    /// Gives the bodies in the journal to the executor.
+    fn for_voter(
+        me: ValidatorIndex,
+        signer: Signer,
+        start: &mut ChainStart,
+    ) -> (Self, Option<SigningKey>) {
+        let Signer { key, signs_from, journal, replay: records } = signer;
+        let ChainStart { set, tip, executor, .. } = start;
+        let mut replay = Vec::new();
+        for record in records {
+            match record {
+                JournalRecord::Input(bytes) => {
+                    if let Ok(input) = Record::decode(&bytes, set.validators().len()) {
+                        replay.push(input);
+                    }
+                }
+                JournalRecord::Body { block, transactions } => {
+                    executor.restore_body(block, transactions);
+                }
+            }
+        }
+        let is_alone_a_quorum = is_quorum(me.validator(set).power, set.total_power());
+        let mut state = Self {
+            is_active: false,
+            seed: Some(key.seed()),
+            held_key: Some(HeldKey { key, signs_from }),
+            identity: if is_alone_a_quorum { Identity::Checked } else { Identity::Unchecked },
+            has_waited: signs_from > tip.height.next(),
+            journal: Some(journal),
+            precommits: OwnPrecommits::from_journal(&replay, me),
+            replay,
+        };
+        let key = state.take_key_if_due(tip.height.next());
+        state.is_active = key.is_some();
+        (state, key)
+    }
+
+    pub(super) fn is_active(&self) -> bool {
+        self.is_active
+    }
+
+    pub(super) fn replay(&self) -> &[Record] {
+        &self.replay
+    }
+
+    /// The journal, while the machine signs.
+    pub(super) fn active_journal(&mut self) -> Option<&mut Journal> {
+        if self.is_active { self.journal.as_mut() } else { None }
+    }
+
+    /// The records for a new machine. A machine that does not sign needs none, so they wait until signing
+    /// begins.
+    pub(super) fn take_replay(&mut self) -> Vec<Record> {
+        if self.is_active { std::mem::take(&mut self.replay) } else { Vec::new() }
+    }
+
+    /// Why this validator does not sign, in one sentence; `None` if it signs, has no key, or waits for a height.
+    pub(super) fn reason_not_to_sign(&self) -> Option<String> {
+        match &self.identity {
+            Identity::Unchecked if self.seed.is_some() => Some(NOT_CHECKED.to_owned()),
+            Identity::Unchecked | Identity::Checked => None,
+            Identity::Duplicate(reason) => Some(reason.clone()),
+        }
+    }
+
+    /// The first height at which this validator may sign, if that is after `next`.
+    pub(super) fn awaited_height(&self, next: Height) -> Option<Height> {
+        let signs_from = self.held_key.as_ref()?.signs_from;
+        (signs_from > next).then_some(signs_from)
+    }
+
+    /// Takes the held key, if it may sign at the height `next`.
+    fn take_key_if_due(&mut self, next: Height) -> Option<SigningKey> {
+        if !matches!(self.identity, Identity::Checked) {
+            return None;
+        }
+        let held = self.held_key.take_if(|held| held.signs_from <= next)?;
+        Some(held.key)
+    }
+
+    fn has_duplicate(&self) -> bool {
+        matches!(self.identity, Identity::Duplicate(_))
+    }
+}
+
+impl<H: Host> Chain<H> {
+    /// Whether this validator has a key, and signs nothing before
+    /// [`Event::SignaturesChecked`](super::Event::SignaturesChecked).
+    pub fn awaits_signatures(&self) -> bool {
+        self.signing.seed.is_some() && matches!(self.signing.identity, Identity::Unchecked)
+    }
+
+    /// The records that the journal had at the start, until signing begins.
+    pub fn replay(&self) -> &[Record] {
+        self.signing.replay()
+    }
+
+    /// Handles the newest signatures of this validator that peers have seen.
+    pub(super) fn handle_seen_signatures(&mut self, seen: Vec<OwnSignature>) -> Result<(), Fatal> {
+        let Some(journal) = &mut self.signing.journal else { return Ok(()) };
+        let Some(held) = &mut self.signing.held_key else { return Ok(()) };
+        let mut missing = None;
+        for signature in seen {
+            if journal.learn(signature)? {
+                missing = Some(signature);
+            }
+        }
+        if let Some(OwnSignature { height, round, .. }) = missing {
+            // A promise to a recovery may reach further than the journal.
+            let signs_from = journal.may_sign_from().max(held.signs_from);
+            held.signs_from = signs_from;
+            self.signing.has_waited = true;
+            let why = format!(
+                "SIGN_STATE_OLD: peers have seen a signature of this validator at height {height} round {round} that the signing state lacks: the data directory is a copy or was restored; nothing is signed before height {signs_from}",
+            );
+            tracing::warn!(target: LOG_TARGET, why, "the signing state is not as it was left");
+        }
+        self.signing.identity = Identity::Checked;
+        self.update_signer_unless_committing();
+        Ok(())
+    }
+
+    /// Handles the report that another process runs with this validator's keys.
+    pub(super) fn handle_duplicate(&mut self, why: String) {
+        self.metrics.duplicate_identity.set(1);
+        tracing::error!(target: LOG_TARGET, alarm = "duplicate", why, "signs nothing more");
+        self.signing.identity = Identity::Duplicate(why);
+        self.signing.held_key = None;
+        self.update_signer_unless_committing();
+    }
+
+    /// Signs nothing more at the height after the tip. The key may sign again at the height after that.
+    pub(super) fn skip_next_height(&mut self, tip: Tip) {
+        let mut signs_from = tip.height.next().next();
+        if let Some(held) = self.signing.held_key.take() {
+            signs_from = signs_from.max(held.signs_from);
+        }
+        if let Some(seed) = self.signing.seed
+            && !self.signing.has_duplicate()
+        {
+            self.signing.held_key = Some(HeldKey { key: SigningKey::from_seed(seed), signs_from });
+        }
+        self.signing.replay.clear();
+        if self.signing.is_active {
+            self.replace_machine(None, tip);
+            self.announce_work();
+        }
+    }
+
+    /// Replaces the machine by one that signs, if there is no reason against it, or by one that
+    /// does not, if another process runs as this validator.
+    pub(super) fn update_signer(&mut self, tip: Tip) {
+        let key = self.signing.take_key_if_due(tip.height.next());
+        let must_stop_signing = self.signing.is_active && self.signing.has_duplicate();
+        if key.is_some() || must_stop_signing {
+            self.replace_machine(key, tip);
+        }
+    }
+
+    /// While a decided block is not stored yet, the update waits for its commit.
+    fn update_signer_unless_committing(&mut self) {
+        if self.pending_commit.block.is_none() {
+            self.update_signer(self.machine.tip().clone());
+            self.announce_work();
+        }
+    }
+
+    fn replace_machine(&mut self, key: Option<SigningKey>, tip: Tip) {
+        self.signing.is_active = key.is_some();
+        if self.signing.is_active && self.signing.has_waited {
+            self.signing.has_waited = false;
+            tracing::info!(target: LOG_TARGET, height = tip.height.next().0, "signing again");
+        }
+        self.machine = Machine::new(self.set.clone(), self.me, key, tip, Timeouts::default())
+            .with_turns(self.machine.turns().cloned())
+            .with_verified(self.verifier.verified().clone());
+        self.timers.cancel_rounds();
+        self.inputs.clear();
+        let journal = self.signing.take_replay();
+        self.queue_input(Input::Start { journal });
+        let connected = self.connected.iter().map(|peer| Input::PeerConnected(*peer));
+        self.inputs.extend(connected);
+    }
+}

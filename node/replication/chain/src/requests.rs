@@ -1,0 +1,136 @@
+//! The requests between peers on [`Channel::Blocks`], and their answers. The submodules encode the answers and read
+//! them from a store; the module `runtime` registers the service at the mesh.
+//!
+//! What one liar gains by each request or answer. A guest has no voting power, so none of its claims count.
+//!
+//! | request | gain |
+//! |---|---|
+//! | `BlocksFrom`, `Body` | as a request: it reads the ledger. As an answer: one timeout, because certificate and header prove the content |
+//! | `QuorumHeight` | what it gains by silence: the others answer as a quorum without it |
+//! | `Report` | its clock is one input of a median. It counts as voting although it is silent, until a block is overdue. A guest names the key that an election for itself must have |
+//! | `OwnSignature` | it withholds what it has seen: an answer is a signature of the validator that asks |
+//! | `Consent` | it delays an upgrade, which needs every validator |
+//! | `CertifiedHeader` | it hides a fork that it knows of. Only a certificate of keys that count today stops a validator |
+//! | `Snapshot` | it delays a join: changes have certificates, and more than a third of the power confirms each chunk. Pruning counts its stored blocks only with those of more than a third |
+
+pub(crate) mod blocks;
+pub(crate) mod bodies;
+pub(crate) mod certified;
+mod error;
+mod snapshots;
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use cairn_ledger::{
+    encoding::{DecodeError, Reader, Writer},
+    ids::{BlockId, Height},
+};
+use cairn_mesh::{AskError, Channel, Mesh, Peer};
+
+pub(crate) use self::error::RequestError;
+pub use self::{
+    blocks::decode_blocks,
+    bodies::ProposedBodies,
+    certified::CertifiedHeader,
+    snapshots::{SnapshotOffer, SnapshotRequest, StoredRange, answer_snapshot},
+};
+
+/// The timeout of a request for a body or a consent.
+const ANSWER_WITHIN: Duration = Duration::from_secs(5);
+
+/// A request on the channel for blocks.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Request {
+    /// Decided blocks, beginning at a height.
+    BlocksFrom(Height),
+    /// The body of a proposed block.
+    Body(BlockId),
+    /// The height of the chain, as far as the peer knows.
+    QuorumHeight,
+    /// The report of the peer.
+    Report,
+    /// The newest message that the requesting validator signed, as far as the peer knows.
+    OwnSignature,
+    /// The consent of the peer to a protocol.
+    Consent(u16),
+    /// A request of a validator that joins.
+    Snapshot(SnapshotRequest),
+    /// The header at a height with its certificate, or the last one if that is lower.
+    CertifiedHeader(Height),
+}
+
+impl Request {
+    /// The bytes that are sent to a peer.
+    pub fn encode(self) -> Bytes {
+        let mut writer = Writer::default();
+        match self {
+            Self::BlocksFrom(height) => writer.u8(0).u64(height.0),
+            Self::Body(block) => writer.u8(1).raw(&block.0),
+            Self::QuorumHeight => writer.u8(2),
+            Self::Report => writer.u8(3),
+            Self::OwnSignature => writer.u8(4),
+            Self::Consent(protocol) => writer.u8(5).u16(protocol),
+            Self::Snapshot(request) => request.write(writer.u8(6)),
+            Self::CertifiedHeader(height) => writer.u8(7).u64(height.0),
+        };
+        writer.finish().into()
+    }
+
+    /// Fails for an unknown kind of request, and for missing or surplus bytes.
+    pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
+        let mut reader = Reader::new("block request", bytes);
+        let request = match reader.u8()? {
+            0 => Self::BlocksFrom(Height(reader.u64()?)),
+            1 => Self::Body(BlockId(reader.array()?)),
+            2 => Self::QuorumHeight,
+            3 => Self::Report,
+            4 => Self::OwnSignature,
+            5 => Self::Consent(reader.u16()?),
+            6 => Self::Snapshot(SnapshotRequest::read(&mut reader)?),
+            7 => Self::CertifiedHeader(Height(reader.u64()?)),
+            _ => return Err(reader.malformed()),
+        };
+        reader.finish()?;
+        Ok(request)
+    }
+}
+
+/// Requests the consent of a peer to a protocol, as JSON. A program that does not support the
+/// protocol declines.
+pub async fn ask_consent(mesh: &Mesh, from: Peer, protocol: u16) -> Result<Bytes, AskError> {
+    mesh.ask(from, Channel::Blocks, Request::Consent(protocol).encode(), ANSWER_WITHIN).await
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_store::IdRange;
+
+    use super::*;
+
+    #[test]
+    fn requests_survive_the_wire_and_junk_is_malformed() {
+        for request in [
+            Request::BlocksFrom(Height(7)),
+            Request::Body(BlockId([9; 32])),
+            Request::QuorumHeight,
+            Request::Report,
+            Request::OwnSignature,
+            Request::Consent(2),
+            Request::CertifiedHeader(Height(7)),
+            Request::Snapshot(SnapshotRequest::Offer),
+            Request::Snapshot(SnapshotRequest::Stored(Height(7))),
+            Request::Snapshot(SnapshotRequest::ChangeAfter(Height(7))),
+            Request::Snapshot(SnapshotRequest::StepAfter(Height(7))),
+            Request::Snapshot(SnapshotRequest::Chunk(Height(7), IdRange::of_partition(9))),
+            Request::Snapshot(SnapshotRequest::ChunkHash(Height(7), IdRange::of_partition(255))),
+        ] {
+            let bytes = request.encode();
+            assert_eq!(Request::decode(&bytes), Ok(request));
+            for end in 0..bytes.len() {
+                assert!(Request::decode(&bytes[..end]).is_err(), "cut at {end}");
+            }
+        }
+        assert!(Request::decode(&[2; 9]).is_err(), "an unknown kind");
+    }
+}

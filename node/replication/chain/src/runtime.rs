@@ -1,0 +1,320 @@
+//! Runs a [`Chain`] in a validator's process. The chain gets a thread of its own. Tasks wait for the peers, the log and
+//! the checks of signatures, and send their results to that thread as events.
+//!
+//! | module | does |
+//! |---|---|
+//! | `thread`, `inbox` | the chain's thread, and its queue |
+//! | `process_host` | carries out what the chain asks of its [`Host`](crate::deterministic::Host) |
+//! | `message_service`, `request_service` | receive the messages and requests of peers |
+//! | `direct` | makes, sends, receives and checks batches |
+//! | `peer_reports`, `identity`, `quorum_height` | ask the peers |
+//! | `handle` | lets other parts of the process call the chain |
+
+mod direct;
+mod handle;
+mod identity;
+mod inbox;
+mod message_service;
+mod peer_reports;
+mod process_host;
+mod quorum_height;
+mod request_service;
+mod thread;
+
+use std::{
+    path::PathBuf,
+    sync::{Arc, atomic::AtomicUsize},
+    time::Duration,
+};
+
+use cairn_history::History;
+use cairn_ledger::{upgrade::Consent, validator_set::ValidatorSet};
+use cairn_mempool::Mempool;
+use cairn_mesh::{Channel, Decline, Mesh, Peer, PeerEvent, SharedCredential};
+use cairn_order::Order;
+use cairn_store::{Store, retrying::RetryingStore};
+use cairn_telemetry::metrics::Metrics;
+use tokio::{
+    runtime::Handle,
+    sync::{
+        broadcast::{self, error::RecvError},
+        watch,
+    },
+    task::JoinHandle,
+};
+
+pub use self::{
+    handle::ChainHandle,
+    process_host::guest_contacts,
+    quorum_height::{QuorumHeightReader, highest_of_a_quorum},
+};
+use self::{
+    inbox::{Inbox, QueuedMessages},
+    message_service::MessageService,
+    process_host::{PathTasks, ProcessHost, SystemClock},
+    request_service::RequestService,
+    thread::ChainThread,
+};
+use crate::{
+    deterministic::{Chain, ChainStart, ChainStatus, Event, Path, PathKind, PeerReports},
+    executor::{Executor, StoredBlock},
+    fatal::Fatal,
+    log_path::reader::LogReader,
+    repair::{self, Repair, StoreRepaired},
+    requests::ProposedBodies,
+    role::{Role, Signer},
+};
+
+/// Gets each block that the chain has stored, on the chain's thread. It must return at once.
+pub type OnStored = Arc<dyn Fn(&StoredBlock) + Send + Sync>;
+
+/// Signs the consent to a protocol, or says why not. It may wait for the store.
+pub type SignConsent = Arc<dyn Fn(u16) -> Result<Consent, Decline> + Send + Sync>;
+
+/// The parts of the process with which a chain runs.
+pub struct ChainParts {
+    /// Who votes on the next block, and who voted before. The chain runs until its validators change.
+    pub history: Arc<History>,
+    /// How transactions reach a block in the protocol of this epoch.
+    pub path: PathKind,
+    /// The address of this process in the mesh.
+    pub me: Peer,
+    /// Signs this validator's batches.
+    pub credential: SharedCredential,
+    /// The store of decided blocks.
+    pub store: Arc<dyn Store>,
+    /// Stores the blocks that peers send for a repair.
+    pub store_repaired: StoreRepaired,
+    /// The ordered log.
+    pub order: Arc<dyn Order>,
+    /// How long this validator waits for the log to order a batch.
+    pub log_wait: Duration,
+    /// The connections to the other validators.
+    pub mesh: Arc<Mesh>,
+    /// Provides the transactions for this validator's batches, and gets each stored block.
+    pub mempool: Arc<Mempool>,
+    /// Gets each stored block after the mempool.
+    pub on_stored: OnStored,
+    /// The chain and its tasks write them.
+    pub metrics: Arc<Metrics>,
+    /// The file to which each proof of conflicting signatures is appended, as one line.
+    pub evidence: PathBuf,
+    /// Answers peers that ask for the consent to a protocol.
+    pub sign_consent: SignConsent,
+    /// No block is requested from a peer until this is true, or closed: a snapshot may come instead.
+    pub may_fetch: watch::Receiver<bool>,
+}
+
+/// Why a chain has ended without an error.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ChainEnd {
+    /// [`RunningChain::stop`] was called.
+    Stopped,
+    /// Other validators vote on the next block.
+    ValidatorsChanged,
+    /// Another process ran as this validator, and is gone. The next chain may sign.
+    DuplicateGone,
+}
+
+/// The thread and the tasks of a chain.
+pub struct RunningChain {
+    inbox: Inbox,
+    me: Peer,
+    status: watch::Receiver<ChainStatus>,
+    thread: std::thread::JoinHandle<Result<ChainEnd, Fatal>>,
+    /// Closed when the thread ends. It never changes, so no block wakes the tasks that wait for the end.
+    is_running: watch::Receiver<()>,
+    tasks: Vec<JoinHandle<()>>,
+    store: Arc<RetryingStore>,
+    reports: Arc<PeerReports>,
+}
+
+impl RunningChain {
+    /// Starts the chain's thread and its tasks, and registers its services at the mesh, which must
+    /// not have been started yet.
+    pub fn start(parts: ChainParts, role: Role<Signer>, runtime: &Handle) -> Self {
+        let (inbox, deliveries) = Inbox::new();
+        let store = Arc::new(RetryingStore::new(parts.store.clone()));
+        let plain_role = role.without_signer();
+        let mut chain = parts.build_chain(role, store.clone(), &inbox, runtime);
+        let reports = chain.reports().clone();
+        let (status_sender, status) = watch::channel(chain.status());
+        chain.host().status = Some(status_sender.clone());
+
+        let queued = Arc::new(QueuedMessages::default());
+        let messages = MessageService {
+            verifier: chain.verifier().clone(),
+            inbox: inbox.clone(),
+            queued: queued.clone(),
+        };
+        parts.mesh.serve(Channel::Chain, Arc::new(messages));
+        let requests = RequestService::new(&parts, &mut chain, status.clone());
+        parts.mesh.serve(Channel::Blocks, Arc::new(requests));
+
+        let mesh = &parts.mesh;
+        let poll_reports =
+            peer_reports::poll(reports.clone(), mesh.clone(), mesh.events(), status.clone());
+        let mut tasks = vec![
+            runtime.spawn(poll_reports),
+            runtime.spawn(forward_peer_events(mesh.clone(), mesh.events(), inbox.clone())),
+            runtime.spawn(parts.build_repair().run()),
+        ];
+        tasks.extend(parts.start_path_tasks(&mut chain, runtime));
+        match plain_role {
+            Role::Voter(me, ()) => {
+                let set = parts.set();
+                let watch = identity::watch_for_duplicate(mesh.clone(), set.clone(), inbox.clone());
+                tasks.push(runtime.spawn(watch));
+                if chain.awaits_signatures() {
+                    let ask = identity::ask_peers(mesh.clone(), set.clone(), me, inbox.clone());
+                    tasks.push(runtime.spawn(ask));
+                }
+            }
+            Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {}
+        }
+
+        let (running, is_running) = watch::channel(());
+        let thread =
+            ChainThread { chain, queued, status: status_sender, metrics: parts.metrics.clone() };
+        let thread = thread.spawn(deliveries, inbox.closed_flag(), running);
+        Self { inbox, me: parts.me, status, thread, is_running, tasks, store, reports }
+    }
+
+    /// The status of the chain. Receivers are notified of every change.
+    pub fn status(&self) -> watch::Receiver<ChainStatus> {
+        self.status.clone()
+    }
+
+    /// The handle may outlive the chain. Its calls then have no effect.
+    pub fn handle(&self) -> ChainHandle {
+        ChainHandle::new(self.inbox.clone(), self.me)
+    }
+
+    /// What is known about the clocks and votes of the peers.
+    pub fn reports(&self) -> Arc<PeerReports> {
+        self.reports.clone()
+    }
+
+    /// Waits until the chain's thread has ended. Without [`RunningChain::stop`], that happens only after an
+    /// error, when the validators change, and when a duplicate of this validator is gone.
+    pub async fn ended(&self) {
+        let _ = self.is_running.clone().changed().await;
+    }
+
+    /// Stops after the current event. Returns the reason if the chain had ended before.
+    pub fn stop(self) -> Result<ChainEnd, Fatal> {
+        self.inbox.end_chain(ChainEnd::Stopped);
+        self.store.stop_retrying();
+        let joined = self.thread.join();
+        for task in self.tasks {
+            task.abort();
+        }
+        match joined {
+            Ok(Err(Fatal::Interrupted(_))) => Ok(ChainEnd::Stopped),
+            Ok(result) => result,
+            Err(_) => Err(Fatal::Bug("the chain's thread panicked, which is a bug".to_owned())),
+        }
+    }
+}
+
+impl ChainParts {
+    /// The validators that vote.
+    fn set(&self) -> &Arc<ValidatorSet> {
+        &self.history.epoch().set
+    }
+
+    /// The chain takes the key and the journal of the role.
+    fn build_chain(
+        &self,
+        role: Role<Signer>,
+        store: Arc<RetryingStore>,
+        inbox: &Inbox,
+        runtime: &Handle,
+    ) -> Chain<ProcessHost> {
+        let tip = self.store.tip();
+        let host = ProcessHost {
+            set: self.set().clone(),
+            mesh: self.mesh.clone(),
+            order: self.order.clone(),
+            mempool: self.mempool.clone(),
+            on_stored: self.on_stored.clone(),
+            evidence: self.evidence.clone(),
+            may_fetch: self.may_fetch.clone(),
+            inbox: inbox.clone(),
+            runtime: runtime.clone(),
+            tip: watch::Sender::new(tip.clone()),
+            bodies: ProposedBodies::default(),
+            path_tasks: PathTasks::None,
+            status: None,
+        };
+        let start = ChainStart {
+            history: self.history.clone(),
+            set: self.set().clone(),
+            tip,
+            path: self.path,
+            log_wait: if self.order.is_absent() { Duration::ZERO } else { self.log_wait },
+            executor: Executor::new(store, self.history.tip()),
+            clock: Arc::new(SystemClock::start()),
+            metrics: self.metrics.clone(),
+        };
+        Chain::new(start, role, host)
+    }
+
+    fn build_repair(&self) -> Repair {
+        let history = self.history.clone();
+        Repair {
+            source: self.mesh.clone(),
+            store: self.store.clone(),
+            write: self.store_repaired.clone(),
+            history: Box::new(move || history.clone()),
+            log: repair::log,
+        }
+    }
+
+    /// Starts the tasks that bring transactions to the chain, and connects its host with them.
+    fn start_path_tasks(
+        &self,
+        chain: &mut Chain<ProcessHost>,
+        runtime: &Handle,
+    ) -> Vec<JoinHandle<()>> {
+        match chain.path() {
+            Path::Direct(_) => direct::start(self, chain, runtime),
+            Path::BodiesOnly => Vec::new(),
+            Path::Log(_) => vec![runtime.spawn(self.build_log_reader(chain.host()).run())],
+        }
+    }
+
+    fn build_log_reader(&self, host: &mut ProcessHost) -> LogReader {
+        let undecided_bytes = Arc::new(AtomicUsize::new(0));
+        host.path_tasks = PathTasks::Log { undecided_bytes: undecided_bytes.clone() };
+        let inbox = host.inbox.clone();
+        LogReader {
+            order: self.order.clone(),
+            mempool: self.mempool.clone(),
+            tip: host.tip.subscribe(),
+            deliver: Box::new(move |entries| inbox.send(Event::LogEntries(entries))),
+            has_chain_ended: host.inbox.closed_flag(),
+            undecided_bytes,
+            metrics: self.metrics.clone(),
+        }
+    }
+}
+
+/// Forwards connections and disconnections of peers to the chain.
+async fn forward_peer_events(
+    mesh: Arc<Mesh>,
+    mut events: broadcast::Receiver<PeerEvent>,
+    inbox: Inbox,
+) {
+    while !inbox.is_closed() {
+        match events.recv().await {
+            Ok(event) => inbox.send(Event::Peer(event)),
+            Err(RecvError::Lagged(_)) => {
+                for peer in mesh.connected() {
+                    inbox.send(Event::Peer(PeerEvent::Connected(peer)));
+                }
+            }
+            Err(RecvError::Closed) => return,
+        }
+    }
+}

@@ -1,0 +1,74 @@
+//! The ordered log on the direct path: its entries name batches. A reference that is lost or repeated costs
+//! at most a short wait, so nothing is tried again, and the log keeps nothing that was read.
+
+use std::{sync::Arc, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_consensus::direct::BatchId;
+use cairn_ledger::{ids::Position, limits::BATCH_TRANSACTIONS_MAX};
+use cairn_order::{Batch, Order, ReadError};
+use cairn_telemetry::metrics::Metrics;
+use tokio::sync::{Semaphore, mpsc::Receiver};
+
+use crate::{
+    deterministic::{DirectEvent, Event},
+    runtime::inbox::Inbox,
+};
+
+/// The size of one read.
+const READ_BYTES: usize = 64 << 10;
+
+/// The number of reads that may wait for the chain's thread.
+const READS_MAX: usize = 64;
+
+/// The pause after the log could not be read.
+const RETRY_AFTER: Duration = Duration::from_millis(50);
+
+/// Appends the references of this validator's batches. References that come during an append share the next one.
+pub(super) async fn append(
+    order: Arc<dyn Order>,
+    mut own_batches: Receiver<BatchId>,
+    metrics: Arc<Metrics>,
+) {
+    let mut batches = Vec::new();
+    while own_batches.recv_many(&mut batches, BATCH_TRANSACTIONS_MAX).await > 0 {
+        let transactions = batches.drain(..).map(|id| id.reference().into()).collect();
+        let watch = Stopwatch::start();
+        let answer = order.append(&Batch { transactions }).await;
+        cairn_mempool::count_append(&metrics, &answer, watch.seconds());
+    }
+}
+
+/// Passes the references of the log to the chain.
+pub(super) async fn read(order: Arc<dyn Order>, inbox: Inbox) {
+    let mut log_end = order.end();
+    let mut read_up_to = Position(0);
+    let room = Arc::new(Semaphore::new(READS_MAX));
+    loop {
+        // The end is taken before the read, so that later entries cause another read.
+        let end = *log_end.borrow_and_update();
+        if end <= read_up_to {
+            if log_end.changed().await.is_err() {
+                return;
+            }
+            continue;
+        }
+        let permit =
+            Arc::clone(&room).acquire_owned().await.expect("the semaphore is never closed");
+        match order.read(read_up_to, READ_BYTES).await {
+            Ok(entries) => {
+                let last = entries.last().map_or(end, |entry| entry.position);
+                read_up_to = read_up_to.max(last);
+                let references = entries.iter().flat_map(|entry| &entry.batch.transactions);
+                let batches =
+                    references.filter_map(|bytes| BatchId::from_reference(bytes)).collect();
+                inbox.send_with_permit(Event::Direct(DirectEvent::Ordered(batches)), permit);
+                order.release(read_up_to).await;
+            }
+            Err(ReadError::Released(begin)) if begin > read_up_to => read_up_to = begin,
+            Err(ReadError::Released(_) | ReadError::Unavailable(_)) => {
+                tokio::time::sleep(RETRY_AFTER).await;
+            }
+        }
+    }
+}

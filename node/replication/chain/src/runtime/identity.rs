@@ -1,0 +1,95 @@
+//! The tasks behind the rules of [`crate::identity`]: they ask the peers for this validator's newest signature, and
+//! watch for another process with its keys.
+
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
+
+use cairn_consensus::ValidatorIndex;
+use cairn_ledger::validator_set::ValidatorSet;
+use cairn_mesh::{AskError, Channel, Mesh};
+use futures_util::{StreamExt, stream::FuturesUnordered};
+use tokio::time::sleep;
+
+use super::{ChainEnd, inbox::Inbox};
+use crate::{
+    deterministic::Event,
+    identity::{SignatureCheck, is_more_than_a_third},
+    requests::Request,
+};
+
+/// How long a peer may take to answer.
+const ANSWER_WITHIN: Duration = Duration::from_secs(1);
+
+/// The interval between checks for new connections, and between requests to the same peer.
+const RETRY_AFTER: Duration = Duration::from_millis(50);
+
+/// Asks the peers which signatures of this validator they have seen. Passes those to the chain once the peers that
+/// answered are a quorum together with this validator, and every other open request has an answer or a timeout.
+pub(super) async fn ask_peers(
+    mesh: Arc<Mesh>,
+    set: Arc<ValidatorSet>,
+    me: ValidatorIndex,
+    inbox: Inbox,
+) {
+    let mesh = &*mesh;
+    let mut check = SignatureCheck::new(set, me);
+    let mut being_asked = BTreeSet::new();
+    let mut answers = FuturesUnordered::new();
+    while !(check.is_complete() && answers.is_empty()) {
+        for peer in mesh.connected() {
+            if check.is_complete() || check.has_answer_from(peer) || being_asked.contains(&peer) {
+                continue;
+            }
+            being_asked.insert(peer);
+            answers.push(async move {
+                let request = Request::OwnSignature.encode();
+                let answer = mesh.ask(peer, Channel::Blocks, request, ANSWER_WITHIN).await;
+                if matches!(answer, Err(AskError::Disconnected(_) | AskError::Silent(_))) {
+                    sleep(RETRY_AFTER).await;
+                }
+                (peer, answer)
+            });
+        }
+        tokio::select! {
+            Some((peer, answer)) = answers.next() => {
+                being_asked.remove(&peer);
+                match answer {
+                    Ok(answer) => check.record_answer(peer, &answer),
+                    // An earlier program does not know the request, and so has no signature to show.
+                    Err(AskError::Declined { .. }) => check.record_answer(peer, &[]),
+                    Err(AskError::Disconnected(_) | AskError::Silent(_)) => {}
+                }
+            }
+            () = sleep(RETRY_AFTER) => {}
+        }
+    }
+    inbox.send(Event::SignaturesChecked(check.into_signatures()));
+}
+
+/// Stops the chain's signing when enough peers report another process of this validator. Ends the chain when too few
+/// report it any more, so that the next chain may sign.
+pub(super) async fn watch_for_duplicate(mesh: Arc<Mesh>, set: Arc<ValidatorSet>, inbox: Inbox) {
+    inbox.send(Event::Duplicate(await_duplicate(&mesh, &set).await));
+    await_no_duplicate(&mesh, &set).await;
+    inbox.end_chain(ChainEnd::DuplicateGone);
+}
+
+/// Returns the message for the administrator.
+async fn await_duplicate(mesh: &Mesh, set: &ValidatorSet) -> String {
+    let mut reports = mesh.duplicate_reports();
+    let believed = reports
+        .wait_for(|reports| is_more_than_a_third(set, reports.keys().copied()))
+        .await
+        .expect("the mesh keeps the sender");
+    let addresses: BTreeSet<_> = believed.values().map(ToString::to_string).collect();
+    let addresses: Vec<_> = addresses.into_iter().collect();
+    format!(
+        "another process runs as this validator, at {}; stop the one with the older data, and the other signs again",
+        addresses.join(" and ")
+    )
+}
+
+async fn await_no_duplicate(mesh: &Mesh, set: &ValidatorSet) {
+    let mut reports = mesh.duplicate_reports();
+    let is_gone = reports.wait_for(|reports| !is_more_than_a_third(set, reports.keys().copied()));
+    drop(is_gone.await.expect("the mesh keeps the sender"));
+}
