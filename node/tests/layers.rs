@@ -1,6 +1,11 @@
-//! Checks which crate may depend on which, and that one set of features serves all tests.
+//! Checks which crate or module may depend on which, and that one set of features serves all tests.
 
-use std::{collections::BTreeSet, fs, path::Path, process::Command};
+use std::{
+    collections::BTreeSet,
+    fs,
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 /// The folders below `node/`. A crate may depend on its own folder and on earlier ones.
 const LAYERS: &[&str] = &[
@@ -111,6 +116,60 @@ fn the_verifier_stands_alone() {
 fn only_one_crate_speaks_to_tikv() {
     let uses = |it: &Crate| it.dependencies.iter().any(|used| used == "tikv-client");
     assert_eq!(crates().into_iter().filter(uses).map(|it| it.name).collect::<Vec<_>>(), ["tikv"]);
+}
+
+/// The files of one of `cairn-chain`'s modules, each with its code. Comments and tests are left out.
+fn chain_module(name: &str) -> Vec<(PathBuf, String)> {
+    let root = node().join("replication/chain/src").join(name);
+    let mut paths = vec![root.with_extension("rs"), root];
+    let mut files = Vec::new();
+    while let Some(path) = paths.pop() {
+        if let Ok(entries) = fs::read_dir(&path) {
+            paths.extend(entries.flatten().map(|entry| entry.path()));
+        } else if path.is_file() && !path.ends_with("tests.rs") {
+            let text = fs::read_to_string(&path).expect("the source tree is readable");
+            let lines = text.lines().take_while(|line| *line != "mod tests {");
+            let code: Vec<_> = lines.filter(|line| !line.trim_start().starts_with("//")).collect();
+            files.push((path, code.join("\n")));
+        }
+    }
+    files
+}
+
+/// The modules of `cairn-chain`, in the order of the table that introduces the crate.
+fn chain_modules() -> Vec<String> {
+    let path = node().join("replication/chain/src/lib.rs");
+    let text = fs::read_to_string(path).expect("the source tree is readable");
+    let rows = text.lines().filter(|line| line.starts_with("//! |"));
+    let modules: Vec<_> = rows.filter_map(|row| row.split('`').nth(1)).map(str::to_owned).collect();
+    let declared = text.lines().filter(|line| line.contains("mod ") && line.ends_with(';'));
+    assert_eq!(modules.len(), declared.count(), "the table lists every module");
+    modules
+}
+
+#[test]
+fn a_module_of_the_chain_imports_only_earlier_ones() {
+    let modules = chain_modules();
+    for (index, module) in modules.iter().enumerate() {
+        for (path, code) in chain_module(module) {
+            for after_crate in code.split("crate::").skip(1) {
+                let statement = after_crate.split(';').next().unwrap_or_default();
+                for word in statement.split(|c: char| !c.is_alphanumeric() && c != '_') {
+                    let is_later = modules[index + 1..].iter().any(|later| later == word);
+                    assert!(!is_later, "{} may not import {word}", path.display());
+                }
+            }
+        }
+    }
+}
+
+#[test]
+fn the_deterministic_chain_has_no_thread_and_no_task() {
+    for (path, code) in chain_module("deterministic") {
+        for word in ["tokio", "thread::", "async "] {
+            assert!(!code.contains(word), "{} may not use {word}", path.display());
+        }
+    }
 }
 
 /// The packages of others that a selection compiles, each with its features.
