@@ -64,7 +64,7 @@ impl Scale {
     /// The position of a value, from 0 to 1.
     fn at(&self, value: f64) -> f64 {
         let Self { logarithmic, least, most } = self;
-        if logarithmic {
+        if *logarithmic {
             (value / least).ln() / (most / least).ln()
         } else {
             (value - least) / (most - least)

@@ -143,7 +143,7 @@ impl Eraser {
         let mut last = Slot { height: *heights.end(), index: u32::MAX };
         if let Some(id) = after {
             let Some(after) = self.catalog.erasures.get(id)? else { return Ok(None) };
-            if newest_first {
+            if *newest_first {
                 last = last.min(slot_before(slot_of(&after)));
             } else {
                 first = first.max(slot_after(slot_of(&after)));
