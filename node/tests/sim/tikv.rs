@@ -193,7 +193,7 @@ impl State {
                 CallOutcome::Late,
             ]);
         }
-        CallOutcome::Well
+        CallOutcome::Success
     }
 }
 
@@ -204,13 +204,13 @@ impl FaultInjector for Luck {
             std::panic::resume_unwind(Box::new(Died));
         }
         let outcome = self.change(|state| state.outcome(call));
-        if outcome != CallOutcome::Well {
+        if outcome != CallOutcome::Success {
             self.cluster.failed[call as usize].fetch_add(1, Ordering::Relaxed);
         }
         outcome
     }
 
-    fn keep(&self, late: Box<dyn FnOnce() + Send>) {
+    fn delay(&self, late: Box<dyn FnOnce() + Send>) {
         self.change(|state| state.late.push(late));
     }
 }

@@ -3,7 +3,7 @@
 //! | part | holds |
 //! |---|---|
 //! | [`AuthenticatedKeys`] | the keys in TiKV ([`families`]), each value with a keyed hash whose secret is on the validator's volume |
-//! | [`BlockKeys`] | the blocks among them, in pieces; a cache; the damaged blocks |
+//! | [`RemoteBlocks`] | the blocks among them, in pieces; a cache; the damaged blocks |
 //! | [`keyring`] | the key that encrypts each block, on the volume; [`removal`] destroys it to erase or prune |
 //! | [`Committer`] | the tip: one key in TiKV ([`stored_tip`]), and a copy on the volume ([`pinned`]) |
 //! | [`Indexer`] | the tip that reads see, and the [index](crate::index) on the volume; [`indexing`] gives it the blocks |
@@ -11,17 +11,16 @@
 //!
 //! The pieces of a block are written, and the tip is moved to it, at the same time; then the validator
 //! pins that tip, which commits the block. Blocks above the pinned tip do not exist. The pinned tip takes
-//! precedence, so that a rollback of TiKV is detected ([`opening`]). [`remote`] has the calls to TiKV,
+//! precedence, so that a rollback of TiKV is detected ([`tip_selection`]). [`remote`] has the calls to TiKV,
 //! and [`fault_injection`] the faults for the simulation. [`install`] begins with a snapshot,
-//! and [`backfill`] is the history before it. [`batch`] reads many small blocks at once, and [`sizes`] adds up their bytes.
+//! and [`backfill`] is the history before it. [`batch`] reads blocks, and [`sizes`] adds up their bytes.
 //!
 //! A thread that holds several locks takes them in this order: [`TikvStore::fetching`], [`Committer::commits`],
-//! [`BlockKeys::rewriting`], those of the [`Indexer`].
+//! [`RemoteBlocks::rewriting`], the locks of the [`Indexer`].
 
 mod authenticated;
 mod backfill;
 mod batch;
-mod block_keys;
 mod commit;
 mod families;
 pub mod fault_injection;
@@ -31,6 +30,7 @@ mod keyring;
 mod opening;
 mod pinned;
 mod remote;
+mod remote_blocks;
 mod removal;
 mod scrub;
 mod signals;
@@ -38,6 +38,7 @@ mod sizes;
 mod stored_tip;
 #[cfg(test)]
 mod tests;
+mod tip_selection;
 
 use std::{path::Path, sync::Arc, time::Duration};
 
@@ -53,10 +54,10 @@ pub use scrub::ScrubReport;
 
 use self::{
     authenticated::{AuthenticatedKeys, Secret},
-    block_keys::BlockKeys,
     commit::Committer,
-    opening::Opened,
-    remote::{RemoteKeys, TikvKeys, remove_range},
+    opening::OpenedKeys,
+    remote::{RemoteKeys, TikvKeys, all_keys, remove_range},
+    remote_blocks::RemoteBlocks,
     scrub::Scrub,
     signals::Signals,
 };
@@ -69,27 +70,23 @@ use super::{
     threads::Workers,
 };
 
-/// Its files in the data directory, beside the pinned tip.
-const INDEX: &str = "rows";
-const SECRET: &str = "tikv.secret";
-const KEYS: &str = "tikv.keys";
-const KEY_PARTS: &str = "tikv.keys.d";
-const NOTE: &str = "tikv.damaged";
-const DIVERGED: &str = "tikv.diverged";
-const SCRUB_POSITION: &str = "tikv.scrub";
-
-/// Limits that tests reduce.
-#[derive(Clone, Copy, Debug, Default)]
-struct Options {
-    index: Limits,
-}
+// The files in the data directory, beside the pinned tip.
+const INDEX_DIRECTORY: &str = "rows";
+const SECRET_FILE: &str = "tikv.secret";
+const KEYRING_FILE: &str = "tikv.keys";
+const KEYRING_PARTS_DIRECTORY: &str = "tikv.keys.d";
+/// Exists after damage was found. The scrub then verifies all rows without delay.
+const DAMAGE_NOTE: &str = "tikv.damaged";
+/// Exists after the state has diverged. The next start then scrubs before the validator votes.
+const DIVERGENCE_NOTE: &str = "tikv.diverged";
+const SCRUB_POSITION_FILE: &str = "tikv.scrub";
 
 /// Blocks and state in TiKV.
 pub struct TikvStore {
     tikv: Arc<AuthenticatedKeys>,
-    blocks: Arc<BlockKeys>,
+    blocks: Arc<RemoteBlocks>,
     index: Arc<Indexer>,
-    /// It is locked while blocks before a snapshot are stored or pruned.
+    /// Held while blocks before a snapshot are stored or pruned.
     fetching: Mutex<()>,
     committer: Committer,
     scrub: Arc<Scrub>,
@@ -129,11 +126,11 @@ impl TikvStore {
         Self::open_recording(space, directory, genesis, validator, None, &Findings::ignored())
     }
 
-    /// Like [`TikvStore::open`], and adds to `findings` what is wrong, now and later. With `backup`, a pruned
+    /// Does [`TikvStore::open`], and adds to `findings` what is wrong, now and later. With `backup`, a pruned
     /// store can rebuild its index.
     ///
     /// # Errors
-    /// Those of [`TikvStore::open`].
+    /// As [`TikvStore::open`].
     pub fn open_recording(
         space: Space,
         directory: &Path,
@@ -142,25 +139,24 @@ impl TikvStore {
         backup: Option<crate::BackupBlocks>,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
-        let directory = Arc::new(Self::claim(directory, &genesis, findings)?.with_backup(backup));
-        Self::open_over(space, directory, genesis, validator, Options::default(), findings, |it| {
-            Arc::new(it)
-        })
+        let directory = Self::claim_directory(directory, &genesis, findings)?.with_backup(backup);
+        let limits = Limits::default();
+        Self::open_wrapped(space, directory.into(), genesis, validator, limits, findings, unwrapped)
     }
 
     /// Opens the store in the directory of an open embedded store.
     ///
     /// # Errors
-    /// Those of [`TikvStore::open`].
+    /// As [`TikvStore::open`].
     pub fn open_beside(
         space: Space,
         directory: Arc<Directory>,
         genesis: Arc<Genesis>,
         validator: &str,
     ) -> Result<Self, StoreError> {
-        let options = Options::default();
+        let limits = Limits::default();
         let findings = &Findings::ignored();
-        Self::open_over(space, directory, genesis, validator, options, findings, |it| Arc::new(it))
+        Self::open_wrapped(space, directory, genesis, validator, limits, findings, unwrapped)
     }
 
     /// Keeps erasures from deleting blocks of the validator's other volumes, one of which may still be in use.
@@ -168,14 +164,14 @@ impl TikvStore {
         self.all_volumes = None;
     }
 
-    /// Its locked directory.
+    /// The data directory, which stays locked while a clone exists.
     pub fn directory(&self) -> Arc<Directory> {
         Arc::clone(&self.directory)
     }
 
     /// Whether a directory has the files of such a store.
     pub fn is_in(directory: &Path) -> bool {
-        directory.join(SECRET).exists()
+        directory.join(SECRET_FILE).exists()
     }
 
     /// Where the store of a directory has its keys, below the chain's prefix. `None` if it has no such store.
@@ -183,8 +179,11 @@ impl TikvStore {
     /// # Errors
     /// When the store's secret cannot be read.
     pub fn path_in_tikv(directory: &Path, validator: &str) -> Result<Option<String>, StoreError> {
-        let secret = Self::is_in(directory).then(|| Secret::read(&directory.join(SECRET)));
-        Ok(secret.transpose()?.map(|secret| format!("v-{validator}/{}", secret.volume())))
+        if !Self::is_in(directory) {
+            return Ok(None);
+        }
+        let secret = Secret::read(&directory.join(SECRET_FILE))?;
+        Ok(Some(format!("v-{validator}/{}", secret.volume())))
     }
 
     /// The tip among the keys of any volume. Only that volume's secret could prove it.
@@ -206,12 +205,13 @@ impl TikvStore {
         directory: &Path,
         validator: &str,
     ) -> Result<(), StoreError> {
-        let path = Self::path_in_tikv(directory, validator)?;
-        let Some(path) = path.filter(|_| directory.join(INDEX).exists()) else {
+        let Some(path) = Self::path_in_tikv(directory, validator)? else { return Ok(()) };
+        // Without an index, the first start may have ended before it wrote a key.
+        if !directory.join(INDEX_DIRECTORY).exists() {
             return Ok(());
-        };
+        }
         let keys = TikvKeys::new(space.subspace(&path));
-        if keys.scan_keys(vec![0]..vec![0xFF], 1)?.is_empty() {
+        if keys.scan_keys(all_keys(), 1)?.is_empty() {
             return Err(StoreError::Foreign(format!("TiKV has no keys below {}", keys.name())));
         }
         Ok(())
@@ -227,50 +227,55 @@ impl TikvStore {
         validator: &str,
     ) -> Result<(), StoreError> {
         directory.remove(&[
-            KEYS,
-            KEY_PARTS,
+            KEYRING_FILE,
+            KEYRING_PARTS_DIRECTORY,
             pinned::FILE,
             "rows-partial",
             "rows-new",
             "rows-removed",
             "rows-unusable",
-            INDEX,
+            INDEX_DIRECTORY,
             "rows.damaged",
-            NOTE,
-            DIVERGED,
-            SCRUB_POSITION,
+            DAMAGE_NOTE,
+            DIVERGENCE_NOTE,
+            SCRUB_POSITION_FILE,
         ])?;
         if let Some(space) = space
             && let Some(path) = Self::path_in_tikv(directory.path(), validator)?
         {
-            remove_range(&TikvKeys::new(space.subspace(&path)), vec![0]..vec![0xFF])?;
+            remove_range(&TikvKeys::new(space.subspace(&path)), all_keys())?;
         }
-        // Last, because it names the keys.
-        directory.remove(&[SECRET])
+        // The secret goes last, because the prefix of the keys follows from it.
+        directory.remove(&[SECRET_FILE])
     }
 
-    fn claim(path: &Path, genesis: &Genesis, findings: &Findings) -> Result<Directory, StoreError> {
+    fn claim_directory(
+        path: &Path,
+        genesis: &Genesis,
+        findings: &Findings,
+    ) -> Result<Directory, StoreError> {
         let chain = genesis.chain();
         Directory::claim(path, chain, findings, |path| Ok(pinned::is_of_chain(path, chain)))
     }
 
-    fn open_over(
+    /// `wrap` may put faults between the store and TiKV.
+    fn open_wrapped(
         space: Space,
-        held: Arc<Directory>,
+        directory: Arc<Directory>,
         genesis: Arc<Genesis>,
         validator: &str,
-        options: Options,
+        limits: Limits,
         findings: &Findings,
-        over: impl FnOnce(TikvKeys) -> Arc<dyn RemoteKeys>,
+        wrap: impl FnOnce(TikvKeys) -> Arc<dyn RemoteKeys>,
     ) -> Result<Self, StoreError> {
-        let secret = Secret::read_or_make(&held.join(SECRET))?;
-        let all = space_of(validator, &space);
-        let remote = over(TikvKeys::new(all.subspace(&secret.volume())));
-        let all = TikvKeys::new(all);
-        opening::log_other_volumes(&all, &secret.volume(), findings)?;
-        let mut store =
-            Self::start(Opened::open(remote, held, secret, genesis, findings)?, options, findings)?;
-        store.all_volumes = Some(all);
+        let secret = Secret::read_or_create(&directory.join(SECRET_FILE))?;
+        let space = validator_space(validator, &space);
+        let remote = wrap(TikvKeys::new(space.subspace(&secret.volume())));
+        let all_volumes = TikvKeys::new(space);
+        opening::log_other_volumes(&all_volumes, &secret.volume(), findings)?;
+        let opened = OpenedKeys::open(remote, directory, secret, genesis, findings)?;
+        let mut store = Self::start(opened, limits, findings)?;
+        store.all_volumes = Some(all_volumes);
         Ok(store)
     }
 
@@ -283,19 +288,20 @@ impl TikvStore {
         self.scrub.run()
     }
 
-    fn of_trusted_block<T>(
+    /// Does [`TikvStore::read_if_stored`], but fails for a block with a false mark of erasure.
+    fn read_if_trusted<T>(
         &self,
         height: Height,
         read: impl FnOnce() -> Result<Option<T>, StoreError>,
     ) -> Result<Option<T>, StoreError> {
-        if height > self.pruned_to() && self.blocks.distrusted.lock().contains(&height) {
+        if height > self.pruned_to() && self.blocks.is_distrusted(height) {
             return Err(StoreError::Damaged { height });
         }
-        self.of_block(height, read)
+        self.read_if_stored(height, read)
     }
 
-    /// Reads a part of a block. A damaged block is fetched from a peer.
-    fn of_block<T>(
+    /// Runs a read of a block, if the store has that height. A damaged block is fetched from a peer.
+    fn read_if_stored<T>(
         &self,
         height: Height,
         read: impl FnOnce() -> Result<Option<T>, StoreError>,
@@ -303,14 +309,14 @@ impl TikvStore {
         if height == Height(0) || height > self.index.height() {
             return Ok(None);
         }
-        if self.absent().contains(&height) {
+        if self.absent_heights().contains(&height) {
             return Err(StoreError::Unreachable(crate::error::missing_history(
                 self.absent_count() as u64,
             )));
         }
         read().map_err(|error| match error {
             StoreError::Corrupt { .. } => {
-                self.scrub.was_found_damaged(height, &error);
+                self.scrub.report_damaged_block(height, &error);
                 StoreError::Damaged { height }
             }
             other => other,
@@ -318,14 +324,18 @@ impl TikvStore {
     }
 }
 
+fn unwrapped(keys: TikvKeys) -> Arc<dyn RemoteKeys> {
+    Arc::new(keys)
+}
+
 /// The keys of all volumes of a validator.
-fn space_of(validator: &str, chain: &Space) -> Space {
+fn validator_space(validator: &str, chain: &Space) -> Space {
     chain.subspace(&format!("v-{validator}"))
 }
 
 impl Drop for TikvStore {
     fn drop(&mut self) {
-        self.signals.request(|work| work.abandoned = true);
+        self.signals.request(|requests| requests.is_dropped = true);
         self.index.abandon();
         self.workers.join();
     }
@@ -339,18 +349,18 @@ impl StoreReader for TikvStore {
     }
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.of_trusted_block(height, || {
+        self.read_if_trusted(height, || {
             let last = backfill::last_in_sequence(&self.index, height, self.index.height());
-            self.blocks.block(height, last)
+            self.blocks.block(height, last).map(Some)
         })
     }
 
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
-        self.of_block(height, || self.blocks.header(height))
+        self.read_if_stored(height, || self.blocks.header(height).map(Some))
     }
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
-        self.of_trusted_block(place.height, || self.blocks.transaction(place))
+        self.read_if_trusted(place.height, || self.blocks.transaction(place))
     }
 
     fn pruned_to(&self) -> Height {
@@ -358,14 +368,15 @@ impl StoreReader for TikvStore {
     }
 
     fn unavailable_because(&self) -> Option<String> {
-        self.tikv
-            .unavailable_because()
-            .or_else(|| Some(self.index.complete_index().err()?.to_string()))
+        if let Some(why) = self.tikv.unavailable_because() {
+            return Some(why);
+        }
+        self.index.complete_index().err().map(|error| error.to_string())
     }
 }
 
 impl StoreWriter for TikvStore {
-    /// The next commit stores it in the tip, and an earlier start computes it again.
+    /// The next commit stores the state in the tip. A start before that computes it again.
     fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
         self.index.set_past(state)
     }
@@ -399,7 +410,7 @@ impl Maintenance for TikvStore {
     }
 
     fn report_divergence(&self) {
-        self.tikv.leave_note(&self.directory.join(DIVERGED));
+        self.tikv.write_empty_note(&self.directory.join(DIVERGENCE_NOTE));
     }
 
     fn damaged(&self) -> Vec<Height> {
@@ -413,12 +424,13 @@ impl Maintenance for TikvStore {
     fn repair_all(&self, mut blocks: &[Block]) -> Result<(), StoreError> {
         while let Some(first) = blocks.first() {
             self.index.flush_if_full()?;
-            let done = if self.absent().contains(&first.header.height) {
-                self.add_earlier(blocks)?.max(1)
+            let repaired = if self.absent_heights().contains(&first.header.height) {
+                self.backfill(blocks)?.max(1)
             } else {
-                self.scrub.repair(first).map(|()| 1)?
+                self.scrub.repair(first)?;
+                1
             };
-            blocks = &blocks[done..];
+            blocks = &blocks[repaired..];
         }
         Ok(())
     }
@@ -433,7 +445,7 @@ impl Maintenance for TikvStore {
     }
 
     fn distrust(&self, height: Height) {
-        self.blocks.distrusted.lock().insert(height);
+        self.blocks.distrust(height);
     }
 
     fn erase(
@@ -450,11 +462,11 @@ impl Maintenance for TikvStore {
 
     /// Nothing more is prunable while TiKV is unreachable.
     fn prune_height_for(&self, bytes: u64) -> Height {
-        self.newest_within(bytes).map_or_else(|_| self.pruned_to(), |newest| newest.after)
+        self.newest_blocks_within(bytes).map_or_else(|_| self.pruned_to(), |newest| newest.after)
     }
 
     fn block_bytes(&self) -> u64 {
-        self.newest_within(u64::MAX).map_or(0, |newest| newest.bytes)
+        self.newest_blocks_within(u64::MAX).map_or(0, |newest| newest.bytes)
     }
 }
 
@@ -477,11 +489,12 @@ impl Snapshots for TikvStore {
     }
 
     fn first_absent(&self) -> Option<Height> {
-        Some(self.absent()).filter(|it| !it.is_empty()).map(|it| it.start)
+        let absent = self.absent_heights();
+        if absent.is_empty() { None } else { Some(absent.start) }
     }
 
     fn absent_count(&self) -> usize {
-        let absent = self.absent();
+        let absent = self.absent_heights();
         absent.end.0.saturating_sub(absent.start.0) as usize
     }
 }
@@ -498,11 +511,11 @@ impl Store for TikvStore {
     fn interrupt(&self) {
         self.tikv.close();
         self.index.interrupt();
-        self.signals.request(|work| work.closing = true);
+        self.signals.request(|requests| requests.is_interrupted = true);
     }
 
     fn stop(&self) {
-        self.signals.request(|work| work.stopping = true);
+        self.signals.request(|requests| requests.is_stopping = true);
         self.index.stop();
         self.workers.join();
     }

@@ -1,7 +1,7 @@
 //! Authenticates rows: each ends with a keyed hash over its key and its value, and the secret never
 //! leaves the validator's own volume.
 //!
-//! So an administrator of TiKV can remove rows and restore old ones, and cannot forge, change or
+//! So an administrator of TiKV can remove rows and restore old rows, but cannot forge, change or
 //! move any.
 
 use std::{
@@ -17,7 +17,7 @@ use cairn_tikv::Pair;
 
 use super::{
     keyring::Keyring,
-    remote::{RemoteKeys, Update, remove_range},
+    remote::{RemoteKeys, UpdateFn, remove_range},
 };
 use crate::{
     Findings, Problem, StoreError,
@@ -27,7 +27,7 @@ use crate::{
 /// The size of the keyed hash (MAC). Guessing one takes 2^128 attempts.
 pub(super) const MAC_BYTES: usize = 16;
 /// The context for the derivation of the MAC key.
-const CONTEXT: &str = "cairn 2026 rows of a store in TiKV";
+const MAC_KEY_CONTEXT: &str = "cairn 2026 rows of a store in TiKV";
 
 /// The secret of a validator, from which all keys are derived.
 #[derive(Clone)]
@@ -35,7 +35,7 @@ pub(super) struct Secret([u8; 32]);
 
 impl Secret {
     /// Reads the secret from a file, which is created the first time.
-    pub(super) fn read_or_make(path: &Path) -> Result<Self, StoreError> {
+    pub(super) fn read_or_create(path: &Path) -> Result<Self, StoreError> {
         if path.exists() {
             return Self::read(path);
         }
@@ -51,7 +51,7 @@ impl Secret {
         })
     }
 
-    /// The prefix of this volume's keys. It differs from that of an earlier volume of the same
+    /// The prefix of this volume's keys. It differs from the prefix of an earlier volume of the same
     /// validator.
     pub(super) fn volume(&self) -> String {
         // It is short, because each key begins with it and a validator rarely changes its volume.
@@ -61,19 +61,18 @@ impl Secret {
 
 /// Binds the index to a volume, a chain and a key prefix in TiKV.
 pub(super) struct IndexBinding {
-    /// The key with which an earlier version has hashed ids in it.
+    /// The key with which an earlier version has hashed the ids in the index.
     pub(super) key: [u8; 32],
     /// Identifies the index.
     pub(super) label: [u8; 32],
 }
 
-/// The result of a scan that accepts foreign values.
+/// A key whose value may be foreign, which means that its MAC is not valid.
 pub(super) struct ScannedKey {
     pub(super) key: Vec<u8>,
     /// The size of its value.
     pub(super) bytes: usize,
-    /// Whether the MAC of the value is valid.
-    pub(super) is_ours: bool,
+    pub(super) is_authentic: bool,
 }
 
 /// The keys of a validator. Values are authenticated when they are written and verified when they
@@ -82,84 +81,84 @@ pub(super) struct AuthenticatedKeys {
     remote: Arc<dyn RemoteKeys>,
     name: String,
     pub(super) keyring: Keyring,
-    key: [u8; 32],
-    /// A file that exists after damage was found. The scrub then verifies all rows without delay.
-    note: PathBuf,
+    mac_key: [u8; 32],
+    damage_note: PathBuf,
     findings: Findings,
 }
 
 impl AuthenticatedKeys {
     pub(super) fn new(
         remote: Arc<dyn RemoteKeys>,
-        (secret, keyring): (&Secret, Keyring),
+        secret: &Secret,
+        keyring: Keyring,
         chain: &ChainId,
-        note: PathBuf,
+        damage_note: PathBuf,
         findings: Findings,
     ) -> Self {
         let name = remote.name();
         let material = [&secret.0[..], &chain.0, name.as_bytes()].concat();
-        Self { remote, name, keyring, key: blake3::derive_key(CONTEXT, &material), note, findings }
+        let mac_key = blake3::derive_key(MAC_KEY_CONTEXT, &material);
+        Self { remote, name, keyring, mac_key, damage_note, findings }
     }
 
     /// The binding for the index of these blocks.
     pub(super) fn binding(&self) -> IndexBinding {
-        let key = blake3::derive_key("cairn 2026 names of rows in TiKV", &self.key);
-        let label = blake3::derive_key("cairn 2026 label of a register of rows", &self.key);
+        let key = blake3::derive_key("cairn 2026 names of rows in TiKV", &self.mac_key);
+        let label = blake3::derive_key("cairn 2026 label of a register of rows", &self.mac_key);
         IndexBinding { key, label }
     }
 
-    /// The values of those keys that exist.
+    /// The values of the keys that exist. A foreign value is an error.
     pub(super) fn get_many(
         &self,
         keys: Vec<Vec<u8>>,
     ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
-        let mut found = self.remote.get_many(keys)?;
-        for (key, value) in &mut found {
+        let mut values = self.remote.get_many(keys)?;
+        for (key, value) in &mut values {
             self.verify(key, value)?;
         }
-        Ok(found)
+        Ok(values)
     }
 
-    /// The first or the last pairs of a range.
-    pub(super) fn scan(
-        &self,
-        range: Range<Vec<u8>>,
-        most: u32,
-        backwards: bool,
-    ) -> Result<Vec<Pair>, StoreError> {
-        let mut found = self.remote.scan(range, most, backwards)?;
-        for (key, value) in &mut found {
+    /// The first pairs of a range. A foreign value is an error.
+    pub(super) fn scan(&self, range: Range<Vec<u8>>, limit: u32) -> Result<Vec<Pair>, StoreError> {
+        let mut pairs = self.remote.scan(range, limit)?;
+        for (key, value) in &mut pairs {
             self.verify(key, value)?;
         }
-        Ok(found)
+        Ok(pairs)
     }
 
-    /// The keys of a range, including those with foreign values.
+    /// The keys of a range, including keys with foreign values.
     pub(super) fn scan_all(
         &self,
         range: Range<Vec<u8>>,
-        most: u32,
+        limit: u32,
     ) -> Result<Vec<ScannedKey>, StoreError> {
-        let found = self.remote.scan(range, most, false)?;
-        let scanned = found.into_iter().map(|(key, mut value)| {
+        let pairs = self.remote.scan(range, limit)?;
+        let scanned = pairs.into_iter().map(|(key, mut value)| {
             let bytes = value.len();
-            let is_ours = self.remove_mac(&key, &mut value);
-            ScannedKey { key, bytes, is_ours }
+            let is_authentic = self.remove_mac(&key, &mut value);
+            ScannedKey { key, bytes, is_authentic }
         });
         Ok(scanned.collect())
     }
 
-    /// Like [`AuthenticatedKeys::get_many`], but ignores foreign values.
+    /// The values of the keys that exist. A foreign value counts as missing.
     pub(super) fn get_authentic(
         &self,
         keys: Vec<Vec<u8>>,
     ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
-        let mut found = self.remote.get_many(keys)?;
-        found.retain(|key, value| self.remove_mac(key, value));
-        Ok(found)
+        let mut values = self.remote.get_many(keys)?;
+        values.retain(|key, value| self.remove_mac(key, value));
+        Ok(values)
     }
 
-    /// Writes all rows.
+    /// Does [`AuthenticatedKeys::get_authentic`] for one key.
+    pub(super) fn get_one_authentic(&self, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
+        Ok(self.get_authentic(vec![key.to_vec()])?.remove(key))
+    }
+
     pub(super) fn put_each(&self, rows: Vec<Pair>) -> Result<(), StoreError> {
         self.remote.put_each(self.add_macs(rows))
     }
@@ -172,7 +171,6 @@ impl AuthenticatedKeys {
         rows.into_iter().map(add_mac).collect()
     }
 
-    /// Removes all keys.
     pub(super) fn remove_each(&self, keys: Vec<Vec<u8>>) -> Result<(), StoreError> {
         self.remote.remove_each(keys)
     }
@@ -188,7 +186,7 @@ impl AuthenticatedKeys {
         key: &'static [u8],
         decide: impl Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>, StoreError> + Send + Sync + 'static,
     ) -> Result<(), StoreError> {
-        self.remote.update(key, self.authenticating(key, decide))
+        self.remote.update(key, self.with_macs(key, decide))
     }
 
     /// Executes [`AuthenticatedKeys::update`] and [`AuthenticatedKeys::put_each`] concurrently. After an error, a part of
@@ -199,19 +197,19 @@ impl AuthenticatedKeys {
         decide: impl Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>, StoreError> + Send + Sync + 'static,
         rows: Vec<Pair>,
     ) -> Result<(), StoreError> {
-        self.remote.update_and_put(key, self.authenticating(key, decide), self.add_macs(rows))
+        self.remote.update_and_put(key, self.with_macs(key, decide), self.add_macs(rows))
     }
 
-    fn authenticating(
+    /// Wraps `decide`, so that it gets only an authentic value, and its result gets a MAC.
+    fn with_macs(
         self: &Arc<Self>,
         key: &'static [u8],
         decide: impl Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>, StoreError> + Send + Sync + 'static,
-    ) -> Update {
+    ) -> UpdateFn {
         let tikv = Arc::clone(self);
         Arc::new(move |value: Option<&[u8]>| {
-            let mut value = value.map(<[u8]>::to_vec);
-            value.take_if(|value| !tikv.remove_mac(key, value));
-            Ok(decide(value.as_deref())?.map(|value| tikv.add_mac(key, value)))
+            let authentic = value.and_then(|value| tikv.strip_mac(key, value));
+            Ok(decide(authentic)?.map(|value| tikv.add_mac(key, value)))
         })
     }
 
@@ -230,20 +228,19 @@ impl AuthenticatedKeys {
         &self.name
     }
 
-    /// The path of the damage note.
-    pub(super) fn note(&self) -> &Path {
-        &self.note
+    pub(super) fn damage_note(&self) -> &Path {
+        &self.damage_note
     }
 
-    /// Creates the damage note, unless it exists.
-    pub(super) fn suspect(&self) {
-        if !self.note.exists() {
-            self.leave_note(&self.note);
+    /// An existing note is kept, because the scrub records its progress in it.
+    fn ensure_damage_note(&self) {
+        if !self.damage_note.exists() {
+            self.write_empty_note(&self.damage_note);
         }
     }
 
-    /// Creates or empties a file.
-    pub(super) fn leave_note(&self, note: &Path) {
+    /// Creates or empties a note. A failure is only reported.
+    pub(super) fn write_empty_note(&self, note: &Path) {
         if let Err(error) = fs::write(note, b"") {
             tracing::warn!(target: "cairn_node::store::tikv::vault", %error, "a note of a damaged row could not be left");
             self.findings.add(Problem::NoteNotWritten, note, error);
@@ -251,22 +248,23 @@ impl AuthenticatedKeys {
     }
 
     /// The error for a key with an unexpected value. Creates the damage note.
-    pub(super) fn damaged(&self, key: &[u8], what: impl Into<String>) -> StoreError {
-        self.suspect();
-        StoreError::Corrupt { path: self.readable(key), at: 0, what: what.into() }
+    pub(super) fn damage_error(&self, key: &[u8], what: impl Into<String>) -> StoreError {
+        self.ensure_damage_note();
+        StoreError::Corrupt { path: self.describe_key(key), at: 0, what: what.into() }
     }
 
     /// The error for a value that cannot be decoded. Creates the damage note.
-    pub(super) fn malformed(&self, key: &[u8]) -> impl Fn(DecodeError) -> StoreError {
-        move |error| self.damaged(key, error.to_string())
+    pub(super) fn decode_error(&self, key: &[u8]) -> impl Fn(DecodeError) -> StoreError {
+        move |error| self.damage_error(key, error.to_string())
     }
 
     /// A readable form of a key: the letter of the family, and the rest in hexadecimal.
-    pub(super) fn readable(&self, key: &[u8]) -> String {
-        let (family, rest) = key.split_at(key.len().min(1));
+    pub(super) fn describe_key(&self, key: &[u8]) -> String {
+        // The keys of the tip and the watermark are text.
         if key.is_ascii() && key.starts_with(b"0") {
             return format!("TiKV key {}{}", self.name, String::from_utf8_lossy(key));
         }
+        let (family, rest) = key.split_at(key.len().min(1));
         let family = String::from_utf8_lossy(family);
         format!("TiKV key {}{family}:{}", self.name, hex::encode(rest))
     }
@@ -275,7 +273,7 @@ impl AuthenticatedKeys {
         if self.remove_mac(key, value) {
             return Ok(());
         }
-        Err(self.damaged(key, "it holds what this validator did not write"))
+        Err(self.damage_error(key, "it holds what this validator did not write"))
     }
 
     fn add_mac(&self, key: &[u8], mut value: Vec<u8>) -> Vec<u8> {
@@ -284,18 +282,23 @@ impl AuthenticatedKeys {
         value
     }
 
-    /// Verifies and removes the MAC.
+    /// Removes the MAC if it is valid, and returns whether it is.
     fn remove_mac(&self, key: &[u8], value: &mut Vec<u8>) -> bool {
-        let Some((rest, mac)) = value.split_last_chunk::<MAC_BYTES>() else { return false };
-        if self.mac(key, rest) != *mac {
-            return false;
+        let is_authentic = self.strip_mac(key, value).is_some();
+        if is_authentic {
+            value.truncate(value.len() - MAC_BYTES);
         }
-        value.truncate(value.len() - MAC_BYTES);
-        true
+        is_authentic
+    }
+
+    /// The value without its MAC; `None` if it is foreign.
+    fn strip_mac<'a>(&self, key: &[u8], value: &'a [u8]) -> Option<&'a [u8]> {
+        let (content, mac) = value.split_last_chunk::<MAC_BYTES>()?;
+        (self.mac(key, content) == *mac).then_some(content)
     }
 
     fn mac(&self, key: &[u8], value: &[u8]) -> [u8; MAC_BYTES] {
-        let mut hasher = blake3::Hasher::new_keyed(&self.key);
+        let mut hasher = blake3::Hasher::new_keyed(&self.mac_key);
         hasher.update(&(key.len() as u64).to_be_bytes()).update(key).update(value);
         let mut mac = [0; MAC_BYTES];
         hasher.finalize_xof().fill(&mut mac);

@@ -1,92 +1,128 @@
-//! The history of a store that began with a snapshot. The blocks before it come from peers, oldest first. Until then,
-//! reads of those blocks and of lists fail as unreachable.
+//! The history of a store that began with a snapshot. The blocks before it come from peers, oldest first. Until then
+//! they are *absent*, and reads of those blocks and of lists fail as unreachable.
 
 use std::ops::Range;
 
-use cairn_ledger::{block::Block, ids::Height};
+use cairn_ledger::{
+    block::{Block, Header},
+    ids::Height,
+};
 
 use super::{TikvStore, batch::ReadAhead};
 use crate::{StoreError, StoreReader, certified, index::Indexer};
 
-/// The first blocks after a height that were not fetched yet.
+/// The first absent blocks after a height.
 pub(super) fn absent_after(index: &Indexer, height: Height) -> Range<Height> {
-    index.index().progress(|it| {
-        let unread = it.unread_after(height).unwrap_or_default();
-        unread.start..unread.end.min(it.snapshot)
+    index.index().progress(|progress| {
+        let unread = progress.unread_after(height).unwrap_or_default();
+        unread.start..unread.end.min(progress.snapshot)
     })
 }
 
-/// The last block up to `tip` that follows a stored one without a gap.
+/// The last block up to `tip` that follows the stored block at `height` without a gap.
 pub(super) fn last_in_sequence(index: &Indexer, height: Height, tip: Height) -> Height {
     let absent = absent_after(index, height);
     if absent.is_empty() { tip } else { tip.min(Height(absent.start.0 - 1)) }
 }
 
 impl TikvStore {
-    /// The blocks that were not fetched yet.
-    pub(super) fn absent(&self) -> Range<Height> {
+    /// The first absent blocks that are not pruned.
+    pub(super) fn absent_heights(&self) -> Range<Height> {
         absent_after(&self.index, self.pruned_to())
     }
 
     /// Stores the first absent blocks in one write, if `blocks` begins with them. Returns their number.
-    pub(super) fn add_earlier(&self, blocks: &[Block]) -> Result<usize, StoreError> {
+    pub(super) fn backfill(&self, blocks: &[Block]) -> Result<usize, StoreError> {
         let _fetching = self.fetching.lock();
-        let absent = self.absent();
-        let wanted = blocks.iter().zip(absent.start.0..absent.end.0);
-        let blocks = &blocks[..wanted.take_while(|(it, at)| it.header.height.0 == *at).count()];
-        if blocks.is_empty() {
+        let absent = self.absent_heights();
+        let count = blocks
+            .iter()
+            .zip(absent.start.0..absent.end.0)
+            .take_while(|(block, height)| block.header.height.0 == *height)
+            .count();
+        if count == 0 {
             return Ok(0);
         }
-        let mut parent = self.header(Height(absent.start.0 - 1)).ok().flatten().map(|it| it.id());
+        let blocks = &blocks[..count];
+        self.check_fills_gap(blocks, &absent)?;
+        let _rewriting = self.blocks.rewriting.lock();
+        self.blocks.write_peer_copies(blocks)?;
+        for block in blocks {
+            self.blocks.mark_repaired(block.header.height);
+            self.index.add_earlier(block)?;
+        }
+        Ok(count)
+    }
+
+    /// Checks that the first blocks of a gap are certified, and form a chain with the stored blocks
+    /// around the gap.
+    fn check_fills_gap(&self, blocks: &[Block], gap: &Range<Height>) -> Result<(), StoreError> {
+        // The block before the gap may be pruned or damaged.
+        let before_gap = self.header(Height(gap.start.0 - 1)).ok().flatten();
+        let mut parent = before_gap.as_ref().map(Header::id);
         for block in blocks {
             certified::check(block, self.blocks.genesis())?;
             let header = &block.header;
-            let height = block.header.height;
-            let child = if height.next() == absent.end { self.header(absent.end)? } else { None };
-            if parent.is_some_and(|it| it != header.parent)
-                || child.is_some_and(|it| it.parent != header.id())
-            {
+            let height = header.height;
+            let child = if height.next() == gap.end { self.header(gap.end)? } else { None };
+            let follows_parent = parent.is_none_or(|parent| parent == header.parent);
+            let precedes_child = child.is_none_or(|child| child.parent == header.id());
+            if !follows_parent || !precedes_child {
                 let alarm = "two blocks of one height are certified";
                 tracing::error!(target: "cairn_node::store::tikv", alarm, height = height.0, "a peer has another block than was stored here");
                 return Err(StoreError::Foreign(format!("block {height}: {alarm}")));
             }
             parent = Some(header.id());
         }
-        let _rewriting = self.blocks.rewriting.lock();
-        self.blocks.write_copies(blocks)?;
-        for block in blocks {
-            self.blocks.remove_damaged(block.header.height);
-            self.index.add_earlier(block)?;
-        }
-        Ok(blocks.len())
+        Ok(())
     }
 
-    /// Gives the index the unread blocks that TiKV has: those from before the snapshot, a crash or a conversion.
+    /// Gives the index the unread blocks that TiKV has: blocks from before the snapshot, a crash or a conversion.
     pub(super) fn index_stored_blocks(&self) -> Result<(), StoreError> {
         let index = self.index.index();
-        let mut last = self.pruned_to();
-        let snapshot = index.progress(|it| it.snapshot);
-        let mut ahead = ReadAhead::default();
-        while let Some(Range { start: height, end }) = index.progress(|it| it.unread_after(last)) {
-            last = height;
+        let mut handled = self.pruned_to();
+        let snapshot = index.progress(|progress| progress.snapshot);
+        let mut read_ahead = ReadAhead::default();
+        while let Some(unread) = index.progress(|progress| progress.unread_after(handled)) {
+            let height = unread.start;
+            handled = height;
             if height >= snapshot {
                 match self.signals.retry(|| self.index.add_stored_block(height)) {
                     Ok(()) | Err(StoreError::Damaged { .. }) => continue,
                     Err(error) => return Err(error),
                 }
             }
-            let is_there = ahead.has(height)
-                || self.signals.retry(|| self.blocks.sizes([height].into_iter()))? != [0];
-            let until = Height(end.min(snapshot).0 - 1);
-            let read = || ahead.block(&self.tikv, self.blocks.genesis(), height, until);
-            match is_there.then(|| self.signals.retry(read)) {
-                Some(Ok(block)) => {
-                    self.index.flush_if_full().and_then(|()| self.index.add_earlier(&block))?
+            let last = Height(unread.end.min(snapshot).0 - 1);
+            match self.read_before_snapshot(&mut read_ahead, height, last)? {
+                Some(block) => {
+                    self.index.flush_if_full()?;
+                    self.index.add_earlier(&block)?;
                 }
-                None | Some(Err(StoreError::Corrupt { .. })) => last = Height(snapshot.0 - 1),
-                Some(Err(error)) => return Err(error),
+                // The other blocks before the snapshot come from peers.
+                None => handled = Height(snapshot.0 - 1),
             }
         }
         Ok(())
+    }
+
+    /// `None` if TiKV lacks the block, or it is damaged. Reads ahead up to `last`.
+    fn read_before_snapshot(
+        &self,
+        read_ahead: &mut ReadAhead,
+        height: Height,
+        last: Height,
+    ) -> Result<Option<Block>, StoreError> {
+        // The size comes first, because the read of an absent block would leave a damage note.
+        let is_stored = read_ahead.is_next(height)
+            || self.signals.retry(|| self.blocks.read_sizes([height].into_iter()))? != [0];
+        if !is_stored {
+            return Ok(None);
+        }
+        let read = || read_ahead.read_block(&self.tikv, self.blocks.genesis(), height, last);
+        match self.signals.retry(read) {
+            Ok(block) => Ok(Some(block)),
+            Err(StoreError::Corrupt { .. }) => Ok(None),
+            Err(error) => Err(error),
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! Reads consecutive small blocks in two calls to TiKV, instead of one call for each.
+//! Reads blocks from TiKV: one alone, or consecutive small blocks in two calls.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -9,117 +9,181 @@ use cairn_ledger::{block::Block, genesis::Genesis, ids::Height};
 
 use super::{
     authenticated::AuthenticatedKeys,
-    block_keys::decode_block,
     families::{
-        blocks::{self, CERTIFICATE, PIECE_BYTES},
-        ends::{self, Ends},
+        blocks::{self, CERTIFICATE, MissingPiece, PIECE_BYTES, PIECES_MAX},
+        ends::{self, TransactionEnds},
     },
+    keyring::BlockVersion,
 };
 use crate::StoreError;
 
 /// The size up to which a block is small. It then has one piece, unless its refusals are unusually long.
-const SMALL_BYTES: u64 = PIECE_BYTES as u64 / 2;
-/// The limits of a batch.
-const BLOCKS_MAX: u64 = 256;
-const BYTES_MAX: u64 = 1024 * 1024;
+const SMALL_BLOCK_BYTES_MAX: u64 = PIECE_BYTES as u64 / 2;
+const BATCH_BLOCKS_MAX: u64 = 256;
+const BATCH_BYTES_MAX: u64 = 1024 * 1024;
 
 /// Consecutive blocks.
 #[derive(Default)]
-pub(super) struct Batch {
+pub(super) struct BlockBatch {
     pub(super) blocks: Vec<Block>,
     /// Their authentic keys and values in TiKV.
     pub(super) rows: HashMap<Vec<u8>, Vec<u8>>,
 }
 
 impl AuthenticatedKeys {
-    /// Reads the first blocks of a range, with the checks of [`AuthenticatedKeys::block`]. The batch ends before a
-    /// block that is large or cannot be read. The caller reads that one alone, which reports any damage.
-    pub(super) fn batch(
+    /// Reads a block, and verifies its height, and its certificate if the genesis names its validators.
+    /// The keyed hashes prove that this validator wrote it, which it does only with certified blocks.
+    pub(super) fn read_block(
+        &self,
+        height: Height,
+        genesis: &Genesis,
+    ) -> Result<Block, StoreError> {
+        let version = self.keyring.version(height)?;
+        // The certificate is one more row.
+        let stored = self.scan(version.range(&blocks::range(height)), PIECES_MAX + 1)?;
+        let rows: Vec<_> = stored.into_iter().filter_map(|pair| version.to_row(pair)).collect();
+        let bytes = blocks::join(&rows, height).map_err(|MissingPiece(number)| {
+            self.damage_error(&blocks::key(height, number), "a piece of a block is not there")
+        })?;
+        drop(rows);
+        decode_block(&bytes, height, genesis)
+            .map_err(|what| self.damage_error(&blocks::key(height, 0), what))
+    }
+
+    /// Reads the first blocks of a range, with the checks of [`AuthenticatedKeys::read_block`]. The batch ends before
+    /// a block that is large or cannot be read. The caller reads that block alone, which reports any damage.
+    pub(super) fn read_batch(
         &self,
         heights: Range<Height>,
         genesis: &Genesis,
-    ) -> Result<Batch, StoreError> {
-        let heights = (heights.start.0..heights.end.0).map(Height);
-        let versions = heights.map_while(|it| Some((it, self.keyring.version(it).ok()?)));
-        let mut versions = Vec::from_iter(versions);
-        let keys = versions.iter().map(|(height, version)| version.key(&ends::key(*height)));
-        let mut rows = self.get_authentic(keys.collect())?;
-        let mut bytes = 0;
-        let small = versions.iter().take_while(|(height, version)| {
-            let ends = rows.get(&version.key(&ends::key(*height)));
-            let Some(ends) = ends.and_then(|it| Ends::decode(it).ok()) else { return false };
-            bytes += ends.bytes();
-            ends.bytes() <= SMALL_BYTES && bytes <= BYTES_MAX
-        });
-        let count = small.count();
-        if count == 0 {
-            return Ok(Batch::default());
+    ) -> Result<BlockBatch, StoreError> {
+        let mut wanted = Vec::new();
+        for height in (heights.start.0..heights.end.0).map(Height) {
+            let Ok(version) = self.keyring.version(height) else { break };
+            wanted.push(WantedBlock { height, version });
         }
-        versions.truncate(count);
-        let keys_of = |height| [0, CERTIFICATE].map(|number| blocks::key(height, number));
-        let keys = versions
-            .iter()
-            .flat_map(|(height, version)| keys_of(*height).map(|it| version.key(&it)));
-        rows.extend(self.get_authentic(keys.collect())?);
-        let blocks = versions.iter().map_while(|(height, version)| {
-            let pieces = keys_of(*height).into_iter().filter_map(|key| {
-                let (key, value) = rows.get_key_value(&version.key(&key))?;
-                version.row((key.clone(), value.clone()))
-            });
-            let bytes = blocks::join(&Vec::from_iter(pieces), *height).ok()?;
-            decode_block(&bytes, *height, genesis).ok()
-        });
-        Ok(Batch { blocks: blocks.collect(), rows })
+        let mut rows = self.get_authentic(wanted.iter().map(WantedBlock::ends_key).collect())?;
+        wanted.truncate(count_small_blocks(&wanted, &rows));
+        if wanted.is_empty() {
+            return Ok(BlockBatch::default());
+        }
+        rows.extend(self.get_authentic(wanted.iter().flat_map(WantedBlock::block_keys).collect())?);
+        let blocks = wanted.iter().map_while(|block| block.decode(&rows, genesis)).collect();
+        Ok(BlockBatch { blocks, rows })
     }
 }
 
-/// The heights of the next batch, up to `last`. It may be four times as long as the previous one, so that little is
+/// A block that a batch may include.
+struct WantedBlock {
+    height: Height,
+    version: BlockVersion,
+}
+
+impl WantedBlock {
+    fn ends_key(&self) -> Vec<u8> {
+        self.version.key(&ends::key(self.height))
+    }
+
+    /// The keys of the only piece and of the certificate.
+    fn block_keys(&self) -> [Vec<u8>; 2] {
+        [0, CERTIFICATE].map(|number| self.version.key(&blocks::key(self.height, number)))
+    }
+
+    fn decode(&self, rows: &HashMap<Vec<u8>, Vec<u8>>, genesis: &Genesis) -> Option<Block> {
+        let mut own_rows = Vec::new();
+        for key in self.block_keys() {
+            let value = rows.get(&key)?.clone();
+            own_rows.push(self.version.to_row((key, value))?);
+        }
+        let bytes = blocks::join(&own_rows, self.height).ok()?;
+        decode_block(&bytes, self.height, genesis).ok()
+    }
+}
+
+/// The number of leading blocks that are small, and fit into a batch together.
+fn count_small_blocks(wanted: &[WantedBlock], rows: &HashMap<Vec<u8>, Vec<u8>>) -> usize {
+    let mut count = 0;
+    let mut total_bytes = 0;
+    for block in wanted {
+        let Some(value) = rows.get(&block.ends_key()) else { break };
+        let Ok(ends) = TransactionEnds::decode(value) else { break };
+        total_bytes += ends.bytes();
+        if ends.bytes() > SMALL_BLOCK_BYTES_MAX || total_bytes > BATCH_BYTES_MAX {
+            break;
+        }
+        count += 1;
+    }
+    count
+}
+
+/// The checks of [`AuthenticatedKeys::read_block`]. The error says what is wrong.
+fn decode_block(bytes: &[u8], height: Height, genesis: &Genesis) -> Result<Block, String> {
+    let block =
+        Block::decode(bytes, genesis.validators().len()).map_err(|error| error.to_string())?;
+    if block.header.height != height || block.header.chain != genesis.chain() {
+        return Err("it holds a block of another height or chain".to_owned());
+    }
+    if block.header.federation.is_none() {
+        let verified = block.certificate.verify_by(genesis.set());
+        verified.map_err(|error| format!("its certificate proves nothing: {error}"))?;
+    }
+    Ok(block)
+}
+
+/// The heights of the next batch, up to `last`. It may be four times as long as the previous batch, so that little is
 /// read in vain where blocks are large.
-pub(super) fn next_heights(first: Height, last: Height, previous_blocks: usize) -> Range<Height> {
-    let count = (4 * previous_blocks as u64).clamp(1, BLOCKS_MAX);
+pub(super) fn next_heights(first: Height, last: Height, previous_length: usize) -> Range<Height> {
+    let count = (4 * previous_length as u64).clamp(1, BATCH_BLOCKS_MAX);
     first..Height(first.0 + count).min(last.next())
 }
 
 /// The batch of a reader that goes through the blocks in order.
 #[derive(Default)]
 pub(super) struct ReadAhead {
-    /// The height of the last read.
-    read: Height,
-    waiting: VecDeque<Block>,
-    previous_blocks: usize,
+    last_read: Height,
+    /// The blocks after `last_read`, without gaps.
+    buffered: VecDeque<Block>,
+    /// The number of blocks in the last batch.
+    previous_length: usize,
 }
 
 impl ReadAhead {
-    /// How far a height is after the last read, if it is in the batch or the next one after it.
+    /// The number of blocks between the last read and a height. `None` unless the height is buffered,
+    /// or follows the buffered blocks directly.
     pub(super) fn distance_to(&self, height: Height) -> Option<u64> {
-        let distance = height.0.checked_sub(self.read.next().0)?;
-        (distance <= self.waiting.len() as u64).then_some(distance)
+        let distance = height.0.checked_sub(self.last_read.next().0)?;
+        (distance <= self.buffered.len() as u64).then_some(distance)
     }
 
-    /// Whether the next block in the batch has this height.
-    pub(super) fn has(&self, height: Height) -> bool {
-        self.waiting.front().is_some_and(|it| it.header.height == height)
+    /// Whether the first buffered block has this height.
+    pub(super) fn is_next(&self, height: Height) -> bool {
+        self.buffered.front().is_some_and(|block| block.header.height == height)
     }
 
-    /// Does [`AuthenticatedKeys::block`]. It reads no further than `last`, because keys above the tip are no blocks.
-    pub(super) fn block(
+    /// Does [`AuthenticatedKeys::read_block`]. It reads no further than `last`, because keys above the tip are no blocks.
+    pub(super) fn read_block(
         &mut self,
         tikv: &AuthenticatedKeys,
         genesis: &Genesis,
         height: Height,
         last: Height,
     ) -> Result<Block, StoreError> {
-        self.read = height;
-        let passed = self.waiting.partition_point(|it| it.header.height < height);
-        self.waiting.drain(..passed);
-        if !self.has(height) {
-            self.waiting.clear();
+        self.last_read = height;
+        let skipped = self.buffered.partition_point(|block| block.header.height < height);
+        self.buffered.drain(..skipped);
+        if !self.is_next(height) {
+            self.buffered.clear();
             if height < last {
-                let heights = next_heights(height, last, self.previous_blocks);
-                self.waiting = tikv.batch(heights, genesis)?.blocks.into();
-                self.previous_blocks = self.waiting.len();
+                let heights = next_heights(height, last, self.previous_length);
+                self.buffered = tikv.read_batch(heights, genesis)?.blocks.into();
+                self.previous_length = self.buffered.len();
             }
         }
-        self.waiting.pop_front().map_or_else(|| tikv.block(height, genesis), Ok)
+        let Some(block) = self.buffered.pop_front() else {
+            return tikv.read_block(height, genesis);
+        };
+        // `decode_block` has rejected any block that TiKV returned for another height.
+        assert_eq!(block.header.height, height, "a batch begins at the requested height");
+        Ok(block)
     }
 }

@@ -3,32 +3,31 @@
 
 use std::sync::Arc;
 
-use cairn_ledger::block::{BlockReference, Tip};
+use cairn_ledger::block::BlockReference;
 use cairn_tikv::Pair;
 use parking_lot::Mutex;
 
 use super::{
-    authenticated::AuthenticatedKeys, block_keys::BlockKeys, families::TIP, pinned::Pinned,
+    authenticated::AuthenticatedKeys, families::TIP, pinned::PinFile, remote_blocks::RemoteBlocks,
     stored_tip::StoredTip,
 };
 use crate::{StoreError, index::Indexer, next_block::NextBlock, pool};
 
 /// The only part that moves the tip.
 pub(super) struct Committer {
-    /// Identifies this process in the tip, so that an older process detects a newer one.
-    pub(super) me: [u8; 16],
+    /// Identifies this process in the tip, so that an older process detects a newer process.
+    pub(super) process: [u8; 16],
     /// Locked for a whole commit, before all other locks.
-    pub(super) commits: Mutex<Commits>,
+    pub(super) commits: Mutex<CommitState>,
     pub(super) tikv: Arc<AuthenticatedKeys>,
-    pub(super) blocks: Arc<BlockKeys>,
+    pub(super) blocks: Arc<RemoteBlocks>,
     pub(super) index: Arc<Indexer>,
 }
 
-/// The state of commits.
-pub(super) struct Commits {
-    pub(super) pinned: Pinned,
+pub(super) struct CommitState {
+    pub(super) pinned: PinFile,
     /// Why all later commits fail.
-    pub(super) over: Option<String>,
+    pub(super) fatal_error: Option<String>,
     /// The tips of unanswered writes since the last commit. TiKV may have one of them, and the next attempt may have more
     /// blocks or fewer.
     pub(super) unanswered: Vec<BlockReference>,
@@ -39,22 +38,12 @@ impl Committer {
         let Some(last) = blocks.last() else { return Ok(()) };
         let mut commits = self.commits.lock();
         let tip = self.index.assert_next(blocks);
-        let stored = StoredTip { tip, state: last.changes.state.clone(), writer: self.me };
+        let stored = StoredTip { tip, state: last.changes.state.clone(), writer: self.process };
         self.index.wait_for_capacity()?;
-        let mut write = || {
-            let mut pieces = Vec::new();
-            for NextBlock { block, .. } in blocks {
-                pieces.extend(self.blocks.pairs(block)?);
-            }
-            if blocks.len() > 1 {
-                // The next start takes missing pieces for damage, unless they are of the one block after the pinned tip.
-                self.tikv.put_each(std::mem::take(&mut pieces))?;
-            }
-            self.move_tip(&mut commits, &stored, pieces)
-        };
+        let transactions: usize = blocks.iter().map(|next| next.block.body.len()).sum();
         let encode = || Vec::from_iter(blocks.iter().map(NextBlock::encode_rows));
-        let (rows, written) =
-            pool::join(blocks.iter().map(|next| next.block.body.len()).sum(), encode, &mut write);
+        let write = || self.write_blocks(&mut commits, blocks, &stored);
+        let (rows, written) = pool::join(transactions, encode, write);
         written?;
         for (NextBlock { block, changes }, rows) in blocks.iter().zip(rows) {
             self.blocks.cache(block);
@@ -63,68 +52,89 @@ impl Committer {
         Ok(())
     }
 
-    /// Moves the tip in TiKV, and pins it. Readers still see the old one.
-    pub(super) fn move_tip(
+    fn write_blocks(
         &self,
-        commits: &mut Commits,
+        commits: &mut CommitState,
+        blocks: &[NextBlock<'_>],
         stored: &StoredTip,
-        pieces: Vec<Pair>,
     ) -> Result<(), StoreError> {
-        if let Some(why) = &commits.over {
-            return Err(StoreError::Foreign(why.clone()));
+        let mut pieces = Vec::new();
+        for NextBlock { block, .. } in blocks {
+            pieces.extend(self.blocks.encode_pairs(block)?);
         }
-        let before = self.index.tip();
-        let written = self
-            .write(before, &commits.unanswered, stored, pieces)
-            .and_then(|()| commits.pinned.pin(stored));
-        if let Err(error) = written {
-            // An unreachable store may have stored the block, so the caller repeats the commit.
-            // After any other error, all later commits fail.
-            if !matches!(error, StoreError::Unreachable(_)) {
-                commits.over = Some(error.to_string());
-            } else if !commits.unanswered.contains(&stored.tip.reference()) {
-                commits.unanswered.push(stored.tip.reference());
-            }
-            return Err(error);
+        if blocks.len() == 1 {
+            return self.move_tip(commits, stored, pieces);
         }
-        commits.unanswered.clear();
-        Ok(())
+        // The pieces come first. The next start takes missing pieces for damage, unless they belong
+        // to the one block after the pinned tip.
+        self.tikv.put_each(pieces)?;
+        self.move_tip(commits, stored, Vec::new())
     }
 
-    /// Writes the pieces of a block and updates the tip concurrently. The block is committed when
-    /// the validator has pinned the tip after that.
-    fn write(
+    /// Moves the tip in TiKV while it writes `pieces`, and pins the tip. Readers still see the old tip.
+    pub(super) fn move_tip(
         &self,
-        before: Tip,
-        unanswered: &[BlockReference],
+        commits: &mut CommitState,
         stored: &StoredTip,
         pieces: Vec<Pair>,
     ) -> Result<(), StoreError> {
-        let expected = [&[before.reference()][..], unanswered].concat();
-        let stored = stored.clone();
-        let tikv = Arc::clone(&self.tikv);
-        let next = move |value: Option<&[u8]>| {
-            let found = value.and_then(|value| StoredTip::decode(value).ok());
-            match found {
-                // An earlier attempt whose response was lost.
-                Some(found) if found == stored => Ok(None),
-                Some(found) if found.writer == stored.writer && expected.contains(&found.tip.reference()) => {
-                    Ok(Some(stored.encode()))
+        if let Some(why) = &commits.fatal_error {
+            return Err(StoreError::Foreign(why.clone()));
+        }
+        let mut expected = vec![self.index.tip().reference()];
+        expected.extend_from_slice(&commits.unanswered);
+        let written =
+            self.write_tip(expected, stored, pieces).and_then(|()| commits.pinned.pin(stored));
+        match &written {
+            Ok(()) => commits.unanswered.clear(),
+            // TiKV may have stored the block, and the caller repeats the commit.
+            Err(StoreError::Unreachable(_)) => {
+                let reference = stored.tip.reference();
+                if !commits.unanswered.contains(&reference) {
+                    commits.unanswered.push(reference);
                 }
-                Some(found) if found.writer != stored.writer => Err(StoreError::Foreign(format!(
-                    "another process writes the keys below {} in TiKV; one is to go on alone",
-                    tikv.name()
-                ))),
-                _ => Err(StoreError::Corrupt {
-                    path: tikv.readable(TIP),
-                    at: 0,
-                    what: "the tip was removed or put back by another hand, or TiKV has lost its data; \
-                           the next start goes on from what is there, with the blocks of peers; \
-                           if no peer has them, restore a backup under a new prefix"
-                        .to_owned(),
-                }),
+            }
+            Err(error) => commits.fatal_error = Some(error.to_string()),
+        }
+        written
+    }
+
+    /// Replaces the tip in TiKV if this process has left it at one of the `expected` blocks, and
+    /// writes the pieces at the same time.
+    fn write_tip(
+        &self,
+        expected: Vec<BlockReference>,
+        new_tip: &StoredTip,
+        pieces: Vec<Pair>,
+    ) -> Result<(), StoreError> {
+        let new_tip = new_tip.clone();
+        let tikv = Arc::clone(&self.tikv);
+        let decide = move |value: Option<&[u8]>| {
+            match value.and_then(|value| StoredTip::decode(value).ok()) {
+                // An earlier attempt has written it, and its response was lost.
+                Some(current) if current == new_tip => Ok(None),
+                Some(current) if current.writer != new_tip.writer => {
+                    Err(other_writer_error(tikv.name()))
+                }
+                Some(current) if expected.contains(&current.tip.reference()) => {
+                    Ok(Some(new_tip.encode()))
+                }
+                _ => Err(lost_tip_error(&tikv)),
             }
         };
-        self.tikv.update_and_put(TIP, next, pieces)
+        self.tikv.update_and_put(TIP, decide, pieces)
     }
+}
+
+pub(super) fn other_writer_error(prefix: &str) -> StoreError {
+    StoreError::Foreign(format!(
+        "another process writes the keys below {prefix} in TiKV; one is to go on alone"
+    ))
+}
+
+fn lost_tip_error(tikv: &AuthenticatedKeys) -> StoreError {
+    let what = "the tip was removed or put back by another hand, or TiKV has lost its data; \
+                the next start goes on from what is there, with the blocks of peers; \
+                if no peer has them, restore a backup under a new prefix";
+    StoreError::Corrupt { path: tikv.describe_key(TIP), at: 0, what: what.to_owned() }
 }

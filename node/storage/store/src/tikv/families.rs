@@ -13,38 +13,38 @@ use cairn_ledger::{
 };
 use cairn_tikv::Pair;
 
-use self::ends::Ends;
+use self::ends::TransactionEnds;
 
 /// The last block. Blocks above it are ignored.
 pub(super) const TIP: &[u8] = b"0tip";
-/// The watermark: the index has had the blocks up to there, so a start does not need them.
+/// The watermark: the index has received the blocks up to there, so a start does not need them.
 pub(super) const WATERMARK: &[u8] = b"0mark";
 
-/// The families in TiKV.
+/// The first byte of the keys of each family.
 pub(super) const LETTERS: [u8; 2] = [blocks::LETTER, ends::LETTER];
 
 /// All keys of a family.
-pub(super) fn all_of(letter: u8) -> Range<Vec<u8>> {
+pub(super) fn family_range(letter: u8) -> Range<Vec<u8>> {
     vec![letter]..vec![letter + 1]
 }
 
 /// The keys of all versions of some blocks in a family.
-pub(super) fn keys_at(letter: u8, heights: Range<Height>) -> Range<Vec<u8>> {
+pub(super) fn range_of_heights(letter: u8, heights: Range<Height>) -> Range<Vec<u8>> {
     let key = |height: Height| [&[letter][..], &height.0.to_be_bytes()].concat();
     key(heights.start)..key(heights.end)
 }
 
 /// The rows that are written to TiKV when a block is committed: its pieces and `ends`.
 pub(super) fn block_rows(block: &Block, validators: usize) -> Vec<Pair> {
-    let (chain, certificate) = block.encode_apart(validators);
+    let (uncertified, certificate) = block.encode_apart(validators);
     let height = block.header.height;
-    let ends = Ends::new(block, &chain);
-    let mut pairs = blocks::rows(height, &chain, &ends.offsets(), certificate);
+    let ends = TransactionEnds::new(block, &uncertified);
+    let mut pairs = blocks::encode_rows(height, &uncertified, &ends.offsets(), certificate);
     pairs.push((ends::key(height), ends.encode()));
     pairs
 }
 
-/// The block up to which all rows are written.
+/// The last block that the index has saved.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Watermark {
     pub(super) height: Height,

@@ -7,37 +7,37 @@ use cairn_ledger::{genesis::Genesis, limits::BLOCK_BYTES_MAX};
 use cairn_tikv::{Pair, Space};
 
 use super::{
-    Options, TikvStore,
+    TikvStore,
     families::{TIP, blocks},
-    remote::{RemoteKeys, TikvKeys, Update},
+    remote::{RemoteKeys, TikvKeys, UpdateFn},
 };
 use crate::{Findings, StoreError, index::Limits};
 
 /// The kind of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StoreCall {
-    /// A read.
+    /// Any read, of one key or of a range.
     Read,
     /// A write of the pieces of a block.
     Block,
     /// An update of the tip.
     Tip,
-    /// A write behind the commits.
+    /// Any other write: of the watermark, a repair or a removal.
     Rows,
 }
 
 /// The result of a call.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CallOutcome {
-    /// It succeeds.
-    Well,
-    /// It is lost.
+    /// The call is executed and answered.
+    Success,
+    /// The request is lost, so the call has no effect.
     Lost,
     /// Half of a write is executed, and the response is lost.
     Half,
-    /// It is executed, and the response is lost.
+    /// The call is executed, and the response is lost.
     Unanswered,
-    /// The response is lost, and a write is executed when the closure given to [`FaultInjector::keep`] is
+    /// The response is lost, and a write is executed when the closure given to [`FaultInjector::delay`] is
     /// called.
     Late,
 }
@@ -47,41 +47,49 @@ pub trait FaultInjector: Send + Sync + 'static {
     /// The result of the next call.
     fn outcome(&self, call: StoreCall) -> CallOutcome;
 
-    /// Keeps a delayed write, which may be executed after a restart of the validator.
-    fn keep(&self, late: Box<dyn FnOnce() + Send>);
+    /// Takes a late write, which may be executed after a restart of the validator.
+    fn delay(&self, late: Box<dyn FnOnce() + Send>);
 }
 
 /// Small limits, so that all code paths run within a few blocks.
-const SMALL: Options =
-    Options { index: Limits { flush_weight: 256, weight_max: 512, chunk_bytes: BLOCK_BYTES_MAX } };
+const SMALL_LIMITS: Limits =
+    Limits { flush_weight: 256, weight_max: 512, chunk_bytes: BLOCK_BYTES_MAX };
 
 impl TikvStore {
     /// [`TikvStore::open`] with fault injection.
     ///
     /// # Errors
-    /// Those of [`TikvStore::open`].
+    /// As [`TikvStore::open`].
     pub fn open_with_faults(
         space: Space,
         directory: &Path,
         genesis: Arc<Genesis>,
         validator: &str,
-        by: Arc<dyn FaultInjector>,
+        injector: Arc<dyn FaultInjector>,
     ) -> Result<Self, StoreError> {
-        let disturb = |remote: TikvKeys| -> Arc<dyn RemoteKeys> {
-            Arc::new(FaultyKeys { remote: Arc::new(remote), by })
+        let with_faults = |remote: TikvKeys| -> Arc<dyn RemoteKeys> {
+            Arc::new(FaultyKeys { remote: Arc::new(remote), injector })
         };
         let findings = &Findings::ignored();
-        let directory = Arc::new(Self::claim(directory, &genesis, findings)?);
-        Self::open_over(space, directory, genesis, validator, SMALL, findings, disturb)
+        let directory = Arc::new(Self::claim_directory(directory, &genesis, findings)?);
+        Self::open_wrapped(
+            space,
+            directory,
+            genesis,
+            validator,
+            SMALL_LIMITS,
+            findings,
+            with_faults,
+        )
     }
 }
 
 struct FaultyKeys {
     remote: Arc<TikvKeys>,
-    by: Arc<dyn FaultInjector>,
+    injector: Arc<dyn FaultInjector>,
 }
 
-fn lost<T>() -> Result<T, StoreError> {
+fn lost_call<T>() -> Result<T, StoreError> {
     Err(StoreError::Unreachable("the simulation lost a call".to_owned()))
 }
 
@@ -90,10 +98,10 @@ impl FaultyKeys {
         &self,
         call: impl FnOnce(&TikvKeys) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        match self.by.outcome(StoreCall::Read) {
-            CallOutcome::Well => call(&self.remote),
+        match self.injector.outcome(StoreCall::Read) {
+            CallOutcome::Success => call(&self.remote),
             CallOutcome::Lost | CallOutcome::Half | CallOutcome::Unanswered | CallOutcome::Late => {
-                lost()
+                lost_call()
             }
         }
     }
@@ -101,28 +109,32 @@ impl FaultyKeys {
     fn write<W: Send + 'static>(
         &self,
         call: StoreCall,
-        what: W,
+        payload: W,
         halve: impl FnOnce(W) -> Option<W>,
         send: impl FnOnce(&TikvKeys, W) -> Result<(), StoreError> + Send + 'static,
     ) -> Result<(), StoreError> {
-        match self.by.outcome(call) {
-            CallOutcome::Well => return send(&self.remote, what),
+        match self.injector.outcome(call) {
+            CallOutcome::Success => return send(&self.remote, payload),
             CallOutcome::Lost => {}
-            CallOutcome::Half => halve(what).map_or(Ok(()), |half| send(&self.remote, half))?,
-            CallOutcome::Unanswered => send(&self.remote, what)?,
+            CallOutcome::Half => {
+                if let Some(half) = halve(payload) {
+                    send(&self.remote, half)?;
+                }
+            }
+            CallOutcome::Unanswered => send(&self.remote, payload)?,
             CallOutcome::Late => {
                 let remote = Arc::clone(&self.remote);
                 // The response is lost.
-                self.by.keep(Box::new(move || drop(send(&remote, what))));
+                self.injector.delay(Box::new(move || drop(send(&remote, payload))));
             }
         }
-        lost()
+        lost_call()
     }
 }
 
-fn half<T>(mut all: Vec<T>) -> Option<Vec<T>> {
-    all.truncate(all.len() / 2);
-    Some(all)
+fn first_half<T>(mut items: Vec<T>) -> Option<Vec<T>> {
+    items.truncate(items.len() / 2);
+    Some(items)
 }
 
 impl RemoteKeys for FaultyKeys {
@@ -134,26 +146,21 @@ impl RemoteKeys for FaultyKeys {
         self.read(|remote| remote.get_many(keys))
     }
 
-    fn scan(
-        &self,
-        range: Range<Vec<u8>>,
-        most: u32,
-        backwards: bool,
-    ) -> Result<Vec<Pair>, StoreError> {
-        self.read(|remote| remote.scan(range, most, backwards))
+    fn scan(&self, range: Range<Vec<u8>>, limit: u32) -> Result<Vec<Pair>, StoreError> {
+        self.read(|remote| remote.scan(range, limit))
     }
 
     fn put_each(&self, rows: Vec<Pair>) -> Result<(), StoreError> {
-        let of_block = rows.first().is_some_and(|(key, _)| key.first() == Some(&blocks::LETTER));
-        let call = if of_block { StoreCall::Block } else { StoreCall::Rows };
-        self.write(call, rows, half, |remote, rows| remote.put_each(rows))
+        let is_block = rows.first().is_some_and(|(key, _)| key.first() == Some(&blocks::LETTER));
+        let call = if is_block { StoreCall::Block } else { StoreCall::Rows };
+        self.write(call, rows, first_half, |remote, rows| remote.put_each(rows))
     }
 
     fn remove_each(&self, keys: Vec<Vec<u8>>) -> Result<(), StoreError> {
-        self.write(StoreCall::Rows, keys, half, |remote, keys| remote.remove_each(keys))
+        self.write(StoreCall::Rows, keys, first_half, |remote, keys| remote.remove_each(keys))
     }
 
-    fn update(&self, key: &[u8], decide: Update) -> Result<(), StoreError> {
+    fn update(&self, key: &[u8], decide: UpdateFn) -> Result<(), StoreError> {
         let call = if key == TIP { StoreCall::Tip } else { StoreCall::Rows };
         let key = key.to_vec();
         // A single key cannot be written in part.
@@ -165,7 +172,7 @@ impl RemoteKeys for FaultyKeys {
     fn update_and_put(
         &self,
         key: &[u8],
-        decide: Update,
+        decide: UpdateFn,
         rows: Vec<Pair>,
     ) -> Result<(), StoreError> {
         self.put_each(rows)?;

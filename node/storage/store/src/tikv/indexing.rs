@@ -10,11 +10,11 @@ use cairn_ledger::{
 use parking_lot::Mutex;
 
 use super::{
-    INDEX,
+    INDEX_DIRECTORY,
     authenticated::AuthenticatedKeys,
     batch::ReadAhead,
-    block_keys::BlockKeys,
     families::{WATERMARK, Watermark},
+    remote_blocks::RemoteBlocks,
 };
 use crate::{
     Findings, Problem, StoreError,
@@ -28,24 +28,33 @@ use crate::{
 
 const REMEDY: &str = "only if other validators have the ledger, you may instead remove tikv.secret, tikv.keys, tikv.keys.d and tip.pinned, so that it joins again";
 
+/// The source from which the index reads the blocks that it lacks.
 pub(super) struct IndexedBlocks {
     pub(super) tikv: Arc<AuthenticatedKeys>,
-    pub(super) blocks: Arc<BlockKeys>,
+    pub(super) blocks: Arc<RemoteBlocks>,
     pub(super) findings: Findings,
     /// The tip when the store was opened. Later blocks are read one by one.
-    pub(super) first_tip: Height,
-    pub(super) ahead: Mutex<ReadAhead>,
+    pub(super) tip_at_start: Height,
+    pub(super) read_ahead: Mutex<ReadAhead>,
+}
+
+impl IndexedBlocks {
+    fn read_and_parse(&self, height: Height) -> Result<ParsedBlock, StoreError> {
+        let genesis = self.blocks.genesis();
+        let block =
+            self.read_ahead.lock().read_block(&self.tikv, genesis, height, self.tip_at_start)?;
+        let rows = self.blocks.parse_rows(&block)?;
+        Ok(ParsedBlock { header: block.header, rows })
+    }
 }
 
 impl StoredBlocks for IndexedBlocks {
     fn read_rows(&self, height: Height) -> Result<ParsedBlock, StoreError> {
-        let block =
-            self.ahead.lock().block(&self.tikv, self.blocks.genesis(), height, self.first_tip);
-        let read = block.and_then(|it| Ok((self.blocks.rows(&it)?, it.header)));
-        let Err(error @ StoreError::Corrupt { .. }) = read else {
-            return read.map(|(rows, header)| ParsedBlock { header, rows });
+        let error = match self.read_and_parse(height) {
+            Err(error @ StoreError::Corrupt { .. }) => error,
+            other => return other,
         };
-        if self.blocks.add_damaged(height) {
+        if self.blocks.mark_damaged(height) {
             tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
             self.findings.add(Problem::DamagedBlock(height), self.tikv.name(), error);
         }
@@ -75,100 +84,116 @@ impl AuthenticatedKeys {
         watermark: Watermark,
     ) -> Result<(), StoreError> {
         self.update(WATERMARK, move |value| {
-            let there = value.and_then(|value| Watermark::decode(value).ok());
-            let ahead = there.is_some_and(|there| there.height >= watermark.height);
-            Ok((!ahead).then(|| watermark.encode()))
+            match value.and_then(|value| Watermark::decode(value).ok()) {
+                Some(current) if current.height >= watermark.height => Ok(None),
+                _ => Ok(Some(watermark.encode())),
+            }
         })
     }
 }
 
 /// The blocks in TiKV up to a tip.
-struct KeptKeys<'a> {
-    tikv: &'a AuthenticatedKeys,
-    genesis: &'a Genesis,
-    tip: &'a Tip,
+#[derive(Clone, Copy)]
+pub(super) struct BlocksUpToTip<'a> {
+    pub(super) tikv: &'a AuthenticatedKeys,
+    pub(super) genesis: &'a Genesis,
+    pub(super) tip: &'a Tip,
 }
 
-impl KeptBlocks for KeptKeys<'_> {
+impl KeptBlocks for BlocksUpToTip<'_> {
     fn last(&self) -> Height {
         self.tip.height
     }
 
     fn read(&self, height: Height) -> Result<Block, StoreError> {
-        self.tikv.block(height, self.genesis)
+        self.tikv.read_block(height, self.genesis)
     }
 }
 
-/// Opens the index of a store with this tip. If blocks are pruned, an unusable one is rebuilt from the backup. Otherwise it
-/// is replaced by an empty one. So is an index that is ahead of the tip because the store was rolled back.
+/// Opens the index of these blocks. An index is unusable if it is damaged, or ahead of the tip after a
+/// rollback. If blocks are pruned, it is then rebuilt from the backup, and otherwise replaced by an empty index.
 pub(super) fn open_index(
-    (tikv, genesis, tip): (&AuthenticatedKeys, &Genesis, &Tip),
+    blocks: BlocksUpToTip<'_>,
     directory: &Directory,
     limits: Limits,
     findings: &Findings,
 ) -> Result<Index, StoreError> {
+    let BlocksUpToTip { tikv, genesis, tip } = blocks;
     let binding = tikv.binding();
     let pruned_to = tikv.keyring.pruned_to();
-    let path = directory.join(INDEX);
-    let earlier_key = Some(binding.key);
     let index_directory = IndexDirectory {
-        path,
+        path: directory.join(INDEX_DIRECTORY),
         label: binding.label,
         backup: directory.backup.clone(),
         remedy: REMEDY,
-        earlier_key,
+        earlier_key: Some(binding.key),
     };
     index_directory.resolve_drafts(tip.height)?;
-    let open = || open_stored(&index_directory, (tikv, genesis, tip), limits, findings);
+    let open = || open_stored_index(&index_directory, blocks, limits, findings);
     match open() {
-        Err(lost) if pruned_to > Height(0) && index_directory.is_named_by(&lost) => {
+        Err(damage) if pruned_to > Height(0) && index_directory.is_named_by(&damage) => {
             Rebuild { directory: &index_directory, limits, genesis, pruned_to, findings }
-                .run(&lost, || Ok(KeptKeys { tikv, genesis, tip }))?;
+                .run(&damage, || Ok(blocks))?;
             open()
         }
         opened => opened,
     }
 }
 
-fn open_stored(
+fn open_stored_index(
     index_directory: &IndexDirectory,
-    (tikv, genesis, tip): (&AuthenticatedKeys, &Genesis, &Tip),
+    blocks: BlocksUpToTip<'_>,
     limits: Limits,
     findings: &Findings,
 ) -> Result<Index, StoreError> {
-    let pruned_to = tikv.keyring.pruned_to();
     if is_earlier_index(index_directory) {
-        tracing::info!(target: "cairn_node::store::tikv", "converts the store of an earlier version, which cannot open it afterwards");
-        let convert = || {
-            let tree = TikvTree::open(index_directory)?;
-            let is_needed = pruned_to > Height(0) || tree.snapshot > Height(0);
-            if !is_needed || !(pruned_to..=tip.height).contains(&tree.height) {
-                return Ok(());
-            }
-            let is_last = tree.height == tip.height;
-            let block = if is_last {
-                tip.block
-            } else {
-                tikv.block(tree.height.next(), genesis)?.header.parent
-            };
-            tree.convert(block, limits, pruned_to)
-        };
-        let why = match catch_panics(index_directory, convert) {
-            Ok(()) => "it is of another block".to_owned(),
-            Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
-            Err(error) => return Err(error),
-        };
-        match is_earlier_index(index_directory) {
-            true if pruned_to > Height(0) => return Err(index_directory.irreplaceable(&why)),
-            true => index_directory.remove()?,
-            false => {}
-        }
+        convert_or_remove_earlier_index(index_directory, blocks, limits)?;
     }
+    let tip = blocks.tip;
+    let pruned_to = blocks.tikv.keyring.pruned_to();
     let index = Index::open(index_directory, pruned_to, findings)?;
-    let (height, block) = index.progress(|it| (it.height, it.block));
-    if height < tip.height || height == Height(0) || (height, block) == (tip.height, tip.block) {
+    let (height, block) = index.progress(|progress| (progress.height, progress.block));
+    let is_at_tip = height == tip.height && block == tip.block;
+    if height < tip.height || height == Height(0) || is_at_tip {
         return Ok(index);
     }
     let why = format!("it is of another block {height} than the store has");
     Index::replace_unusable(index_directory, &why, pruned_to, findings)
+}
+
+/// Converts the index of an earlier version if the store lacks blocks. Otherwise a new index is
+/// computed from the blocks.
+fn convert_or_remove_earlier_index(
+    index_directory: &IndexDirectory,
+    blocks: BlocksUpToTip<'_>,
+    limits: Limits,
+) -> Result<(), StoreError> {
+    tracing::info!(target: "cairn_node::store::tikv", "converts the store of an earlier version, which cannot open it afterwards");
+    let BlocksUpToTip { tikv, genesis, tip } = blocks;
+    let pruned_to = tikv.keyring.pruned_to();
+    let convert = || {
+        let tree = TikvTree::open(index_directory)?;
+        let lacks_blocks = pruned_to > Height(0) || tree.snapshot > Height(0);
+        if !lacks_blocks || !(pruned_to..=tip.height).contains(&tree.height) {
+            return Ok(());
+        }
+        let last_block = if tree.height == tip.height {
+            tip.block
+        } else {
+            tikv.read_block(tree.height.next(), genesis)?.header.parent
+        };
+        tree.convert(last_block, limits, pruned_to)
+    };
+    let why_unconverted = match catch_panics(index_directory, convert) {
+        Ok(()) => "it is of another block".to_owned(),
+        Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
+        Err(error) => return Err(error),
+    };
+    if !is_earlier_index(index_directory) {
+        return Ok(());
+    }
+    if pruned_to > Height(0) {
+        return Err(index_directory.irreplaceable(&why_unconverted));
+    }
+    index_directory.remove()
 }

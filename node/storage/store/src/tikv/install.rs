@@ -10,7 +10,7 @@ use cairn_ledger::{
 
 use super::{
     TikvStore,
-    families::{LETTERS, Watermark, keys_at},
+    families::{LETTERS, Watermark, range_of_heights},
     stored_tip::StoredTip,
 };
 use crate::{SnapshotPart, StoreError};
@@ -26,18 +26,19 @@ impl TikvStore {
         let (draft, state) =
             self.index.build_draft(last, state_root, &self.directory.block_tree, parts)?;
         let tip = Tip::after(&last.header, state_root);
-        let writer = self.committer.me;
         let height = tip.height;
-        let before = self.index.height();
-        let stored = StoredTip { tip, state, writer };
-        let (_fetching, mut commits) = (self.fetching.lock(), self.committer.commits.lock());
+        let old_height = self.index.height();
+        let stored = StoredTip { tip, state, writer: self.committer.process };
+        let _fetching = self.fetching.lock();
+        let mut commits = self.committer.commits.lock();
         let rewriting = self.blocks.rewriting.lock();
         self.signals.retry(|| {
-            // What a crash or a rollback has left above the tip may be of an abandoned branch.
+            // Keys that a crash or a rollback has left above the tip may belong to an abandoned branch.
             for letter in LETTERS {
-                self.tikv.remove_range(keys_at(letter, before.next()..height.next()))?;
+                self.tikv
+                    .remove_range(range_of_heights(letter, old_height.next()..height.next()))?;
             }
-            self.blocks.write_copies(std::slice::from_ref(last))?;
+            self.blocks.write_peer_copies(std::slice::from_ref(last))?;
             self.tikv.raise_watermark(Watermark { height, block: stored.tip.block })
         })?;
         draft.finish()?;

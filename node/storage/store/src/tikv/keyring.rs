@@ -1,5 +1,5 @@
 //! The file `tikv.keys`, which has the key of each block's pieces. A rewritten block has a new key, and lies beside
-//! the old one in TiKV. So replacing this file commits the new version, and makes the old one unreadable.
+//! the old version in TiKV. So replacing this file commits the new version, and makes the old version unreadable.
 //!
 //! Each rewritten block adds keys. When they crowd the file, they move into the files of [`parts`], so that an erasure
 //! writes little and memory has few of them. The file of a part counts from the moment that it exists.
@@ -18,7 +18,7 @@ use cairn_tikv::{KeyTree, Pair, TreeKey};
 use parking_lot::{Mutex, RwLock};
 
 use self::parts::{Parts, part_of};
-use super::{KEY_PARTS, families::blocks};
+use super::{KEYRING_PARTS_DIRECTORY, families::blocks};
 use crate::{
     StoreError,
     files::{corrupt, io_error, replace_secret, sync_directory},
@@ -28,13 +28,20 @@ use crate::{
 const SMALL_NODES_MAX: usize = if cfg!(test) { 16 } else { 4096 };
 
 /// The last resort when a file on the volume cannot be rebuilt.
-pub(super) const START_ANEW: &str = "remove tikv.secret, tikv.keys, tikv.keys.d and tip.pinned, so that all blocks come from peers that have them";
+pub(super) const REJOIN_ADVICE: &str = "remove tikv.secret, tikv.keys, tikv.keys.d and tip.pinned, so that all blocks come from peers that have them";
 
-/// The first byte of an encrypted piece. That of a clear one is the highest of a length.
+/// The first byte of an encrypted piece. A clear piece begins with a length, whose first byte is smaller.
 pub(super) const ENCRYPTED: u8 = 0xFF;
 
 /// The letter of the family and the height, with which each key of a block begins.
-const HEAD_BYTES: usize = 1 + 8;
+const KEY_PREFIX_BYTES: usize = 1 + 8;
+
+/// A new key for a block.
+#[derive(Clone, Copy)]
+pub(super) struct BlockKey {
+    pub(super) height: Height,
+    pub(super) key: TreeKey,
+}
 
 pub(super) struct Keyring {
     path: PathBuf,
@@ -46,11 +53,11 @@ pub(super) struct Keyring {
 }
 
 impl Keyring {
-    /// Without the file the keys are new, and [`Keyring::create`] has to follow.
+    /// Without the file the keys are new, and [`Keyring::create_if_missing`] has to follow.
     pub(super) fn open(path: PathBuf) -> Result<Self, StoreError> {
         let keyring = Self {
             tree: RwLock::new(KeyTree::new(cairn_base::clock::random())),
-            parts: Parts::at(path.with_file_name(KEY_PARTS)),
+            parts: Parts::new(path.with_file_name(KEYRING_PARTS_DIRECTORY)),
             is_uncertain: Mutex::new(false),
             path,
         };
@@ -61,30 +68,35 @@ impl Keyring {
     }
 
     /// Writes a missing file, unless `was_used` finds a block that a lost key has encrypted.
-    pub(super) fn create(
+    pub(super) fn create_if_missing(
         &self,
         was_used: impl FnOnce() -> Result<bool, StoreError>,
     ) -> Result<(), StoreError> {
         if self.path.exists() {
             return Ok(());
         }
-        if self.parts.exist() || was_used()? {
-            return Err(unusable(&self.path, "is missing"));
+        if self.parts.has_directory() || was_used()? {
+            return Err(unusable_file(&self.path, "is missing"));
         }
-        self.save(self.copy())
+        self.save(self.clone_tree())
     }
 
-    /// Gives blocks new keys, and destroys their old ones. After an error, each block has one of the two.
-    pub(super) fn replace(&self, keys: &[(Height, TreeKey)]) -> Result<(), StoreError> {
+    /// Gives blocks new keys, and destroys their old keys. After an error, each block has either key.
+    pub(super) fn replace(&self, keys: &[BlockKey]) -> Result<(), StoreError> {
         self.change(|| {
-            let is_moved = |(height, _): &(Height, TreeKey)| self.tree.read().is_moved(height.0);
-            let (mut moved, here): (Vec<_>, Vec<_>) = keys.iter().copied().partition(is_moved);
-            moved.sort_by_key(|(height, _)| *height);
-            for keys in moved.chunk_by(|one, other| part_of(one.0.0) == part_of(other.0.0)) {
-                let part = part_of(keys[0].0.0);
-                self.parts.write(part, &with_keys(self.parts.read(part)?, keys))?;
+            let is_moved = |key: &BlockKey| self.tree.read().is_moved(key.height.0);
+            let (mut in_parts, in_tree): (Vec<_>, Vec<_>) =
+                keys.iter().copied().partition(is_moved);
+            in_parts.sort_by_key(|key| key.height);
+            let part_of_key = |key: &BlockKey| part_of(key.height.0);
+            for keys in in_parts.chunk_by(|key, next| part_of_key(key) == part_of_key(next)) {
+                let part = part_of_key(&keys[0]);
+                self.parts.write(part, &with_replaced_keys(self.parts.read(part)?, keys))?;
             }
-            if here.is_empty() { Ok(()) } else { self.save(with_keys(self.copy(), &here)) }
+            if !in_tree.is_empty() {
+                self.save(with_replaced_keys(self.clone_tree(), &in_tree))?;
+            }
+            Ok(())
         })
     }
 
@@ -102,7 +114,7 @@ impl Keyring {
     /// Destroys the keys up to a height.
     pub(super) fn remove_through(&self, height: Height) -> Result<(), StoreError> {
         self.change(|| {
-            let mut tree = self.copy();
+            let mut tree = self.clone_tree();
             let parts = BTreeSet::from_iter(tree.moved().map(part_of));
             tree.remove_below(height.next().0);
             self.save(tree)?;
@@ -114,8 +126,8 @@ impl Keyring {
         *self.is_uncertain.lock()
     }
 
-    /// Completes a change that has failed, if the last one has.
-    pub(super) fn settle(&self) -> Result<(), StoreError> {
+    /// Completes a change that has failed, if the last change has.
+    pub(super) fn complete_failed_change(&self) -> Result<(), StoreError> {
         self.change(|| Ok(()))
     }
 
@@ -124,6 +136,7 @@ impl Keyring {
         last_pruned(&self.tree.read())
     }
 
+    /// The current key of a block.
     pub(super) fn version(&self, height: Height) -> Result<BlockVersion, StoreError> {
         let tree = self.tree.read();
         if tree.is_moved(height.0) {
@@ -132,15 +145,16 @@ impl Keyring {
         tree.key(height.0).map(BlockVersion).ok_or(StoreError::Pruned { to: last_pruned(&tree) })
     }
 
-    fn copy(&self) -> KeyTree {
+    fn clone_tree(&self) -> KeyTree {
         self.tree.read().clone()
     }
 
     fn change(&self, change: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
         let mut is_uncertain = self.is_uncertain.lock();
-        if std::mem::replace(&mut *is_uncertain, true) {
+        if *is_uncertain {
             self.recover()?;
         }
+        *is_uncertain = true;
         change()?;
         *is_uncertain = false;
         Ok(())
@@ -149,12 +163,15 @@ impl Keyring {
     /// Reads the files, and completes a change that has ended between two of them.
     fn recover(&self) -> Result<(), StoreError> {
         // The last change may have ended before this sync, and the blocks of the earlier keys are deleted next.
-        self.path.parent().map_or(Ok(()), sync_directory)?;
+        if let Some(directory) = self.path.parent() {
+            sync_directory(directory)?;
+        }
         let mut tree = read_tree(&self.path)?;
         let parts = self.parts.recover()?;
-        if let Some(part) = tree.moved().map(part_of).find(|it| !parts.contains(it)) {
-            return Err(unusable(&self.parts.path(part), "is missing"));
+        if let Some(part) = tree.moved().map(part_of).find(|part| !parts.contains(part)) {
+            return Err(unusable_file(&self.parts.path(part), "is missing"));
         }
+        // The file of a part counts even if the tree does not name it yet.
         let first = tree.first();
         let mut is_changed = false;
         for height in parts.range(part_of(first)..).map(|part| first.max(*part)) {
@@ -164,7 +181,7 @@ impl Keyring {
             }
         }
         if is_changed {
-            self.save(tree)?
+            self.save(tree)?;
         } else {
             *self.tree.write() = tree;
         }
@@ -193,22 +210,26 @@ fn last_pruned(tree: &KeyTree) -> Height {
     Height(tree.first().saturating_sub(1))
 }
 
-fn with_keys(mut tree: KeyTree, keys: &[(Height, TreeKey)]) -> KeyTree {
-    keys.iter().for_each(|(height, key)| tree.replace(height.0, *key));
+fn with_replaced_keys(mut tree: KeyTree, keys: &[BlockKey]) -> KeyTree {
+    for BlockKey { height, key } in keys {
+        tree.replace(height.0, *key);
+    }
     tree
 }
 
 fn read_tree(path: &Path) -> Result<KeyTree, StoreError> {
     match fs::read(path) {
-        Ok(bytes) => KeyTree::decode(&bytes).ok_or_else(|| unusable(path, "is damaged")),
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Err(unusable(path, "is missing")),
+        Ok(bytes) => KeyTree::decode(&bytes).ok_or_else(|| unusable_file(path, "is damaged")),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            Err(unusable_file(path, "is missing"))
+        }
         Err(error) => Err(io_error("reading", path)(error)),
     }
 }
 
 /// The error for a file with keys.
-fn unusable(path: &Path, why: &str) -> StoreError {
-    corrupt(path, 0, format!("it {why}: restore it, or {START_ANEW}"))
+fn unusable_file(path: &Path, why: &str) -> StoreError {
+    corrupt(path, 0, format!("it {why}: restore it, or {REJOIN_ADVICE}"))
 }
 
 /// Whether a block is committed in clear. Earlier programs read protocols 1 and 2, and know no encryption.
@@ -221,30 +242,35 @@ pub(super) fn is_committed_in_clear(header: &Header) -> bool {
 pub(super) struct BlockVersion(pub(super) TreeKey);
 
 impl BlockVersion {
+    /// Whether the block still has the key with which it was committed.
     pub(super) fn is_first(&self) -> bool {
         self.0.version().is_none()
     }
 
-    /// Later versions sort behind all keys of the first, and before the next height.
+    /// The key in TiKV for the key of a row. Later versions sort behind all keys of the first version, and
+    /// before the next height.
     pub(super) fn key(&self, key: &[u8]) -> Vec<u8> {
         let Some(version) = self.0.version() else { return key.to_vec() };
-        [&key[..HEAD_BYTES], &[0xFF; 2], &version, &key[HEAD_BYTES..]].concat()
+        [&key[..KEY_PREFIX_BYTES], &[0xFF; 2], &version, &key[KEY_PREFIX_BYTES..]].concat()
     }
 
     pub(super) fn range(&self, range: &Range<Vec<u8>>) -> Range<Vec<u8>> {
         self.key(&range.start)..self.key(&range.end)
     }
 
-    pub(super) fn stored(&self, header: &Header, (key, value): Pair) -> Pair {
-        if !blocks::is_piece(&key) || self.is_first() && is_committed_in_clear(header) {
+    /// Converts a row of a block to what TiKV stores. Only pieces are encrypted.
+    pub(super) fn to_stored(self, header: &Header, (key, value): Pair) -> Pair {
+        let stays_clear = self.is_first() && is_committed_in_clear(header);
+        if stays_clear || !blocks::is_piece(&key) {
             return (self.key(&key), value);
         }
         (self.key(&key), [&[ENCRYPTED], &self.0.encrypt(value)[..]].concat())
     }
 
-    /// Reverses [`BlockVersion::stored`]. `None` for a piece of another key.
-    pub(super) fn row(&self, (mut key, value): Pair) -> Option<Pair> {
-        key.drain(HEAD_BYTES..self.key(&[0; HEAD_BYTES]).len());
+    /// Reverses [`BlockVersion::to_stored`]. `None` for a piece of another key.
+    pub(super) fn to_row(self, (mut key, value): Pair) -> Option<Pair> {
+        let version_end = self.key(&[0; KEY_PREFIX_BYTES]).len();
+        key.drain(KEY_PREFIX_BYTES..version_end);
         let value = match value.split_first() {
             Some((&ENCRYPTED, rest)) if blocks::is_piece(&key) => self.0.decrypt(rest)?,
             _ => value,

@@ -1,7 +1,7 @@
 //! The tip on the validator's own volume, which an administrator of TiKV cannot roll back.
 //!
 //! It is one file with two slots, written in turn and synced after each block. If a crash
-//! interrupts a write, the checksum of that slot is wrong, and the other one counts.
+//! interrupts a write, the checksum of that slot is wrong, and the other slot counts.
 
 use std::{
     fs::{self, File},
@@ -22,56 +22,59 @@ use crate::{
 
 /// The size of a slot: enough for a tip, and a multiple of the page size.
 const SLOT_BYTES: usize = 4096;
-/// The same from protocol 4 on. These two slots follow the others.
+/// The size of a slot for the larger tips from protocol 4 on. The two large slots follow the small
+/// slots in the file.
 const LARGE_SLOT_BYTES: usize = 2 * SLOT_BYTES;
-/// The name of the file.
 pub(super) const FILE: &str = "tip.pinned";
 /// The first bytes of a slot.
 const MAGIC: &[u8; 8] = b"CRNpin/1";
 
-/// The open file.
-pub(super) struct Pinned {
-    path: PathBuf,
-    file: File,
-    /// The number of writes, which identifies the newer slot.
+/// The content of a slot.
+struct PinSlot {
+    /// The number of writes so far, which identifies the newer slot.
     writes: u64,
-    stored: Option<StoredTip>,
+    stored: StoredTip,
 }
 
-impl Pinned {
+/// The open file.
+pub(super) struct PinFile {
+    path: PathBuf,
+    file: File,
+    newest: Option<PinSlot>,
+}
+
+impl PinFile {
     /// Opens the file, which is created if necessary.
     pub(super) fn open(path: PathBuf) -> Result<Self, StoreError> {
         if !path.exists() {
             replace(&path, |file| file.write_all_at(&[0; 2 * SLOT_BYTES], 0))?;
         }
         let bytes = fs::read(&path).map_err(io_error("reading", &path))?;
-        let newest = slots(&bytes).max_by_key(|(writes, _)| *writes);
-        let (writes, stored) = newest.map_or((0, None), |(writes, stored)| (writes, Some(stored)));
+        let newest = decode_slots(&bytes).max_by_key(|slot| slot.writes);
         let file = File::options().write(true).open(&path).map_err(io_error("opening", &path))?;
-        Ok(Self { path, file, writes, stored })
+        Ok(Self { path, file, newest })
     }
 
     /// The pinned tip.
     pub(super) fn stored(&self) -> Option<&StoredTip> {
-        self.stored.as_ref()
+        self.newest.as_ref().map(|slot| &slot.stored)
     }
 
     /// Pins a tip. It is durable when this returns.
     pub(super) fn pin(&mut self, stored: &StoredTip) -> Result<(), StoreError> {
-        let writes = self.writes + 1;
+        let writes = self.newest.as_ref().map_or(0, |slot| slot.writes) + 1;
         let slot = encode(writes, stored);
-        let turn = (writes % 2) as usize;
-        let at = if slot.len() <= SLOT_BYTES {
-            turn * SLOT_BYTES
+        let parity = (writes % 2) as usize;
+        let offset = if slot.len() <= SLOT_BYTES {
+            parity * SLOT_BYTES
         } else {
-            2 * SLOT_BYTES + turn * LARGE_SLOT_BYTES
+            2 * SLOT_BYTES + parity * LARGE_SLOT_BYTES
         };
         self.file
-            .write_all_at(&slot, at as u64)
+            .write_all_at(&slot, offset as u64)
             .and_then(|()| self.file.sync_data())
             .map_err(io_error("pinning the tip in", &self.path))?;
-        self.writes = writes;
-        self.stored = Some(stored.clone());
+        self.newest = Some(PinSlot { writes, stored: stored.clone() });
         Ok(())
     }
 }
@@ -79,13 +82,13 @@ impl Pinned {
 /// Whether the pinned tip in a directory belongs to a chain; `None` without a tip.
 pub(super) fn is_of_chain(directory: &Path, chain: ChainId) -> Option<bool> {
     let bytes = fs::read(directory.join(FILE)).ok()?;
-    let (_, stored) = slots(&bytes).next()?;
-    Some(stored.tip.chain == chain)
+    let slot = decode_slots(&bytes).next()?;
+    Some(slot.stored.tip.chain == chain)
 }
 
-/// The intact tips of a file, each with its number of writes.
-fn slots(bytes: &[u8]) -> impl Iterator<Item = (u64, StoredTip)> {
-    (0..bytes.len()).step_by(SLOT_BYTES).filter_map(|at| decode(&bytes[at..]).ok())
+/// The intact slots of a file.
+fn decode_slots(bytes: &[u8]) -> impl Iterator<Item = PinSlot> {
+    (0..bytes.len()).step_by(SLOT_BYTES).filter_map(|offset| decode(&bytes[offset..]).ok())
 }
 
 fn encode(writes: u64, stored: &StoredTip) -> Vec<u8> {
@@ -97,7 +100,7 @@ fn encode(writes: u64, stored: &StoredTip) -> Vec<u8> {
     slot
 }
 
-fn decode(slot: &[u8]) -> Result<(u64, StoredTip), DecodeError> {
+fn decode(slot: &[u8]) -> Result<PinSlot, DecodeError> {
     let mut reader = Reader::new("pinned tip", slot);
     let malformed = reader.malformed();
     if reader.raw(MAGIC.len())? != MAGIC {
@@ -109,7 +112,7 @@ fn decode(slot: &[u8]) -> Result<(u64, StoredTip), DecodeError> {
     if blake3::hash(&slot[..covered]).as_bytes()[..] != *reader.raw(32)? {
         return Err(malformed);
     }
-    Ok((writes, StoredTip::decode(stored)?))
+    Ok(PinSlot { writes, stored: StoredTip::decode(stored)? })
 }
 
 #[cfg(test)]
@@ -127,20 +130,20 @@ mod tests {
     fn after_a_torn_write_the_previous_tip_is_read() {
         let directory = cairn_testing::Scratch::new("pin");
         let path = directory.0.join(FILE);
-        let mut pinned = Pinned::open(path.clone()).unwrap();
+        let mut pinned = PinFile::open(path.clone()).unwrap();
         assert_eq!(pinned.stored(), None);
         // Also backwards, because an administrator may roll back the store on purpose.
         for height in [1, 2, 3, 2, 5] {
             let before = fs::read(&path).unwrap();
             let last = pinned.stored().cloned();
             pinned.pin(&stored(height)).unwrap();
-            assert_eq!(Pinned::open(path.clone()).unwrap().stored(), Some(&stored(height)));
+            assert_eq!(PinFile::open(path.clone()).unwrap().stored(), Some(&stored(height)));
             let after = fs::read(&path).unwrap();
             for cut in (0..after.len()).step_by(97) {
                 // The bytes up to the cut are new, the others old.
                 let torn = [&after[..cut], &before[cut..]].concat();
                 fs::write(&path, &torn).unwrap();
-                let found = Pinned::open(path.clone()).unwrap().stored().cloned();
+                let found = PinFile::open(path.clone()).unwrap().stored().cloned();
                 assert!(found == last || found.as_ref() == Some(&stored(height)), "cut at {cut}");
             }
             fs::write(&path, &after).unwrap();

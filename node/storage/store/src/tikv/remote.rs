@@ -8,15 +8,17 @@ use tokio::sync::watch;
 use crate::StoreError;
 
 /// The timeout of reads. Requests of clients wait for them.
-const READ_WITHIN: Duration = Duration::from_secs(5);
+const READ_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of writes. The caller repeats them.
-const WRITE_WITHIN: Duration = Duration::from_secs(15);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(15);
 /// The time that calls have left after the store was closed.
-const CLOSE_WITHIN: Duration = Duration::from_secs(1);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
+/// The number of keys that one transaction removes.
+const KEYS_PER_REMOVAL: u32 = 256;
 
-/// Computes the new value of a key from its current one; `None` leaves it unchanged. It is called
+/// Computes the new value of a key from its current value; `None` leaves it unchanged. It is called
 /// again if the key changed in the meantime.
-pub(super) type Update =
+pub(super) type UpdateFn =
     Arc<dyn Fn(Option<&[u8]>) -> Result<Option<Vec<u8>>, StoreError> + Send + Sync>;
 
 /// The keys of a validator below a prefix, which is added and removed internally.
@@ -24,21 +26,16 @@ pub(super) trait RemoteKeys: Send + Sync + 'static {
     /// The prefix of the keys, for messages.
     fn name(&self) -> String;
 
-    /// The values of those keys that exist, from one consistent snapshot.
+    /// The values of the keys that exist, from one consistent snapshot.
     fn get_many(&self, keys: Vec<Vec<u8>>) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError>;
 
-    /// The first pairs of a range, or the last ones if `backwards`. Fewer than `most` are returned
+    /// The first pairs of a range. Fewer than `limit` are returned
     /// only at the end of the range.
-    fn scan(
-        &self,
-        range: Range<Vec<u8>>,
-        most: u32,
-        backwards: bool,
-    ) -> Result<Vec<Pair>, StoreError>;
+    fn scan(&self, range: Range<Vec<u8>>, limit: u32) -> Result<Vec<Pair>, StoreError>;
 
     /// The first keys of a range, without their values.
-    fn scan_keys(&self, range: Range<Vec<u8>>, most: u32) -> Result<Vec<Vec<u8>>, StoreError> {
-        Ok(self.scan(range, most, false)?.into_iter().map(|(key, _)| key).collect())
+    fn scan_keys(&self, range: Range<Vec<u8>>, limit: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+        Ok(self.scan(range, limit)?.into_iter().map(|(key, _)| key).collect())
     }
 
     /// Writes all rows. After an error, some of them may have been written.
@@ -49,14 +46,14 @@ pub(super) trait RemoteKeys: Send + Sync + 'static {
 
     /// Replaces the value of a key atomically by the result of `decide`. After
     /// [`StoreError::Unreachable`] it may have been written.
-    fn update(&self, key: &[u8], decide: Update) -> Result<(), StoreError>;
+    fn update(&self, key: &[u8], decide: UpdateFn) -> Result<(), StoreError>;
 
     /// Executes [`RemoteKeys::update`] and [`RemoteKeys::put_each`], concurrently if possible. After an error, a
     /// part of both may have been executed.
     fn update_and_put(
         &self,
         key: &[u8],
-        decide: Update,
+        decide: UpdateFn,
         rows: Vec<Pair>,
     ) -> Result<(), StoreError> {
         self.update(key, decide)?;
@@ -72,13 +69,18 @@ pub(super) trait RemoteKeys: Send + Sync + 'static {
     fn close(&self);
 }
 
+/// The range of all keys of a store. No key begins with 0xFF.
+pub(super) fn all_keys() -> Range<Vec<u8>> {
+    vec![0]..vec![0xFF]
+}
+
 /// Removes the keys of a range.
 pub(super) fn remove_range(
     remote: &dyn RemoteKeys,
     mut range: Range<Vec<u8>>,
 ) -> Result<(), StoreError> {
     loop {
-        let page = remote.scan_keys(range.clone(), 256)?;
+        let page = remote.scan_keys(range.clone(), KEYS_PER_REMOVAL)?;
         let Some(last) = page.last() else { return Ok(()) };
         range.start.clone_from(last);
         remote.remove_each(page)?;
@@ -96,9 +98,9 @@ impl TikvKeys {
         Self { space, closing: watch::Sender::new(false) }
     }
 
-    fn ask<T, F>(
+    fn call_blocking<T, F>(
         &self,
-        within: Duration,
+        timeout: Duration,
         call: impl FnOnce(Client) -> F + Send + 'static,
     ) -> Result<T, StoreError>
     where
@@ -110,13 +112,13 @@ impl TikvKeys {
             let closed = async {
                 // The wait also ends when the sender is dropped.
                 let _ = closing.wait_for(|closing| *closing).await;
-                tokio::time::sleep(CLOSE_WITHIN).await;
+                tokio::time::sleep(CLOSE_TIMEOUT).await;
             };
             tokio::select! {
                 answer = call(client) => answer,
                 () = closed => Err(StoreError::Unreachable("this process is ending".to_owned())),
-                () = tokio::time::sleep(within) => {
-                    Err(StoreError::Unreachable(format!("TiKV gave no answer within {within:?}")))
+                () = tokio::time::sleep(timeout) => {
+                    Err(StoreError::Unreachable(format!("TiKV gave no answer within {timeout:?}")))
                 }
             }
         })
@@ -124,8 +126,11 @@ impl TikvKeys {
 
     /// While TiKV is known to be unreachable, reads fail immediately, so that requests do not
     /// accumulate.
-    fn assert_reachable(&self) -> Result<(), StoreError> {
-        self.unavailable_because().map_or(Ok(()), |why| Err(StoreError::Unreachable(why)))
+    fn check_reachable(&self) -> Result<(), StoreError> {
+        match self.unavailable_because() {
+            Some(why) => Err(StoreError::Unreachable(why)),
+            None => Ok(()),
+        }
     }
 
     fn full_key(&self, key: &[u8]) -> Vec<u8> {
@@ -136,13 +141,16 @@ impl TikvKeys {
         rows.into_iter().map(|(key, value)| (self.full_key(&key), value)).collect()
     }
 
-    fn name_of(space: &Space) -> String {
+    fn prefix_of(space: &Space) -> String {
         String::from_utf8_lossy(&space.key(b"")).into_owned()
     }
 }
 
 /// Converts an error of the TiKV client.
-fn failed(doing: &'static str, path: String) -> impl Fn(CallError) -> StoreError + Send + 'static {
+fn to_store_error(
+    doing: &'static str,
+    path: String,
+) -> impl Fn(CallError) -> StoreError + Send + 'static {
     move |error| match error {
         CallError::Unreachable(_) => StoreError::Unreachable(error.to_string()),
         CallError::Refused(_) | CallError::Bug(_) => StoreError::Io {
@@ -154,68 +162,63 @@ fn failed(doing: &'static str, path: String) -> impl Fn(CallError) -> StoreError
 }
 
 async fn put_each(client: Client, rows: Vec<Pair>, name: String) -> Result<(), StoreError> {
-    client.put_each(rows).await.map_err(failed("writing keys", name))
+    client.put_each(rows).await.map_err(to_store_error("writing keys", name))
 }
 
 async fn update(
     client: Client,
     key: Vec<u8>,
-    decide: Update,
+    decide: UpdateFn,
     name: String,
 ) -> Result<(), StoreError> {
     let decide = move |value: Option<&[u8]>| decide(value);
-    client.replace(key, decide).await.map_err(failed("updating a key", name))?
+    client.replace(key, decide).await.map_err(to_store_error("updating a key", name))?
 }
 
 impl RemoteKeys for TikvKeys {
     fn name(&self) -> String {
-        Self::name_of(&self.space)
+        Self::prefix_of(&self.space)
     }
 
     fn get_many(&self, keys: Vec<Vec<u8>>) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
         if keys.is_empty() {
             return Ok(HashMap::new());
         }
-        self.assert_reachable()?;
+        self.check_reachable()?;
         let space = self.space.clone();
         let keys: Vec<_> = keys.iter().map(|key| self.full_key(key)).collect();
-        self.ask(READ_WITHIN, move |client| async move {
-            let failed = failed("reading keys", Self::name_of(&space));
-            let found = client.get_many(keys).await.map_err(failed)?;
-            Ok(found.into_iter().filter_map(|pair| below(&space, pair)).collect())
+        self.call_blocking(READ_TIMEOUT, move |client| async move {
+            let convert = to_store_error("reading keys", Self::prefix_of(&space));
+            let pairs = client.get_many(keys).await.map_err(convert)?;
+            Ok(pairs.into_iter().filter_map(|pair| strip_prefix(&space, pair)).collect())
         })
     }
 
-    fn scan(
-        &self,
-        range: Range<Vec<u8>>,
-        most: u32,
-        backwards: bool,
-    ) -> Result<Vec<Pair>, StoreError> {
-        if most == 0 || range.start >= range.end {
+    fn scan(&self, range: Range<Vec<u8>>, limit: u32) -> Result<Vec<Pair>, StoreError> {
+        if limit == 0 || range.start >= range.end {
             return Ok(Vec::new());
         }
-        self.assert_reachable()?;
+        self.check_reachable()?;
         let space = self.space.clone();
         let range = self.full_key(&range.start)..self.full_key(&range.end);
-        self.ask(READ_WITHIN, move |client| async move {
-            let failed = failed("reading a range of keys", Self::name_of(&space));
-            let found = client.scan(range, most, backwards).await.map_err(failed)?;
-            Ok(found.into_iter().filter_map(|pair| below(&space, pair)).collect())
+        self.call_blocking(READ_TIMEOUT, move |client| async move {
+            let convert = to_store_error("reading a range of keys", Self::prefix_of(&space));
+            let pairs = client.scan(range, limit, false).await.map_err(convert)?;
+            Ok(pairs.into_iter().filter_map(|pair| strip_prefix(&space, pair)).collect())
         })
     }
 
-    fn scan_keys(&self, range: Range<Vec<u8>>, most: u32) -> Result<Vec<Vec<u8>>, StoreError> {
+    fn scan_keys(&self, range: Range<Vec<u8>>, limit: u32) -> Result<Vec<Vec<u8>>, StoreError> {
         if range.start >= range.end {
             return Ok(Vec::new());
         }
-        self.assert_reachable()?;
+        self.check_reachable()?;
         let range = self.full_key(&range.start)..self.full_key(&range.end);
-        let failed = failed("reading a range of keys", self.name());
+        let convert = to_store_error("reading a range of keys", self.name());
         let scan = move |client: Client| async move {
-            client.scan_keys(range, most).await.map_err(failed)
+            client.scan_keys(range, limit).await.map_err(convert)
         };
-        let keys = self.ask(READ_WITHIN, scan)?;
+        let keys = self.call_blocking(READ_TIMEOUT, scan)?;
         Ok(keys.iter().filter_map(|key| Some(self.space.strip_prefix(key)?.to_vec())).collect())
     }
 
@@ -225,31 +228,33 @@ impl RemoteKeys for TikvKeys {
         }
         let rows = self.full_rows(rows);
         let name = self.name();
-        self.ask(WRITE_WITHIN, |client| put_each(client, rows, name))
+        self.call_blocking(WRITE_TIMEOUT, |client| put_each(client, rows, name))
     }
 
     fn remove_each(&self, keys: Vec<Vec<u8>>) -> Result<(), StoreError> {
-        let keys = keys.iter().map(|key| Write::Delete(self.full_key(key))).collect();
-        let failed = failed("removing keys", self.name());
-        self.ask(WRITE_WITHIN, |client| async move { client.write(keys).await.map_err(failed) })
+        let deletions = keys.iter().map(|key| Write::Delete(self.full_key(key))).collect();
+        let convert = to_store_error("removing keys", self.name());
+        self.call_blocking(WRITE_TIMEOUT, |client| async move {
+            client.write(deletions).await.map_err(convert)
+        })
     }
 
-    fn update(&self, key: &[u8], decide: Update) -> Result<(), StoreError> {
+    fn update(&self, key: &[u8], decide: UpdateFn) -> Result<(), StoreError> {
         let key = self.full_key(key);
         let name = self.name();
-        self.ask(WRITE_WITHIN, |client| update(client, key, decide, name))
+        self.call_blocking(WRITE_TIMEOUT, |client| update(client, key, decide, name))
     }
 
     fn update_and_put(
         &self,
         key: &[u8],
-        decide: Update,
+        decide: UpdateFn,
         rows: Vec<Pair>,
     ) -> Result<(), StoreError> {
         let key = self.full_key(key);
         let rows = self.full_rows(rows);
         let name = self.name();
-        self.ask(WRITE_WITHIN, |client| async move {
+        self.call_blocking(WRITE_TIMEOUT, |client| async move {
             let update = update(client.clone(), key, decide, name.clone());
             let (updated, put) = tokio::join!(update, put_each(client, rows, name));
             updated.and(put)
@@ -266,6 +271,6 @@ impl RemoteKeys for TikvKeys {
 }
 
 /// Removes the prefix from a key.
-fn below(space: &Space, (key, value): Pair) -> Option<Pair> {
+fn strip_prefix(space: &Space, (key, value): Pair) -> Option<Pair> {
     Some((space.strip_prefix(&key)?.to_vec(), value))
 }

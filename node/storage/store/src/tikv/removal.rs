@@ -1,17 +1,17 @@
-//! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete what these have encrypted.
+//! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete the blocks that they have encrypted.
 
 use cairn_ledger::{block::Block, ids::Height};
 
 use super::{
     TikvStore,
-    families::{LETTERS, blocks, ends, keys_at},
+    families::{LETTERS, blocks, ends, range_of_heights},
     keyring::is_committed_in_clear,
-    remote::{RemoteKeys, remove_range},
+    remote::{RemoteKeys, all_keys, remove_range},
 };
 use crate::{StoreError, StoreReader, erased::apply_edit};
 
 /// The number of blocks for which the keyring is written once.
-const BLOCKS_TOGETHER: usize = 256;
+const BLOCKS_PER_KEY_CHANGE: usize = 256;
 
 impl TikvStore {
     pub(super) fn erase_blocks(
@@ -19,95 +19,125 @@ impl TikvStore {
         heights: &[Height],
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<(), StoreError> {
-        let mut damaged = None;
-        for some in heights.chunks(BLOCKS_TOGETHER) {
-            let _rewriting = self.blocks.rewriting.lock();
-            self.blocks.settle_keys()?;
-            let mut versions = Vec::new();
-            let mut headers = Vec::new();
-            for &height in some.iter().filter(|it| !self.absent().contains(it)) {
-                let stored =
-                    match self.of_trusted_block(height, || self.blocks.read(height).map(Some)) {
-                        Ok(Some(block)) => block,
-                        Ok(None) | Err(StoreError::Pruned { .. }) => continue,
-                        Err(error @ StoreError::Damaged { .. }) => {
-                            damaged.get_or_insert(error);
-                            continue;
-                        }
-                        Err(error) => return Err(error),
-                    };
-                // After a rollback, a peer's erased copy has the key of the whole block that was here.
-                let needs_key = stored.marks().next().is_some()
-                    && self.tikv.keyring.version(height)?.is_first();
-                if let Some(block) =
-                    apply_edit(&stored, edit)?.as_ref().or(needs_key.then_some(&stored))
-                {
-                    versions.extend(self.blocks.write_versions(&[block])?);
-                }
-                headers.push(stored.header);
-            }
-            self.blocks.switch_to(&versions)?;
-            headers.iter().try_for_each(|it| self.delete_other_versions(it.height))?;
-            headers.retain(is_committed_in_clear);
-            self.delete_in_other_volumes(&headers.iter().map(|it| it.height).collect::<Vec<_>>())?;
+        let mut first_damage = None;
+        for group in heights.chunks(BLOCKS_PER_KEY_CHANGE) {
+            let damage = self.erase_group(group, edit)?;
+            first_damage = first_damage.or(damage);
         }
         self.delete_pruned()?;
-        damaged.map_or(Ok(()), Err)
+        match first_damage {
+            Some(error) => Err(error),
+            None => Ok(()),
+        }
     }
 
+    /// Erases blocks with one change of the keyring. It skips damaged blocks, and returns the error of the first.
+    fn erase_group(
+        &self,
+        heights: &[Height],
+        edit: &mut dyn FnMut(&mut Block),
+    ) -> Result<Option<StoreError>, StoreError> {
+        let _rewriting = self.blocks.rewriting.lock();
+        self.blocks.complete_failed_key_change()?;
+        let mut first_damage = None;
+        let mut new_keys = Vec::new();
+        let mut headers = Vec::new();
+        for &height in heights {
+            if self.absent_heights().contains(&height) {
+                continue;
+            }
+            let read = || self.blocks.read_uncached(height).map(Some);
+            let stored = match self.read_if_trusted(height, read) {
+                Ok(Some(block)) => block,
+                Ok(None) | Err(StoreError::Pruned { .. }) => continue,
+                Err(error @ StoreError::Damaged { .. }) => {
+                    first_damage = first_damage.or(Some(error));
+                    continue;
+                }
+                Err(error) => return Err(error),
+            };
+            // After a rollback, a peer's erased copy has the key of the whole block that was here.
+            let needs_new_key =
+                stored.marks().next().is_some() && self.tikv.keyring.version(height)?.is_first();
+            if let Some(edited) = apply_edit(&stored, edit)? {
+                new_keys.extend(self.blocks.write_with_new_keys(&[&edited])?);
+            } else if needs_new_key {
+                new_keys.extend(self.blocks.write_with_new_keys(&[&stored])?);
+            }
+            headers.push(stored.header);
+        }
+        self.blocks.switch_keys(&new_keys)?;
+        for header in &headers {
+            self.delete_other_versions(header.height)?;
+        }
+        headers.retain(is_committed_in_clear);
+        let clear_heights: Vec<_> = headers.iter().map(|header| header.height).collect();
+        self.delete_in_other_volumes(&clear_heights)?;
+        Ok(first_damage)
+    }
+
+    /// Deletes all keys of a height, except the keys of its current version.
     fn delete_other_versions(&self, height: Height) -> Result<(), StoreError> {
         let version = self.tikv.keyring.version(height)?;
-        let ends = ends::key(height);
-        for own in [blocks::range(height), ends.clone()..[&ends[..], &[0]].concat()] {
-            let all = keys_at(own.start[0], height..height.next());
-            let own = version.range(&own);
-            self.tikv.remove_range(all.start..own.start)?;
-            self.tikv.remove_range(own.end..all.end)?;
+        for rows in [blocks::range(height), ends::range(height)] {
+            let letter = rows.start[0];
+            let all_versions = range_of_heights(letter, height..height.next());
+            let current = version.range(&rows);
+            self.tikv.remove_range(all_versions.start..current.start)?;
+            self.tikv.remove_range(current.end..all_versions.end)?;
         }
         Ok(())
     }
 
-    /// Deletes clear blocks of this validator's earlier volumes. Their other blocks are unreadable without those.
+    /// Deletes clear blocks of this validator's earlier volumes. Their encrypted blocks are unreadable without the keys
+    /// on those volumes.
     fn delete_in_other_volumes(&self, heights: &[Height]) -> Result<(), StoreError> {
-        let Some(all) = self.all_volumes.as_ref().filter(|_| !heights.is_empty()) else {
+        let Some(all_volumes) = &self.all_volumes else { return Ok(()) };
+        if heights.is_empty() {
             return Ok(());
-        };
-        let mut from = vec![0];
-        while let Some(key) = all.scan_keys(from..vec![0xFF], 1)?.pop() {
+        }
+        let mut unvisited = all_keys();
+        while let Some(key) = all_volumes.scan_keys(unvisited.clone(), 1)?.pop() {
             let volume = key.split(|byte| *byte == b'/').next().unwrap_or_default();
-            let below = |rest: &[u8]| [volume, b"/", rest].concat();
-            if !self.tikv.name().as_bytes().ends_with(&below(b"")) {
+            let in_volume = |key: &[u8]| [volume, b"/", key].concat();
+            let is_own_volume = self.tikv.name().as_bytes().ends_with(&in_volume(b""));
+            if !is_own_volume {
                 for range in heights.iter().copied().map(blocks::range) {
-                    remove_range(all, below(&range.start)..below(&range.end))?;
+                    remove_range(all_volumes, in_volume(&range.start)..in_volume(&range.end))?;
                 }
             }
-            from = [volume, b"0"].concat();
+            // `0` is the byte after the slash.
+            unvisited.start = [volume, b"0"].concat();
         }
         Ok(())
     }
 
-    /// The index keeps its rows.
+    /// Prunes up to a height, but never the last block. The index keeps its rows.
     pub(super) fn prune_blocks(&self, to: Height) -> Result<Height, StoreError> {
         let to = to.min(Height(self.index.height().0.saturating_sub(1)));
         if to > self.pruned_to() {
             let _fetching = self.fetching.lock();
             self.index.prepare_pruning(to)?;
             let _rewriting = self.blocks.rewriting.lock();
-            self.blocks.forget_through(to)?;
+            self.blocks.destroy_keys_through(to)?;
         }
-        self.delete_pruned().map(|()| self.pruned_to())
+        self.delete_pruned()?;
+        Ok(self.pruned_to())
     }
 
+    /// Deletes the blocks from TiKV whose keys are destroyed.
     fn delete_pruned(&self) -> Result<(), StoreError> {
         if self.tikv.keyring.is_uncertain() {
             let _rewriting = self.blocks.rewriting.lock();
-            self.blocks.settle_keys()?;
+            self.blocks.complete_failed_key_change()?;
         }
-        let (from, to) = (*self.deleted_to.lock(), self.pruned_to());
+        let deleted_to = *self.deleted_to.lock();
+        let pruned_to = self.pruned_to();
         for letter in LETTERS {
-            self.tikv.remove_range(keys_at(letter, from.next()..to.next()))?;
+            self.tikv
+                .remove_range(range_of_heights(letter, deleted_to.next()..pruned_to.next()))?;
         }
-        *self.deleted_to.lock() = to;
+        *self.deleted_to.lock() = pruned_to;
         Ok(())
     }
 }

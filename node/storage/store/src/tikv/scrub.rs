@@ -3,7 +3,7 @@
 //! A missing or wrong key is written again, because it follows from a certified block; an unknown key is removed. A
 //! missing block is fetched from a peer ([`Scrub::repair`]), and a wrong index is rebuilt.
 //!
-//! A *pass* goes through the blocks in steps of one large block, or of a [batch](super::batch) of small ones, which
+//! A *pass* goes through the blocks in steps of one large block, or of a [batch](super::batch) of small blocks, which
 //! takes four calls to TiKV. [`schedule`] runs passes in the background.
 
 pub(super) mod schedule;
@@ -21,8 +21,8 @@ use super::{
     authenticated::AuthenticatedKeys,
     backfill::{absent_after, last_in_sequence},
     batch::next_heights,
-    block_keys::BlockKeys,
-    families::{self, LETTERS, keys_at},
+    families::{self, LETTERS, range_of_heights},
+    remote_blocks::RemoteBlocks,
     signals::Signals,
 };
 use crate::{
@@ -30,9 +30,9 @@ use crate::{
 };
 
 /// The number of keys per scan where they may be the pieces of large blocks.
-const PAGE_ROWS: u32 = 16;
-/// The number of blocks after a damaged one that a step reads while they are damaged too.
-const DAMAGED_TOGETHER: u64 = 64;
+const PAGE_LENGTH_MIN: u32 = 16;
+/// The number of blocks after a damaged block that a step reads while they are damaged too.
+const DAMAGED_PER_STEP_MAX: u64 = 64;
 /// The maximum number of findings that are listed. All are counted.
 const NAMED_MAX: usize = 64;
 
@@ -57,6 +57,12 @@ impl ScrubReport {
         self.damaged.is_empty() && self.rewritten == 0 && self.removed == 0 && self.named.is_empty()
     }
 
+    fn add_named(&mut self, finding: String) {
+        if self.named.len() < NAMED_MAX {
+            self.named.push(finding);
+        }
+    }
+
     fn log(&self) {
         if self.is_clean() {
             return tracing::info!(target: "cairn_node::store::tikv::scrub", blocks = self.blocks, "all rows are as their blocks say");
@@ -77,7 +83,7 @@ impl ScrubReport {
     }
 }
 
-/// The state after the previous blocks; `None` after a missing block.
+/// The chain after the checked blocks.
 #[derive(Clone)]
 struct ChainState {
     parent: BlockId,
@@ -87,93 +93,107 @@ struct ChainState {
 /// A pass over all blocks.
 pub(super) struct Pass {
     next: Height,
-    /// The tip at its beginning, or when it was resumed.
+    /// The tip when the pass began or was resumed.
     last: Height,
-    chained: Option<ChainState>,
+    /// `None` after a missing block, from which on the state cannot be computed.
+    chain_state: Option<ChainState>,
     began_ms: u64,
-    /// Whether the files of the index, which come first, are checked.
-    has_begun: bool,
-    /// The length of the last batch.
-    previous_blocks: usize,
+    /// Whether the files of the index have been checked, which comes first.
+    is_index_checked: bool,
+    previous_batch_length: usize,
     /// What this process has found.
     pub(super) report: ScrubReport,
-    /// The part of it that is in the counters of the process.
+    /// The part of the report that is in the counters of the process.
     counted: DamageCounts,
+}
+
+impl Pass {
+    /// Passes over blocks that cannot be checked.
+    fn skip_to(&mut self, next: Height) {
+        self.next = next;
+        self.chain_state = None;
+    }
+
+    fn was_last_block_damaged(&self) -> bool {
+        self.report.damaged.last().is_some_and(|height| height.next() == self.next)
+    }
 }
 
 /// What a pass has read since its last pause.
 #[derive(Clone, Copy, Default)]
-struct Step {
+struct StepSize {
     blocks: u64,
     bytes: u64,
 }
 
 /// Pauses after a step. Returns whether to continue.
-type Rest<'a> = &'a dyn Fn(&Pass, Step) -> bool;
+type PauseFn<'a> = &'a dyn Fn(&Pass, StepSize) -> bool;
 
 /// Finds and repairs damage.
 pub(super) struct Scrub {
     pub(super) tikv: Arc<AuthenticatedKeys>,
-    pub(super) blocks: Arc<BlockKeys>,
+    pub(super) blocks: Arc<RemoteBlocks>,
     pub(super) index: Arc<Indexer>,
     pub(super) signals: Arc<Signals>,
     pub(super) findings: Findings,
     /// The file with the position of the pass in the background.
-    pub(super) position: PathBuf,
+    pub(super) position_file: PathBuf,
 }
 
 impl Scrub {
-    /// Verifies everything at once. It continues while the store stops.
+    /// Verifies everything at once. It continues while the store stops in order.
     pub(super) fn run(&self) -> Result<ScrubReport, StoreError> {
         self.index.scrub(&Pace::at_once());
         self.index.wait_for_repairs()?;
-        let mut pass = self.begin();
-        let goes_on = |_: &Pass, _| {
-            let work = self.signals.work.lock();
-            !work.closing && !work.abandoned
+        let mut pass = self.new_pass();
+        let should_continue = |_: &Pass, _| {
+            let requests = self.signals.requests();
+            !requests.is_interrupted && !requests.is_dropped
         };
-        if self.advance(&mut pass, &goes_on)? {
+        if self.advance(&mut pass, &should_continue)? {
             self.index.wait_for_repairs()?;
-            self.settle_note()?;
+            self.resolve_damage_note()?;
         }
         Ok(pass.report)
     }
 
-    fn begin(&self) -> Pass {
+    fn new_pass(&self) -> Pass {
         let state = StateHash::default().with_past(Default::default(), Default::default());
-        let start = ChainState { parent: BlockId(self.blocks.genesis().chain().0), state };
+        let at_genesis = ChainState { parent: BlockId(self.blocks.genesis().chain().0), state };
         let pruned = self.tikv.keyring.pruned_to();
         Pass {
             next: pruned.next(),
             last: self.index.height(),
-            chained: (pruned == Height(0)).then_some(start),
+            chain_state: (pruned == Height(0)).then_some(at_genesis),
             began_ms: clock::unix_ms(),
-            has_begun: false,
-            previous_blocks: 0,
+            is_index_checked: false,
+            previous_batch_length: 0,
             report: ScrubReport::default(),
             counted: DamageCounts::default(),
         }
     }
 
     /// Continues a pass. Returns whether it has ended.
-    fn advance(&self, pass: &mut Pass, rest: Rest<'_>) -> Result<bool, StoreError> {
-        pass.has_begun = true;
+    fn advance(&self, pass: &mut Pass, pause: PauseFn<'_>) -> Result<bool, StoreError> {
+        pass.is_index_checked = true;
         while pass.next <= pass.last {
             let step = self.check_next(pass);
-            self.count(pass);
-            if !rest(pass, step?) {
+            // Findings count even if the step has failed.
+            self.update_counters(pass);
+            if !pause(pass, step?) {
                 return Ok(false);
             }
         }
-        // The next pass checks the keys of the blocks that were committed meanwhile.
+        // The keys outside of the kept blocks remain. The next pass checks the keys of the
+        // blocks that were committed meanwhile.
         let kept = self.tikv.keyring.pruned_to().next()..self.index.height().next();
         for letter in LETTERS {
-            let all = families::all_of(letter);
-            let kept = keys_at(letter, kept.clone());
+            let all = families::family_range(letter);
+            let kept = range_of_heights(letter, kept.clone());
             for range in [all.start..kept.start, kept.end..all.end] {
-                let swept = self.sweep(range, PAGE_ROWS, &mut pass.report);
-                self.count(pass);
-                if !rest(pass, Step { blocks: 0, bytes: swept? }) {
+                let read_bytes = self.remove_foreign_rows(range, PAGE_LENGTH_MIN, &mut pass.report);
+                self.update_counters(pass);
+                if !pause(pass, StepSize { blocks: 0, bytes: read_bytes? }) {
                     return Ok(false);
                 }
             }
@@ -183,59 +203,68 @@ impl Scrub {
     }
 
     /// Checks the next blocks, and the other keys of their heights.
-    fn check_next(&self, pass: &mut Pass) -> Result<Step, StoreError> {
-        // Also during the sweep, which would otherwise remove a row that a repair has just replaced.
+    fn check_next(&self, pass: &mut Pass) -> Result<StepSize, StoreError> {
+        // Held until the end, or the removal of foreign rows could hit a row that a repair has just replaced.
         let _rewriting = self.blocks.rewriting.lock();
         let first = pass.next;
         let pruned = self.tikv.keyring.pruned_to();
-        let absent = absent_after(&self.index, Height(first.0 - 1));
-        let mut step = Step::default();
-        let mut page = PAGE_ROWS;
         if first <= pruned {
-            (pass.next, pass.chained) = (pruned.next(), None);
-            return Ok(step);
-        } else if absent.contains(&first) {
-            (pass.next, pass.chained) = (absent.end, None);
+            pass.skip_to(pruned.next());
+            return Ok(StepSize::default());
+        }
+        let absent = absent_after(&self.index, Height(first.0 - 1));
+        let mut step = StepSize::default();
+        let mut page_length = PAGE_LENGTH_MIN;
+        if absent.contains(&first) {
+            pass.skip_to(absent.end);
         } else {
-            let last = last_in_sequence(&self.index, first, pass.last);
-            let heights = next_heights(first, last, pass.previous_blocks);
-            let read = || self.tikv.batch(heights.clone(), self.blocks.genesis());
-            let batch = self.signals.retry(read)?;
-            pass.previous_blocks = batch.blocks.len();
-            for block in &batch.blocks {
-                step.bytes += self.check(block, Some(&batch.rows), pass)?;
-            }
-            if batch.blocks.is_empty() {
-                step.bytes += self.check_alone(pass)?;
-                // Consecutive damaged blocks share a sweep, and the response of a peer.
-                let last = last.min(Height(first.0 + DAMAGED_TOGETHER));
-                while pass.next <= last
-                    && pass.report.damaged.last().map(|it| it.next()) == Some(pass.next)
-                {
-                    step.bytes += self.check_alone(pass)?;
-                }
-            }
+            step.bytes = self.check_stored_blocks(pass)?;
             step.blocks = pass.next.0 - first.0;
             // A small block has a piece and a certificate, and a page that is not full ends the scan.
-            page = page.max(2 * batch.blocks.len() as u32 + 1);
+            page_length = page_length.max(2 * pass.previous_batch_length as u32 + 1);
         }
+        assert!(pass.next > first, "every step advances the pass");
         for letter in LETTERS {
-            step.bytes += self.sweep(keys_at(letter, first..pass.next), page, &mut pass.report)?;
+            let range = range_of_heights(letter, first..pass.next);
+            step.bytes += self.remove_foreign_rows(range, page_length, &mut pass.report)?;
         }
         Ok(step)
+    }
+
+    /// Checks a batch of small blocks, a large block, or consecutive damaged blocks. Returns their size.
+    fn check_stored_blocks(&self, pass: &mut Pass) -> Result<u64, StoreError> {
+        let first = pass.next;
+        let last = last_in_sequence(&self.index, first, pass.last);
+        let heights = next_heights(first, last, pass.previous_batch_length);
+        let read = || self.tikv.read_batch(heights.clone(), self.blocks.genesis());
+        let batch = self.signals.retry(read)?;
+        pass.previous_batch_length = batch.blocks.len();
+        let mut bytes = 0;
+        for block in &batch.blocks {
+            bytes += self.check_block(block, Some(&batch.rows), pass)?;
+        }
+        if batch.blocks.is_empty() {
+            bytes += self.check_alone(pass)?;
+            // Consecutive damaged blocks share a scan for foreign rows, and the response of a peer.
+            let last = last.min(Height(first.0 + DAMAGED_PER_STEP_MAX));
+            while pass.next <= last && pass.was_last_block_damaged() {
+                bytes += self.check_alone(pass)?;
+            }
+        }
+        Ok(bytes)
     }
 
     /// Reads and checks the next block, which is large or damaged. Returns its size.
     fn check_alone(&self, pass: &mut Pass) -> Result<u64, StoreError> {
         let height = pass.next;
-        match self.signals.retry(|| self.blocks.read(height)) {
-            Ok(block) => self.check(&block, None, pass),
+        match self.signals.retry(|| self.blocks.read_uncached(height)) {
+            Ok(block) => self.check_block(&block, None, pass),
             Err(error @ StoreError::Corrupt { .. }) => {
-                self.blocks.add_damaged(height);
+                self.blocks.mark_damaged(height);
                 pass.report.damaged.push(height);
-                self.note(&mut pass.report, Problem::WrongBlock, error.to_string());
+                self.report_finding(&mut pass.report, Problem::WrongBlock, error.to_string());
                 pass.report.blocks += 1;
-                (pass.next, pass.chained) = (height.next(), None);
+                pass.skip_to(height.next());
                 Ok(0)
             }
             Err(error) => Err(error),
@@ -243,54 +272,51 @@ impl Scrub {
     }
 
     /// Checks the next block. Returns its size. After an error the pass is still before that block.
-    fn check(
+    fn check_block(
         &self,
         block: &Block,
-        known: Option<&HashMap<Vec<u8>, Vec<u8>>>,
+        batch_rows: Option<&HashMap<Vec<u8>, Vec<u8>>>,
         pass: &mut Pass,
     ) -> Result<u64, StoreError> {
-        self.rewrite_wrong_rows(block, known, &mut pass.report)?;
-        pass.chained = self.compare(block, pass.chained.clone(), &mut pass.report)?;
+        self.rewrite_wrong_rows(block, batch_rows, &mut pass.report)?;
+        pass.chain_state = self.check_chain(block, pass.chain_state.clone(), &mut pass.report)?;
         pass.next = block.header.height.next();
         pass.report.blocks += 1;
         Ok(block.body.iter().map(|transaction| transaction.len() as u64).sum())
     }
 
     /// Logs a finding, and adds it to the report.
-    fn note(&self, report: &mut ScrubReport, problem: Problem, finding: String) {
+    fn report_finding(&self, report: &mut ScrubReport, problem: Problem, finding: String) {
         tracing::error!(target: "cairn_node::store::tikv::scrub", code = "STORE_DAMAGED", finding, "a row is not as its block says");
         self.findings.add(problem, self.tikv.name(), &finding);
-        if report.named.len() < NAMED_MAX {
-            report.named.push(finding);
-        }
+        report.add_named(finding);
     }
 
     /// Adds the new findings to the counters of the process.
-    fn count(&self, pass: &mut Pass) {
-        let before = pass.counted;
-        let now = pass.report.counts();
-        let mut all = self.blocks.counts();
-        all.blocks += now.blocks - before.blocks;
-        all.damaged += now.damaged - before.damaged;
-        pass.counted = now;
+    fn update_counters(&self, pass: &mut Pass) {
+        let reported = pass.report.counts();
+        let has_grown =
+            reported.blocks >= pass.counted.blocks && reported.damaged >= pass.counted.damaged;
+        assert!(has_grown, "the report of a pass only grows");
+        let mut counters = self.blocks.counts();
+        counters.blocks += reported.blocks - pass.counted.blocks;
+        counters.damaged += reported.damaged - pass.counted.damaged;
+        pass.counted = reported;
     }
 
     fn rewrite_wrong_rows(
         &self,
         block: &Block,
-        known: Option<&HashMap<Vec<u8>, Vec<u8>>>,
+        batch_rows: Option<&HashMap<Vec<u8>, Vec<u8>>>,
         report: &mut ScrubReport,
     ) -> Result<(), StoreError> {
-        let expected = self.signals.retry(|| self.blocks.wrong_pairs(block, known))?;
+        let expected = self.signals.retry(|| self.blocks.find_wrong_pairs(block, batch_rows))?;
         if expected.is_empty() {
             return Ok(());
         }
         for (key, _) in &expected {
-            self.note(
-                report,
-                Problem::WrongRow,
-                format!("{} was gone or wrong", self.tikv.readable(key)),
-            );
+            let finding = format!("{} was gone or wrong", self.tikv.describe_key(key));
+            self.report_finding(report, Problem::WrongRow, finding);
         }
         report.rewritten += expected.len() as u64;
         self.signals.retry(|| self.tikv.put_each(expected.clone()))?;
@@ -298,36 +324,33 @@ impl Scrub {
         Ok(())
     }
 
-    /// Verifies a block against the index, its parent and its state.
-    fn compare(
+    /// Verifies a block against the index, its parent and its state. Returns the chain after the
+    /// block, if it is known.
+    fn check_chain(
         &self,
         block: &Block,
-        chained: Option<ChainState>,
+        chain_state: Option<ChainState>,
         report: &mut ScrubReport,
     ) -> Result<Option<ChainState>, StoreError> {
         let height = block.header.height;
-        let rows = self.blocks.rows(block)?;
-        if !self.compare_index(&rows, report)? {
+        let rows = self.blocks.parse_rows(block)?;
+        if !self.check_index(&rows, report)? {
             return Ok(None);
         }
 
-        let Some(ChainState { parent, mut state }) = chained else { return Ok(None) };
+        let Some(ChainState { parent, mut state }) = chain_state else { return Ok(None) };
         if block.header.parent != parent {
-            self.note(
-                report,
-                Problem::WrongBlock,
-                format!("block {height} does not follow from the one before it"),
-            );
+            let finding = format!("block {height} does not follow from the one before it");
+            self.report_finding(report, Problem::WrongBlock, finding);
             return Ok(None);
         }
-        if ![state.root(), state.without_past().root()].contains(&block.header.state_root) {
-            self.note(
-                report,
-                Problem::WrongBlock,
-                format!(
-                    "STATE_DIVERGED: block {height} names another state than the blocks lead to"
-                ),
+        // Before protocol 4, the root does not cover the earlier blocks.
+        let valid_roots = [state.root(), state.without_past().root()];
+        if !valid_roots.contains(&block.header.state_root) {
+            let finding = format!(
+                "STATE_DIVERGED: block {height} names another state than the blocks lead to"
             );
+            self.report_finding(report, Problem::WrongBlock, finding);
             return Ok(None);
         }
         if !self.index.read(|index| index.apply_to_state(&mut state, &rows))? {
@@ -337,14 +360,13 @@ impl Scrub {
         Ok(Some(ChainState { parent: block.header.id(), state }))
     }
 
-    /// Whether the index has the rows of a block. If it has others, it is rebuilt.
-    fn compare_index(&self, rows: &Rows, report: &mut ScrubReport) -> Result<bool, StoreError> {
-        let (Ok(index), height) = (self.index.complete_index(), rows.height) else {
-            return Ok(false);
-        };
+    /// Whether the index has the rows of a block. If it has other rows, it is rebuilt.
+    fn check_index(&self, rows: &Rows, report: &mut ScrubReport) -> Result<bool, StoreError> {
+        let Ok(index) = self.index.complete_index() else { return Ok(false) };
+        let height = rows.height;
         let error = match index.rows(height) {
-            Ok(Some(found)) if found.is_same(rows) => return Ok(true),
-            Ok(None) if index.progress(|it| it.is_unread(height)) => return Ok(false),
+            Ok(Some(indexed)) if indexed.is_same(rows) => return Ok(true),
+            Ok(None) if index.progress(|progress| progress.is_unread(height)) => return Ok(false),
             Ok(_) => corrupt(
                 &self.index.directory.path,
                 0,
@@ -354,53 +376,51 @@ impl Scrub {
             Err(error) => return Err(error),
         };
         self.index.report_damage(&index, &error);
-        report.named.extend((report.named.len() < NAMED_MAX).then(|| error.to_string()));
+        report.add_named(error.to_string());
         Ok(false)
     }
 
-    /// Removes the foreign rows of a range, which it scans in pages of `most` keys. Returns the bytes that it has read.
-    fn sweep(
+    /// Removes the foreign rows of a range, which it scans in pages of `page_length` keys. Returns the bytes that it has read.
+    fn remove_foreign_rows(
         &self,
         mut range: Range<Vec<u8>>,
-        most: u32,
+        page_length: u32,
         report: &mut ScrubReport,
     ) -> Result<u64, StoreError> {
         let mut bytes = 0;
         loop {
-            let page = self.signals.retry(|| self.tikv.scan_all(range.clone(), most))?;
+            let page = self.signals.retry(|| self.tikv.scan_all(range.clone(), page_length))?;
             bytes += page.iter().map(|scanned| scanned.bytes as u64).sum::<u64>();
-            let foreign = page.iter().filter(|scanned| !scanned.is_ours);
+            let foreign = page.iter().filter(|scanned| !scanned.is_authentic);
             let foreign: Vec<_> = foreign.map(|scanned| scanned.key.clone()).collect();
             for key in &foreign {
-                let key = self.tikv.readable(key);
-                self.note(
-                    report,
-                    Problem::WrongRow,
-                    format!("{key} held what this validator did not write"),
-                );
+                let key = self.tikv.describe_key(key);
+                let finding = format!("{key} held what this validator did not write");
+                self.report_finding(report, Problem::WrongRow, finding);
             }
             report.removed += foreign.len() as u64;
             if !foreign.is_empty() {
                 self.tikv.remove_each(foreign)?;
                 self.findings.mark_repaired(Problem::WrongRow);
             }
-            let Some(last) = page.last().filter(|_| page.len() == most as usize) else {
-                return Ok(bytes);
-            };
-            range.start = [&last.key[..], &[0]].concat();
+            let is_page_full = page.len() == page_length as usize;
+            match page.last() {
+                Some(last) if is_page_full => range.start = [&last.key[..], &[0]].concat(),
+                _ => return Ok(bytes),
+            }
         }
     }
 
     /// Records a damaged block that was found by a read, and begins a scrub.
-    pub(super) fn was_found_damaged(&self, height: Height, error: &StoreError) {
-        if self.blocks.add_damaged(height) {
+    pub(super) fn report_damaged_block(&self, height: Height, error: &StoreError) {
+        if self.blocks.mark_damaged(height) {
             tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
             self.findings.add(Problem::DamagedBlock(height), self.tikv.name(), error);
-            self.signals.request(|work| work.suspicious = true);
+            self.signals.request(|requests| requests.has_found_damage = true);
         }
     }
 
-    /// Writes a block again.
+    /// Replaces a stored block by the certified copy of a peer.
     pub(super) fn repair(&self, block: &Block) -> Result<(), StoreError> {
         let header = &block.header;
         let foreign = |why: &str| StoreError::Foreign(format!("block {}: {why}", header.height));
@@ -412,8 +432,8 @@ impl Scrub {
         if header.height <= self.tikv.keyring.pruned_to() {
             return Ok(());
         }
-        self.blocks.write_copies(std::slice::from_ref(block))?;
-        self.blocks.remove_damaged(header.height);
+        self.blocks.write_peer_copies(std::slice::from_ref(block))?;
+        self.blocks.mark_repaired(header.height);
         self.index.add_earlier(block)
     }
 }

@@ -6,75 +6,91 @@ use cairn_base::clock::Stopwatch;
 
 use crate::{StoreError, threads::Monitor};
 
-/// The number of attempts and the interval while TiKV is unreachable.
-const TRIES: usize = 40;
-const PAUSE: Duration = Duration::from_millis(250);
+/// The number of attempts of a call while TiKV is unreachable.
+const ATTEMPTS_MAX: usize = 40;
+const RETRY_PAUSE: Duration = Duration::from_millis(250);
 
-/// Requests to the background threads, and their state.
-#[derive(Debug, Default)]
-pub(super) struct Work {
-    /// The store is being stopped.
-    pub(super) stopping: bool,
-    /// Do not wait for TiKV.
-    pub(super) closing: bool,
-    /// End immediately.
-    pub(super) abandoned: bool,
-    /// A damaged block was found, so the scrub begins immediately.
-    pub(super) suspicious: bool,
+/// What the store has asked of its threads.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Requests {
+    /// The store stops in order. A scrub that a caller waits for goes on.
+    pub(super) is_stopping: bool,
+    /// The process ends, and nothing may wait for TiKV.
+    pub(super) is_interrupted: bool,
+    pub(super) is_dropped: bool,
+    /// A read has found a damaged block, so a scrub begins immediately.
+    pub(super) has_found_damage: bool,
 }
 
-impl Work {
-    /// Whether threads that may stop early must end.
-    pub(super) fn ends(&self) -> bool {
-        self.stopping || self.closing || self.abandoned
+impl Requests {
+    /// Whether work in the background must end.
+    pub(super) fn is_ending(self) -> bool {
+        self.is_stopping || self.is_interrupted || self.is_dropped
     }
 }
 
-/// The requests to the scrub.
+/// Why the wait for the next scrub has ended.
+pub(super) enum Wakeup {
+    Due,
+    Damage,
+    Ending,
+}
+
 #[derive(Debug, Default)]
 pub(super) struct Signals {
-    pub(super) work: Monitor<Work>,
+    requests: Monitor<Requests>,
 }
 
 impl Signals {
+    pub(super) fn requests(&self) -> Requests {
+        *self.requests.lock()
+    }
+
     /// Changes the requests, and wakes the threads that pause.
-    pub(super) fn request(&self, change: impl FnOnce(&mut Work)) {
-        self.work.update(change);
+    pub(super) fn request(&self, change: impl FnOnce(&mut Requests)) {
+        self.requests.update(change);
     }
 
-    /// Waits. Returns whether to continue.
-    pub(super) fn wait(&self, time: Duration) -> bool {
-        let mut work = self.work.lock();
-        if !work.ends() {
-            self.work.wait_for(&mut work, time);
+    /// Pauses until the time is over or a request arrives. Returns whether to continue.
+    pub(super) fn pause(&self, time: Duration) -> bool {
+        let mut requests = self.requests.lock();
+        if !requests.is_ending() {
+            self.requests.wait_for(&mut requests, time);
         }
-        !work.ends()
+        !requests.is_ending()
     }
 
-    /// Waits for the next scrub. Returns whether a damaged block has ended the wait; `None` if the store ends.
-    pub(super) fn wait_to_scrub(&self, pause: Duration) -> Option<bool> {
-        let (watch, mut work) = (Stopwatch::start(), self.work.lock());
-        while !work.ends() && !work.suspicious {
-            let left = pause.saturating_sub(watch.elapsed());
-            if left.is_zero() {
-                break;
+    pub(super) fn wait_to_scrub(&self, pause: Duration) -> Wakeup {
+        let stopwatch = Stopwatch::start();
+        let mut requests = self.requests.lock();
+        loop {
+            if requests.is_ending() {
+                return Wakeup::Ending;
             }
-            self.work.wait_for(&mut work, left);
+            if requests.has_found_damage {
+                requests.has_found_damage = false;
+                return Wakeup::Damage;
+            }
+            let remaining = pause.saturating_sub(stopwatch.elapsed());
+            if remaining.is_zero() {
+                return Wakeup::Due;
+            }
+            self.requests.wait_for(&mut requests, remaining);
         }
-        (!work.ends()).then(|| std::mem::take(&mut work.suspicious))
     }
 
-    /// Repeats a step for a while if TiKV is unreachable.
+    /// Repeats a call for a while if TiKV is unreachable.
     pub(super) fn retry<T>(
         &self,
-        mut step: impl FnMut() -> Result<T, StoreError>,
+        mut call: impl FnMut() -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
-        let mut tries = 1;
-        loop {
-            match step() {
-                Err(StoreError::Unreachable(_)) if tries < TRIES && self.wait(PAUSE) => tries += 1,
-                done => return done,
+        for _ in 1..ATTEMPTS_MAX {
+            let result = call();
+            let is_transient = matches!(result, Err(StoreError::Unreachable(_)));
+            if !is_transient || !self.pause(RETRY_PAUSE) {
+                return result;
             }
         }
+        call()
     }
 }

@@ -1,6 +1,6 @@
 //! The sizes of the kept blocks, before compression, for pruning by size. Memory has only the sums of groups of blocks.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use cairn_ledger::ids::Height;
 
@@ -15,60 +15,95 @@ pub(super) struct GroupSizes {
     /// The bytes of each complete group of blocks, by its first height.
     sums: BTreeMap<Height, u64>,
     /// The bytes of each block in the few groups of which the last call has needed only a part.
-    single: BTreeMap<Height, u64>,
+    by_block: BTreeMap<Height, u64>,
 }
 
 /// The newest blocks that fit into a number of bytes.
-pub(super) struct Newest {
+pub(super) struct NewestBlocks {
     /// The block before them.
     pub(super) after: Height,
     pub(super) bytes: u64,
 }
 
+impl NewestBlocks {
+    /// Includes the blocks from `first` on, of which the new blocks have `bytes`.
+    fn extend_to(&mut self, first: Height, bytes: u64) {
+        assert!(first <= self.after, "the blocks are counted from the newest to the oldest");
+        self.after = Height(first.0 - 1);
+        self.bytes += bytes;
+    }
+}
+
 impl TikvStore {
-    /// It reads only the sizes that are new to it, and none of a group that is older than the result.
-    pub(super) fn newest_within(&self, most: u64) -> Result<Newest, StoreError> {
+    /// Goes backwards from the tip, a group at a time. It reads only the sizes that are not in memory,
+    /// and none of a group that is older than the result.
+    pub(super) fn newest_blocks_within(&self, max_bytes: u64) -> Result<NewestBlocks, StoreError> {
         let pruned = self.pruned_to();
-        let absent = self.absent();
-        let GroupSizes { sums, single } = &mut *self.sizes.lock();
+        let absent = self.absent_heights();
+        let GroupSizes { sums, by_block } = &mut *self.sizes.lock();
         *sums = sums.split_off(&pruned.next());
-        let mut known = std::mem::take(single);
-        let mut newest = Newest { after: self.index.height(), bytes: 0 };
+        let mut cached = std::mem::take(by_block);
+        let mut newest = NewestBlocks { after: self.index.height(), bytes: 0 };
         while newest.after > pruned {
-            if absent.contains(&newest.after) {
-                newest.after = Height(absent.start.0 - 1);
+            let last = newest.after;
+            if absent.contains(&last) {
+                newest.extend_to(absent.start, 0);
                 continue;
             }
-            let mut first = Height(newest.after.0 / GROUP_BLOCKS * GROUP_BLOCKS).max(pruned.next());
-            if !absent.is_empty() && absent.end <= newest.after {
-                first = first.max(absent.end);
-            }
-            let is_complete = newest.after.0 + 1 - first.0 == GROUP_BLOCKS;
-            let room = most - newest.bytes;
-            if let Some(sum) = sums.get(&first).filter(|sum| is_complete && **sum <= room) {
-                newest = Newest { after: Height(first.0 - 1), bytes: newest.bytes + sum };
+            let first = first_stored_in_group(last, pruned, &absent);
+            let is_complete = last.0 + 1 - first.0 == GROUP_BLOCKS;
+            let room = max_bytes - newest.bytes;
+            if is_complete
+                && let Some(&sum) = sums.get(&first)
+                && sum <= room
+            {
+                newest.extend_to(first, sum);
                 continue;
             }
-            let heights = (first.0..=newest.after.0).map(Height);
-            let new = Vec::from_iter(heights.clone().filter(|it| !known.contains_key(it)));
-            if !new.is_empty() {
-                known.extend(new.iter().copied().zip(self.blocks.sizes(new.iter().copied())?));
-            }
-            let sizes = Vec::from_iter(heights.filter_map(|it| known.remove_entry(&it)));
-            let sum: u64 = sizes.iter().map(|(_, size)| size).sum();
+            let sizes = self.take_or_read_sizes(&mut cached, first..last.next())?;
+            let sum: u64 = sizes.values().sum();
             if is_complete {
                 sums.insert(first, sum);
             }
             if !is_complete || sum > room {
-                single.extend(sizes.iter().copied());
+                by_block.extend(&sizes);
             }
             for (height, size) in sizes.into_iter().rev() {
-                if size > most - newest.bytes {
+                if size > max_bytes - newest.bytes {
                     return Ok(newest);
                 }
-                newest = Newest { after: Height(height.0 - 1), bytes: newest.bytes + size };
+                newest.extend_to(height, size);
             }
         }
         Ok(newest)
     }
+
+    /// The sizes of some blocks. It removes them from `cached`, and reads the others in one call.
+    fn take_or_read_sizes(
+        &self,
+        cached: &mut BTreeMap<Height, u64>,
+        heights: Range<Height>,
+    ) -> Result<BTreeMap<Height, u64>, StoreError> {
+        let mut sizes = BTreeMap::new();
+        let mut uncached = Vec::new();
+        for height in (heights.start.0..heights.end.0).map(Height) {
+            if let Some(size) = cached.remove(&height) {
+                sizes.insert(height, size);
+            } else {
+                uncached.push(height);
+            }
+        }
+        if !uncached.is_empty() {
+            let read = self.blocks.read_sizes(uncached.iter().copied())?;
+            sizes.extend(uncached.into_iter().zip(read));
+        }
+        Ok(sizes)
+    }
+}
+
+/// The first block in the group of `last` from which on all blocks up to `last` are stored.
+fn first_stored_in_group(last: Height, pruned: Height, absent: &Range<Height>) -> Height {
+    let first = Height(last.0 / GROUP_BLOCKS * GROUP_BLOCKS).max(pruned.next());
+    let follows_absent = !absent.is_empty() && absent.end <= last;
+    if follows_absent { first.max(absent.end) } else { first }
 }

@@ -7,7 +7,7 @@ use cairn_ledger::{
     state::StateHash,
 };
 
-/// The version of the layout below. Newer programs may write another one.
+/// The version of the layout below. Newer programs may write another layout.
 const LAYOUT: u8 = 1;
 
 /// The last block, the state after it, and the process that wrote it.
@@ -16,7 +16,7 @@ pub(super) struct StoredTip {
     pub(super) tip: Tip,
     pub(super) state: StateHash,
     /// A random id of the process that opened the store, with which an older process detects a
-    /// newer one.
+    /// newer process.
     pub(super) writer: [u8; 16],
 }
 
@@ -26,8 +26,8 @@ impl StoredTip {
         Self { tip: Tip::genesis(chain), state: StateHash::default(), writer: [0; 16] }
     }
 
-    /// Whether both refer to the same block.
-    pub(super) fn is_at(&self, other: &Self) -> bool {
+    /// Compares the tips, whichever process wrote them.
+    pub(super) fn has_same_block(&self, other: &Self) -> bool {
         self.tip == other.tip
     }
 

@@ -34,8 +34,7 @@ use crate::{
     tests::contract::{self, Scenario},
 };
 
-const OPTIONS: Options =
-    Options { index: Limits { flush_weight: 40, weight_max: 80, chunk_bytes: 1 << 20 } };
+const LIMITS: Limits = Limits { flush_weight: 40, weight_max: 80, chunk_bytes: 1 << 20 };
 
 fn open(
     memory_keys: &Arc<MemoryKeys>,
@@ -44,11 +43,11 @@ fn open(
 ) -> Result<TikvStore, StoreError> {
     let findings = Findings::ignored();
     let held = Directory::claim(directory, genesis.chain(), &findings, |_| Ok(None))?;
-    let secret = Secret::read_or_make(&held.join("tikv.secret"))?;
+    let secret = Secret::read_or_create(&held.join("tikv.secret"))?;
     let remote = Arc::<MemoryKeys>::clone(memory_keys);
     TikvStore::start(
-        Opened::open(remote, held.into(), secret, Arc::clone(genesis), &findings)?,
-        OPTIONS,
+        OpenedKeys::open(remote, held.into(), secret, Arc::clone(genesis), &findings)?,
+        LIMITS,
         &findings,
     )
 }
@@ -257,7 +256,7 @@ fn removed_rows_are_reported_and_restored() {
         assert!(store.scrub().unwrap().is_clean());
         ledger.scenario.check(&store);
         let at_tip = key[0] == b'b' && key[8] == 4;
-        let name = store.tikv.readable(key);
+        let name = store.tikv.describe_key(key);
         let named = report.named.iter().any(|named| named.contains(&name));
         assert!(named || at_tip, "{name} is not among {report:?}");
     }
@@ -330,8 +329,8 @@ fn another_volume_has_other_keys() {
     let [one, other] = [Scratch::absent(), Scratch::absent()].map(|scratch| {
         fs::create_dir_all(&scratch.0).unwrap();
         let path = scratch.0.join("tikv.secret");
-        let secret = Secret::read_or_make(&path).unwrap();
-        assert_eq!(Secret::read_or_make(&path).unwrap().volume(), secret.volume());
+        let secret = Secret::read_or_create(&path).unwrap();
+        assert_eq!(Secret::read_or_create(&path).unwrap().volume(), secret.volume());
         secret.volume()
     });
     assert_ne!(one, other);

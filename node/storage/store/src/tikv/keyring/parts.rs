@@ -10,7 +10,7 @@ use std::{
 use cairn_tikv::{KeyTree, TreeKey};
 use parking_lot::Mutex;
 
-use super::{read_tree, unusable};
+use super::{read_tree, unusable_file};
 use crate::{
     StoreError,
     files::{io_error, remove_if_there, replace_secret, sync_directory},
@@ -21,7 +21,7 @@ pub(super) const LEVEL: u8 = if cfg!(test) { 4 } else { 12 };
 /// The number of parts in memory.
 const CACHED_MAX: usize = 8;
 
-/// The part of a height.
+/// The part of a height, which is named by its first height.
 pub(super) fn part_of(height: u64) -> u64 {
     height >> LEVEL << LEVEL
 }
@@ -29,25 +29,34 @@ pub(super) fn part_of(height: u64) -> u64 {
 pub(super) struct Parts {
     directory: PathBuf,
     /// The most recently used part is the last. It stays locked while a file is read, so that no replaced key returns.
-    cached: Mutex<VecDeque<(u64, KeyTree)>>,
+    cached: Mutex<VecDeque<CachedPart>>,
+}
+
+struct CachedPart {
+    part: u64,
+    tree: KeyTree,
 }
 
 impl Parts {
-    pub(super) fn at(directory: PathBuf) -> Self {
+    pub(super) fn new(directory: PathBuf) -> Self {
         Self { directory, cached: Mutex::default() }
     }
 
     pub(super) fn key(&self, height: u64) -> Result<TreeKey, StoreError> {
         let part = part_of(height);
         let mut cached = self.cached.lock();
-        let found = cached.iter().position(|(it, _)| *it == part).and_then(|at| cached.remove(at));
-        let tree = found.map_or_else(|| self.read(part), |(_, tree)| Ok(tree))?;
+        let index = cached.iter().position(|entry| entry.part == part);
+        let tree = match index.and_then(|index| cached.remove(index)) {
+            Some(entry) => entry.tree,
+            None => self.read(part)?,
+        };
         let key = tree.key(height);
         if cached.len() == CACHED_MAX {
             cached.pop_front();
         }
-        cached.push_back((part, tree));
-        key.ok_or_else(|| unusable(&self.path(part), "has other keys than tikv.keys names"))
+        cached.push_back(CachedPart { part, tree });
+        assert!(cached.len() <= CACHED_MAX, "the cache of parts is within its limit");
+        key.ok_or_else(|| unusable_file(&self.path(part), "has other keys than tikv.keys names"))
     }
 
     pub(super) fn read(&self, part: u64) -> Result<KeyTree, StoreError> {
@@ -56,7 +65,7 @@ impl Parts {
         if part_of(tree.first()) == part {
             Ok(tree)
         } else {
-            Err(unusable(&path, "has the keys of other blocks"))
+            Err(unusable_file(&path, "has the keys of other blocks"))
         }
     }
 
@@ -67,7 +76,7 @@ impl Parts {
             sync_directory(&self.directory.with_file_name(""))?;
         }
         let written = replace_secret(&self.path(part), &tree.encode());
-        self.cached.lock().retain(|(it, _)| *it != part);
+        self.cached.lock().retain(|entry| entry.part != part);
         written
     }
 
@@ -94,29 +103,30 @@ impl Parts {
                 }
             }
         }
-        self.cached.lock().retain(|(part, _)| *part >= height);
+        self.cached.lock().retain(|entry| entry.part >= height);
         if has_removed { sync_directory(&self.directory) } else { Ok(()) }
     }
 
     /// Lists the parts, and makes their files durable. Removes the files of unfinished writes, because they have keys.
     pub(super) fn recover(&self) -> Result<BTreeSet<u64>, StoreError> {
-        let unlisted = io_error("listing", &self.directory);
+        let listing_error = io_error("listing", &self.directory);
         let entries = match fs::read_dir(&self.directory) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(BTreeSet::new()),
-            entries => entries.map_err(&unlisted)?,
+            entries => entries.map_err(&listing_error)?,
         };
         let mut parts = BTreeSet::new();
         for entry in entries {
-            let path = entry.map_err(&unlisted)?.path();
-            if path.extension().is_some_and(|it| it == "new") {
+            let path = entry.map_err(&listing_error)?.path();
+            if path.extension().is_some_and(|extension| extension == "new") {
                 remove_if_there(&path)?;
             }
-            parts.extend(part_named(&path));
+            parts.extend(parse_file_name(&path));
         }
-        sync_directory(&self.directory).map(|()| parts)
+        sync_directory(&self.directory)?;
+        Ok(parts)
     }
 
-    pub(super) fn exist(&self) -> bool {
+    pub(super) fn has_directory(&self) -> bool {
         self.directory.exists()
     }
 
@@ -125,6 +135,7 @@ impl Parts {
     }
 }
 
-fn part_named(path: &Path) -> Option<u64> {
-    path.file_name()?.to_str()?.parse().ok().filter(|it| part_of(*it) == *it)
+fn parse_file_name(path: &Path) -> Option<u64> {
+    let height = path.file_name()?.to_str()?.parse().ok()?;
+    (part_of(height) == height).then_some(height)
 }

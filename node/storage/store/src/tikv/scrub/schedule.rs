@@ -17,12 +17,13 @@ use cairn_ledger::{
     state::StateHash,
 };
 
-use super::{ChainState, Pass, Scrub, Step};
+use super::{ChainState, Pass, Scrub, StepSize};
 use crate::{
     Problem, StoreError,
     files::{io_error, remove_if_there},
     scrub_position::{PositionFile, ScrubPosition},
     threads::lower_priority,
+    tikv::signals::Wakeup,
 };
 
 /// The longest pause for a block, so that a short chain is soon checked.
@@ -32,43 +33,47 @@ const RETRY_AFTER: Duration = Duration::from_secs(60);
 /// The height in the position of a pass that has ended.
 const ENDED: Height = Height(u64::MAX);
 /// The content of the note during the pass that it has started.
-const ANSWERED: &str = "scrubbing\n";
+const NOTE_DURING_PASS: &str = "scrubbing\n";
 
 impl Scrub {
     /// The main function of the thread.
     pub(in crate::tikv) fn run_periodically(&self, period: Duration) {
         lower_priority();
-        let mut file = PositionFile::new(self.position.clone());
-        let mut is_suspicious = self.has_new_note();
-        let (mut pass, mut pause) = match self.resume(&file.read()) {
-            Resumed::Pass(pass) => (Some(*pass), Duration::ZERO),
-            Resumed::Ended { began_ms } => (None, time_left(began_ms, period)),
-        };
-        if self.tikv.note().exists() {
-            pause = Duration::ZERO;
+        let mut file = PositionFile::new(self.position_file.clone());
+        let mut needs_urgent_pass = self.has_new_note();
+        let mut pass = None;
+        let mut pause = Duration::ZERO;
+        match self.resume(&file.read()) {
+            Resumed::Pass(resumed) => pass = Some(*resumed),
+            Resumed::Ended { .. } if self.tikv.damage_note().exists() => {}
+            Resumed::Ended { began_ms } => pause = time_to_next_pass(began_ms, period),
         }
-        while let Some(found_damage) = self.signals.wait_to_scrub(pause) {
-            is_suspicious |= found_damage || pass.is_none() && self.has_new_note();
-            if std::mem::take(&mut is_suspicious) {
+        loop {
+            needs_urgent_pass |= match self.signals.wait_to_scrub(pause) {
+                Wakeup::Ending => return,
+                Wakeup::Damage => true,
+                Wakeup::Due => pass.is_none() && self.has_new_note(),
+            };
+            if needs_urgent_pass {
+                needs_urgent_pass = false;
                 pass = None;
                 file.clear();
                 // Without the note, a restart only continues at the usual pace.
-                let _ = fs::write(self.tikv.note(), ANSWERED);
+                let _ = fs::write(self.tikv.damage_note(), NOTE_DURING_PASS);
             }
-            let current = pass.get_or_insert_with(|| self.begin());
-            let has_ended = self.run_paced(current, period, &mut file, &|it| self.signals.wait(it));
-            pause = match has_ended {
+            let current = pass.get_or_insert_with(|| self.new_pass());
+            match self.run_paced(current, period, &mut file, &|time| self.signals.pause(time)) {
                 Ok(true) => {
                     current.report.log();
-                    time_left(current.began_ms, period)
+                    pause = time_to_next_pass(current.began_ms, period);
+                    pass = None;
                 }
-                Ok(false) => Duration::ZERO,
-                Err(ref error) => {
+                Ok(false) => pause = Duration::ZERO,
+                Err(error) => {
                     tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, "rows were not compared");
-                    RETRY_AFTER.min(period)
+                    pause = RETRY_AFTER.min(period);
                 }
-            };
-            pass.take_if(|_| matches!(has_ended, Ok(true)));
+            }
         }
     }
 
@@ -82,41 +87,44 @@ impl Scrub {
         file: &mut PositionFile,
         wait: &dyn Fn(Duration) -> bool,
     ) -> Result<bool, StoreError> {
-        let is_urgent = fs::read(self.tikv.note()).is_ok_and(|it| it == ANSWERED.as_bytes());
+        let is_urgent =
+            fs::read(self.tikv.damage_note()).is_ok_and(|note| note == NOTE_DURING_PASS.as_bytes());
         let blocks = pass.last.0.saturating_sub(self.tikv.keyring.pruned_to().0);
         let pauses = (period / 2).min(BLOCK_PAUSE_MAX.mul_f64(blocks as f64));
-        let by_blocks = Pace::over(if is_urgent { Duration::ZERO } else { pauses }, blocks, wait);
+        let pauses = if is_urgent { Duration::ZERO } else { pauses };
+        let by_blocks = Pace::over(pauses, blocks, wait);
         let by_bytes = Pace::over(Duration::ZERO, 0, wait);
-        let goes_on = || {
-            let work = self.signals.work.lock();
-            !work.ends() && (is_urgent || !work.suspicious)
+        let should_continue = || {
+            let requests = self.signals.requests();
+            // New damage ends a regular pass, so that an urgent pass can begin.
+            !requests.is_ending() && (is_urgent || !requests.has_found_damage)
         };
-        if !pass.has_begun {
+        if !pass.is_index_checked {
             self.index.scrub(&by_bytes);
         }
-        if !goes_on() {
+        if !should_continue() {
             return Ok(false);
         }
         let file = RefCell::new(file);
-        let has_ended = self.advance(pass, &|pass, Step { blocks, bytes }| {
-            file.borrow_mut().save_if_due(|| self.position_of(pass));
-            by_blocks.has_read(blocks) && by_bytes.has_read(bytes) && goes_on()
+        let has_ended = self.advance(pass, &|pass, StepSize { blocks, bytes }| {
+            file.borrow_mut().save_if_due(|| self.encode_position(pass));
+            by_blocks.has_read(blocks) && by_bytes.has_read(bytes) && should_continue()
         });
         let file = file.into_inner();
         if !matches!(has_ended, Ok(true)) {
-            file.save(&self.position_of(pass));
+            file.save(&self.encode_position(pass));
             return has_ended;
         }
         file.save(&ScrubPosition { height: ENDED, detail: pass.began_ms.to_be_bytes().into() });
         if is_urgent {
-            self.settle_note()?;
+            self.resolve_damage_note()?;
         }
         Ok(true)
     }
 
     /// Removes the note after a whole pass. While blocks wait for a peer, it asks for another pass instead.
-    pub(super) fn settle_note(&self) -> Result<(), StoreError> {
-        let note = self.tikv.note();
+    pub(super) fn resolve_damage_note(&self) -> Result<(), StoreError> {
+        let note = self.tikv.damage_note();
         if self.blocks.damaged().is_empty() {
             self.findings.mark_repaired(Problem::NotedDamage);
             return remove_if_there(note);
@@ -124,28 +132,29 @@ impl Scrub {
         fs::write(note, b"").map_err(io_error("writing", note))
     }
 
+    /// Whether there is a damage note for which no pass has begun.
     fn has_new_note(&self) -> bool {
-        fs::read(self.tikv.note()).is_ok_and(|it| it != ANSWERED.as_bytes())
+        fs::read(self.tikv.damage_note()).is_ok_and(|note| note != NOTE_DURING_PASS.as_bytes())
     }
 
-    fn position_of(&self, pass: &Pass) -> ScrubPosition {
+    fn encode_position(&self, pass: &Pass) -> ScrubPosition {
         let damaged = self.blocks.damaged();
         let mut detail = Writer::default();
         detail.u64(pass.began_ms).u32(damaged.len() as u32);
         for height in damaged {
             detail.u64(height.0);
         }
-        if let Some(chained) = &pass.chained {
-            detail.raw(&chained.parent.0).raw(&chained.state.to_bytes());
+        if let Some(chain_state) = &pass.chain_state {
+            detail.raw(&chain_state.parent.0).raw(&chain_state.state.to_bytes());
         }
         ScrubPosition { height: Height(pass.next.0 - 1), detail: detail.finish() }
     }
 
-    /// The pass of a position. It is a new one if the store has other blocks than it had then.
+    /// The pass of a position. It is a new pass if the store has other blocks than it had then.
     pub(in crate::tikv) fn resume(&self, position: &ScrubPosition) -> Resumed {
         let mut detail = Reader::new("position of the scrub", &position.detail);
         let height = position.height;
-        let new = self.begin();
+        let new_pass = self.new_pass();
         let began_ms = detail.u64().unwrap_or(0);
         if height == ENDED {
             return Resumed::Ended { began_ms };
@@ -153,27 +162,28 @@ impl Scrub {
         // The list of damaged blocks is only in memory, and the pass does not come to them again.
         for _ in 0..detail.u32().unwrap_or(0) {
             let Ok(damaged) = detail.u64().map(Height) else { break };
-            let read = || self.signals.retry(|| self.blocks.read(damaged));
-            if damaged <= new.last && matches!(read(), Err(StoreError::Corrupt { .. })) {
-                self.blocks.add_damaged(damaged);
+            let read = || self.signals.retry(|| self.blocks.read_uncached(damaged));
+            if damaged <= new_pass.last && matches!(read(), Err(StoreError::Corrupt { .. })) {
+                self.blocks.mark_damaged(damaged);
             }
         }
         let parent = detail.array().ok().map(BlockId);
         let state = StateHash::read(&mut detail).ok();
-        let chained = parent.zip(state).map(|(parent, state)| ChainState { parent, state });
-        let is_other = |chained: &ChainState| {
+        let chain_state = parent.zip(state).map(|(parent, state)| ChainState { parent, state });
+        let is_of_other_block = |chain_state: &ChainState| {
             let stored = self.signals.retry(|| self.blocks.header(height));
-            !matches!(stored, Ok(Some(header)) if header.id() == chained.parent)
+            !matches!(stored, Ok(header) if header.id() == chain_state.parent)
         };
-        if height < new.next || height > new.last || chained.as_ref().is_some_and(is_other) {
-            return Resumed::Pass(Box::new(new));
+        let is_kept = (new_pass.next..=new_pass.last).contains(&height);
+        if !is_kept || chain_state.as_ref().is_some_and(is_of_other_block) {
+            return Resumed::Pass(Box::new(new_pass));
         }
         Resumed::Pass(Box::new(Pass {
             next: height.next(),
-            chained,
+            chain_state,
             began_ms,
-            has_begun: true,
-            ..new
+            is_index_checked: true,
+            ..new_pass
         }))
     }
 }
@@ -185,6 +195,6 @@ pub(in crate::tikv) enum Resumed {
 }
 
 /// The time until the next pass is due.
-fn time_left(began_ms: u64, period: Duration) -> Duration {
+fn time_to_next_pass(began_ms: u64, period: Duration) -> Duration {
     period.saturating_sub(Duration::from_millis(clock::unix_ms().saturating_sub(began_ms)))
 }

@@ -157,8 +157,8 @@ fn with_servers_no_file_has_erased_text() {
         removal::erase_name(&store).unwrap();
         assert!(store.scrub().unwrap().is_clean());
         for (_, value) in keys_of(space.client(), &space) {
-            let piece = families::blocks::decode(&value[..value.len() - 16]);
-            assert!(!piece.is_ok_and(|(_, piece)| removal::has_name(&piece)));
+            let piece = families::blocks::decode_piece(&value[..value.len() - 16]);
+            assert!(!piece.is_ok_and(|piece| removal::has_name(&piece.bytes)));
         }
         assert!(!files_have_name(&volumes[1].0));
         assert_eq!(files_have_name(&cluster.scratch.0), protocol == 2);

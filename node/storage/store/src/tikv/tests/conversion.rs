@@ -46,7 +46,7 @@ fn the_earlier_index_of_a_pruned_store_is_converted_with_its_lists_and_refusals(
     for height in [3_u64, 4] {
         let ledger = StoredLedger::new();
         let store = ledger.open().unwrap();
-        let path = ledger.scratch.0.join(INDEX);
+        let path = ledger.scratch.0.join(INDEX_DIRECTORY);
         let binding = store.tikv.binding();
         let all = Vec::from_iter((1..=height).map(|it| store.rows(Height(it)).unwrap()));
         let refused = all.iter().flat_map(|rows| &rows.refused).map(|refused| refused.id);

@@ -53,7 +53,7 @@ impl SmallBlocks {
     }
 
     fn position(&self) -> PositionFile {
-        PositionFile::new(self.scratch.0.join(SCRUB_POSITION))
+        PositionFile::new(self.scratch.0.join(SCRUB_POSITION_FILE))
     }
 
     fn resume(&self, store: &TikvStore) -> Pass {
@@ -121,7 +121,7 @@ fn small_blocks_are_read_in_batches_for_a_peer_a_scrub_and_a_new_index() {
     let clean = ScrubReport { blocks: BLOCKS, ..ScrubReport::default() };
     let for_scrub = chain.calls(|| assert_eq!(store.scrub().unwrap(), clean));
     drop(store);
-    fs::remove_dir_all(chain.scratch.0.join(INDEX)).unwrap();
+    fs::remove_dir_all(chain.scratch.0.join(INDEX_DIRECTORY)).unwrap();
     chain.keys.rows.lock().remove(families::WATERMARK);
     let for_start = chain.calls(|| assert_eq!(chain.open().index.index().height().0, BLOCKS));
     println!("{for_peer} {for_scrub} {for_start}");
@@ -185,7 +185,7 @@ fn after_a_damaged_row_the_scrub_follows_the_start_and_after_a_divergence_it_pre
     let place = Place { height: Height(500), index: 0 };
     assert!(matches!(chain.open().transaction(place), Err(StoreError::Damaged { .. })));
     let store = chain.open();
-    let note = chain.scratch.0.join(NOTE);
+    let note = chain.scratch.0.join(DAMAGE_NOTE);
     assert!(store.damage_counts().blocks == 0 && note.exists());
     store.scrub_every(DAY).unwrap();
     wait_until(|| !note.exists());
@@ -204,10 +204,10 @@ fn the_blocks_of_a_damaged_file_of_keys_come_from_a_peer_and_pruning_goes_on() {
     let store = chain.open();
     let rewriting = store.blocks.rewriting.lock();
     let rewritten = Vec::from_iter(chain.blocks.iter().step_by(3).map(|it| &**it));
-    store.blocks.switch_to(&store.blocks.write_versions(&rewritten).unwrap()).unwrap();
+    store.blocks.switch_keys(&store.blocks.write_with_new_keys(&rewritten).unwrap()).unwrap();
     drop(rewriting);
     drop(store);
-    fs::write(chain.scratch.0.join(KEY_PARTS).join("16"), "junk").unwrap();
+    fs::write(chain.scratch.0.join(KEYRING_PARTS_DIRECTORY).join("16"), "junk").unwrap();
     let store = chain.open();
     assert_eq!(store.prune(Height(20)).unwrap(), Height(20));
     let damaged = store.scrub().unwrap().damaged;
@@ -225,7 +225,7 @@ fn sizes_are_exact_and_older_ones_are_not_read() {
         store.prune(Height(pruned)).unwrap();
         let mut kept = 0;
         for height in (pruned + 1..=41).rev() {
-            kept += store.blocks.sizes([Height(height)].into_iter()).unwrap()[0];
+            kept += store.blocks.read_sizes([Height(height)].into_iter()).unwrap()[0];
             let found = [kept, kept - 1].map(|it| store.prune_height_for(it).0);
             assert_eq!(found, [height - 1, height]);
         }

@@ -6,7 +6,7 @@ use crate::index::{EncodedRows, Index};
 /// Checks that all reads are correct after a change of the index.
 fn check_with(ledger: &StoredLedger, index: impl Fn(&Path)) {
     let scratch = Scratch::copy_of(&ledger.scratch.0);
-    index(&scratch.0.join(INDEX));
+    index(&scratch.0.join(INDEX_DIRECTORY));
     let genesis = &ledger.scenario.federation.genesis;
     let store = open(&ledger.memory_keys, &scratch.0, genesis).unwrap();
     ledger.scenario.check(&store);
@@ -25,13 +25,13 @@ fn a_lost_old_or_foreign_index_is_rebuilt() {
         copy_all(with, index);
     };
     // The index of another volume, and one of the same volume without blocks.
-    check_with(&ledger, |index| replace(index, &other.scratch.0.join(INDEX)));
+    check_with(&ledger, |index| replace(index, &other.scratch.0.join(INDEX_DIRECTORY)));
     let older = Scratch::copy_of(&ledger.scratch.0);
-    fs::remove_dir_all(older.0.join(INDEX)).unwrap();
+    fs::remove_dir_all(older.0.join(INDEX_DIRECTORY)).unwrap();
     let genesis = &ledger.scenario.federation.genesis;
     let memory_keys = MemoryKeys::new();
     drop(open(&memory_keys, &older.0, genesis).unwrap());
-    check_with(&ledger, |index| replace(index, &older.0.join(INDEX)));
+    check_with(&ledger, |index| replace(index, &older.0.join(INDEX_DIRECTORY)));
     // An index of a later block, after the tip was rolled back and advanced without it.
     let newer = Scratch::copy_of(&ledger.scratch.0);
     let rows = ledger.memory_keys.copy();
@@ -40,7 +40,7 @@ fn a_lost_old_or_foreign_index_is_rebuilt() {
     store.stop();
     drop(store);
     ledger.memory_keys.put_back(rows);
-    check_with(&ledger, |index| replace(index, &newer.0.join(INDEX)));
+    check_with(&ledger, |index| replace(index, &newer.0.join(INDEX_DIRECTORY)));
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn a_rebuilt_index_has_the_registry() {
     let chain = contract::TermsChain::new();
     let start = || open(&memory_keys, &scratch.0, &chain.federation.genesis).unwrap();
     chain.set_up(&start());
-    fs::remove_dir_all(scratch.0.join(INDEX)).unwrap();
+    fs::remove_dir_all(scratch.0.join(INDEX_DIRECTORY)).unwrap();
     let store = start();
     chain.check(&store);
     assert!(store.scrub().unwrap().is_clean());
@@ -63,14 +63,14 @@ fn an_index_with_a_damaged_file_never_hides_a_row() {
     store.stop();
     drop(store);
     let genesis = &ledger.scenario.federation.genesis;
-    let index = ledger.scratch.0.join(INDEX);
+    let index = ledger.scratch.0.join(INDEX_DIRECTORY);
     let files = files_below(&index);
     assert!(files.len() >= 3, "{files:?}");
     for file in files {
         let name = file.strip_prefix(&index).unwrap();
         for how in ["removed", "emptied", "garbled", "bent"] {
             let scratch = Scratch::copy_of(&ledger.scratch.0);
-            let file = scratch.0.join(INDEX).join(name);
+            let file = scratch.0.join(INDEX_DIRECTORY).join(name);
             match how {
                 "removed" => fs::remove_file(&file).unwrap(),
                 "emptied" => fs::write(&file, b"").unwrap(),
@@ -97,7 +97,7 @@ fn an_index_with_a_damaged_file_never_hides_a_row() {
 fn an_index_that_is_rebuilt_waits_for_a_missing_block() {
     let ledger = StoredLedger::new();
     ledger.memory_keys.rows.lock().remove(&families::blocks::key(Height(1), 0));
-    fs::remove_dir_all(ledger.scratch.0.join(INDEX)).unwrap();
+    fs::remove_dir_all(ledger.scratch.0.join(INDEX_DIRECTORY)).unwrap();
     let store = ledger.open().unwrap();
     assert_eq!(store.damaged(), [Height(1)]);
     let unknown = TransactionId([9; 32]);

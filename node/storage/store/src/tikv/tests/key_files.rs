@@ -5,7 +5,7 @@ use std::{os::unix::fs::MetadataExt, path::PathBuf};
 use cairn_tikv::{KeyTree, TreeKey};
 
 use super::*;
-use crate::tikv::keyring::Keyring;
+use crate::tikv::keyring::{BlockKey, Keyring};
 
 const HEIGHTS: u64 = 200;
 
@@ -15,7 +15,7 @@ fn released_volume() -> (Scratch, KeyTree) {
     let mut tree = KeyTree::new([1; 32]);
     (1..HEIGHTS).step_by(3).for_each(|height| tree.replace(height, new_key()));
     assert_eq!(tree.encode()[0], 1);
-    fs::write(scratch.0.join(KEYS), tree.encode()).unwrap();
+    fs::write(scratch.0.join(KEYRING_FILE), tree.encode()).unwrap();
     (scratch, tree)
 }
 
@@ -23,18 +23,22 @@ fn new_key() -> TreeKey {
     TreeKey::replacement(cairn_base::clock::random())
 }
 
+fn new_key_at(height: u64) -> BlockKey {
+    BlockKey { height: Height(height), key: new_key() }
+}
+
 fn fingerprint(key: TreeKey) -> Vec<u8> {
     key.encrypt(vec![7])
 }
 
 fn open_keyring(scratch: &Scratch) -> Keyring {
-    Keyring::open(scratch.0.join(KEYS)).unwrap()
+    Keyring::open(scratch.0.join(KEYRING_FILE)).unwrap()
 }
 
 /// Opens a released volume, and makes the first change.
 fn split(scratch: &Scratch) -> Keyring {
     let keyring = open_keyring(scratch);
-    assert!(!scratch.0.join(KEY_PARTS).exists(), "a start alone converts nothing");
+    assert!(!scratch.0.join(KEYRING_PARTS_DIRECTORY).exists(), "a start alone converts nothing");
     keyring.remove_through(Height(0)).unwrap();
     keyring
 }
@@ -65,17 +69,20 @@ fn a_released_file_is_split_and_an_erasure_then_writes_one_part() {
     let (scratch, mut tree) = released_volume();
     let keyring = split(&scratch);
     assert_same_keys(&keyring, &tree);
-    let root = fs::read(scratch.0.join(KEYS)).unwrap();
+    let root = fs::read(scratch.0.join(KEYRING_FILE)).unwrap();
     assert_eq!((root[0], root.len() < tree.encode().len() / 3), (2, true));
     let before = inodes(&scratch);
     let old = tree.key(50).unwrap();
     let key = new_key();
     assert!(is_on_volume(&scratch, 50, old));
-    keyring.replace(&[(Height(50), key)]).unwrap();
+    keyring.replace(&[BlockKey { height: Height(50), key }]).unwrap();
     tree.replace(50, key);
     let mut changed = inodes(&scratch);
     changed.retain(|path, inode| before.get(path) != Some(inode));
-    assert_eq!(Vec::from_iter(changed.into_keys()), [scratch.0.join(KEY_PARTS).join("48")]);
+    assert_eq!(
+        Vec::from_iter(changed.into_keys()),
+        [scratch.0.join(KEYRING_PARTS_DIRECTORY).join("48")]
+    );
     assert!(!is_on_volume(&scratch, 50, old));
     assert_same_keys(&keyring, &tree);
     assert_same_keys(&open_keyring(&scratch), &tree);
@@ -85,13 +92,13 @@ fn a_released_file_is_split_and_an_erasure_then_writes_one_part() {
 fn erasures_and_pruning_leave_no_old_key_and_a_small_file() {
     let scratch = Scratch::new("keys");
     let mut tree = KeyTree::new([1; 32]);
-    fs::write(scratch.0.join(KEYS), tree.encode()).unwrap();
+    fs::write(scratch.0.join(KEYRING_FILE), tree.encode()).unwrap();
     let keyring = open_keyring(&scratch);
     let mut destroyed = Vec::new();
     for height in (5..HEIGHTS).step_by(5) {
-        let keys = [height, height - 2].map(|it| (Height(it), new_key()));
+        let keys = [height, height - 2].map(new_key_at);
         keyring.replace(&keys).unwrap();
-        for (Height(height), key) in keys {
+        for BlockKey { height: Height(height), key } in keys {
             destroyed.push((height, tree.key(height).unwrap()));
             tree.replace(height, key);
         }
@@ -104,7 +111,7 @@ fn erasures_and_pruning_leave_no_old_key_and_a_small_file() {
     }
     assert_same_keys(&keyring, &tree);
     assert!(destroyed.into_iter().all(|(height, key)| !is_on_volume(&scratch, height, key)));
-    let root = KeyTree::decode(&fs::read(scratch.0.join(KEYS)).unwrap()).unwrap();
+    let root = KeyTree::decode(&fs::read(scratch.0.join(KEYRING_FILE)).unwrap()).unwrap();
     assert!(root.nodes_below(4).count() <= 16);
     assert_same_keys(&open_keyring(&scratch), &tree);
 }
@@ -112,12 +119,12 @@ fn erasures_and_pruning_leave_no_old_key_and_a_small_file() {
 #[test]
 fn a_change_that_ends_between_two_files_is_completed() {
     let (scratch, mut tree) = released_volume();
-    let path = scratch.0.join(KEYS);
-    let parts = scratch.0.join(KEY_PARTS);
+    let path = scratch.0.join(KEYRING_FILE);
+    let parts = scratch.0.join(KEYRING_PARTS_DIRECTORY);
     let unsplit = tree.encode();
     let old = tree.key(50).unwrap();
     let key = new_key();
-    split(&scratch).replace(&[(Height(50), key)]).unwrap();
+    split(&scratch).replace(&[BlockKey { height: Height(50), key }]).unwrap();
     tree.replace(50, key);
     // The parts count before `tikv.keys` names them.
     fs::write(&path, &unsplit).unwrap();
@@ -130,18 +137,18 @@ fn a_change_that_ends_between_two_files_is_completed() {
     let pruned = [20, 37].map(|height| (height, tree.key(height).unwrap()));
     open_keyring(&scratch).remove_through(Height(37)).unwrap();
     tree.remove_below(38);
-    fs::copy(&path, unpruned.0.join(KEYS)).unwrap();
+    fs::copy(&path, unpruned.0.join(KEYRING_FILE)).unwrap();
     assert_same_keys(&open_keyring(&unpruned), &tree);
     assert!(pruned.into_iter().all(|(height, key)| !is_on_volume(&unpruned, height, key)));
 
     // A write fails, and the same process tries again.
     let keyring = open_keyring(&scratch);
-    let keys = [(Height(HEIGHTS + 20), new_key()), (Height(70), new_key())];
+    let keys = [new_key_at(HEIGHTS + 20), new_key_at(70)];
     fs::create_dir(scratch.0.join("tikv.new")).unwrap();
     assert!(keyring.replace(&keys).is_err());
     fs::remove_dir(scratch.0.join("tikv.new")).unwrap();
     keyring.replace(&keys).unwrap();
-    keys.into_iter().for_each(|(height, key)| tree.replace(height.0, key));
+    keys.into_iter().for_each(|BlockKey { height, key }| tree.replace(height.0, key));
     assert_same_keys(&keyring, &tree);
 }
 
@@ -149,14 +156,17 @@ fn a_change_that_ends_between_two_files_is_completed() {
 fn a_lost_or_damaged_part_is_named() {
     let (scratch, _) = released_volume();
     drop(split(&scratch));
-    let part = scratch.0.join(KEY_PARTS).join("48");
+    let part = scratch.0.join(KEYRING_PARTS_DIRECTORY).join("48");
     let is_named = |error: Option<StoreError>| matches!(error, Some(StoreError::Corrupt { path, .. }) if Path::new(&path) == part);
     for content in [b"junk".to_vec(), fs::read(part.with_file_name("32")).unwrap()] {
         fs::write(&part, content).unwrap();
         assert!(is_named(open_keyring(&scratch).version(Height(50)).err()));
     }
     fs::remove_file(&part).unwrap();
-    assert!(is_named(Keyring::open(scratch.0.join(KEYS)).err()));
-    fs::remove_file(scratch.0.join(KEYS)).unwrap();
-    assert!(open_keyring(&scratch).create(|| Ok(false)).is_err(), "the other parts are kept");
+    assert!(is_named(Keyring::open(scratch.0.join(KEYRING_FILE)).err()));
+    fs::remove_file(scratch.0.join(KEYRING_FILE)).unwrap();
+    assert!(
+        open_keyring(&scratch).create_if_missing(|| Ok(false)).is_err(),
+        "the other parts are kept"
+    );
 }

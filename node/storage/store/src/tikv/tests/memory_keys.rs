@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use crate::{
     StoreError,
-    tikv::remote::{RemoteKeys, Update},
+    tikv::remote::{RemoteKeys, UpdateFn},
 };
 
 /// Keys in memory, whose calls fail after a number of steps: permanently, or once.
@@ -78,20 +78,14 @@ impl RemoteKeys for MemoryKeys {
             .collect())
     }
 
-    fn scan(
-        &self,
-        range: Range<Vec<u8>>,
-        most: u32,
-        backwards: bool,
-    ) -> Result<Vec<Pair>, StoreError> {
+    fn scan(&self, range: Range<Vec<u8>>, most: u32) -> Result<Vec<Pair>, StoreError> {
         self.calls.fetch_add(1, Ordering::SeqCst);
         if range.start >= range.end {
             return Ok(Vec::new());
         }
         let rows = self.rows.lock();
         let found = rows.range(range).map(|(key, value)| (key.clone(), value.clone()));
-        let most = most as usize;
-        Ok(if backwards { found.rev().take(most).collect() } else { found.take(most).collect() })
+        Ok(found.take(most as usize).collect())
     }
 
     fn put_each(&self, rows: Vec<Pair>) -> Result<(), StoreError> {
@@ -112,7 +106,7 @@ impl RemoteKeys for MemoryKeys {
         Ok(())
     }
 
-    fn update(&self, key: &[u8], decide: Update) -> Result<(), StoreError> {
+    fn update(&self, key: &[u8], decide: UpdateFn) -> Result<(), StoreError> {
         self.calls.fetch_add(1, Ordering::SeqCst);
         self.step()?;
         {

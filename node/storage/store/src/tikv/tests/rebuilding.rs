@@ -11,11 +11,12 @@ fn the_index_is_rebuilt_from_the_backup_and_the_kept_blocks() {
     ledger.open().unwrap().prune(Height(2)).unwrap();
     let open_with = |backup: BackupBlocks| {
         let findings = &Findings::ignored();
-        let held = TikvStore::claim(&scratch.0, genesis, findings)?.with_backup(Some(backup));
-        let secret = Secret::read_or_make(&held.join(SECRET))?;
+        let held =
+            TikvStore::claim_directory(&scratch.0, genesis, findings)?.with_backup(Some(backup));
+        let secret = Secret::read_or_create(&held.join(SECRET_FILE))?;
         let remote = Arc::<MemoryKeys>::clone(memory_keys);
-        let opened = Opened::open(remote, held.into(), secret, Arc::clone(genesis), findings)?;
-        TikvStore::start(opened, OPTIONS, findings)
+        let opened = OpenedKeys::open(remote, held.into(), secret, Arc::clone(genesis), findings)?;
+        TikvStore::start(opened, LIMITS, findings)
     };
     let manifest = scratch.0.join("rows/manifest");
     fs::write(&manifest, "?").unwrap();

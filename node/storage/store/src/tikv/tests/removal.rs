@@ -38,13 +38,13 @@ fn an_erasure_that_fails_at_any_step_leaves_a_whole_block_and_ends_with_its_key_
             before[&families::blocks::key(Height(1), 0)][1..].split_last_chunk::<16>().unwrap();
         let opens =
             |store: &TikvStore| store.tikv.keyring.version(Height(1)).unwrap().0.decrypt(old);
-        assert!(has_name(&families::blocks::decode(&opens(&store).unwrap()).unwrap().1));
+        assert!(has_name(&families::blocks::decode_piece(&opens(&store).unwrap()).unwrap().bytes));
         keys.fail_after(steps, false);
         let erased = erase_name(&store);
         drop(store);
         keys.restore();
         let store = open(&keys, &scratch.0, &federation.genesis).unwrap();
-        assert_eq!(store.blocks.read(Height(1)).unwrap().body.len(), 1);
+        assert_eq!(store.blocks.read_uncached(Height(1)).unwrap().body.len(), 1);
         erase_name(&store).unwrap();
         assert!(!has_name(&store.transaction(place).unwrap().unwrap()));
         assert_eq!((opens(&store), keys.copy().len()), (None, before.len()), "step {steps}");

@@ -1,0 +1,376 @@
+//! The blocks in TiKV: reads with a cache in front of them, rewrites under new keys, and the blocks that
+//! have to come from a peer.
+
+use std::{
+    borrow::Cow,
+    collections::{BTreeSet, HashMap, VecDeque},
+    ops::Range,
+    sync::Arc,
+};
+
+use cairn_ledger::{
+    block::{self, Block, Header, Place},
+    genesis::Genesis,
+    ids::Height,
+};
+use cairn_tikv::{Pair, TreeKey};
+use parking_lot::{Mutex, MutexGuard, RwLock};
+
+use super::{
+    authenticated::AuthenticatedKeys,
+    batch::ReadAhead,
+    families::{
+        block_rows,
+        blocks::{self, PIECE_BYTES},
+        ends::{self, TransactionEnds},
+    },
+    keyring::{BlockKey, BlockVersion, ENCRYPTED, Keyring},
+};
+use crate::{DamageCounts, StoreError, block_cache::BlockCache, rows::Rows};
+
+/// The maximum number of damaged blocks that are recorded. Others are found after these have been
+/// repaired.
+const DAMAGED_MAX: usize = 1024;
+/// The number of readers that can go through the blocks in batches at the same time. Each takes up to a MiB.
+const READERS_MAX: usize = 6;
+
+/// The blocks of one validator. Keys above the pinned tip are no blocks, so readers compare a height
+/// with the tip first.
+pub(super) struct RemoteBlocks {
+    genesis: Arc<Genesis>,
+    tikv: Arc<AuthenticatedKeys>,
+    /// Held from reading a block until writing it again, so that no erased data returns.
+    pub(super) rewriting: Mutex<()>,
+    /// Readers share this lock, so that the version of a block stays in TiKV until they have read and cached it.
+    reading: RwLock<()>,
+    cache: Mutex<BlockCache>,
+    /// Where the latest reads have ended, the oldest first.
+    readers: Mutex<VecDeque<ReadAhead>>,
+    /// Readable blocks with a false mark of erasure.
+    distrusted: Mutex<BTreeSet<Height>>,
+    /// Blocks that could not be read.
+    damaged: Mutex<BTreeSet<Height>>,
+    counts: Mutex<DamageCounts>,
+}
+
+impl RemoteBlocks {
+    pub(super) fn new(genesis: Arc<Genesis>, tikv: Arc<AuthenticatedKeys>) -> Self {
+        Self {
+            genesis,
+            tikv,
+            rewriting: Mutex::default(),
+            reading: RwLock::default(),
+            cache: Mutex::default(),
+            readers: Mutex::default(),
+            distrusted: Mutex::default(),
+            damaged: Mutex::default(),
+            counts: Mutex::default(),
+        }
+    }
+
+    pub(super) fn genesis(&self) -> &Genesis {
+        &self.genesis
+    }
+
+    pub(super) fn cache(&self, block: &Arc<Block>) {
+        self.cache.lock().put(Arc::clone(block));
+    }
+
+    /// Reads a block. For a reader that continues where it has ended, it reads ahead up to `last`.
+    pub(super) fn block(&self, height: Height, last: Height) -> Result<Arc<Block>, StoreError> {
+        if let Some(block) = self.cache.lock().get(height) {
+            return Ok(block);
+        }
+        let _reading = self.reading.read();
+        let reader = self.take_nearest_reader(height);
+        let last = if reader.is_some() { last } else { height };
+        let mut reader = reader.unwrap_or_default();
+        let block = Arc::new(reader.read_block(&self.tikv, &self.genesis, height, last)?);
+        self.keep_reader(reader);
+        self.cache(&block);
+        Ok(block)
+    }
+
+    /// Removes the reader that has stopped closest before a height, if any is close.
+    fn take_nearest_reader(&self, height: Height) -> Option<ReadAhead> {
+        let mut readers = self.readers.lock();
+        let (_distance, index) = readers
+            .iter()
+            .enumerate()
+            .filter_map(|(index, reader)| Some((reader.distance_to(height)?, index)))
+            .min()?;
+        readers.remove(index)
+    }
+
+    fn keep_reader(&self, reader: ReadAhead) {
+        let mut readers = self.readers.lock();
+        if readers.len() >= READERS_MAX {
+            readers.pop_front();
+        }
+        readers.push_back(reader);
+        assert!(readers.len() <= READERS_MAX, "the readers are within their limit");
+    }
+
+    pub(super) fn read_uncached(&self, height: Height) -> Result<Block, StoreError> {
+        self.tikv.read_block(height, &self.genesis)
+    }
+
+    /// Reads only the first piece of a block.
+    pub(super) fn header(&self, height: Height) -> Result<Header, StoreError> {
+        if let Some(block) = self.cache.lock().get(height) {
+            return Ok(block.header.clone());
+        }
+        let _reading = self.reading.read();
+        let key = blocks::key(height, 0);
+        let version = self.tikv.keyring.version(height)?;
+        let Some(value) = self.read_rows(version, [key.clone()])?.remove(&key) else {
+            return Err(self.tikv.damage_error(&key, "a block is not there"));
+        };
+        let header = blocks::decode_piece(&value).and_then(|piece| block::front(&piece.bytes));
+        header.map_err(self.tikv.decode_error(&key))
+    }
+
+    /// Reads only the pieces that contain a transaction. `None` if the block has fewer transactions.
+    pub(super) fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
+        if let Some(block) = self.cache.lock().get(place.height) {
+            return Ok(block.body.get(place.index as usize).cloned());
+        }
+        let _reading = self.reading.read();
+        let key = ends::key(place.height);
+        let version = self.tikv.keyring.version(place.height)?;
+        let Some(value) = self.read_rows(version, [key.clone()])?.remove(&key) else {
+            return Err(self.tikv.damage_error(&key, "the ends of a block are not there"));
+        };
+        let ends = TransactionEnds::decode(&value).map_err(self.tikv.decode_error(&key))?;
+        let Some(range) = ends.transaction_range(place.index) else { return Ok(None) };
+        let bytes = self.read_range(version, place.height, &range)?;
+        if bytes.len() != range.len() {
+            let what = "the ends of a block are not those of its pieces";
+            return Err(self.tikv.damage_error(&key, what));
+        }
+        Ok(Some(bytes.into()))
+    }
+
+    /// Reads a range of bytes of an encoded block. The result is shorter if a piece ends early.
+    fn read_range(
+        &self,
+        version: BlockVersion,
+        height: Height,
+        range: &Range<usize>,
+    ) -> Result<Vec<u8>, StoreError> {
+        let numbers = range.start / PIECE_BYTES..range.end.div_ceil(PIECE_BYTES);
+        let piece_key = |number: usize| blocks::key(height, number.try_into().unwrap_or(u16::MAX));
+        let rows = self.read_rows(version, numbers.clone().map(piece_key))?;
+        let mut bytes = Vec::with_capacity(range.len());
+        for number in numbers {
+            let key = piece_key(number);
+            let missing = || self.tikv.damage_error(&key, "a piece of a block is not there");
+            let value = rows.get(&key).ok_or_else(missing)?;
+            let piece = blocks::decode_piece(value).map_err(|_| missing())?.bytes;
+            let piece_start = number * PIECE_BYTES;
+            let start = range.start.saturating_sub(piece_start);
+            let end = piece.len().min(range.end - piece_start);
+            bytes.extend_from_slice(piece.get(start..end).ok_or_else(missing)?);
+        }
+        Ok(bytes)
+    }
+
+    /// The bytes of blocks up to the end of their transactions; 0 for a missing or damaged block.
+    pub(super) fn read_sizes(
+        &self,
+        heights: impl Iterator<Item = Height>,
+    ) -> Result<Vec<u64>, StoreError> {
+        let _reading = self.reading.read();
+        let mut keys = Vec::new();
+        for height in heights {
+            keys.push(self.tikv.keyring.version(height)?.key(&ends::key(height)));
+        }
+        let values = self.tikv.get_authentic(keys.clone())?;
+        let size = |key: &Vec<u8>| Some(TransactionEnds::decode(values.get(key)?).ok()?.bytes());
+        Ok(keys.iter().map(|key| size(key).unwrap_or(0)).collect())
+    }
+
+    /// Reads and decrypts the rows of a block that exist.
+    fn read_rows(
+        &self,
+        version: BlockVersion,
+        keys: impl IntoIterator<Item = Vec<u8>>,
+    ) -> Result<HashMap<Vec<u8>, Vec<u8>>, StoreError> {
+        let stored = self.tikv.get_many(keys.into_iter().map(|key| version.key(&key)).collect())?;
+        Ok(stored.into_iter().filter_map(|pair| version.to_row(pair)).collect())
+    }
+
+    /// The rows of a certified block for the index. Invalid content is damage.
+    pub(super) fn parse_rows(&self, block: &Block) -> Result<Rows, StoreError> {
+        let height = block.header.height;
+        Rows::from_block(block).map_err(|what| StoreError::Corrupt {
+            path: self.tikv.name().to_owned(),
+            at: height.0,
+            what: format!("block {height} {what}"),
+        })
+    }
+
+    /// The keys and values that store a block under its current key.
+    pub(super) fn encode_pairs(&self, block: &Block) -> Result<Vec<Pair>, StoreError> {
+        Ok(self.encode_version(self.tikv.keyring.version(block.header.height)?, block))
+    }
+
+    fn encode_version(&self, version: BlockVersion, block: &Block) -> Vec<Pair> {
+        let rows = block_rows(block, self.genesis.validators().len());
+        rows.into_iter().map(|row| version.to_stored(&block.header, row)).collect()
+    }
+
+    /// The pairs of a block that TiKV lacks or has with other content. Each can be written by itself.
+    /// `batch_rows` are the rows that were read with the block, if all were. The caller holds
+    /// [`RemoteBlocks::rewriting`].
+    pub(super) fn find_wrong_pairs(
+        &self,
+        block: &Block,
+        batch_rows: Option<&HashMap<Vec<u8>, Vec<u8>>>,
+    ) -> Result<Vec<Pair>, StoreError> {
+        let version = self.tikv.keyring.version(block.header.height)?;
+        let mut pairs = self.encode_version(version, block);
+        let stored = match batch_rows {
+            Some(rows) => Cow::Borrowed(rows),
+            None => Cow::Owned(self.tikv.get_authentic(keys_of(&pairs))?),
+        };
+        pairs.retain(|(key, expected)| match stored.get(key) {
+            Some(actual) => actual != expected && !is_same_piece(version, key, actual, expected),
+            None => true,
+        });
+        Ok(pairs)
+    }
+
+    /// Writes blocks that a peer has sent. The caller holds [`RemoteBlocks::rewriting`].
+    pub(super) fn write_peer_copies(&self, blocks: &[Block]) -> Result<(), StoreError> {
+        for block in blocks {
+            self.tikv.keyring.renew_damaged_part(block.header.height)?;
+        }
+        // The stored block may have other bytes, which its key must no longer open.
+        let (with_new_key, with_old_key): (Vec<_>, Vec<_>) = blocks.iter().partition(|block| {
+            block.marks().next().is_some() || self.is_distrusted(block.header.height)
+        });
+        let new_keys = self.write_with_new_keys(&with_new_key)?;
+        self.switch_keys(&new_keys)?;
+        let mut pairs = Vec::new();
+        for block in with_old_key {
+            pairs.extend(self.encode_pairs(block)?);
+        }
+        if pairs.is_empty() { Ok(()) } else { self.tikv.put_each(pairs) }
+    }
+
+    /// Writes new versions of blocks, and returns their keys. The versions count after
+    /// [`RemoteBlocks::switch_keys`].
+    pub(super) fn write_with_new_keys(
+        &self,
+        blocks: &[&Block],
+    ) -> Result<Vec<BlockKey>, StoreError> {
+        if blocks.is_empty() {
+            return Ok(Vec::new());
+        }
+        let mut new_keys = Vec::new();
+        let mut pairs = Vec::new();
+        for block in blocks {
+            let key = TreeKey::replacement(cairn_base::clock::random());
+            pairs.extend(self.encode_version(BlockVersion(key), block));
+            new_keys.push(BlockKey { height: block.header.height, key });
+        }
+        let written_keys = keys_of(&pairs);
+        self.tikv.put_each(pairs)?;
+        // The write is read back, because the only other copy is about to become unreadable.
+        if written_keys.len() != self.tikv.get_authentic(written_keys)?.len() {
+            return Err(StoreError::Unreachable("TiKV has lost a part of a write".to_owned()));
+        }
+        Ok(new_keys)
+    }
+
+    /// Commits new versions of blocks, and destroys the keys of their old versions.
+    pub(super) fn switch_keys(&self, new_keys: &[BlockKey]) -> Result<(), StoreError> {
+        if new_keys.is_empty() {
+            return Ok(());
+        }
+        self.change_keys(|keyring| keyring.replace(new_keys))
+    }
+
+    pub(super) fn destroy_keys_through(&self, height: Height) -> Result<(), StoreError> {
+        self.change_keys(|keyring| keyring.remove_through(height))
+    }
+
+    /// The caller holds [`RemoteBlocks::rewriting`].
+    pub(super) fn complete_failed_key_change(&self) -> Result<(), StoreError> {
+        if !self.tikv.keyring.is_uncertain() {
+            return Ok(());
+        }
+        self.change_keys(Keyring::complete_failed_change)
+    }
+
+    /// Reads go on while the files are written. Afterwards no reader has an earlier key, or a block that such a key
+    /// has opened.
+    fn change_keys(
+        &self,
+        change: impl FnOnce(&Keyring) -> Result<(), StoreError>,
+    ) -> Result<(), StoreError> {
+        let changed = change(&self.tikv.keyring);
+        let _no_readers = self.reading.write();
+        *self.cache.lock() = BlockCache::default();
+        self.readers.lock().clear();
+        changed
+    }
+
+    /// Records that a block must come from a peer. Returns whether that is new.
+    pub(super) fn mark_damaged(&self, height: Height) -> bool {
+        let mut damaged = self.damaged.lock();
+        damaged.len() < DAMAGED_MAX && damaged.insert(height)
+    }
+
+    /// Records that a readable block has a false mark of erasure.
+    pub(super) fn distrust(&self, height: Height) {
+        self.distrusted.lock().insert(height);
+    }
+
+    /// Records that a block is stored again.
+    pub(super) fn mark_repaired(&self, height: Height) {
+        let was_distrusted = self.distrusted.lock().remove(&height);
+        let was_damaged = self.damaged.lock().remove(&height);
+        if was_damaged || was_distrusted {
+            self.counts.lock().repaired += 1;
+        }
+    }
+
+    pub(super) fn is_damaged(&self, height: Height) -> bool {
+        self.damaged.lock().contains(&height)
+    }
+
+    pub(super) fn is_distrusted(&self, height: Height) -> bool {
+        self.distrusted.lock().contains(&height)
+    }
+
+    /// The damaged and distrusted blocks that are not pruned, in order.
+    pub(super) fn damaged(&self) -> Vec<Height> {
+        let union = &*self.damaged.lock() | &*self.distrusted.lock();
+        union.range(self.tikv.keyring.pruned_to().next()..).copied().collect()
+    }
+
+    pub(super) fn counts(&self) -> MutexGuard<'_, DamageCounts> {
+        self.counts.lock()
+    }
+}
+
+/// Whether two stored values are the same piece, and both are encrypted or both clear. An earlier
+/// version of Cairn has compressed the pieces that are packed now.
+fn is_same_piece(version: BlockVersion, key: &[u8], actual: &[u8], expected: &[u8]) -> bool {
+    let decode = |stored: &[u8]| {
+        let (row_key, value) = version.to_row((key.to_vec(), stored.to_vec()))?;
+        if !blocks::is_piece(&row_key) {
+            return None;
+        }
+        blocks::decode_piece(&value).ok()
+    };
+    let Some(actual_piece) = decode(actual) else { return false };
+    let is_encrypted = |stored: &[u8]| stored.starts_with(&[ENCRYPTED]);
+    is_encrypted(actual) == is_encrypted(expected) && decode(expected) == Some(actual_piece)
+}
+
+fn keys_of(pairs: &[Pair]) -> Vec<Vec<u8>> {
+    pairs.iter().map(|(key, _)| key.clone()).collect()
+}

@@ -1,0 +1,155 @@
+//! Selects the tip from which an opened store continues.
+//!
+//! There is one tip in TiKV, and the pinned tip on the validator's own volume. After a crash during
+//! the write of a block, the tip in TiKV is one block ahead, and that block may be incomplete: the
+//! pinned tip counts. If TiKV was restored to an earlier state, the pinned tip counts if its block
+//! still exists; otherwise the validator continues from the earlier tip. In both cases the chain
+//! fetches the missing blocks from peers: certificates prove them, and the journal prevents a second
+//! signature.
+
+use std::sync::Arc;
+
+use cairn_ledger::{genesis::Genesis, ids::Height};
+
+use super::{
+    authenticated::AuthenticatedKeys, batch::ReadAhead, commit::other_writer_error, families::TIP,
+    keyring::REJOIN_ADVICE, stored_tip::StoredTip,
+};
+use crate::{Findings, Problem, StoreError};
+
+/// The number of attempts to select a tip while another process changes it.
+const ATTEMPTS_MAX: usize = 3;
+
+/// The input for the selection of a tip.
+pub(super) struct TipSelection<'a> {
+    pub(super) tikv: &'a Arc<AuthenticatedKeys>,
+    pub(super) genesis: &'a Genesis,
+    /// The index does not need the blocks up to this height.
+    pub(super) watermark: Height,
+    pub(super) findings: &'a Findings,
+}
+
+impl TipSelection<'_> {
+    /// Selects the tip and writes the id of this process into it, which stops an older process at
+    /// its next commit.
+    pub(super) fn claim(&self, pinned: Option<&StoredTip>) -> Result<StoredTip, StoreError> {
+        let mut attempts = 1;
+        loop {
+            let value = self.tikv.get_one_authentic(TIP)?;
+            let in_tikv = value.and_then(|value| StoredTip::decode(&value).ok());
+            let selected = self.select(in_tikv.as_ref(), pinned)?;
+            let claimed = StoredTip { writer: cairn_base::clock::random(), ..selected };
+            match self.compare_and_set(in_tikv, claimed.clone()) {
+                Ok(()) => return Ok(claimed),
+                // The last write of a process that has just ended may have arrived.
+                Err(StoreError::Foreign(_)) if attempts < ATTEMPTS_MAX => attempts += 1,
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
+    fn compare_and_set(
+        &self,
+        expected: Option<StoredTip>,
+        new_tip: StoredTip,
+    ) -> Result<(), StoreError> {
+        let prefix = self.tikv.name().to_owned();
+        self.tikv.update(TIP, move |value| {
+            let current = value.and_then(|value| StoredTip::decode(value).ok());
+            // An earlier attempt has written it, and its response was lost.
+            if current.as_ref() == Some(&new_tip) {
+                return Ok(None);
+            }
+            if current != expected {
+                return Err(other_writer_error(&prefix));
+            }
+            Ok(Some(new_tip.encode()))
+        })
+    }
+
+    fn select(
+        &self,
+        in_tikv: Option<&StoredTip>,
+        pinned: Option<&StoredTip>,
+    ) -> Result<StoredTip, StoreError> {
+        let prefers_pinned = match pinned {
+            Some(pinned) if is_rolled_back(in_tikv, pinned) => {
+                self.report_rollback(in_tikv, pinned);
+                true
+            }
+            // A crash has interrupted the commit of the next block.
+            Some(pinned) => {
+                in_tikv.is_some_and(|in_tikv| in_tikv.tip.height == pinned.tip.height.next())
+            }
+            None => false,
+        };
+        let candidates = if prefers_pinned { [pinned, in_tikv] } else { [in_tikv, pinned] };
+        for candidate in candidates.into_iter().flatten() {
+            if self.has_needed_blocks(candidate)? {
+                return Ok(candidate.clone());
+            }
+        }
+        let prefix = self.tikv.name();
+        if self.tikv.keyring.pruned_to() > Height(0) {
+            let what = format!(
+                "the last blocks of a pruned store are lost: {REJOIN_ADVICE}; if no peer has, restore a backup under a new prefix"
+            );
+            return Err(StoreError::Corrupt { path: prefix.to_owned(), at: 0, what });
+        }
+        if in_tikv.is_some() || pinned.is_some() {
+            tracing::error!(
+                target: "cairn_node::store::tikv::opening", code = "STORE_ROLLED_BACK",
+                prefix,
+                "no tip has its blocks in TiKV: starting over from genesis, with the blocks of peers"
+            );
+            self.findings.add(Problem::NoUsableTip, prefix, "");
+        }
+        Ok(StoredTip::genesis(self.genesis.chain()))
+    }
+
+    fn report_rollback(&self, in_tikv: Option<&StoredTip>, pinned: &StoredTip) {
+        // Other keys may have been rolled back as well, also keys that a running scrub has passed.
+        self.tikv.write_empty_note(self.tikv.damage_note());
+        let prefix = self.tikv.name();
+        let expected = pinned.tip.height;
+        let found = in_tikv.map(|in_tikv| in_tikv.tip.height);
+        tracing::error!(
+            target: "cairn_node::store::tikv::opening", code = "STORE_ROLLED_BACK",
+            prefix,
+            expected = expected.0,
+            found = found.map(|height| height.0),
+            "TiKV does not have the tip that this validator pinned"
+        );
+        self.findings.add(Problem::RolledBack { expected, found }, prefix, "");
+    }
+
+    /// Whether TiKV has the block of a tip, and all blocks between the watermark and that tip.
+    fn has_needed_blocks(&self, candidate: &StoredTip) -> Result<bool, StoreError> {
+        let last = candidate.tip.height;
+        let first = (self.watermark.0 + 1).min(last.0).max(1);
+        let mut read_ahead = ReadAhead::default();
+        for height in (first..=last.0).map(Height) {
+            // A damaged file of keys says nothing about TiKV, and can be restored.
+            if let Err(error @ StoreError::Corrupt { .. }) = self.tikv.keyring.version(height) {
+                return Err(error);
+            }
+            match read_ahead.read_block(self.tikv, self.genesis, height, last) {
+                Ok(block) if height < last || block.header.id() == candidate.tip.block => {}
+                Ok(_) | Err(StoreError::Pruned { .. }) => return Ok(false),
+                Err(error @ StoreError::Corrupt { .. }) => {
+                    tracing::error!(target: "cairn_node::store::tikv::opening", %error, height = height.0, "a block below the tip is not there");
+                    self.findings.add(Problem::MissingBlockOfTip(height), self.tikv.name(), error);
+                    return Ok(false);
+                }
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(true)
+    }
+}
+
+/// Whether TiKV has no tip, a lower tip than the pinned tip, or another block at its height.
+fn is_rolled_back(in_tikv: Option<&StoredTip>, pinned: &StoredTip) -> bool {
+    let Some(in_tikv) = in_tikv else { return true };
+    in_tikv.tip.height <= pinned.tip.height && !in_tikv.has_same_block(pinned)
+}
