@@ -32,8 +32,8 @@ mod tokens;
 mod tests;
 
 pub use address::{Network, NotANetwork};
-pub use issuer::{KeySource, OidcSettings, authorities_of, is_safe};
-pub use keys::{generate, is_name};
+pub use issuer::{KeySource, OidcSettings, is_safe, read_authorities};
+pub use keys::{generate_key, is_key_name};
 pub use origins::{Origins, is_origin};
 pub use rates::Rate;
 pub use rights::Rights;

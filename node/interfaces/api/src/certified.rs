@@ -20,12 +20,13 @@ use serde_json::{Value, json};
 use tower::Service as _;
 
 use crate::{
-    Api, at,
+    Api,
     error::ApiError,
     v2::{
         described,
         parameters::{self, decode, stored},
     },
+    with_height,
 };
 
 /// The routes whose results follow from the blocks up to a height alone.
@@ -113,7 +114,7 @@ impl ReadResults {
     ///
     /// # Errors
     /// The response for any other status.
-    pub async fn of(
+    pub async fn compute(
         &self,
         question: &Question,
         latest: Height,
@@ -261,7 +262,9 @@ async fn answer(api: &Arc<Api>, asked: &Question) -> Result<Response, ApiError> 
     stored(api, height("min_height")?.max(checkpoint)).await?;
     let certifier = api.certifier.get().ok_or_else(|| invalid("is not served here"))?;
     match certifier.certify(&question, checkpoint).await {
-        Ok(At { height, found }) => Ok(at(height, ([(header::CONTENT_TYPE, MEDIA_TYPE)], found))),
+        Ok(At { height, found }) => {
+            Ok(with_height(height, ([(header::CONTENT_TYPE, MEDIA_TYPE)], found)))
+        }
         Err(Uncertified::Failed(response)) => Ok(*response),
         Err(Uncertified::Unavailable(why)) => Err(ApiError::NotCertified(why)),
     }

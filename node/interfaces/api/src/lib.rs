@@ -369,7 +369,7 @@ pub fn openapi() -> String {
 }
 
 /// Adds a route with and without a trailing slash, as BigchainDB does.
-pub fn both(
+pub fn add_route(
     router: Router<Arc<Api>>,
     path: &str,
     routes: MethodRouter<Arc<Api>>,
@@ -379,7 +379,7 @@ pub fn both(
 }
 
 /// Adds the height at which a response is valid.
-pub fn at(height: Height, answer: impl IntoResponse) -> Response {
+pub fn with_height(height: Height, answer: impl IntoResponse) -> Response {
     let mut response = answer.into_response();
     response.headers_mut().insert(HEIGHT, HeaderValue::from(height.0));
     response

@@ -13,13 +13,15 @@ pub use crate::{
     error::ApiError,
     v1::{origin, root},
     v2::{
-        accounts::last_block,
+        accounts::last_height_until,
         batch::post as submit_transactions,
-        blocks::name_of,
-        lists::newest,
-        parameters::{QueryParameters, key_in_path, moment, number, public_key},
+        blocks::validator_name,
+        lists::newest_searchable_height,
+        parameters::{
+            QueryParameters, parse_key_in_path, parse_moment, parse_number, parse_public_key,
+        },
         select::outputs as find_outputs,
-        transactions::status_of,
+        transactions::read_status,
     },
 };
 

@@ -37,7 +37,7 @@ use tower::Service as _;
 
 use crate::{
     Api, ApiParts, ApiSettings, NodeStatus, QuorumHeight,
-    access::{AccessSettings, Rights, generate},
+    access::{AccessSettings, Rights, generate_key},
     pages::Pages,
 };
 
@@ -232,7 +232,7 @@ pub struct KeyFile {
 impl KeyFile {
     /// Writes the file, which is named after the test.
     pub fn new(test: &str) -> Self {
-        let [(reader, reads), (writer, writes)] = ["reader", "writer"].map(generate);
+        let [(reader, reads), (writer, writes)] = ["reader", "writer"].map(generate_key);
         let reads = reads.replace(" }", ", rights = ['read'] }");
         let name = format!("cairn-access-{test}-{}", std::process::id());
         let path = std::env::temp_dir().join(name);

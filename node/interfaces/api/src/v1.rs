@@ -27,7 +27,7 @@ use std::sync::Arc;
 use axum::{Router, response::Response, routing::get};
 use hyper::ext::ReasonPhrase;
 
-use super::{Api, both, error::ApiError};
+use super::{Api, add_route, error::ApiError};
 
 mod links;
 mod parameters;
@@ -45,16 +45,16 @@ pub(super) const UPSTREAM_VERSION: &str = "2.2.2";
 
 /// Adds the routes.
 pub(super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
-    let router = both(router, "/api/v1", get(links::index));
+    let router = add_route(router, "/api/v1", get(links::index));
     let many = get(transactions::list).post(transactions::post);
-    let router = both(router, "/api/v1/transactions", many);
-    let router = both(router, "/api/v1/transactions/{id}", get(transactions::one));
-    let router = both(router, "/api/v1/outputs", get(reads::outputs));
-    let router = both(router, "/api/v1/assets", get(texts::assets));
-    let router = both(router, "/api/v1/metadata", get(texts::metadata));
-    let router = both(router, "/api/v1/blocks", get(reads::blocks));
-    let router = both(router, "/api/v1/blocks/{height}", get(reads::block));
-    let router = both(router, "/api/v1/validators", get(reads::validators));
+    let router = add_route(router, "/api/v1/transactions", many);
+    let router = add_route(router, "/api/v1/transactions/{id}", get(transactions::one));
+    let router = add_route(router, "/api/v1/outputs", get(reads::outputs));
+    let router = add_route(router, "/api/v1/assets", get(texts::assets));
+    let router = add_route(router, "/api/v1/metadata", get(texts::metadata));
+    let router = add_route(router, "/api/v1/blocks", get(reads::blocks));
+    let router = add_route(router, "/api/v1/blocks/{height}", get(reads::block));
+    let router = add_route(router, "/api/v1/validators", get(reads::validators));
     streams::routes(router)
 }
 

@@ -16,7 +16,7 @@ use axum::{
     routing::{MethodRouter, get, post},
 };
 
-use super::{Api, both, error::ApiError};
+use super::{Api, add_route, error::ApiError};
 
 pub(crate) mod accounts;
 mod assets;
@@ -121,8 +121,9 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
 
 /// Adds the routes.
 pub(super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
-    let router =
-        described().into_iter().fold(router, |router, (path, routes)| both(router, path, routes));
+    let router = described()
+        .into_iter()
+        .fold(router, |router, (path, routes)| add_route(router, path, routes));
     router
         .route("/api/v2/docs", get(openapi::to_page))
         .route("/api/v2/docs/", get(openapi::page))

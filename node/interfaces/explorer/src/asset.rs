@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::{asset_ids::missing, assets, owners::Owners},
+    reads::{asset_ids::missing_asset_error, assets, owners::Owners},
 };
 use cairn_api_types::{Asset, AssetClass, AssetKind, accounts::Supply, registers::Standing};
 use cairn_base::text::bare;
@@ -38,14 +38,15 @@ pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri
 }
 
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["after", "from", "holders", "as_of"]).await?;
+    let parameters =
+        QueryParameters::parse_and_wait(api, uri, &["after", "from", "holders", "as_of"]).await?;
     let after = parameters.text("after").map(|text| place(text).ok_or(ApiError::Cursor));
     let after = after.transpose()?;
     let from = skipped(&parameters)?;
     let first_holder = parameters.height("holders")?.map_or(0, |it| it.0);
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
     let wanted = parameters.height("as_of")?;
-    let height = assets::as_of(api, wanted).await?;
+    let height = assets::resolve_height(api, wanted).await?;
     let indexed = api.read_accounts(height, move |accounts| {
         Ok((accounts.supply(&id)?, accounts.holders(&id, first_holder, holdings::OWNERS_MAX)?))
     });
@@ -53,7 +54,7 @@ async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let has_accounts = !matches!(indexed, Err(ApiError::Pruned(_) | ApiError::NoAccounts));
     let (supply, holders) = if has_accounts { reader::available(indexed)? } else { None }.unzip();
     reader::page(api, height, move |reader| {
-        let made = assets::made(reader.query(), &id, height)?.ok_or_else(|| missing(reader.query(), id, height))?;
+        let made = assets::creation_place(reader.query(), &id, height)?.ok_or_else(|| missing_asset_error(reader.query(), id, height))?;
         let asset = reader.present(&id)?;
         if asset.kind != AssetKind::Asset {
             return transaction::committed(reader, made);
@@ -250,7 +251,7 @@ fn history(
 ) -> Result<Markup, ApiError> {
     let range = AssetRange { to: reader.height, newest_first: true, after, most: ROWS + 1 };
     let (steps, next) =
-        assets::transactions_along(reader.query(), id, &range)?.ok_or(ApiError::NotFound)?;
+        assets::read_history(reader.query(), id, &range)?.ok_or(ApiError::NotFound)?;
     Ok(html! {
         h2 { "Provenance" }
         p.muted { "The newest event is first. A line follows shares to the event that spent them, in the colour of their "

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
-    pages::{ApiError, QueryParameters, key_in_path},
+    pages::{ApiError, QueryParameters, parse_key_in_path},
     reads::{
         catalog,
         prominent::{Prominent, Search},
@@ -38,11 +38,13 @@ pub(super) async fn page(
 }
 
 async fn further(api: &Arc<Api>, about: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["after", "class"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["after", "class"]).await?;
     let after = filters::mark(&parameters)?;
     let class = filters::class(&parameters)?;
-    let subject =
-        about.parse().map(Subject::Asset).or_else(|_| key_in_path(about).map(Subject::Key))?;
+    let subject = about
+        .parse()
+        .map(Subject::Asset)
+        .or_else(|_| parse_key_in_path(about).map(Subject::Key))?;
     reader::page(api, api.query.height(), move |reader| {
         let list = listed(reader, subject, (&Prominent::default(), &[]), class, after)?;
         let content = html! {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
-    pages::{ApiError, QueryParameters, name_of, number},
+    pages::{ApiError, QueryParameters, parse_number, validator_name},
 };
 use cairn_ledger::{
     block::{Block, Place},
@@ -34,7 +34,7 @@ pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn page_of_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["before"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["before"]).await?;
     let tip = api.query.height();
     let before = parameters.height("before")?.map_or(tip.0 + 1, |before| before.0.min(tip.0 + 1));
     let first = Height(before.saturating_sub(1));
@@ -74,7 +74,7 @@ pub(super) fn summaries(query: &Query, first: Height, most: usize) -> Result<Mar
                             @let refused = header.transactions - header.committed;
                             @if refused > 0 { span.muted { ", " (refused) " refused" } }
                         }
-                        td.extra { bdi { (name_of(header.proposer, header.height, query)) } }
+                        td.extra { bdi { (validator_name(header.proposer, header.height, query)) } }
                     }
                 }
             }
@@ -93,9 +93,9 @@ pub(super) async fn one(
 }
 
 async fn block(api: &Arc<Api>, height: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["from"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["from"]).await?;
     let from = skipped(&parameters)?;
-    let height = number(height).map(Height).ok_or(ApiError::NotFound)?;
+    let height = parse_number(height).map(Height).ok_or(ApiError::NotFound)?;
     reader::page(api, api.query.height(), move |reader| {
         let block = reader.query().whole_block(height)?.filter(|_| height <= reader.height);
         let content = content(reader, &*block.ok_or(ApiError::NotFound)?, from)?;
@@ -131,7 +131,7 @@ fn content(reader: &Reader, block: &Block, from: usize) -> Result<Markup, ApiErr
         h1 { "Block " (height) }
         dl.facts {
             dt { "Time" } dd { (layout::time(header.time_ms)) }
-            dt { "Proposed by" } dd { (name_of(header.proposer, height, query)) }
+            dt { "Proposed by" } dd { (validator_name(header.proposer, height, query)) }
             dt { "Signed by" } dd { (signers(query, block)) }
             @if is_recovery(header) {
                 dt { "Recovery" } dd {

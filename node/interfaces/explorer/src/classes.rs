@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::{assets::as_of, catalog},
+    reads::{assets::resolve_height, catalog},
 };
 use cairn_api_types::{ClassVersion, PolicyInForce};
 use cairn_base::text::bare;
@@ -70,7 +70,7 @@ pub(super) fn version(
 }
 
 async fn classes(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
-    let after = filters::mark(&QueryParameters::ask(api, uri, &["after"]).await?)?;
+    let after = filters::mark(&QueryParameters::parse_and_wait(api, uri, &["after"]).await?)?;
     reader::page(api, api.query.height(), move |reader| {
         let content = html! {
             h1 { "Classes" }
@@ -129,9 +129,10 @@ fn policy(reader: &Reader) -> Result<Markup, ApiError> {
 
 async fn class(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
-        QueryParameters::ask(api, uri, &[&table::PARAMETERS[..], &["version"]].concat()).await?;
+        QueryParameters::parse_and_wait(api, uri, &[&table::PARAMETERS[..], &["version"]].concat())
+            .await?;
     let number = filters::parsed(&parameters, "version", "a whole number")?;
-    let height = as_of(api, parameters.height("as_of")?).await?;
+    let height = resolve_height(api, parameters.height("as_of")?).await?;
     let table = Table::of(name.clone(), &parameters)?;
     match parameters.text("format") {
         None => {

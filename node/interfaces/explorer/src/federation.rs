@@ -12,7 +12,7 @@ use crate::{
 };
 
 pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
-    let from = QueryParameters::of(&uri, &["from"]).and_then(|it| skipped(&it)).unwrap_or(0);
+    let from = QueryParameters::parse(&uri, &["from"]).and_then(|it| skipped(&it)).unwrap_or(0);
     let status = api.status.borrow().clone();
     let height = api.query.height();
     let validators = api.query.validators_at(height.next());

@@ -2,7 +2,7 @@
 
 use std::{fmt::Write, str::FromStr};
 
-use cairn_api::pages::{ApiError, QueryParameters, moment, public_key};
+use cairn_api::pages::{ApiError, QueryParameters, parse_moment, parse_public_key};
 use cairn_api_types::time::{Moment, Zone};
 use cairn_base::text::bare;
 use cairn_ledger::{class, ids::PublicKey};
@@ -25,7 +25,7 @@ impl Period {
         let zone: Option<Zone> =
             parsed(parameters, "zone", "a zone such as Europe/Paris, or an offset such as +01:00")?;
         let [since, until] = ["since", "until"]
-            .map(|name| given(parameters, name).map(|it| moment(name, it, zone)).transpose());
+            .map(|name| given(parameters, name).map(|it| parse_moment(name, it, zone)).transpose());
         let since = since?;
         let until = until?;
         if since.zip(until).is_some_and(|(since, until)| until.last_ms < since.first_ms) {
@@ -77,7 +77,7 @@ pub(super) fn key(
     parameters: &QueryParameters,
     name: &'static str,
 ) -> Result<Option<PublicKey>, ApiError> {
-    given(parameters, name).map(|text| public_key(name, text)).transpose()
+    given(parameters, name).map(|text| parse_public_key(name, text)).transpose()
 }
 
 /// An id or a zone.

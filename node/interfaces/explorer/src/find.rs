@@ -12,7 +12,7 @@ use axum::{
 };
 use cairn_api::{
     Api, ApiState,
-    pages::{ApiError, QueryParameters, newest, number, status_of},
+    pages::{ApiError, QueryParameters, newest_searchable_height, parse_number, read_status},
     reads::stored::StoredTransaction,
 };
 use cairn_api_types::address::{AddressError, parse_key};
@@ -55,7 +55,7 @@ enum Found {
 }
 
 async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["q"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["q"]).await?;
     let asked = parameters.text("q").unwrap_or_default().trim_matches(is_blank).to_owned();
     if asked.is_empty() {
         return Ok(Found::Path(PATH.to_owned()));
@@ -83,7 +83,7 @@ async fn find(api: &Arc<Api>, uri: &Uri) -> Result<Found, ApiError> {
     if let Some(height) = api.search.off().and(block_named(&asked, api.query.height())) {
         return Ok(Found::Path(format!("{PATH}/blocks/{height}")));
     }
-    newest(api).await?;
+    newest_searchable_height(api).await?;
     reader::page(api, api.query.height(), move |reader| listed(reader, asked))
         .await
         .map(Found::Page)
@@ -145,7 +145,7 @@ fn on_other_shards(reader: &Reader, asked: &str) -> Result<Markup, ApiError> {
 
 fn block_named(asked: &str, tip: Height) -> Option<Height> {
     let digits = asked.trim_start_matches(['#', ' ', 'b', 'B', 'l', 'o', 'c', 'k']);
-    number(digits).map(Height).filter(|it| it.0 > 0 && *it <= tip)
+    parse_number(digits).map(Height).filter(|it| it.0 > 0 && *it <= tip)
 }
 
 /// The assets that have the text as a unique value come first, and earlier revisions last.
@@ -202,7 +202,7 @@ fn creates_asset(stored: &StoredTransaction) -> bool {
 
 /// The page of an id: of the asset, if it is one.
 async fn path_of(api: &Arc<Api>, id: TransactionId) -> Result<Option<String>, ApiError> {
-    let (pending, decision) = status_of(api, id).await?;
+    let (pending, decision) = read_status(api, id).await?;
     let Some(Decision::Committed(place)) = decision.found else {
         let known = pending || decision.found.is_some();
         let moved = api

@@ -50,7 +50,7 @@ pub(super) fn largest(
     asset: &Asset,
     from: usize,
 ) -> Result<Option<Markup>, ApiError> {
-    let (outputs, is_complete) = unspent::of_asset(
+    let (outputs, is_complete) = unspent::list_by_asset(
         reader.query(),
         asset.id,
         reader.height,
@@ -129,7 +129,7 @@ pub(super) fn of_key(
     balances: &Listed<Balance>,
 ) -> Result<Markup, ApiError> {
     let outputs = if balances.items.iter().any(|it| it.amounts.joint > 0) {
-        unspent::of_key(
+        unspent::list_by_key(
             reader.query(),
             key,
             reader.height,

@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_accounts::{Listed, MovementRange};
 use cairn_api::{
     Api, ApiState, PathSegment,
-    pages::{ApiError, QueryParameters, key_in_path},
+    pages::{ApiError, QueryParameters, parse_key_in_path},
     reads::{assets, stored::StoredTransaction},
 };
 use cairn_api_types::{AssetKind, accounts::OpenEscrow, address::address_of, time::Zone};
@@ -40,9 +40,10 @@ pub(super) async fn page(
 
 async fn account(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters =
-        QueryParameters::ask(api, uri, &["all", "after", "from", "escrows", "as_of"]).await?;
-    let owner = key_in_path(key)?;
-    let height = assets::as_of(api, parameters.height("as_of")?).await?;
+        QueryParameters::parse_and_wait(api, uri, &["all", "after", "from", "escrows", "as_of"])
+            .await?;
+    let owner = parse_key_in_path(key)?;
+    let height = assets::resolve_height(api, parameters.height("as_of")?).await?;
     if let Some(all) = parameters.boolean("all")? {
         let after = filters::mark(&parameters)?;
         return reader::page(api, height, move |reader| {

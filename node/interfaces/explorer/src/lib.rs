@@ -27,8 +27,9 @@ use axum::{
 use cairn_api::{
     Api, ApiState, PathSegment,
     access::AccessSettings,
-    at, both,
+    add_route,
     pages::{self, ApiError, Pages, QueryParameters},
+    with_height,
 };
 use cairn_ledger::ids::Height;
 use maud::Markup;
@@ -190,7 +191,8 @@ fn routes(router: Router<Arc<Api>>, with_trial: bool) -> Router<Arc<Api>> {
             ("/explorer/try", get(trial::page)),
         ]);
     }
-    let router = pages.into_iter().fold(router, |router, (path, page)| both(router, path, page));
+    let router =
+        pages.into_iter().fold(router, |router, (path, page)| add_route(router, path, page));
     router.route("/explorer/files/{name}", get(file)).route("/", get(root))
 }
 
@@ -235,7 +237,7 @@ fn respond(api: &Api, page: Result<Page, ApiError>) -> Response {
     match page {
         Ok(page) => {
             let text = layout::frame(api, &page).into_string();
-            at(page.height, html(StatusCode::OK, text, HeaderValue::from_static(POLICY)))
+            with_height(page.height, html(StatusCode::OK, text, HeaderValue::from_static(POLICY)))
         }
         Err(failure) => respond_failure(api, &failure),
     }
@@ -272,7 +274,7 @@ fn csv_file(name: &str, height: Height, text: String) -> Response {
         (header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
         (header::CACHE_CONTROL, "private, no-cache"),
     ];
-    at(height, (headers, text).into_response())
+    with_height(height, (headers, text).into_response())
 }
 
 async fn file(PathSegment(name): PathSegment) -> Response {

@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::assets::as_of,
+    reads::assets::resolve_height,
 };
 use cairn_api_types::links::LinkStatus;
 use cairn_base::text::bare;
@@ -127,9 +127,9 @@ pub(super) fn warning(reader: &Reader, link: &Link) -> Markup {
 }
 
 async fn page(api: &Arc<Api>, name: String, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["after", "as_of"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["after", "as_of"]).await?;
     let after = filters::mark(&parameters)?;
-    let height = as_of(api, parameters.height("as_of")?).await?;
+    let height = resolve_height(api, parameters.height("as_of")?).await?;
     reader::page(api, height, move |reader| {
         let link = reader.query().in_registry(|registry, view| registry.link_named(view, &name))?;
         let link = link.ok_or(ApiError::NotFound)?;

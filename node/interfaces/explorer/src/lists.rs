@@ -5,8 +5,8 @@ use std::sync::Arc;
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState,
-    pages::{ApiError, QueryParameters, last_block},
-    reads::{asset_ids::check_filter, assets::as_of, catalog::compare_decimals},
+    pages::{ApiError, QueryParameters, last_height_until},
+    reads::{asset_ids::check_filter, assets::resolve_height, catalog::compare_decimals},
 };
 use cairn_api_types::AssetKind;
 use cairn_ledger::ids::TransactionId;
@@ -39,9 +39,12 @@ pub(super) async fn revisions(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
-    let parameters =
-        QueryParameters::ask(api, uri, &[&FILTERS[..], &["filter", "after", "as_of"]].concat())
-            .await?;
+    let parameters = QueryParameters::parse_and_wait(
+        api,
+        uri,
+        &[&FILTERS[..], &["filter", "after", "as_of"]].concat(),
+    )
+    .await?;
     let period = Period::of(&parameters)?;
     let class = filters::class(&parameters)?;
     let issuer = filters::key(&parameters, "issuer")?;
@@ -52,10 +55,10 @@ async fn list(api: &Arc<Api>, uri: &Uri, rows: Rows) -> Result<Page, ApiError> {
     let filter = condition.as_deref().map(Filter::parse).transpose();
     let filter = filter.map_err(|it| ApiError::Filter { at: it.at, wanted: it.wanted })?;
     let wanted = parameters.height("as_of")?;
-    let mut height = as_of(api, wanted).await?;
+    let mut height = resolve_height(api, wanted).await?;
     // As in the API, the end of the period is also the time of the state.
     if let Some(until_ms) = period.until_ms().filter(|_| wanted.is_none()) {
-        height = last_block(api, until_ms, height).await?;
+        height = last_height_until(api, until_ms, height).await?;
     }
     reader::page(api, height, move |reader| {
         parent.map_or(Ok(()), |id| check_filter(reader.query(), "parent", id, height))?;

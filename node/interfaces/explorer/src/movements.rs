@@ -8,8 +8,8 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_accounts::{AccountsAt, Listed, MovementRange};
 use cairn_api::{
     Api, ApiState, PathSegment,
-    pages::{ApiError, QueryParameters, key_in_path},
-    reads::{asset_ids::missing, assets, entries, stored::StoredTransaction},
+    pages::{ApiError, QueryParameters, parse_key_in_path},
+    reads::{asset_ids::missing_asset_error, assets, entries, stored::StoredTransaction},
 };
 use cairn_api_types::{
     accounts::{Amounts, Balance, Movement, MovementKind, StatementEntry},
@@ -67,18 +67,18 @@ struct AccountStatement {
 
 impl Scope {
     async fn of(api: &Arc<Api>, key: &str, parameters: &QueryParameters) -> Result<Self, ApiError> {
-        let owner = key_in_path(key)?;
+        let owner = parse_key_in_path(key)?;
         let asset = filters::parsed(parameters, "asset", "the id of an asset")?;
         let period = Period::of(parameters)?;
-        let as_of = assets::as_of(api, parameters.height("as_of")?).await?;
+        let as_of = assets::resolve_height(api, parameters.height("as_of")?).await?;
         let answer = api.read(move |query| {
             let last = |time_ms| query.heights_between(None, time_ms, as_of).map(|it| *it.end());
             let before = period.since_ms().unwrap_or_default().saturating_sub(1);
             let opening = last(Some(before))?;
             let closing = last(period.until_ms())?;
             let found = match asset {
-                Some(id) if assets::made(query, &id, as_of)?.is_none() => {
-                    Err(missing(query, id, as_of))
+                Some(id) if assets::creation_place(query, &id, as_of)?.is_none() => {
+                    Err(missing_asset_error(query, id, as_of))
                 }
                 _ => Ok(Self { owner, asset, period, as_of, opening, closing }),
             };
@@ -142,9 +142,12 @@ pub(super) async fn page(
 }
 
 async fn statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters =
-        QueryParameters::ask(api, uri, &["asset", "since", "until", "zone", "as_of", "from"])
-            .await?;
+    let parameters = QueryParameters::parse_and_wait(
+        api,
+        uri,
+        &["asset", "since", "until", "zone", "as_of", "from"],
+    )
+    .await?;
     let scope = Scope::of(api, key, &parameters).await?;
     let from = parameters.height("from")?.map(|it| it.0);
     let mut statement = reader::available(scope.read(api, from, ROWS).await)?;
@@ -231,7 +234,7 @@ pub(super) fn entries_of(
     reader: &Reader,
     movements: &[Movement],
 ) -> Result<Vec<StatementEntry>, StoreError> {
-    entries::of(reader.query(), movements, BYTES_MAX)
+    entries::complete_movements(reader.query(), movements, BYTES_MAX)
 }
 
 pub(super) fn table(

@@ -9,7 +9,7 @@ use std::{
 
 use cairn_api::{
     Api,
-    pages::{ApiError, newest},
+    pages::{ApiError, newest_searchable_height},
     reads::{assets, owners::Owners, state::StateReader},
 };
 use cairn_api_types::{
@@ -78,7 +78,8 @@ pub(super) async fn read<T: Send + 'static>(
     height: Height,
     make: impl FnOnce(&mut Reader) -> Result<T, ApiError> + Send + 'static,
 ) -> Result<T, ApiError> {
-    let indexed = available(newest(api).await)?.map(|indexed| indexed.min(height));
+    let indexed =
+        available(newest_searchable_height(api).await)?.map(|indexed| indexed.min(height));
     let api = Arc::clone(api);
     let made = tokio::task::spawn_blocking(move || {
         let (is_paper, has_searched, has_sealed, names, assets, rules, links, states) =
@@ -246,7 +247,9 @@ impl Reader {
         }
         let place = match self.query().committed_at(id, self.height)? {
             Some(place) => place,
-            None => assets::made(self.query(), id, self.height)?.ok_or(ApiError::NotFound)?,
+            None => {
+                assets::creation_place(self.query(), id, self.height)?.ok_or(ApiError::NotFound)?
+            }
         };
         let asset = Rc::new(assets::created_at(self.query(), place, None)?.0);
         self.assets.borrow_mut().insert((*id, 1), Rc::clone(&asset));
@@ -326,7 +329,9 @@ impl Reader {
     pub(super) fn subject(&self, subject: &Subject) -> Result<Markup, ApiError> {
         match subject {
             Subject::Key(key) => Ok(self.key(key)),
-            Subject::Asset(id) if assets::made(self.query(), id, self.height)?.is_some() => {
+            Subject::Asset(id)
+                if assets::creation_place(self.query(), id, self.height)?.is_some() =>
+            {
                 self.asset(id)
             }
             Subject::Asset(id) => Ok(html! { "transaction " (layout::transaction(id)) }),

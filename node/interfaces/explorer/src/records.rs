@@ -6,7 +6,7 @@ use axum::{extract::State, http::Uri, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
     pages::{ApiError, QueryParameters},
-    reads::{assets::as_of, records::revision_at},
+    reads::{assets::resolve_height, records::revision_at},
 };
 use cairn_api_types::registers::Record;
 use cairn_base::text::bare;
@@ -206,11 +206,12 @@ pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment, uri
 
 async fn revisions(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Page, ApiError> {
     let parameters =
-        QueryParameters::ask(api, uri, &[&PERIOD[..], &["from", "as_of"]].concat()).await?;
+        QueryParameters::parse_and_wait(api, uri, &[&PERIOD[..], &["from", "as_of"]].concat())
+            .await?;
     let period = Period::of(&parameters)?;
     let from = filters::parsed::<u32>(&parameters, "from", "a whole number")?;
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
-    let height = as_of(api, parameters.height("as_of")?).await?;
+    let height = resolve_height(api, parameters.height("as_of")?).await?;
     reader::page(api, height, move |reader| {
         if count(reader, id, height)? == 0 {
             return Err(ApiError::NotFound);

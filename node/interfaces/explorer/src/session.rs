@@ -105,7 +105,7 @@ async fn accepted(api: &Api, request: Request) -> Result<String, ApiError> {
     // Forms have the format of queries.
     let form = String::from_utf8_lossy(&body);
     let form = format!("{PATH}?{form}").parse::<Uri>().map_err(|_| REJECTED)?;
-    let form = QueryParameters::of(&form, &["credential"])?;
+    let form = QueryParameters::parse(&form, &["credential"])?;
     let credential = bare(form.text("credential").unwrap_or_default());
     let most = COOKIES.len() * COOKIE_BYTES_MAX;
     if credential.len() > most {

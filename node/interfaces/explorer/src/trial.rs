@@ -25,7 +25,7 @@ pub(super) async fn page(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn trial(api: &Arc<Api>, uri: &Uri) -> Result<Page, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["class", "record"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["class", "record"]).await?;
     let class = filters::class(&parameters)?;
     let record = filters::parsed(&parameters, "record", "the id of a record")?;
     reader::page(api, api.query.height(), move |reader| match record {

@@ -132,7 +132,7 @@ fn parameter_texts(
         let why = format!("is unknown: the parameters are [{}]", names.join(", "));
         Rejection::at(name, ErrorCode::ParamUnknown, &why)
     };
-    let query = match QueryParameters::of(&request.head.uri, &names) {
+    let query = match QueryParameters::parse(&request.head.uri, &names) {
         Err(ApiError::UnknownParameter { name, .. }) => return Err(unknown(&name)),
         // API v2 takes it everywhere.
         Ok(query) if query.text("min_height").is_some() => return Err(unknown("min_height")),

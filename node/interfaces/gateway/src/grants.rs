@@ -94,7 +94,7 @@ impl WrittenGrant {
     pub(crate) fn checked(self) -> Result<Grant, String> {
         let Self { key, subject, accounts, recipients, actions: names } = self;
         let credential = match (key, subject) {
-            (Some(name), None) if cairn_api::access::is_name(&name) && !is_api_key(&name) => {
+            (Some(name), None) if cairn_api::access::is_key_name(&name) && !is_api_key(&name) => {
                 Credential::Key(name)
             }
             (None, Some(subject)) if !subject.is_empty() => Credential::Subject(subject),

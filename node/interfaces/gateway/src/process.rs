@@ -99,7 +99,7 @@ impl Gateway {
             .transpose()
             .map_err(invalid)?;
         let limits = ServerLimits {
-            connections: descriptors::make_room(api.limits.connections),
+            connections: descriptors::raise_limit(api.limits.connections),
             shutdown_timeout: STOP_TIMEOUT + LAST_RESPONSES,
             ..api.limits
         };

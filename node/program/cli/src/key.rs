@@ -100,12 +100,12 @@ fn printed_public(key: PublicKey) -> Printed {
 }
 
 fn api(name: &str) -> Result<Printed, Failure> {
-    if !access::is_name(name) {
+    if !access::is_key_name(name) {
         return Err(Failure::general(format!(
             "{name:?} is not a valid name: it must be 1 to 64 letters, digits, - and _"
         )));
     }
-    let (key, line) = access::generate(name);
+    let (key, line) = access::generate_key(name);
     let json = json!({ "key": key, "line": line });
     Ok(Printed::fields(&[("key", key), ("line for the file of api.keys", line)], json))
 }

@@ -132,7 +132,7 @@ impl Issuer {
             KeySource::Url(url) => Some(url),
             KeySource::Discovery => None,
         };
-        let authorities = authorities.map(|file| authorities_of(&file)).transpose()?;
+        let authorities = authorities.map(|file| read_authorities(&file)).transpose()?;
         let source = Source { issuer: issuer.rules.issuer.clone(), url, authorities };
         let fetches = Arc::clone(&issuer.fetches);
         tokio::spawn(keep_fetching(Arc::downgrade(&issuer), fetches, source, refresh));
@@ -323,6 +323,6 @@ fn read_file(file: &PathBuf) -> Result<KeySet, String> {
 ///
 /// # Errors
 /// A sentence that names the file.
-pub fn authorities_of(file: &Path) -> Result<http::Authorities, String> {
+pub fn read_authorities(file: &Path) -> Result<http::Authorities, String> {
     http::read_authorities(file).map_err(|fault| format!("{}: {fault}", file.display()))
 }

@@ -129,7 +129,7 @@ pub(super) fn is_key(text: &str) -> bool {
 }
 
 /// Generates a key, and its line for the file.
-pub fn generate(name: &str) -> (String, String) {
+pub fn generate_key(name: &str) -> (String, String) {
     let key = format!("{PREFIX}{}", base58(&clock::random()));
     let line = format!("{name} = {{ sha256 = \"{}\" }}", hex::encode(hash(&key)));
     (key, line)
@@ -137,7 +137,7 @@ pub fn generate(name: &str) -> (String, String) {
 
 /// Whether this is a valid name for a key: letters, digits, `-` and `_`, so that it needs no quotes
 /// in the file or in logs.
-pub fn is_name(name: &str) -> bool {
+pub fn is_key_name(name: &str) -> bool {
     let fine = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-' || byte == b'_';
     (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(fine)
 }
@@ -217,7 +217,7 @@ fn parse(text: &str) -> Result<Owners, String> {
     let written: BTreeMap<String, WrittenKey> = cairn_base::toml_text::parse_toml(text)?;
     let mut owners = Owners::new();
     for (name, key) in written {
-        if !is_name(&name) {
+        if !is_key_name(&name) {
             return Err(format!(
                 "{name:?} is not a valid name: it must be 1 to 64 of A-Z, a-z, 0-9, - and _"
             ));
@@ -254,8 +254,8 @@ mod tests {
 
     #[test]
     fn keys_are_found_by_their_hash() {
-        let (alice, line) = generate("alice");
-        let (bob, bobs) = generate("bob");
+        let (alice, line) = generate_key("alice");
+        let (bob, bobs) = generate_key("bob");
         let bobs = bobs.replace(" }", ", rights = [\"read\"], requests_per_s = 5 }");
         let file = std::env::temp_dir().join(format!("cairn-api-keys-{}", std::process::id()));
         std::fs::write(&file, format!("# ours\n{line}\n{bobs}\n")).unwrap();
@@ -322,7 +322,7 @@ mod tests {
 
     #[test]
     fn errors_in_key_files_have_their_line() {
-        let good = generate("x").1.replace("x = ", "");
+        let good = generate_key("x").1.replace("x = ", "");
         #[rustfmt::skip]
         let table = [
             ("x = 5".to_owned(),                             "line 1",         "no table"),

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use cairn_ledger::ids::{Height, TransactionId};
 use cairn_query::{At, Query};
 
-use super::{assets::made, stored::StoredTransaction};
+use super::{assets::creation_place, stored::StoredTransaction};
 use crate::{Api, error::ApiError};
 
 /// The failure for an id of no asset. It names the right id, if this one is of a later transaction.
-pub fn missing(query: &Query, id: TransactionId, as_of: Height) -> ApiError {
+pub fn missing_asset_error(query: &Query, id: TransactionId, as_of: Height) -> ApiError {
     mistake(query, id, as_of).unwrap_or_else(|| ApiError::missing("asset", id, as_of))
 }
 
@@ -44,7 +44,7 @@ pub(crate) async fn check_filters(
 
 /// A transaction that is pruned or damaged here counts as no mistake, so that its asset stays spendable.
 pub(crate) fn mistake(query: &Query, id: TransactionId, as_of: Height) -> Option<ApiError> {
-    if matches!(made(query, &id, as_of), Ok(Some(_))) {
+    if matches!(creation_place(query, &id, as_of), Ok(Some(_))) {
         return None;
     }
     let place = query.committed_at(&id, as_of).ok()??;

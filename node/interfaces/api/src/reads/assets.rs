@@ -89,7 +89,7 @@ impl From<AssetTransaction> for Step {
 }
 
 /// The height of the response: the requested one, once it is stored, or that of the last block.
-pub async fn as_of(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, ApiError> {
+pub async fn resolve_height(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, ApiError> {
     let Some(wanted) = wanted else { return Ok(api.latest()) };
     crate::certified::select(wanted)?;
     stored(api, wanted).await?;
@@ -97,7 +97,11 @@ pub async fn as_of(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, Api
 }
 
 /// Where the asset was created or first arrived, if that was at or before `as_of`.
-pub fn made(query: &Query, id: &TransactionId, as_of: Height) -> Result<Option<Place>, StoreError> {
+pub fn creation_place(
+    query: &Query,
+    id: &TransactionId,
+    as_of: Height,
+) -> Result<Option<Place>, StoreError> {
     // An id that is not an asset's has no transactions here, even if it is the id of a transaction.
     let first = AssetRange { to: as_of, newest_first: false, after: None, most: 1 };
     Ok(query.transactions_along(id, &first)?.first().copied())
@@ -172,13 +176,13 @@ pub fn is_circulating(
 type SomeTransactions = (Vec<AssetTransaction>, Option<Place>);
 
 /// The transactions of an asset, fewer than `range.most`. `None` if there is no such asset.
-pub fn transactions_along(
+pub fn read_history(
     query: &Query,
     id: &TransactionId,
     range: &AssetRange,
 ) -> Result<Option<SomeTransactions>, StoreError> {
     let as_of = range.to;
-    if made(query, id, as_of)?.is_none() {
+    if creation_place(query, id, as_of)?.is_none() {
         return Ok(None);
     }
     let places = query.transactions_along(id, range)?;

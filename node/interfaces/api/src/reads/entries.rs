@@ -21,7 +21,7 @@ use serde_json::value::{RawValue, to_raw_value};
 use super::{catalog::parsed_at, stored::StoredTransaction};
 
 /// The entries of the first movements. It ends early when it has read more than `bytes_max`.
-pub fn of(
+pub fn complete_movements(
     query: &Query,
     movements: &[Movement],
     bytes_max: usize,

@@ -11,7 +11,7 @@ use cairn_ledger::{
 use cairn_query::{Query, StoreError, unreadable};
 
 use super::{
-    assets::{asset_of, made},
+    assets::{asset_of, creation_place},
     stored::{StoredTransaction, decision_time},
 };
 
@@ -79,8 +79,8 @@ pub fn present_asset(
     let Some(last) = last.transpose()?.flatten().filter(|it| it.number > 1) else {
         return Ok((asset_of(query, place, stored)?, bytes.len()));
     };
-    let first =
-        made(query, &id, as_of)?.ok_or_else(|| unreadable(place, "its record is missing"))?;
+    let first = creation_place(query, &id, as_of)?
+        .ok_or_else(|| unreadable(place, "its record is missing"))?;
     let (creation, created_bytes) = StoredTransaction::at(query, first, None)?;
     let (Record { data, erased, .. }, revised_bytes) = revision_at(query, last.place, None)?;
     Ok((

@@ -18,7 +18,7 @@ use cairn_ledger::{
 use cairn_query::{AssetRange, Query, StoreError};
 
 use super::{
-    assets::{is_circulating, made},
+    assets::{creation_place, is_circulating},
     records::revision_at,
     stored::StoredTransaction,
 };
@@ -152,7 +152,9 @@ impl StateReader {
         id: TransactionId,
         as_of: Height,
     ) -> Result<Ancestor, StoreError> {
-        let Some(place) = made(query, &id, as_of)? else { return Ok(Ancestor::default()) };
+        let Some(place) = creation_place(query, &id, as_of)? else {
+            return Ok(Ancestor::default());
+        };
         let (stored, body) = StoredTransaction::at(query, place, None)?;
         self.bytes += body.len();
         let frozen_by = freeze_of(query, id, AssetClass::of(&stored.terms).as_ref(), as_of)?;

@@ -29,7 +29,7 @@ pub struct Unspent {
 }
 
 /// Up to `most` unspent outputs of an asset, newest first, and whether these are all.
-pub fn of_asset(
+pub fn list_by_asset(
     query: &Query,
     asset: TransactionId,
     as_of: Height,
@@ -44,7 +44,7 @@ pub fn of_asset(
 
 /// All unspent outputs with shares that list a key, newest first. `None` if it has more than `most` outputs, or if
 /// finding them takes too much work.
-pub fn of_key(
+pub fn list_by_key(
     query: &Query,
     key: &PublicKey,
     as_of: Height,

@@ -9,7 +9,7 @@ const RESERVE: usize = 1024;
 
 /// Raises the limit for this process as far as allowed. Returns how many of `asked` connections
 /// fit.
-pub fn make_room(asked: usize) -> usize {
+pub fn raise_limit(asked: usize) -> usize {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = highest_soft_limit(current, maximum);
     let have = match setrlimit(Resource::Nofile, Rlimit { current: raised, maximum }) {
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn the_soft_limit_is_raised_to_the_hard_one() {
-        make_room(1);
+        raise_limit(1);
         let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
         assert_eq!(current, highest_soft_limit(current, maximum));
     }

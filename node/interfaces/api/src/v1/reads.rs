@@ -14,7 +14,7 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
-    super::{Api, ApiState, PathSegment, at, error::ApiError, json_text},
+    super::{Api, ApiState, PathSegment, error::ApiError, json_text, with_height},
     parameters::{Parameters, exact_id},
     respond,
     transactions::array,
@@ -50,7 +50,7 @@ async fn outputs_of(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         output_index: output.index,
         transaction_id: output.transaction,
     });
-    Ok(at(answer.height, Json(rows.collect::<Vec<_>>())))
+    Ok(with_height(answer.height, Json(rows.collect::<Vec<_>>())))
 }
 
 #[derive(Serialize)]
@@ -78,7 +78,7 @@ async fn block_at(api: &Arc<Api>, height: &str) -> Result<Response, ApiError> {
     let mut text = format!("{{\"height\":{height},\"transactions\":").into_bytes();
     text.extend_from_slice(&array(&transactions));
     text.push(b'}');
-    Ok(at(answer.height, json_text(StatusCode::OK, text)))
+    Ok(with_height(answer.height, json_text(StatusCode::OK, text)))
 }
 
 /// `GET /api/v1/blocks?transaction_id`.
@@ -95,7 +95,7 @@ async fn blocks_with(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         Some(id) => api.read(move |query| query.block_of(&id)).await?,
         None => At { height: api.query.height(), found: None },
     };
-    Ok(at(answer.height, Json(Vec::from_iter(answer.found))))
+    Ok(with_height(answer.height, Json(Vec::from_iter(answer.found))))
 }
 
 /// `GET /api/v1/validators`.

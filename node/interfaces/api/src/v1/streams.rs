@@ -15,7 +15,7 @@ use axum::{
 
 use super::{
     super::{
-        Api, ApiState, both,
+        Api, ApiState, add_route,
         error::ApiError,
         stream_stop::StreamStop,
         websocket::{self, MessageFormat},
@@ -26,7 +26,7 @@ use cairn_query::streams::{Filter, StreamKind};
 
 /// Adds the route, which both ports serve.
 pub(in super::super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
-    both(router, "/api/v1/streams/valid_transactions", get(valid_transactions))
+    add_route(router, "/api/v1/streams/valid_transactions", get(valid_transactions))
 }
 
 type Upgrade = Result<WebSocketUpgrade, WebSocketUpgradeRejection>;

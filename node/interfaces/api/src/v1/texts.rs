@@ -9,7 +9,7 @@ use axum::{
 };
 
 use super::{
-    super::{Api, ApiState, at, error::ApiError, json_text},
+    super::{Api, ApiState, error::ApiError, json_text, with_height},
     parameters::Parameters,
     raw_json::field,
     respond,
@@ -75,7 +75,7 @@ async fn with_words(
         Ok(At { height, found: (text, is_complete) })
     });
     let At { height, found: (text, is_complete) } = answer.await?;
-    let mut response = at(height, json_text(StatusCode::OK, text));
+    let mut response = with_height(height, json_text(StatusCode::OK, text));
     if !is_complete {
         response.headers_mut().insert(INCOMPLETE, HeaderValue::from_static("true"));
     }

@@ -15,11 +15,11 @@ use super::{
         Api, ApiState, PathSegment,
         access::charge,
         admission::RejectedTransaction,
-        at,
         error::ApiError,
         json_text,
         submission_trace::SubmissionTrace,
         submit::{Wait, submit},
+        with_height,
     },
     parameters::{Mode, Parameters, exact_id},
     respond,
@@ -71,7 +71,7 @@ async fn take(
         Some(SubmitOutcome::Refused(_, why)) => return Err(ApiError::Decided(id, why)),
         Some(SubmitOutcome::Unknown) => return Err(ApiError::undecided(api, id, timeout)),
     };
-    Ok(at(height, json_text(StatusCode::ACCEPTED, received.bytes)))
+    Ok(with_height(height, json_text(StatusCode::ACCEPTED, received.bytes)))
 }
 
 fn failure(rejected: RejectedTransaction, bytes: Arc<[u8]>) -> ApiError {
@@ -131,7 +131,7 @@ async fn find(api: &Arc<Api>, id: &str) -> Result<Response, ApiError> {
     let id = exact_id(id).ok_or(ApiError::NotFound)?;
     let answer = api.read(move |query| query.transaction(&id)).await?;
     let bytes = answer.found.ok_or(ApiError::NotFound)?;
-    Ok(at(answer.height, json_text(StatusCode::OK, bytes.to_vec())))
+    Ok(with_height(answer.height, json_text(StatusCode::OK, bytes.to_vec())))
 }
 
 /// `GET /api/v1/transactions?asset_id&operation&last_tx`.
@@ -152,7 +152,7 @@ async fn of_asset(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
             "the asset has too many transactions for one answer: ask with last_tx=true, or read /api/v2/assets/{asset}/history by pages, as cairn asset history does"
         )));
     }
-    Ok(at(answer.height, json_text(StatusCode::OK, array(&answer.found))))
+    Ok(with_height(answer.height, json_text(StatusCode::OK, array(&answer.found))))
 }
 
 /// A JSON array of the transactions, byte for byte as they were submitted.

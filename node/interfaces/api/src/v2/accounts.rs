@@ -25,20 +25,21 @@ use super::{
     cursor::{Cursor, CursorScope},
     filters::{CLASS_NAME, class_name, dates, unknown_class},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, public_key},
+    parameters::{QueryParameters, parse_public_key},
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, at,
+    Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
     reads::{
         PAGE_BYTES_MAX,
-        asset_ids::missing,
-        assets::{as_of, made},
+        asset_ids::missing_asset_error,
+        assets::{creation_place, resolve_height},
         entries,
         units::InUnit,
     },
+    with_height,
 };
 
 #[derive(IntoParams)]
@@ -92,7 +93,7 @@ pub(super) async fn balances(
             AccountRequest::parse(&api, &uri, &["asset_id", "class", "include", "limit", "cursor"])
                 .await?;
         let with_holding = request.parameters.word("include", &[("holding", ())])?.is_some();
-        let owner = public_key("key", &key)?;
+        let owner = parse_public_key("key", &key)?;
         let asset = request.asset(&api).await?;
         let class = request.class(&api).await?;
         let from = request.from.unwrap_or(0);
@@ -192,7 +193,7 @@ pub(super) async fn statement(
         let AccountRequest { mut cutoff, from, most, .. } = request;
         let newest_first =
             request.parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
-        let owner = public_key("key", &key)?;
+        let owner = parse_public_key("key", &key)?;
         let asset = request.asset(&api).await?;
         let opening = request.opening_height(&api).await?;
         // Without a block in the period, the next one can still fall before its beginning.
@@ -208,7 +209,7 @@ pub(super) async fn statement(
         });
         let (before, mut movements, closing) = indexed.await?;
         let statement = api.read(move |query| {
-            let items = entries::of(query, &movements.items, PAGE_BYTES_MAX)?;
+            let items = entries::complete_movements(query, &movements.items, PAGE_BYTES_MAX)?;
             movements.truncate(items.len());
             let next_cursor = request.cursor(movements.next);
             let found = StatementPage {
@@ -221,7 +222,7 @@ pub(super) async fn statement(
             };
             Ok(At { height: cutoff.as_of, found })
         });
-        Ok(at(cutoff.as_of, axum::Json(statement.await?.found)))
+        Ok(with_height(cutoff.as_of, axum::Json(statement.await?.found)))
     };
     respond(answer.await)
 }
@@ -244,7 +245,7 @@ pub(super) async fn escrows(
 ) -> Response {
     let answer = async {
         let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
-        let party = public_key("key", &key)?;
+        let party = parse_public_key("key", &key)?;
         let from = request.from.unwrap_or(0);
         let most = request.most;
         let listed =
@@ -316,7 +317,7 @@ pub(super) async fn supply(
         let none = Supply { asset_id, ..Supply::default() };
         let item = SupplyAt { cutoff, supply: supply.unwrap_or(none) };
         let decimals = decimals_of(&api, asset_id).await?;
-        Ok(at(cutoff.as_of, axum::Json(InUnit { item, decimals })))
+        Ok(with_height(cutoff.as_of, axum::Json(InUnit { item, decimals })))
     };
     respond(answer.await)
 }
@@ -333,7 +334,7 @@ struct AccountRequest {
 impl AccountRequest {
     async fn parse(api: &Arc<Api>, uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
         let known = [known, &["as_of", "until"]].concat();
-        let parameters = QueryParameters::ask(api, uri, &known).await?;
+        let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
         let most = parameters.limit()?;
         let wanted = parameters.height("as_of")?;
         let path = uri.path().trim_end_matches('/');
@@ -346,18 +347,18 @@ impl AccountRequest {
                     return Err(ApiError::Cursor);
                 };
                 (from, is_final) = (Some(u64::from_be_bytes(*next)), *flag != 0);
-                as_of(api, Some(cursor.as_of)).await?
+                resolve_height(api, Some(cursor.as_of)).await?
             }
             (None, Some(_)) if wanted.is_some() => {
                 return Err(invalid("until", "excludes `as_of`"));
             }
             (None, Some(until_ms)) => {
                 let tip = api.latest();
-                let height = last_block(api, until_ms, tip).await?;
+                let height = last_height_until(api, until_ms, tip).await?;
                 is_final = height < tip;
-                as_of(api, Some(height)).await?
+                resolve_height(api, Some(height)).await?
             }
-            (None, None) => as_of(api, wanted).await?,
+            (None, None) => resolve_height(api, wanted).await?,
         };
         Ok(Self { parameters, scope, cutoff: Cutoff { as_of: height, is_final }, from, most })
     }
@@ -389,7 +390,7 @@ impl AccountRequest {
             }
             (Some(height), None) => Ok(height),
             (None, None | Some(0)) => Ok(Height(0)),
-            (None, Some(since_ms)) => last_block(api, since_ms - 1, end).await,
+            (None, Some(since_ms)) => last_height_until(api, since_ms - 1, end).await,
         }
     }
 
@@ -400,12 +401,16 @@ impl AccountRequest {
 
     fn page<T: Serialize>(&self, Listed { items, next }: Listed<T>) -> Response {
         let page = AccountPage { cutoff: self.cutoff, items, next_cursor: self.cursor(next) };
-        at(self.cutoff.as_of, axum::Json(page))
+        with_height(self.cutoff.as_of, axum::Json(page))
     }
 }
 
 /// The last block up to `height` whose time is at most `until_ms`.
-pub async fn last_block(api: &Arc<Api>, until_ms: u64, height: Height) -> Result<Height, ApiError> {
+pub async fn last_height_until(
+    api: &Arc<Api>,
+    until_ms: u64,
+    height: Height,
+) -> Result<Height, ApiError> {
     let heights = api.read(move |query| {
         Ok(At { height, found: query.heights_between(None, Some(until_ms), height)? })
     });
@@ -416,7 +421,9 @@ pub async fn last_block(api: &Arc<Api>, until_ms: u64, height: Height) -> Result
 async fn existing(api: &Arc<Api>, id: TransactionId) -> Result<TransactionId, ApiError> {
     let height = api.latest();
     let checked = api.read(move |query| {
-        let found = made(query, &id, height)?.map(|_| id).ok_or_else(|| missing(query, id, height));
+        let found = creation_place(query, &id, height)?
+            .map(|_| id)
+            .ok_or_else(|| missing_asset_error(query, id, height));
         Ok(At { height, found })
     });
     checked.await?.found

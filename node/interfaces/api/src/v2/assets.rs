@@ -22,23 +22,24 @@ use super::{
     cursor::{Cursor, CursorScope},
     json,
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, number},
+    parameters::{QueryParameters, parse_number},
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, at,
+    Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
     json_text,
     reads::{
-        asset_ids::missing,
-        assets::{as_of, made, transactions_along},
+        asset_ids::missing_asset_error,
+        assets::{creation_place, read_history, resolve_height},
         records::present_asset,
         state::StateReader,
         stored::{StoredTransaction, decision_time},
         units::in_units,
         unspent::{self, Unspent},
     },
+    with_height,
 };
 
 /// The answer for one asset.
@@ -71,20 +72,21 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 }
 
 async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["holders", "as_of"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["holders", "as_of"]).await?;
     let most = api.settings.unspent_outputs_max;
     let wanted = parameters.read("holders", "a whole number from 0 to 20000", |text| {
-        usize::try_from(number(text)?).ok().filter(|it| *it <= unspent::OUTPUTS_MAX)
+        usize::try_from(parse_number(text)?).ok().filter(|it| *it <= unspent::OUTPUTS_MAX)
     })?;
     let holders = wanted.map_or(most, |it| most.min(it));
-    let as_of = as_of(api, parameters.height("as_of")?).await?;
+    let as_of = resolve_height(api, parameters.height("as_of")?).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let answer = api.read(move |query| {
-        let found = now(query, &id, as_of, holders)?.ok_or_else(|| missing(query, id, as_of));
+        let found =
+            now(query, &id, as_of, holders)?.ok_or_else(|| missing_asset_error(query, id, as_of));
         Ok(At { height: as_of, found })
     });
     let asset = answer.await?.found?;
-    Ok(at(as_of, axum::Json(asset)))
+    Ok(with_height(as_of, axum::Json(asset)))
 }
 
 /// An asset at a height, with up to `holders` unspent outputs. `None` if there is no such asset.
@@ -94,7 +96,7 @@ fn now(
     as_of: Height,
     holders: usize,
 ) -> Result<Option<AssetAnswer>, StoreError> {
-    let Some(create) = made(query, id, as_of)? else { return Ok(None) };
+    let Some(create) = creation_place(query, id, as_of)? else { return Ok(None) };
     let (asset, _) = present_asset(query, create, None, as_of)?;
     let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
     let place = query.transactions_along(id, &newest)?.first().copied().unwrap_or(create);
@@ -106,7 +108,7 @@ fn now(
         erased: last.erased,
         decided: decision_time(query, place)?,
     };
-    let (outputs, holders_complete) = unspent::of_asset(query, *id, as_of, holders)?;
+    let (outputs, holders_complete) = unspent::list_by_asset(query, *id, as_of, holders)?;
     let holder = |Unspent { reference, public_keys, amount, escrow, .. }| Holder {
         output: Reference { transaction_id: reference.transaction, output_index: reference.index },
         public_keys,
@@ -146,7 +148,8 @@ pub(super) async fn history(
 }
 
 async fn steps(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["order", "limit", "cursor", "as_of"]).await?;
+    let parameters =
+        QueryParameters::parse_and_wait(api, uri, &["order", "limit", "cursor", "as_of"]).await?;
     let newest_first =
         parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
     let most = parameters.limit()?;
@@ -155,17 +158,17 @@ async fn steps(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError
     let path = format!("/assets/{id}/history");
     let scope = CursorScope::to(api.query.genesis().chain(), &path, &parameters);
     let cursor = Cursor::of(&parameters, &scope, wanted)?;
-    let to = as_of(api, cursor.as_ref().map(|cursor| cursor.as_of).or(wanted)).await?;
+    let to = resolve_height(api, cursor.as_ref().map(|cursor| cursor.as_of).or(wanted)).await?;
     let after = cursor.map(|cursor| place_of(&cursor.mark)).transpose()?;
     // One row more than requested shows whether there is another page.
     let range = AssetRange { to, newest_first, after, most: most + 1 };
     let answer = api.read(move |query| {
-        let found =
-            page_of_steps(query, &id, &range, &scope)?.ok_or_else(|| missing(query, id, to));
+        let found = page_of_steps(query, &id, &range, &scope)?
+            .ok_or_else(|| missing_asset_error(query, id, to));
         Ok(At { height: to, found })
     });
     let text = answer.await?.found?;
-    Ok(at(to, json_text(StatusCode::OK, text)))
+    Ok(with_height(to, json_text(StatusCode::OK, text)))
 }
 
 fn page_of_steps(
@@ -175,7 +178,7 @@ fn page_of_steps(
     scope: &CursorScope,
 ) -> Result<Option<String>, StoreError> {
     let as_of = range.to;
-    let Some((items, next)) = transactions_along(query, id, range)? else { return Ok(None) };
+    let Some((items, next)) = read_history(query, id, range)? else { return Ok(None) };
     let next_cursor = next.map(|last| Cursor { as_of, mark: mark_of(last) }.text(scope));
     let items =
         in_units(query, items.into_iter().map(Step::from).collect(), |it: &Step| it.asset_id)?;

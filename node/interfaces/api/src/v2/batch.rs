@@ -27,16 +27,16 @@ use super::{
         Api, ApiState,
         access::charge,
         admission::{AdmissionResult, RejectedTransaction},
-        at,
         error::ApiError,
         submission_trace::SubmissionTrace,
         submit::{Wait, submit, validators},
+        with_height,
     },
     certify::certify,
     parameters::QueryParameters,
     respond,
     slices::{self, Form, NotAList},
-    transactions::{alone, status_of},
+    transactions::{alone, read_status},
 };
 use cairn_mempool::{Conflict, SubmitOutcome, check_group_size};
 use cairn_query::Decision;
@@ -123,7 +123,7 @@ async fn take(
     request: Request,
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::of(request.uri(), &["wait", "certify", "checkpoint"])?;
+    let parameters = QueryParameters::parse(request.uri(), &["wait", "certify", "checkpoint"])?;
     let wait = wait_of(&parameters, api)?;
     let certified_from = certified_from(&parameters)?;
     let lines = is_lines(request.headers())?;
@@ -161,7 +161,7 @@ async fn take(
     let items = items.into_iter().map(|item| Arc::from(&received.bytes[item])).collect();
     let reports = take_many(api, items, wait, submission).await?;
     let height = reports.iter().map(|report| report.as_of).max();
-    Ok(at(height.unwrap_or_else(|| api.query.height()), Json(reports)))
+    Ok(with_height(height.unwrap_or_else(|| api.query.height()), Json(reports)))
 }
 
 /// The checkpoint of the receipt, if the request asks for one.
@@ -338,7 +338,7 @@ fn may_spend(api: &Api, transaction: &Admitted) -> Result<(), ApiError> {
 
 /// The report on a transaction that admission found to be committed already.
 async fn already(api: &Arc<Api>, id: TransactionId) -> Result<Report, ApiError> {
-    let (_, answer) = status_of(api, id).await?;
+    let (_, answer) = read_status(api, id).await?;
     match answer.found {
         Some(Decision::Committed(place)) => {
             Ok(Report::committed(id, place, answer.height).resubmitted(true))

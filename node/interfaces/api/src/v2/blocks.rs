@@ -24,11 +24,11 @@ use cairn_ledger::{
 };
 
 use super::{
-    super::{Api, ApiState, PathSegment, at, error::ApiError, json_text},
+    super::{Api, ApiState, PathSegment, error::ApiError, json_text, with_height},
     cursor::{Cursor, CursorScope},
     json,
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, number, stored},
+    parameters::{QueryParameters, parse_number, stored},
     respond,
 };
 use cairn_query::{At, Query, StoreError};
@@ -38,14 +38,14 @@ fn summary(header: &Header, query: &Query) -> BlockSummary {
         height: header.height,
         id: header.id(),
         time_ms: header.time_ms,
-        proposer: name_of(header.proposer, header.height, query),
+        proposer: validator_name(header.proposer, header.height, query),
         transactions: header.transactions,
         committed: header.committed,
     }
 }
 
 /// The name of the validator with this index among those of a block.
-pub fn name_of(validator: u16, height: Height, query: &Query) -> String {
+pub fn validator_name(validator: u16, height: Height, query: &Query) -> String {
     let set = query.validators_at(height);
     let validator = set.validators().get(usize::from(validator));
     validator.map_or_else(String::new, |validator| validator.name.clone())
@@ -75,7 +75,8 @@ pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
 
 async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
-        QueryParameters::ask(api, uri, &["order", "before", "after", "limit", "cursor"]).await?;
+        QueryParameters::parse_and_wait(api, uri, &["order", "before", "after", "limit", "cursor"])
+            .await?;
     let ascending = parameters.word("order", &[("asc", true), ("desc", false)])?.unwrap_or(false);
     let limit = parameters.limit()? as u64;
     let before = parameters.height("before")?;
@@ -116,7 +117,7 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         let items = items.collect::<Result<Vec<_>, StoreError>>()?;
         Ok(At { height: as_of, found: json(&Page { as_of, items, next_cursor, explain: None }) })
     });
-    Ok(at(as_of, json_text(StatusCode::OK, answer.await?.found)))
+    Ok(with_height(as_of, json_text(StatusCode::OK, answer.await?.found)))
 }
 
 fn decided_transaction(
@@ -176,15 +177,15 @@ async fn block(
     uri: &Uri,
     show: fn(&Block, &Query) -> String,
 ) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
-    let height = number(height).map(Height).ok_or(ApiError::NotFound)?;
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
+    let height = parse_number(height).map(Height).ok_or(ApiError::NotFound)?;
     let answer = api.read(move |query| {
         let block = query.whole_block(height)?;
         Ok(At { height: query.height(), found: block.map(|block| show(&block, query)) })
     });
     let answer = answer.await?;
     let text = answer.found.ok_or_else(|| ApiError::missing("block", height, answer.height))?;
-    Ok(at(answer.height, json_text(StatusCode::OK, text)))
+    Ok(with_height(answer.height, json_text(StatusCode::OK, text)))
 }
 
 fn header_fields(header: &Header, query: &Query) -> HeaderFields {
@@ -196,7 +197,7 @@ fn header_fields(header: &Header, query: &Query) -> HeaderFields {
         height,
         parent,
         time_ms,
-        proposer: name_of(proposer, height, query),
+        proposer: validator_name(proposer, height, query),
         proposer_index: proposer,
         order_from,
         order_to,

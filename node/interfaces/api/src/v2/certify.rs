@@ -17,11 +17,11 @@ use cairn_ledger::{
 use crate::{
     Api,
     access::{Buckets, Rate},
-    at,
     error::ApiError,
     json_text,
     submission_trace::SubmissionTrace,
     submit::{check_open, outcomes},
+    with_height,
 };
 use cairn_mempool::SubmitOutcome;
 use cairn_query::{At, Query, StoreError};
@@ -79,7 +79,7 @@ pub(super) async fn certify(
         Ok(At { found: query.receipt_at(checkpoint, place)?, height: query.height() })
     });
     let At { height, found } = answer.await?;
-    Ok(at(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
+    Ok(with_height(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
 }
 
 const SCAN_WITHIN: std::time::Duration = std::time::Duration::from_secs(1);

@@ -17,15 +17,16 @@ use super::{
     filters::{AsOf, Paging, class_name, unknown_class},
     lists::{List, Shown, whole},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, number},
+    parameters::{QueryParameters, parse_number},
     receipts::is_json,
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, at,
+    Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
-    reads::{asset_ids::mistake, assets::as_of, catalog::class_at},
+    reads::{asset_ids::mistake, assets::resolve_height, catalog::class_at},
+    with_height,
 };
 
 /// Maximum size of a body with unique values.
@@ -80,9 +81,10 @@ pub(super) async fn one(
 }
 
 async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["version", "as_of"]).await?;
-    let version = parameters.read("version", "a whole number", |it| number(it)?.try_into().ok())?;
-    let height = as_of(api, parameters.height("as_of")?).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["version", "as_of"]).await?;
+    let version =
+        parameters.read("version", "a whole number", |it| parse_number(it)?.try_into().ok())?;
+    let height = resolve_height(api, parameters.height("as_of")?).await?;
     // A name is shorter than an id.
     let class = if let (Ok(asset), None) = (name.parse(), version) {
         let read = move |query: &Query| {
@@ -99,7 +101,7 @@ async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
         read_class(api, name, version, height).await?
     };
     let name = version.map_or_else(|| name.to_owned(), |it| format!("{name} in version {it}"));
-    Ok(at(height, Json(class.ok_or_else(|| ApiError::missing("class", name, height))?)))
+    Ok(with_height(height, Json(class.ok_or_else(|| ApiError::missing("class", name, height))?)))
 }
 
 pub(super) async fn read_class(
@@ -134,7 +136,8 @@ pub(super) async fn unique_value(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn value_in_query(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["class", "field", "value"]).await?;
+    let parameters =
+        QueryParameters::parse_and_wait(api, uri, &["class", "field", "value"]).await?;
     let [class, field, value] = ["class", "field", "value"].map(|name| {
         let missing = || ApiError::Value { name, wanted: "must be given".to_owned() };
         parameters.text(name).map(str::to_owned).ok_or_else(missing)
@@ -166,7 +169,7 @@ pub(super) async fn unique_values(State(api): ApiState, request: Request) -> Res
 }
 
 async fn values_in_body(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, request.uri(), &["former"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, request.uri(), &["former"]).await?;
     let former = parameters.text("former").map(|text| {
         let wanted = "must be a whole number from 1".to_owned();
         let back = text.parse::<u32>().ok().filter(|it| *it > 0);
@@ -220,5 +223,5 @@ async fn look_up(
         };
         Ok(At { height, found })
     });
-    Ok(at(height, Json(UniqueAssets { assets: read.await?.found, as_of: height })))
+    Ok(with_height(height, Json(UniqueAssets { assets: read.await?.found, as_of: height })))
 }

@@ -88,7 +88,8 @@ mod tests {
 
     fn scope(chain: u8, query: &str) -> CursorScope {
         let uri = format!("/assets?{query}").parse().unwrap();
-        let parameters = QueryParameters::of(&uri, &["filter", "sort", "limit", "cursor"]).unwrap();
+        let parameters =
+            QueryParameters::parse(&uri, &["filter", "sort", "limit", "cursor"]).unwrap();
         CursorScope::to(ChainId([chain; 32]), "/assets", &parameters)
     }
 

@@ -12,10 +12,10 @@ use cairn_query::At;
 use serde_json::json;
 
 use super::{
-    super::{Api, ApiState, at, error::ApiError, json_text},
+    super::{Api, ApiState, error::ApiError, json_text, with_height},
     federation::followed,
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, number, stored},
+    parameters::{QueryParameters, parse_number, stored},
     receipts::checkpoint,
     respond,
 };
@@ -37,7 +37,7 @@ pub(super) async fn certified(State(api): ApiState, uri: Uri) -> Response {
         let checkpoint = checkpoint(&api, &uri).await?.unwrap_or(Height(0));
         followed(&api).await?;
         let At { height, found } = api.read(move |query| query.digest(checkpoint)).await?;
-        Ok(at(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
+        Ok(with_height(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
     };
     respond(answer.await)
 }
@@ -86,10 +86,10 @@ async fn proof(
     names @ &[lower, upper]: &'static [&'static str; 2],
     nodes: fn(u64, u64) -> Vec<Range<u64>>,
 ) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, names).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, names).await?;
     let required = |name, expected: &'static str, most| {
-        let read =
-            parameters.read(name, expected, |it| number(it).filter(|it| (1..=most).contains(it)));
+        let read = parameters
+            .read(name, expected, |it| parse_number(it).filter(|it| (1..=most).contains(it)));
         read?.ok_or(ApiError::Value { name, wanted: format!("must be {expected}") })
     };
     let size = required(upper, "a number of blocks, at least 1", u64::MAX)?;
@@ -100,5 +100,5 @@ async fn proof(
     });
     let answer = answer.await?;
     let proof = json!({ "format": 1, lower: height, upper: size, "path": answer.found });
-    Ok(at(answer.height, json_text(StatusCode::OK, format!("{proof:#}\n"))))
+    Ok(with_height(answer.height, json_text(StatusCode::OK, format!("{proof:#}\n"))))
 }

@@ -27,7 +27,9 @@ use super::{
     receipts::is_json,
     respond,
 };
-use crate::{Api, ApiState, PathSegment, at, error::ApiError, reads::asset_ids::check_filters};
+use crate::{
+    Api, ApiState, PathSegment, error::ApiError, reads::asset_ids::check_filters, with_height,
+};
 
 const PLAN_BYTES_MAX: usize = 1 << 20;
 
@@ -71,7 +73,8 @@ pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["from", "order", "limit", "cursor"]).await?;
+    let parameters =
+        QueryParameters::parse_and_wait(api, uri, &["from", "order", "limit", "cursor"]).await?;
     let scope = CursorScope::to(api.query.genesis().chain(), "erasures", &parameters);
     let cursor = Cursor::of(&parameters, &scope, None)?;
     let as_of = cursor.as_ref().map_or(api.query.height(), |it| it.as_of);
@@ -94,7 +97,7 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     }
     let last = items.last().filter(|_| has_more);
     let next_cursor = last.map(|it| Cursor { as_of, mark: it.id.0.to_vec() }.text(&scope));
-    Ok(at(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
+    Ok(with_height(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
 }
 
 /// Transactions with an unproven mark
@@ -118,7 +121,7 @@ pub(super) async fn unproven(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn unproven_page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["limit", "cursor"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["limit", "cursor"]).await?;
     let scope = CursorScope::to(api.query.genesis().chain(), "unproven", &parameters);
     let cursor = Cursor::of(&parameters, &scope, None)?;
     let as_of = cursor.as_ref().map_or(api.query.height(), |it| it.as_of);
@@ -135,7 +138,7 @@ async fn unproven_page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> 
     let last = items.last().filter(|_| has_more);
     let next_cursor =
         last.map(|it| Cursor { as_of, mark: it.transaction_id.0.to_vec() }.text(&scope));
-    Ok(at(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
+    Ok(with_height(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
 }
 
 /// The confirmations of an erasure
@@ -157,7 +160,7 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 }
 
 async fn status(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["challenge"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["challenge"]).await?;
     let challenge = parameters.read("challenge", "64 hexadecimal digits", |it| it.parse().ok())?;
     let challenge = challenge.unwrap_or(Hash([0; 32]));
     let id = bare(id).parse().map_err(|_| ApiError::NotFound)?;
@@ -170,7 +173,7 @@ async fn status(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
         confirmers.ask_all(ConfirmationRequest { chain, erasure: id, challenge }).await;
     let complete = validators.iter().all(|it| it.confirmation.is_some());
     let status = ErasureStatus { erasure, chain_id: chain, challenge, complete, validators, as_of };
-    Ok(at(as_of, Json(status)))
+    Ok(with_height(as_of, Json(status)))
 }
 
 /// Plan an erasure
@@ -195,7 +198,7 @@ pub(super) async fn plan(State(api): ApiState, request: Request) -> Response {
 }
 
 async fn planned(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, request.uri(), &[]).await?;
+    QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     is_json(request.headers()).then_some(()).ok_or(ApiError::MediaTypeJson)?;
     let invalid = |wanted| ApiError::Value { name: "body", wanted };
     let asked: PlanRequest = serde_json::from_slice(&api.body(request, PLAN_BYTES_MAX).await?)
@@ -206,7 +209,7 @@ async fn planned(api: &Arc<Api>, request: Request) -> Result<Response, ApiError>
     let (eraser, _) = api.erasing(height).await?;
     let assets = asked.assets.clone();
     match api.read(move |_| Ok(At { height, found: eraser.plan(&asked, height) })).await?.found {
-        Ok(plan) => Ok(at(height, Json(plan))),
+        Ok(plan) => Ok(with_height(height, Json(plan))),
         Err(PlanError::Store(error)) => Err(error.into()),
         Err(PlanError::Request(wanted)) => {
             check_filters(api, "assets", assets).await?;

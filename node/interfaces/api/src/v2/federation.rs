@@ -17,7 +17,7 @@ use cairn_ledger::{ids::Height, quorum::least_quorum};
 use cairn_query::LastChange;
 
 use super::{
-    super::{Api, ApiState, NodeStatus, at, error::ApiError},
+    super::{Api, ApiState, NodeStatus, error::ApiError, with_height},
     openapi::CommonFailures,
     parameters::QueryParameters,
     respond,
@@ -39,11 +39,12 @@ pub(super) async fn validators(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn who_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["height"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["height"]).await?;
     let height = match parameters.height("height")? {
         Some(height) => {
             // The validators of a block are known once the previous block is stored.
-            crate::reads::assets::as_of(api, Some(Height(height.0.saturating_sub(1)))).await?;
+            crate::reads::assets::resolve_height(api, Some(Height(height.0.saturating_sub(1))))
+                .await?;
             height
         }
         None => api.latest().next(),
@@ -59,7 +60,7 @@ async fn who_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let addresses = elected.map(|it| (it.validator.name, it.address)).collect();
     let answer =
         Validators { height, total_power, quorum, validators: fields.collect(), addresses };
-    Ok(at(api.latest(), Json(answer)))
+    Ok(with_height(api.latest(), Json(answer)))
 }
 
 /// Elections
@@ -78,7 +79,7 @@ pub(super) async fn elections(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn open_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let height = followed(api).await?;
     let tip = api.query.history().tip();
     let elections = tip.record().elections().iter().map(|election| ElectionFields {
@@ -94,7 +95,7 @@ async fn open_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
         quorum: least_quorum(total_power),
         elections: elections.collect(),
     };
-    Ok(at(height, Json(answer)))
+    Ok(with_height(height, Json(answer)))
 }
 
 /// Observers
@@ -112,11 +113,11 @@ pub(super) async fn observers(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn admitted_observers(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let height = followed(api).await?;
     let tip = api.query.history().tip();
     let height = height.max(tip.changed());
-    Ok(at(height, Json(Observers::of(tip.record(), height))))
+    Ok(with_height(height, Json(Observers::of(tip.record(), height))))
 }
 
 /// Waits until the history of the federation has the last stored block, and returns its height. After a block
@@ -149,7 +150,9 @@ pub(super) async fn status(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    if QueryParameters::ask(api, uri, &["current"]).await?.boolean("current")? == Some(true) {
+    if QueryParameters::parse_and_wait(api, uri, &["current"]).await?.boolean("current")?
+        == Some(true)
+    {
         let behind =
             |why| ApiError::NotCurrent(format!("the others may have more blocks, and {why}"));
         api.admission.catch_up().await?.map_err(behind)?;
@@ -213,7 +216,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
             bigchaindb: super::super::v1::UPSTREAM_VERSION.to_owned(),
         },
     };
-    Ok(at(tip.height, Json(answer)))
+    Ok(with_height(tip.height, Json(answer)))
 }
 
 /// Routes
@@ -227,7 +230,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     responses((status = 200, description = "Paths", body = Links), CommonFailures),
 )]
 pub(super) async fn index(State(api): ApiState, uri: Uri) -> Response {
-    if let Err(failure) = QueryParameters::ask(&api, &uri, &[]).await {
+    if let Err(failure) = QueryParameters::parse_and_wait(&api, &uri, &[]).await {
         return failure.v2();
     }
     Json(Links {

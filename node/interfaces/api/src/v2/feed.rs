@@ -12,9 +12,9 @@ use cairn_ledger::ids::Height;
 use cairn_query::At;
 
 use super::{
-    super::{Api, ApiState, at, error::ApiError, server::ServerShutdown},
+    super::{Api, ApiState, error::ApiError, server::ServerShutdown, with_height},
     openapi::CommonFailures,
-    parameters::{QueryParameters, number},
+    parameters::{QueryParameters, parse_number},
     respond,
 };
 
@@ -51,10 +51,11 @@ pub(super) async fn get(State(api): ApiState, shutdown: ServerShutdown, uri: Uri
 
 async fn page(api: &Arc<Api>, shutdown: &ServerShutdown, uri: &Uri) -> Result<Response, ApiError> {
     let known = ["from", "to", "wait_ms", "blocks"];
-    let parameters = QueryParameters::ask(api, uri, &known).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
     let within = |name, least: u64, most: u64| {
         let wanted = format!("a whole number from {least} to {most}");
-        parameters.read(name, &wanted, |text| number(text).filter(|it| (least..=most).contains(it)))
+        parameters
+            .read(name, &wanted, |text| parse_number(text).filter(|it| (least..=most).contains(it)))
     };
     let from = Height(within("from", 1, i64::MAX.cast_unsigned())?.unwrap_or(1));
     let wait = Duration::from_millis(within("wait_ms", 0, WAIT_MS_MAX)?.unwrap_or(0));
@@ -79,5 +80,5 @@ async fn page(api: &Arc<Api>, shutdown: &ServerShutdown, uri: &Uri) -> Result<Re
         Ok(At { height, found })
     });
     let At { height, found } = answer.await?;
-    Ok(at(height, ([(header::CONTENT_TYPE, "application/octet-stream")], found)))
+    Ok(with_height(height, ([(header::CONTENT_TYPE, "application/octet-stream")], found)))
 }

@@ -12,7 +12,7 @@ use cairn_query::Query;
 use cairn_search::{Filter, FilterError, IdPrefix, Label, Path, Rows, Selection, SortBy};
 use utoipa::IntoParams;
 
-use super::parameters::{QueryParameters, moment};
+use super::parameters::{QueryParameters, parse_moment};
 use crate::{
     error::ApiError,
     reads::{asset_ids::check_filter, catalog::compare_decimals},
@@ -174,8 +174,9 @@ impl Criteria {
 
 /// The first millisecond of `since`, and the last of `until`.
 pub(super) fn dates(parameters: &QueryParameters) -> Result<(Option<u64>, Option<u64>), ApiError> {
-    let read =
-        |name: &'static str| parameters.text(name).map(|it| moment(name, it, None)).transpose();
+    let read = |name: &'static str| {
+        parameters.text(name).map(|it| parse_moment(name, it, None)).transpose()
+    };
     let since_ms = read("since")?.map(|it| it.first_ms);
     let until_ms = read("until")?.map(|it| it.last_ms);
     if since_ms.zip(until_ms).is_some_and(|(since, until)| since > until) {

@@ -14,7 +14,7 @@ use cairn_ledger::idempotency::IdempotencyKey;
 use super::{
     super::{Api, ApiState, certified::malformed_path, error::ApiError},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, key_in_path},
+    parameters::{QueryParameters, parse_key_in_path},
     respond,
     transactions::report_of,
 };
@@ -41,7 +41,7 @@ pub(super) async fn one(
 ) -> Response {
     let key = path.map_err(|_| malformed_path()).and_then(|Path((payer, hash))| {
         let hash = bare(&hash).parse().map_err(|_| malformed_path())?;
-        Ok(IdempotencyKey { payer: key_in_path(&payer)?, hash })
+        Ok(IdempotencyKey { payer: parse_key_in_path(&payer)?, hash })
     });
     respond(report(&api, key, &uri).await)
 }
@@ -51,7 +51,7 @@ async fn report(
     key: Result<IdempotencyKey, ApiError>,
     uri: &Uri,
 ) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let key = key?;
     let user = api.read(move |query| query.transaction_with_key(&key)).await?;
     report_of(api, user.found.ok_or(ApiError::NotFound)?).await

@@ -27,7 +27,8 @@ use super::{
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, at, error::ApiError, server::ServerShutdown, submit::check_open,
+    Api, ApiState, PathSegment, error::ApiError, server::ServerShutdown, submit::check_open,
+    with_height,
 };
 
 const JSON_BYTES_MAX: usize = 4 << 20;
@@ -83,9 +84,9 @@ impl Api {
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
     let answer = async {
-        QueryParameters::ask(&api, &uri, &[]).await?;
+        QueryParameters::parse_and_wait(&api, &uri, &[]).await?;
         let as_of = followed(&api).await?;
-        Ok(at(as_of, Json(api.read_links(move |it| it.links(as_of)).await?.found)))
+        Ok(with_height(as_of, Json(api.read_links(move |it| it.links(as_of)).await?.found)))
     };
     respond(answer.await)
 }
@@ -110,10 +111,11 @@ pub(super) async fn one(
     uri: Uri,
 ) -> Response {
     let answer = async {
-        let asset =
-            QueryParameters::ask(&api, &uri, &["asset_id"]).await?.transaction("asset_id")?;
+        let asset = QueryParameters::parse_and_wait(&api, &uri, &["asset_id"])
+            .await?
+            .transaction("asset_id")?;
         crate::reads::asset_ids::check_filters(&api, "asset_id", Vec::from_iter(asset)).await?;
-        Ok(at(api.query.height(), Json(named(&api, &name, asset).await?)))
+        Ok(with_height(api.query.height(), Json(named(&api, &name, asset).await?)))
     };
     respond(answer.await)
 }
@@ -144,7 +146,7 @@ pub(super) async fn votes(State(api): ApiState, request: Request) -> Response {
             Link::parse(&json_body(&api, request).await?).map_err(|it| must_be("a link", &it))?;
         followed(&api).await?;
         let votes = api.read_links(move |it| it.votes(&link)).await?.found;
-        Ok(at(votes.as_of, Json(votes)))
+        Ok(with_height(votes.as_of, Json(votes)))
     };
     respond(answer.await)
 }
@@ -189,7 +191,10 @@ async fn page(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     followed(api).await?;
     let wait = api.poll_time(asked.wait_ms.min(WAIT_MS_MAX));
     let page = api.linker()?.notices(asked, wait).await?.encode();
-    Ok(at(api.query.height(), ([(header::CONTENT_TYPE, "application/octet-stream")], page)))
+    Ok(with_height(
+        api.query.height(),
+        ([(header::CONTENT_TYPE, "application/octet-stream")], page),
+    ))
 }
 
 /// The integers of OpenAPI have a sign.
@@ -223,7 +228,7 @@ pub(super) async fn deliver(
 }
 
 async fn carried(api: &Arc<Api>, name: &str, request: Request) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, request.uri(), &[]).await?;
+    QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     // The body counts against the limit of all bodies until the answer.
     let (head, body) = request.into_parts();
     let mut received = api.bodies.read(&head, body, NoticePage::BYTES_MAX).await?;
@@ -233,7 +238,7 @@ async fn carried(api: &Arc<Api>, name: &str, request: Request) -> Result<Respons
         return Err(ApiError::NotCurrent(why));
     }
     match api.linker()?.carry(chain, std::mem::take(&mut received.bytes)).await {
-        Ok(carried) => Ok(at(api.query.height(), Json(carried))),
+        Ok(carried) => Ok(with_height(api.query.height(), Json(carried))),
         Err(CarryError::Page(why)) => Err(must_be("a page of notices of the linked ledger", &why)),
         Err(error @ CarryError::Invalid(_)) => Err(ApiError::NotCurrent(error.to_string())),
         Err(CarryError::Busy(busy)) => Err(ApiError::Busy(busy)),
@@ -242,7 +247,7 @@ async fn carried(api: &Arc<Api>, name: &str, request: Request) -> Result<Respons
 }
 
 async fn json_body(api: &Arc<Api>, request: Request) -> Result<Vec<u8>, ApiError> {
-    QueryParameters::ask(api, request.uri(), &[]).await?;
+    QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     if is_json(request.headers()) {
         api.body(request, JSON_BYTES_MAX).await
     } else {

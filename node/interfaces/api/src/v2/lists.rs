@@ -14,13 +14,13 @@ use cairn_search::{Explanation, PageToken, Row, SearchError, Selection};
 use serde::Serialize;
 
 use super::{
-    accounts::last_block,
+    accounts::last_height_until,
     cursor::{Cursor, CursorScope},
     filters::{Criteria, PAGING},
     json,
     parameters::{QueryParameters, searchable, stored},
 };
-use crate::{Api, at, certified, error::ApiError, json_text, reads::PAGE_BYTES_MAX};
+use crate::{Api, certified, error::ApiError, json_text, reads::PAGE_BYTES_MAX, with_height};
 
 /// The rows of a route.
 pub(super) struct List {
@@ -81,7 +81,7 @@ impl List {
         };
         let (as_of, text) =
             self.search(api, &parameters, as_of.or(wanted), Reach::NewestBlocks, read).await?;
-        Ok(at(as_of, json_text(StatusCode::OK, text)))
+        Ok(with_height(as_of, json_text(StatusCode::OK, text)))
     }
 
     pub(super) async fn count(self, api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
@@ -89,7 +89,7 @@ impl List {
         let read = |api: &Api, selection: Selection| Ok(api.search.count(&selection)?);
         let (as_of, count) =
             self.search(api, &parameters, parameters.height("as_of")?, Reach::Index, read).await?;
-        Ok(at(as_of, Json(Count { count, as_of })))
+        Ok(with_height(as_of, Json(Count { count, as_of })))
     }
 
     /// The parameters of a request, which may have `others` beside the filters.
@@ -98,7 +98,7 @@ impl List {
         uri: &Uri,
         others: &[&str],
     ) -> Result<QueryParameters, ApiError> {
-        QueryParameters::of(uri, &[&self.filters.concat(), others, &["as_of"]].concat())
+        QueryParameters::parse(uri, &[&self.filters.concat(), others, &["as_of"]].concat())
     }
 
     /// Waits for the height of the response, then calls `read` on a thread that may block.
@@ -129,11 +129,11 @@ impl List {
                 searchable(api, least).await?;
             }
             if as_of.is_none() {
-                height = newest(api).await?;
+                height = newest_searchable_height(api).await?;
             }
         }
         if let Some(until_ms) = state_ms {
-            height = last_block(api, until_ms, height).await?;
+            height = last_height_until(api, until_ms, height).await?;
             certified::select(height)?;
         }
         let as_of = height;
@@ -178,7 +178,7 @@ const NEARLY: Duration = Duration::from_secs(2);
 
 /// The height for queries without `as_of`: the ledger's, so that clients find what they just
 /// committed, unless the index is far behind.
-pub async fn newest(api: &Arc<Api>) -> Result<Height, ApiError> {
+pub async fn newest_searchable_height(api: &Arc<Api>) -> Result<Height, ApiError> {
     api.require_search()?;
     let tip = api.query.height();
     let is_near = |read: Height| tip.0.saturating_sub(read.0) <= CATCH_UP_BLOCKS_MAX;

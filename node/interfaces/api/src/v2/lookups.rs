@@ -15,7 +15,7 @@ use cairn_ledger::{idempotency::IdempotencyKey, ids::TransactionId};
 use cairn_query::At;
 
 use super::{openapi::CommonFailures, parameters::QueryParameters, receipts::is_json, respond};
-use crate::{Api, ApiState, at, error::ApiError};
+use crate::{Api, ApiState, error::ApiError, with_height};
 
 /// Look up many transactions
 ///
@@ -38,7 +38,7 @@ pub(super) async fn many(State(api): ApiState, request: Request) -> Response {
 }
 
 async fn look_up(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, request.uri(), &[]).await?;
+    QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     if !is_json(request.headers()) {
         return Err(ApiError::MediaTypeJson);
     }
@@ -68,5 +68,5 @@ async fn look_up(api: &Arc<Api>, request: Request) -> Result<Response, ApiError>
             users.map(|id| id.map_or(Ok(None), report)).collect::<Result<_, _>>()?;
         Ok(At { height: as_of, found: LookupResult { ids, idempotency_keys, as_of } })
     });
-    Ok(at(as_of, Json(read.await?.found)))
+    Ok(with_height(as_of, Json(read.await?.found)))
 }

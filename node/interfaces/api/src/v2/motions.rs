@@ -14,7 +14,7 @@ use super::{
     parameters::QueryParameters,
     respond,
 };
-use crate::{Api, ApiState, at, error::ApiError};
+use crate::{Api, ApiState, error::ApiError, with_height};
 
 /// The votes for a motion
 ///
@@ -41,7 +41,7 @@ pub(super) async fn votes(State(api): ApiState, uri: Uri) -> Response {
 
 async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let names = ["close_class", "freeze_link", "replace_authority", "keys", "threshold"];
-    let parameters = QueryParameters::ask(api, uri, &names).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &names).await?;
     let name = |text: &str| Some(bare(text).to_ascii_lowercase()).filter(|it| is_name(it));
     let class = parameters.read("close_class", "the name of a class", name)?;
     let chain = parameters.read("freeze_link", "the id of a chain", |it| bare(it).parse().ok())?;
@@ -72,7 +72,7 @@ async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         };
         Ok(At { height, found: motion.map(|it| query.motion_votes(it, height)).transpose()? })
     });
-    Ok(at(height, Json(read.await?.found.ok_or(ApiError::NotFound)?)))
+    Ok(with_height(height, Json(read.await?.found.ok_or(ApiError::NotFound)?)))
 }
 
 fn replacement(class: String, parameters: &QueryParameters) -> Result<Motion, ApiError> {

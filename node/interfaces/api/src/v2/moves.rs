@@ -16,14 +16,15 @@ use super::{
     cursor::{Cursor, CursorScope},
     links::{WAIT_MS_MAX, named},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, number},
+    parameters::{QueryParameters, parse_number},
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, at,
+    Api, ApiState, PathSegment,
     error::ApiError,
     reads::units::{InUnit, in_units},
     server::ServerShutdown,
+    with_height,
 };
 
 /// Open moves
@@ -47,7 +48,8 @@ pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn open_moves(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["link", "limit", "cursor"]).await?;
+    let parameters =
+        QueryParameters::parse_and_wait(api, uri, &["link", "limit", "cursor"]).await?;
     let scope = CursorScope::to(api.query.genesis().chain(), "moves", &parameters);
     let limit = parameters.limit()?;
     let after = Cursor::of(&parameters, &scope, None)?.map(|it| it.mark.try_into().map(Hash));
@@ -62,7 +64,7 @@ async fn open_moves(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     items.truncate(limit);
     let next_cursor = last.map(|id| Cursor { as_of, mark: id.0.to_vec() }.text(&scope));
     let items = with_decimals(api, items).await?;
-    Ok(at(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
+    Ok(with_height(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
 }
 
 /// A move
@@ -92,10 +94,10 @@ pub(super) async fn one(
 }
 
 async fn report(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["wait_ms"]).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["wait_ms"]).await?;
     let wanted = format!("a whole number from 0 to {WAIT_MS_MAX}");
-    let wait_ms =
-        parameters.read("wait_ms", &wanted, |it| number(it).filter(|it| *it <= WAIT_MS_MAX))?;
+    let wait_ms = parameters
+        .read("wait_ms", &wanted, |it| parse_number(it).filter(|it| *it <= WAIT_MS_MAX))?;
     let wait = api.poll_time(wait_ms.unwrap_or(0));
     let since = Stopwatch::start();
     let mut id: Hash = bare(id).to_ascii_lowercase().parse().map_err(|_| ApiError::NotFound)?;
@@ -107,7 +109,7 @@ async fn report(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
         let left = wait.saturating_sub(since.elapsed());
         if has_ended || left.is_zero() {
             let found = with_decimals(api, Vec::from_iter(found)).await?.pop();
-            return found.map(|it| at(it.item.as_of, Json(it))).ok_or(ApiError::NotFound);
+            return found.map(|it| with_height(it.item.as_of, Json(it))).ok_or(ApiError::NotFound);
         }
         api.query.reaches(next, left).await;
     }

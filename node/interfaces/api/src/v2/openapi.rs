@@ -330,7 +330,7 @@ pub(crate) fn text() -> String {
 )]
 pub(super) async fn openapi(State(api): ApiState, uri: Uri) -> Response {
     static TEXT: LazyLock<String> = LazyLock::new(text);
-    match QueryParameters::ask(&api, &uri, &[]).await {
+    match QueryParameters::parse_and_wait(&api, &uri, &[]).await {
         Ok(_) => super::super::json_text(StatusCode::OK, TEXT.as_str()),
         Err(failure) => failure.v2(),
     }

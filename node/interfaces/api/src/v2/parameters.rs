@@ -13,7 +13,7 @@ use cairn_api_types::{
 use cairn_base::text::bare;
 use cairn_ledger::ids::{Height, PublicKey, TransactionId};
 
-use super::super::{Api, certified::malformed_path, error::ApiError};
+use crate::{Api, certified::malformed_path, error::ApiError};
 
 /// Maximum number of rows in a page.
 pub(super) const LIMIT_MAX: usize = 1000;
@@ -40,7 +40,7 @@ pub struct QueryParameters(Vec<(String, String)>);
 
 impl QueryParameters {
     /// Parses the parameters. `known` and `min_height` are allowed.
-    pub fn of(uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
+    pub fn parse(uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
         let mut pairs: Vec<(String, String)> = Vec::new();
         let query = uri.query().unwrap_or_default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
@@ -60,8 +60,12 @@ impl QueryParameters {
     }
 
     /// Parses the parameters, then waits shortly for the requested `min_height`.
-    pub async fn ask(api: &Arc<Api>, uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
-        let parameters = Self::of(uri, known)?;
+    pub async fn parse_and_wait(
+        api: &Arc<Api>,
+        uri: &Uri,
+        known: &[&str],
+    ) -> Result<Self, ApiError> {
+        let parameters = Self::parse(uri, known)?;
         if let Some(wanted) = parameters.min_height()? {
             stored(api, wanted).await?;
         }
@@ -108,7 +112,7 @@ impl QueryParameters {
 
     pub(super) fn limit(&self) -> Result<usize, ApiError> {
         let wanted = format!("a whole number from 1 to {LIMIT_MAX}");
-        let fits = |text: &str| number(text).and_then(|n| usize::try_from(n).ok());
+        let fits = |text: &str| parse_number(text).and_then(|n| usize::try_from(n).ok());
         let limit = self.read("limit", &wanted, |text| {
             fits(text).filter(|limit| (1..=LIMIT_MAX).contains(limit))
         });
@@ -128,7 +132,7 @@ impl QueryParameters {
     }
 
     pub(super) fn key(&self, name: &'static str) -> Result<Option<PublicKey>, ApiError> {
-        self.text(name).map(|text| public_key(name, text)).transpose()
+        self.text(name).map(|text| parse_public_key(name, text)).transpose()
     }
 
     /// The parameters that identify a list: the same for all its pages.
@@ -169,7 +173,7 @@ pub(super) fn unknown(name: String, known: &[&str]) -> ApiError {
 }
 
 /// Parses a public key or an address.
-pub fn public_key(name: &'static str, text: &str) -> Result<PublicKey, ApiError> {
+pub fn parse_public_key(name: &'static str, text: &str) -> Result<PublicKey, ApiError> {
     parse_key(bare(text)).map_err(|why| {
         let wanted = match why {
             AddressError::NoKey => {
@@ -182,15 +186,19 @@ pub fn public_key(name: &'static str, text: &str) -> Result<PublicKey, ApiError>
 }
 
 /// The same for a part of a path, where a text that resembles no key is not found.
-pub fn key_in_path(text: &str) -> Result<PublicKey, ApiError> {
+pub fn parse_key_in_path(text: &str) -> Result<PublicKey, ApiError> {
     match parse_key(bare(text)) {
         Err(AddressError::NoKey) => Err(malformed_path()),
-        _ => public_key("key", text),
+        _ => parse_public_key("key", text),
     }
 }
 
 /// Parses a day or an instant. Unless the request has chosen a `zone`, a day is in UTC, and a time needs its own.
-pub fn moment(name: &'static str, text: &str, zone: Option<Zone>) -> Result<Moment, ApiError> {
+pub fn parse_moment(
+    name: &'static str,
+    text: &str,
+    zone: Option<Zone>,
+) -> Result<Moment, ApiError> {
     let wanted = match Moment::parse(bare(text), zone.unwrap_or(Zone::UTC)) {
         Ok(moment) if moment.is_day || moment.zone.or(zone).is_some() => return Ok(moment),
         Ok(_) => "a time of day needs a zone: add Z, %2B01:00 or [Europe/Paris]".to_owned(),
@@ -202,11 +210,11 @@ pub fn moment(name: &'static str, text: &str, zone: Option<Zone>) -> Result<Mome
 
 /// Parses a height.
 pub(crate) fn height(text: &str) -> Option<Height> {
-    number(text).filter(|height| *height <= HEIGHT_MAX).map(Height)
+    parse_number(text).filter(|height| *height <= HEIGHT_MAX).map(Height)
 }
 
 /// Parses digits only.
-pub fn number(text: &str) -> Option<u64> {
+pub fn parse_number(text: &str) -> Option<u64> {
     let digits = text.bytes().all(|byte| byte.is_ascii_digit());
     text.parse().ok().filter(|_| digits)
 }
@@ -243,7 +251,7 @@ mod tests {
 
     fn of(query: &str) -> Result<QueryParameters, ApiError> {
         let uri: Uri = format!("/?{query}").parse().unwrap();
-        QueryParameters::of(&uri, &["limit", "filter", "spent"])
+        QueryParameters::parse(&uri, &["limit", "filter", "spent"])
     }
 
     #[test]

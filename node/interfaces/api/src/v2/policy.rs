@@ -18,10 +18,10 @@ use super::{
     filters::{AsOf, Paging},
     lists::{List, Shown, Size},
     openapi::CommonFailures,
-    parameters::{QueryParameters, number},
+    parameters::{QueryParameters, parse_number},
     respond,
 };
-use crate::{Api, ApiState, at, error::ApiError, reads::catalog::proposal_at};
+use crate::{Api, ApiState, error::ApiError, reads::catalog::proposal_at, with_height};
 
 /// The policy in force
 ///
@@ -38,10 +38,10 @@ pub(super) async fn in_force(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn read_policy(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let read =
         api.read(|query| query.policy().map(|found| At { height: found.as_of, found })).await?;
-    Ok(at(read.height, Json(read.found)))
+    Ok(with_height(read.height, Json(read.found)))
 }
 
 /// The votes for a policy
@@ -65,8 +65,10 @@ pub(super) async fn votes(State(api): ApiState, uri: Uri) -> Response {
 
 async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
-        QueryParameters::ask(api, uri, &["number", "classes_only", "class_makers"]).await?;
-    let named = parameters.read("number", "a whole number", |it| number(it)?.try_into().ok())?;
+        QueryParameters::parse_and_wait(api, uri, &["number", "classes_only", "class_makers"])
+            .await?;
+    let named =
+        parameters.read("number", "a whole number", |it| parse_number(it)?.try_into().ok())?;
     let classes_only = parameters.boolean("classes_only")?.unwrap_or(false);
     let class_makers = parameters.read(
         "class_makers",
@@ -80,7 +82,7 @@ async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         let found = query.policy_votes(&Policy { number, classes_only, class_makers }, height)?;
         Ok(At { height, found })
     });
-    Ok(at(height, Json(read.await?.found)))
+    Ok(with_height(height, Json(read.await?.found)))
 }
 
 fn keys(text: &str) -> Option<Vec<PublicKey>> {

@@ -22,10 +22,10 @@ use cairn_ledger::{
 use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
 
 use super::{
-    super::{Api, ApiState, at, error::ApiError, json_text},
+    super::{Api, ApiState, error::ApiError, json_text, with_height},
     federation::followed,
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, number, stored},
+    parameters::{QueryParameters, parse_number, stored},
     respond,
 };
 use cairn_query::{At, Query};
@@ -82,7 +82,10 @@ pub(super) async fn at_place(
     uri: Uri,
 ) -> Response {
     let place = path.ok().and_then(|Path((height, index))| {
-        Some(Place { height: Height(number(&height)?), index: number(&index)?.try_into().ok()? })
+        Some(Place {
+            height: Height(parse_number(&height)?),
+            index: parse_number(&index)?.try_into().ok()?,
+        })
     });
     respond(receipt_at(&api, place, &uri).await)
 }
@@ -95,12 +98,12 @@ async fn receipt_at(api: &Arc<Api>, place: Option<Place>, uri: &Uri) -> Result<R
         Ok(At { height: query.height(), found })
     });
     let At { height, found } = answer.await?;
-    Ok(at(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
+    Ok(with_height(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
 }
 
 /// The parameter `checkpoint` of a route that has no other.
 pub(super) async fn checkpoint(api: &Arc<Api>, uri: &Uri) -> Result<Option<Height>, ApiError> {
-    QueryParameters::ask(api, uri, &["checkpoint"]).await?.height("checkpoint")
+    QueryParameters::parse_and_wait(api, uri, &["checkpoint"]).await?.height("checkpoint")
 }
 
 /// The trust file
@@ -129,7 +132,7 @@ async fn trust_file(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         Ok(At { height, found })
     });
     let trust = answer.await?.found.ok_or(ApiError::NotFound)?;
-    Ok(at(height, json_text(StatusCode::OK, trust.to_json())))
+    Ok(with_height(height, json_text(StatusCode::OK, trust.to_json())))
 }
 
 /// The route that verifies.
@@ -161,7 +164,7 @@ pub(super) async fn verify(State(api): ApiState, request: Request) -> Response {
 }
 
 async fn judge(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, request.uri(), &[]).await?;
+    QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     if !is_json(request.headers()) {
         return Err(ApiError::MediaTypeJson);
     }
@@ -188,7 +191,7 @@ async fn judge(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
             Verdict::Invalid(Fault { valid: false, field, reason: wanted })
         }
     };
-    Ok(at(height, Json(verdict)))
+    Ok(with_height(height, Json(verdict)))
 }
 
 /// Keys of earlier validators can sign a receipt for another block than this validator has.

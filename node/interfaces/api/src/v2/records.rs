@@ -29,16 +29,18 @@ use super::{
     filters::{AsOf, BY_CONTENT, BY_PERIOD, ByContent, ByPeriod, Paging, dates, unknown_class},
     lists::{List, Shown, whole},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, number},
+    parameters::{QueryParameters, parse_number},
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, at,
+    Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
     reads::{
-        PAGE_BYTES_MAX, asset_ids::mistake, assets::as_of, records::revision_at, state::freeze_of,
+        PAGE_BYTES_MAX, asset_ids::mistake, assets::resolve_height, records::revision_at,
+        state::freeze_of,
     },
+    with_height,
 };
 
 /// Find records
@@ -122,10 +124,10 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 }
 
 async fn record(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["revision", "as_of"]).await?;
-    let from_one = |text: &str| number(text)?.try_into().ok().filter(|it| *it > 0);
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["revision", "as_of"]).await?;
+    let from_one = |text: &str| parse_number(text)?.try_into().ok().filter(|it| *it > 0);
     let wanted: Option<u32> = parameters.read("revision", "a whole number from 1", from_one)?;
-    let height = as_of(api, parameters.height("as_of")?).await?;
+    let height = resolve_height(api, parameters.height("as_of")?).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let read = api.read(move |query| {
         let series = Series::Revisions(id);
@@ -142,7 +144,7 @@ async fn record(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
         }
         Ok(At { height, found: Ok(record) })
     });
-    Ok(at(height, Json(read.await?.found?)))
+    Ok(with_height(height, Json(read.await?.found?)))
 }
 
 fn no_record(query: &Query, id: TransactionId, revision: Option<u32>, as_of: Height) -> ApiError {
@@ -177,9 +179,12 @@ pub(super) async fn revisions(
 }
 
 async fn history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters =
-        QueryParameters::ask(api, uri, &["since", "until", "order", "limit", "cursor", "as_of"])
-            .await?;
+    let parameters = QueryParameters::parse_and_wait(
+        api,
+        uri,
+        &["since", "until", "order", "limit", "cursor", "as_of"],
+    )
+    .await?;
     let newest_first =
         parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
     let most = parameters.limit()?;
@@ -192,7 +197,7 @@ async fn history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErr
         &parameters,
     );
     let cursor = Cursor::of(&parameters, &scope, wanted)?;
-    let height = as_of(api, cursor.as_ref().map(|it| it.as_of).or(wanted)).await?;
+    let height = resolve_height(api, cursor.as_ref().map(|it| it.as_of).or(wanted)).await?;
     let next = cursor
         .map(|it| it.mark.try_into().map(u32::from_be_bytes).map_err(|_| ApiError::Cursor))
         .transpose()?;
@@ -224,7 +229,7 @@ async fn history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErr
             next.map(|it| Cursor { as_of: height, mark: it.to_be_bytes().into() }.text(&scope));
         Ok(At { height, found: Ok(Page { as_of: height, items, next_cursor, explain: None }) })
     });
-    Ok(at(height, Json(read.await?.found?)))
+    Ok(with_height(height, Json(read.await?.found?)))
 }
 
 /// The first revisions with these numbers, and the number with which the next page begins.
@@ -271,7 +276,7 @@ pub(super) async fn claims(State(api): ApiState, request: Request) -> Response {
 }
 
 async fn next_claims(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, request.uri(), &[]).await?;
+    QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     let WantedValues { class, record, data } =
         json_body(api, request, "`class`, `data` and perhaps `record`").await?;
     let height = api.latest();
@@ -294,8 +299,8 @@ async fn next_claims(api: &Arc<Api>, request: Request) -> Result<Response, ApiEr
         let number =
             |key: Option<_>| key.map_or(Ok(0), |key| query.next_claim(key, record, height));
         (found.claims, found.as_of) =
-            (keys.into_iter().map(number).collect::<Result<_, _>>()?, height);
+            (keys.into_iter().map(parse_number).collect::<Result<_, _>>()?, height);
         Ok(At { height, found })
     });
-    Ok(at(height, Json(read.await?.found)))
+    Ok(with_height(height, Json(read.await?.found)))
 }

@@ -15,10 +15,11 @@ use super::{
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, at,
+    Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
     reads::{assets::transaction_at, catalog::group_of, units::in_units},
+    with_height,
 };
 
 /// The transaction of a body
@@ -42,7 +43,7 @@ pub(super) async fn body(
 }
 
 async fn with_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let key = body_key(filters::hash(hash).ok_or_else(malformed_path)?);
     let height = api.latest();
     let read = api.read(move |query| {
@@ -51,9 +52,9 @@ async fn with_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, Ap
         Ok(At { height, found: place.map(|place| Report::committed(id, place, height)) })
     });
     Ok(match read.await?.found {
-        Some(report) => at(height, Json(report)),
+        Some(report) => with_height(height, Json(report)),
         // A later height in the header would claim the absence from blocks that were not read.
-        None => at(height, ApiError::NotFound.v2()),
+        None => with_height(height, ApiError::NotFound.v2()),
     })
 }
 
@@ -78,7 +79,7 @@ pub(super) async fn group(
 }
 
 async fn members(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let height = api.latest();
     let read = api.read(move |query| {
@@ -91,5 +92,5 @@ async fn members(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErr
     });
     let items =
         read.await?.found.ok_or_else(|| ApiError::missing("committed transaction", id, height))?;
-    Ok(at(height, Json(Page { as_of: height, items, next_cursor: None, explain: None })))
+    Ok(with_height(height, Json(Page { as_of: height, items, next_cursor: None, explain: None })))
 }

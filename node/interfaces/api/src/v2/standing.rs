@@ -18,10 +18,11 @@ use super::{
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, at,
+    Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
-    reads::{asset_ids::mistake, assets::as_of},
+    reads::{asset_ids::mistake, assets::resolve_height},
+    with_height,
 };
 
 /// The standing of an asset
@@ -45,8 +46,8 @@ pub(super) async fn of_asset(
 }
 
 async fn standing(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["as_of"]).await?;
-    let height = as_of(api, parameters.height("as_of")?).await?;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["as_of"]).await?;
+    let height = resolve_height(api, parameters.height("as_of")?).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     let read = api.read(move |query| {
         let found = if query.is_known(id, height)? {
@@ -60,7 +61,7 @@ async fn standing(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiEr
         };
         Ok(At { height, found: found.and_then(checked) })
     });
-    Ok(at(height, Json(read.await?.found?)))
+    Ok(with_height(height, Json(read.await?.found?)))
 }
 
 /// The freezes of a key or an asset
@@ -88,7 +89,8 @@ pub(super) async fn freezes(
 }
 
 async fn freezes_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::ask(api, uri, &["public_key", "asset_id", "as_of"]).await?;
+    let parameters =
+        QueryParameters::parse_and_wait(api, uri, &["public_key", "asset_id", "as_of"]).await?;
     let subject = match (parameters.key("public_key")?, parameters.transaction("asset_id")?) {
         (Some(key), None) => Subject::Key(key),
         (None, Some(asset)) => Subject::Asset(asset),
@@ -99,7 +101,7 @@ async fn freezes_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
             });
         }
     };
-    let height = as_of(api, parameters.height("as_of")?).await?;
+    let height = resolve_height(api, parameters.height("as_of")?).await?;
     let name = class_name(name).ok_or_else(malformed_path)?;
     let read = api.read(move |query| {
         let found =
@@ -109,5 +111,5 @@ async fn freezes_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, A
             found: found.transpose()?.ok_or_else(|| ApiError::missing("class", name, height)),
         })
     });
-    Ok(at(height, Json(read.await?.found?)))
+    Ok(with_height(height, Json(read.await?.found?)))
 }

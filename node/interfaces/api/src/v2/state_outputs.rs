@@ -26,12 +26,13 @@ use super::{
     parameters::{QueryParameters, stored},
 };
 use crate::{
-    Api, at, certified,
+    Api, certified,
     error::ApiError,
     reads::{
         PAGE_BYTES_MAX, asset_ids,
         units::{InUnit, in_units, may_add_members},
     },
+    with_height,
 };
 
 /// A page ends early when it has left out so many statements and declarations.
@@ -96,7 +97,7 @@ pub(super) async fn page(
     let list = StateList { range, start, scope, has_all_kinds, is_only_state, has_unit };
     let read = api.read(move |query| Ok(At { height: range.as_of, found: list.page(query) }));
     let page = read.await?.found?;
-    Ok(Some(at(page.as_of, Json(page))))
+    Ok(Some(with_height(page.as_of, Json(page))))
 }
 
 /// Where a later page begins.

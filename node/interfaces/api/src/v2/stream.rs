@@ -197,8 +197,8 @@ fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
                 let known = operation_named(&text.to_ascii_uppercase());
                 filter.operations.push(known.ok_or_else(unknown_operation)?);
             }
-            "public_key" => filter.owners.push(parameters::public_key("public_key", text)?),
-            "issuer" => filter.issuers.push(parameters::public_key("issuer", text)?),
+            "public_key" => filter.owners.push(parameters::parse_public_key("public_key", text)?),
+            "issuer" => filter.issuers.push(parameters::parse_public_key("issuer", text)?),
             "class" => {
                 let wrong = || invalid("class", &format!("must be {CLASS_NAME}"));
                 filter.classes.push(class_name(text).ok_or_else(wrong)?);

@@ -20,7 +20,8 @@ use serde_json::value::RawValue;
 
 use super::{
     super::{
-        Api, ApiState, PathSegment, at, certified::malformed_path, error::ApiError, json_text,
+        Api, ApiState, PathSegment, certified::malformed_path, error::ApiError, json_text,
+        with_height,
     },
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
@@ -30,7 +31,7 @@ use cairn_query::{At, Decision, unreadable};
 
 /// A report on a single transaction, with an HTTP status.
 pub(super) fn alone(status: StatusCode, report: Report) -> Response {
-    at(report.as_of, (status, Json(report)).into_response())
+    with_height(report.as_of, (status, Json(report)).into_response())
 }
 
 /// A transaction's status
@@ -50,14 +51,14 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri:
 }
 
 async fn report_on(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    QueryParameters::ask(api, uri, &[]).await?;
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
     report_of(api, id).await
 }
 
 /// The status of a transaction, with the transaction if it is committed.
 pub(super) async fn report_of(api: &Arc<Api>, id: TransactionId) -> Result<Response, ApiError> {
-    let (pending, answer) = status_of(api, id).await?;
+    let (pending, answer) = read_status(api, id).await?;
     let as_of = answer.height;
     let report = match answer.found {
         Some(Decision::Committed(Place { height, .. })) if height <= api.query.pruned_to() => {
@@ -83,7 +84,7 @@ pub(super) async fn report_of(api: &Arc<Api>, id: TransactionId) -> Result<Respo
         }
         None => return Err(ApiError::missing("transaction", id, as_of)),
     };
-    Ok(at(report.as_of, Json(report)))
+    Ok(with_height(report.as_of, Json(report)))
 }
 
 async fn transaction(
@@ -100,7 +101,7 @@ async fn transaction(
 
 /// Whether the transaction is pending, and the decision on it. The mempool must be asked first: a
 /// transaction that leaves it after that is in the store already.
-pub async fn status_of(
+pub async fn read_status(
     api: &Arc<Api>,
     id: TransactionId,
 ) -> Result<(bool, At<Option<Decision>>), ApiError> {
@@ -148,7 +149,7 @@ async fn receipt_for(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, Ap
     let pending = api.mempool.is_pending(&id);
     let answer = api.read(move |query| query.receipt_from(checkpoint, &id)).await?;
     match answer.found {
-        Some(text) => Ok(at(answer.height, json_text(StatusCode::OK, text))),
+        Some(text) => Ok(with_height(answer.height, json_text(StatusCode::OK, text))),
         None if pending => Err(ApiError::StillPending(id)),
         None => Err(ApiError::missing("transaction", id, answer.height)),
     }

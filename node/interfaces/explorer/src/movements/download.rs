@@ -31,7 +31,8 @@ pub(crate) async fn download(
 
 async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
-        QueryParameters::ask(api, uri, &["asset", "since", "until", "zone", "as_of"]).await?;
+        QueryParameters::parse_and_wait(api, uri, &["asset", "since", "until", "zone", "as_of"])
+            .await?;
     let scope = Scope::of(api, key, &parameters).await?;
     let owner = scope.owner;
     let statement = scope.read(api, None, ROWS_MAX).await?;
@@ -44,7 +45,7 @@ async fn file(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError
         return Err(too_much);
     }
     let text = api.read(move |query| {
-        let entries = entries::of(query, &statement.movements.items, BYTES_MAX)?;
+        let entries = entries::complete_movements(query, &statement.movements.items, BYTES_MAX)?;
         let is_whole = entries.len() == statement.movements.items.len();
         let found = is_whole.then(|| text(query, scope, &statement, &entries)).transpose()?;
         Ok(At { height: scope.closing, found })

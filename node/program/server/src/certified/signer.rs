@@ -148,7 +148,7 @@ impl ReadSigner {
         };
         let before = proven_marks().await.map_err(Uncertified::Unavailable)?;
         let At { height, found } =
-            results.of(&read.question, latest).await.map_err(Uncertified::Failed)?;
+            results.compute(&read.question, latest).await.map_err(Uncertified::Failed)?;
         if proven_marks().await.map_err(Uncertified::Unavailable)? != before {
             return Err(Uncertified::Unavailable(
                 "a block was replaced during the read".to_owned(),

@@ -33,7 +33,7 @@ impl HttpServices {
         }
         let access = Access::open(config.api.access.clone()).map_err(failed)?;
         let mut limits = config.api.limits;
-        limits.connections = descriptors::make_room(limits.connections);
+        limits.connections = descriptors::raise_limit(limits.connections);
         let tls = config.api.tls.clone();
         let tls = tls.map(|files| Tls::open(files, Arc::clone(&metrics))).transpose();
         let tls = tls.map_err(failed)?;

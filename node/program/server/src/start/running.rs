@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cairn_accounts::Accounts;
-use cairn_api::{Admin, Api, ApiParts, Identity, NodeStatus, access::authorities_of, serve};
+use cairn_api::{Admin, Api, ApiParts, Identity, NodeStatus, access::read_authorities, serve};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_erasure::{Eraser, EraserParts};
 use cairn_ledger::genesis::Genesis;
@@ -257,7 +257,7 @@ fn open_traces(
     metrics: &Arc<Metrics>,
 ) -> Result<Arc<Traces>, Failure> {
     let Some(settings) = config.traces.clone() else { return Ok(Traces::off()) };
-    let authorities = settings.ca_file.as_deref().map(authorities_of).transpose();
+    let authorities = settings.ca_file.as_deref().map(read_authorities).transpose();
     let authorities = authorities
         .map_err(|why| Failure::new(ExitCode::Config, format!("traces.ca_file: {why}")))?;
     let chain = genesis.chain();
