@@ -85,6 +85,10 @@ pub(super) fn scan(
         offset = raw.end;
     }
     assert!(end <= stale_end, "stale records lie behind the valid ones");
+    // No chain reaches the largest height, and no floor can lie above it.
+    if slot.height.0 == u64::MAX {
+        return Err(JournalError::Corrupt { what: "the height" });
+    }
 
     let end = end as u64;
     let is_damaged = synced_bytes > end;

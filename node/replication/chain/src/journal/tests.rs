@@ -246,6 +246,15 @@ fn both_slots_or_the_header_damaged_means_never() {
 }
 
 #[test]
+fn the_largest_height_with_a_valid_checksum_is_corrupt() {
+    let (disk, mut journal) = new();
+    journal.begin_generation(Height(u64::MAX)).unwrap();
+    journal.sync_disk().unwrap();
+    let error = Journal::open_on(Box::new(disk), CHAIN, KEY, Height(3)).unwrap_err();
+    assert!(matches!(error, JournalError::Corrupt { what: "the height" }), "{error}");
+}
+
+#[test]
 fn one_slot_damaged_is_a_warning() {
     let whole = run().disk.bytes();
     for page in [1, 2] {
