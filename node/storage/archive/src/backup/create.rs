@@ -5,11 +5,11 @@ use cairn_ledger::genesis::Genesis;
 use super::{
     Notice,
     certified::{CertifiedChain, CheckedBlocks},
-    damage::mark_visible,
+    damage::{damaged, mark_visible},
     manifest::{BlocksFile, GENESIS, MANIFEST, Manifest},
     manifest_file::ManifestFile,
     place::Place,
-    reader::compress,
+    reader::{compress, content},
     repair::Repaired,
     spare::Spare,
     survey::Survey,
@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     Error, Monitor,
-    error::{Damage, FileFault, Gap, ValidatorFault},
+    error::{Damage, Defect, FileFault, Gap, ValidatorFault},
 };
 
 /// How often a run repairs what it finds damaged while it erases and merges: once the index, and once the files.
@@ -230,7 +230,7 @@ impl Writer<'_, '_> {
                 new.extend(self.upstream.next_blocks(&new.after, last, unlisted)?);
                 end = self.end_with_erasures(end, &mut new.after)?;
             }
-            self.add_file(&new.records, &chain)?;
+            self.add_file(&new, &chain)?;
             chain = new.after;
             self.monitor.progress(chain.height(), Some(end.max(chain.height())));
         }
@@ -249,8 +249,9 @@ impl Writer<'_, '_> {
     }
 
     /// Writes a file, reads it back, and adds it to the manifest.
-    fn add_file(&mut self, records: &[u8], before: &CertifiedChain) -> Result<(), Error> {
+    fn add_file(&mut self, new: &CheckedBlocks, before: &CertifiedChain) -> Result<(), Error> {
         let place = self.place;
+        let records = &new.records;
         let packed = compress(records);
         let mut file = self.manifest.new_file(before.height() + 1, records, packed.len() as u64);
         // Another validator may have written these blocks, with its certificates: its file stays.
@@ -260,7 +261,13 @@ impl Writer<'_, '_> {
                 Err(error) => error.into_damage().and_then(|_| place.put(&file.name, &packed))?,
             }
         }
-        let after = before.after_file(place, &file)?;
+        let stored = content(place, &file)?;
+        // The new records are checked already. Only other bytes need a second check.
+        let after = if stored == *records {
+            new.after.clone()
+        } else {
+            before.after(&stored).map_err(|block| damaged(place, &file, Defect::Block(block)))?
+        };
         let earlier = self.manifest.clone();
         after.record(&mut self.manifest);
         if !after.is_certified() {
