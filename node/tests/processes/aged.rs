@@ -15,14 +15,13 @@ use cairn_archive::{
     backup::{self, AdminPort, Manifest, Place, Upstream},
 };
 use cairn_base::clock::Stopwatch;
-use cairn_ledger::ids::TransactionId;
 use cairn_node::keys;
 use cairn_store::testing;
 use cairn_testing::files_below;
 use serde_json::Value;
 
 use self::{
-    generator::{Age, CUSTOMER, generate, issuer},
+    generator::{Age, Order, generate, issuer},
     usage::{Usage, number_after},
 };
 use super::{
@@ -41,6 +40,9 @@ const PAGE: &str =
 
 /// The blocks that a pruning node always keeps, and some to spare.
 const KEPT_BLOCKS: u64 = 50;
+
+/// From this size on, the first file of the backup is full. Until then it grows, and an erasure writes all of it.
+const BLOCKS_WITH_FULL_FILE: u64 = 10_000;
 
 struct Figure {
     name: &'static str,
@@ -92,17 +94,17 @@ fn run(shell: &Shell, line: &str) {
 }
 
 /// Whether any file with the first blocks has the data of the order, which is among them.
-fn has_order(backup: &Path) -> bool {
+fn has_order(backup: &Path, order: Order) -> bool {
     let mut files = files_below(&backup.join("blocks"));
     files.retain(|it| it.file_name().unwrap().to_string_lossy().starts_with("000000000001-"));
-    files.iter().any(|it| has_any(&fs::read(it).unwrap(), &[CUSTOMER]))
+    files.iter().any(|it| has_any(&fs::read(it).unwrap(), &[order.customer]))
 }
 
 struct AgedLedger {
     age: Age,
     federation: Federation,
     shell: Shell,
-    order: TransactionId,
+    orders: Vec<Order>,
 }
 
 impl AgedLedger {
@@ -121,12 +123,16 @@ impl AgedLedger {
         };
         let shell = Shell::at(&home, node.api);
         let watch = Stopwatch::start();
-        let order = generate(age, &signers, &node.data(), &shell);
+        let orders = generate(age, &signers, &node.data(), &shell);
         println!("{} blocks are generated in {:.0} s", age.blocks, watch.seconds());
         keys::write_new(&home.join("issuer.key"), &issuer()).unwrap();
         fs::copy(home.join("genesis.json"), home.join("trusted.json")).unwrap();
-        run(&shell, "backup verify backup --genesis trusted.json");
-        let mut ledger = Self { age, federation, shell, order };
+        let verifier = Shell::at(&home, node.api);
+        let mut ledger = Self { age, federation, shell, orders };
+        thread::scope(|scope| {
+            scope.spawn(|| run(&verifier, "backup verify backup --genesis trusted.json"));
+            ledger.build_indexes();
+        });
         ledger.prune();
         println!("they are verified, indexed and pruned after {:.0} s", watch.seconds());
         ledger
@@ -136,8 +142,8 @@ impl AgedLedger {
         &mut self.federation.nodes[0]
     }
 
-    /// The indexes are built first, as in a validator that has followed the chain.
-    fn prune(&mut self) {
+    /// A validator that has followed the chain has its indexes before it prunes.
+    fn build_indexes(&mut self) {
         let height = self.age.blocks;
         self.node().start();
         self.await_answer(&format!("{PAGE}&min_height={height}"));
@@ -146,6 +152,11 @@ impl AgedLedger {
             issuer().public()
         ));
         self.node().stop();
+    }
+
+    /// The backup must be verified.
+    fn prune(&mut self) {
+        let height = self.age.blocks;
         let line = "retention = { size = '1 KB', backup = '../backup', history = 'backup' }\n";
         self.node().edit_config(|config| line.to_owned() + &config);
         self.node().start();
@@ -189,21 +200,31 @@ impl AgedLedger {
         Figure::counted("page: bytes downloaded", bytes)
     }
 
+    /// About one run in 16 also merges the files of earlier runs, whatever the age. The tests of merging limit that
+    /// cost. So this erases orders until a run merges nothing, and measures that run.
     fn measure_backup_after_erasure(&mut self) -> Vec<Figure> {
         let backup = self.shell.home.join("backup");
         let place = Place::open(&backup, |_, _| {}).unwrap();
         // Another program may have left files to merge or to convert.
         while self.back_up(&place) != self.back_up(&place) {}
-        run(&self.shell, &format!("erase --asset {} --key issuer.key --yes", self.order));
-        assert!(has_order(&backup));
-        let place = Place::open(&backup, |_, _| {}).unwrap();
-        self.back_up(&place);
-        assert!(!has_order(&backup));
-        let traffic = place.traffic();
-        vec![
-            Figure::counted("backup: requests", traffic.requests),
-            Figure::measured("backup: KiB", traffic.bytes >> 10),
-        ]
+        for order in self.orders.clone() {
+            let files_before = self.back_up(&place).files.len();
+            run(&self.shell, &format!("erase --asset {} --key issuer.key --yes", order.id));
+            assert!(has_order(&backup, order));
+            let counting_place = Place::open(&backup, |_, _| {}).unwrap();
+            let files_after = self.back_up(&counting_place).files.len();
+            assert!(!has_order(&backup, order));
+            let has_merged = files_after <= files_before;
+            if !has_merged {
+                let traffic = counting_place.traffic();
+                let is_counter = self.age.blocks >= BLOCKS_WITH_FULL_FILE;
+                return vec![
+                    Figure::counted("backup: requests", traffic.requests),
+                    Figure { name: "backup: KiB", value: traffic.bytes >> 10, is_counter },
+                ];
+            }
+        }
+        panic!("every run after an erasure has merged files");
     }
 
     /// The library counts what the command does not print.

@@ -1,13 +1,22 @@
 //! Writes years of a ledger into a data directory and a backup, without a running validator.
 //!
-//! Every block has one transaction, is executed by the ledger's rules, and has a valid certificate. The runs of
-//! the backup take most of the time, so the measured program makes them, which may be optimised.
+//! Every block has one transaction, is executed by the ledger's rules, and has a valid certificate. A second
+//! thread runs the backups with the measured program, while the first one makes the next blocks.
 
-use std::{path::Path, sync::Arc};
+use std::{
+    path::Path,
+    sync::{
+        Arc,
+        mpsc::{self, Receiver, SyncSender},
+    },
+    thread,
+};
 
 use cairn_ledger::{
+    block::Block,
     erasure::{Erasure, Ground, Target},
     execution::Outcome,
+    genesis::Genesis,
     ids::{OutputReference, TransactionId},
     signature::SigningKey,
     terms::{ClassReference, Declares},
@@ -32,8 +41,16 @@ const BLOCKS_PER_ERASURE: u64 = 10;
 const BLOCKS_PER_BACKUP: u64 = 228;
 const PAYERS: u32 = 100;
 
-/// The data of the one order.
-pub(super) const CUSTOMER: &str = "Quillfeather";
+/// Each has one order.
+const CUSTOMERS: [&str; 3] = ["Quillfeather", "Marrowgate", "Thistlewood"];
+
+/// An asset in the first blocks that is not erased.
+#[derive(Clone, Copy)]
+pub(super) struct Order {
+    pub(super) id: TransactionId,
+    /// No other transaction has this text.
+    pub(super) customer: &'static str,
+}
 
 /// The size of an aged ledger.
 #[derive(Clone, Copy)]
@@ -49,21 +66,43 @@ pub(super) fn issuer() -> SigningKey {
 }
 
 /// Adds the blocks to the empty store of a stopped validator, and to `backup` in the shell's home.
-/// Returns an order that is not erased.
-pub(super) fn generate(
-    age: Age,
-    signers: &Federation,
-    data: &Path,
-    shell: &Shell,
-) -> TransactionId {
-    let genesis = Arc::clone(&signers.genesis);
-    let admin = AdminStandIn::start(Arc::clone(&genesis));
-    let store = Embedded::open(data, genesis, DamagedBlocks::Refuse).unwrap();
-    let chain = Chain { signers, store, admin, issuer: Arc::new(issuer()) };
+pub(super) fn generate(age: Age, signers: &Federation, data: &Path, shell: &Shell) -> Vec<Order> {
+    let store = Embedded::open(data, Arc::clone(&signers.genesis), DamagedBlocks::Refuse).unwrap();
+    let (to_backup, blocks) = mpsc::sync_channel(2 * BLOCKS_PER_BACKUP as usize);
+    thread::scope(|scope| {
+        let genesis = Arc::clone(&signers.genesis);
+        scope.spawn(move || back_up(blocks, genesis, shell));
+        let chain = Chain { signers, store, to_backup, issuer: Arc::new(issuer()) };
+        let orders = commit_blocks(&chain, age);
+        chain.store.stop();
+        orders
+    })
+}
+
+/// Runs a backup whenever one is due, and after the last block.
+fn back_up(blocks: Receiver<Arc<Block>>, genesis: Arc<Genesis>, shell: &Shell) {
+    let admin = AdminStandIn::start(genesis);
+    let command = format!("backup create --to backup --admin {}", admin.url());
+    for block in blocks {
+        let is_due = block.header.height.0.is_multiple_of(BLOCKS_PER_BACKUP);
+        admin.add(Arc::unwrap_or_clone(block), BLOCKS_PER_ERASURE as usize);
+        if is_due {
+            run(shell, &command);
+            admin.drop_backed_up();
+        }
+    }
+    run(shell, &command);
+}
+
+fn commit_blocks(chain: &Chain<'_>, age: Age) -> Vec<Order> {
     chain.declare_class("note", &json!({"retention_seconds": 1}));
     chain.declare_class("order", &json!({"by": ["issuer"]}));
-    let order = chain.create_in_class("order", json!({"customer": CUSTOMER}));
-    let mut coin = Coin::create(&chain);
+    let mut orders = Vec::new();
+    for customer in CUSTOMERS {
+        let id = chain.create_in_class("order", json!({"customer": customer}));
+        orders.push(Order { id, customer });
+    }
+    let mut coin = Coin::create(chain);
     let mut note = None;
     let mut bicycles = 0;
     for number in 0..age.blocks {
@@ -78,21 +117,16 @@ pub(super) fn generate(
             let data = json!({"kind": "bicycle", "serial": bicycles, "price": bicycles * 37 % 101});
             chain.commit(&chain.draft(data).sign().bytes);
         } else {
-            coin.pass_on(&chain);
-        }
-        if (number + 1) % BLOCKS_PER_BACKUP == 0 {
-            chain.back_up(shell);
+            coin.pass_on(chain);
         }
     }
-    chain.back_up(shell);
-    chain.store.stop();
-    order
+    orders
 }
 
 struct Chain<'a> {
     signers: &'a Federation,
     store: Embedded,
-    admin: AdminStandIn,
+    to_backup: SyncSender<Arc<Block>>,
     issuer: Arc<SigningKey>,
 }
 
@@ -105,7 +139,7 @@ impl Chain<'_> {
     fn commit(&self, transaction: &[u8]) -> TransactionId {
         let block = self.signers.commit(&self.store, &[transaction.into()]);
         assert_eq!(block.outcomes, [Outcome::Committed]);
-        self.admin.add(Arc::unwrap_or_clone(block), BLOCKS_PER_ERASURE as usize);
+        self.to_backup.send(block).expect("the backups succeed");
         claimed_id(transaction).unwrap()
     }
 
@@ -130,11 +164,6 @@ impl Chain<'_> {
         let targets = vec![Target::new(note.id, note.id)];
         let erasure = Erasure::split(Ground::Retention, targets, Some(note.time_ms + 1)).remove(0);
         self.commit(&erasure.declaration(self.signers.genesis.chain(), &[&self.issuer]).unwrap());
-    }
-
-    fn back_up(&self, shell: &Shell) {
-        run(shell, &format!("backup create --to backup --admin {}", self.admin.url()));
-        self.admin.drop_backed_up();
     }
 }
 
