@@ -23,7 +23,7 @@ use cairn_ledger::{
 };
 use cairn_query::{
     LIST_MAX,
-    registers::{entry_of, last_of},
+    registers::{read_entry, read_last_entry},
     unreadable,
 };
 use cairn_store::{Spent, StoreError};
@@ -316,10 +316,10 @@ impl Planner<'_> {
         let Some(place) = query.committed_at(&target.transaction, self.as_of)? else {
             return Ok(Some(block_ms));
         };
-        let own =
-            last_of(&*self.eraser.store, series, place)?.filter(|it| it.id == target.transaction);
+        let own = read_last_entry(&*self.eraser.store, series, place)?
+            .filter(|it| it.id == target.transaction);
         let next =
-            own.map(|it| entry_of(&*self.eraser.store, series, it.number + 1)).transpose()?;
+            own.map(|it| read_entry(&*self.eraser.store, series, it.number + 1)).transpose()?;
         next.flatten().map_or(Ok(block_ms), |it| query.time_of(it.place.height)).map(Some)
     }
 

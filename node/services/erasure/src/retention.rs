@@ -30,7 +30,7 @@ use cairn_ledger::{
 };
 use cairn_query::{
     carried::class_versions,
-    registers::{entry_of, last_of},
+    registers::{read_entry, read_last_entry},
 };
 use cairn_store::StoreError;
 use memchr::memmem::Finder;
@@ -371,7 +371,7 @@ impl Eraser {
         let Some(place) = place.filter(|it| it.height == height) else { return Ok(Vec::new()) };
         let asset = noted.asset;
         let mut open = Vec::new();
-        let revision = last_of(&*self.store, Series::Revisions(asset), place)?;
+        let revision = read_last_entry(&*self.store, Series::Revisions(asset), place)?;
         let expiring = match revision.filter(|it| it.id == noted.transaction) {
             Some(revision) => self.expiring_with(asset, revision.number, period)?,
             None => vec![noted.transaction],
@@ -391,7 +391,7 @@ impl Eraser {
         number: u32,
         period: u64,
     ) -> Result<Vec<TransactionId>, StoreError> {
-        let entry = |number| entry_of(&*self.store, Series::Revisions(record), number);
+        let entry = |number| read_entry(&*self.store, Series::Revisions(record), number);
         let deletion = Registry::with(
             |reads| self.store.view(reads),
             |registry| registry.get(&View::default(), deletion_key(record)),
@@ -400,7 +400,7 @@ impl Eraser {
         // An earlier release did not note a deletion without data. Nothing else would erase the revision before it.
         let is_last_noted = match entry(number + 1)?.filter(|it| Some(it.id) == deletion) {
             // No such release knew acceptances, and this deletion may still be noted under a shorter period.
-            Some(_) if entry_of(&*self.store, Series::Acceptances(record), 1)?.is_some() => false,
+            Some(_) if read_entry(&*self.store, Series::Acceptances(record), 1)?.is_some() => false,
             Some(next) => {
                 let height = next.place.height;
                 self.expiring_after(period, Height(height.0 - 1))? != Some(height)
