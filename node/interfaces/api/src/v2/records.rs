@@ -299,7 +299,7 @@ async fn next_claims(api: &Arc<Api>, request: Request) -> Result<Response, ApiEr
         let number =
             |key: Option<_>| key.map_or(Ok(0), |key| query.next_claim(key, record, height));
         (found.claims, found.as_of) =
-            (keys.into_iter().map(parse_number).collect::<Result<_, _>>()?, height);
+            (keys.into_iter().map(number).collect::<Result<_, _>>()?, height);
         Ok(At { height, found })
     });
     Ok(with_height(height, Json(read.await?.found)))
