@@ -30,7 +30,7 @@ struct AppliedState {
     restart_after: Option<LogId>,
     membership: StoredMembership,
     pointer: Option<SnapshotMeta>,
-    /// The entries up to this position are applied and in blocks, so they may be deleted.
+    /// The entries up to this position may be deleted: they are applied and in blocks, or the pointer covers them.
     released: u64,
     /// The last position that is in a block. This copy of the log may end before it.
     in_blocks: u64,
@@ -40,9 +40,15 @@ impl AppliedState {
     fn pointer_id(&self) -> Option<LogId> {
         self.pointer.as_ref()?.last_log_id
     }
+
+    /// A pointer releases the entries that it covers, so it never lies beyond `released`.
+    fn set_pointer(&mut self, meta: SnapshotMeta) {
+        self.released = self.released.max(meta.last_log_id.map_or(0, |id| id.index));
+        self.pointer = Some(meta);
+    }
 }
 
-/// The released entries that no snapshot covers yet.
+/// The released entries that no snapshot covers yet. `after` is at most `up_to`.
 pub(crate) struct Compactable {
     pub(crate) after: u64,
     pub(crate) up_to: u64,
@@ -71,8 +77,7 @@ impl StateMachine {
         if let Some(meta) = pointer::read(&directory, &chain)? {
             state.applied = meta.last_log_id;
             state.membership = meta.last_membership.clone();
-            state.released = meta.last_log_id.map_or(0, |id| id.index);
-            state.pointer = Some(meta);
+            state.set_pointer(meta);
         }
         let (end, _) = watch::channel(Position(state.released));
         Ok(Self(Arc::new(MachineInner { directory, chain, log, end, state: Mutex::new(state) })))
@@ -128,7 +133,7 @@ impl StateMachine {
         run_blocking(move || {
             let inner = &machine.0;
             inner.log.unless_closed(|| pointer::write(&inner.directory, &inner.chain, &meta))?;
-            inner.state.lock().pointer = Some(meta);
+            inner.state.lock().set_pointer(meta);
             Ok(())
         })
         .await
@@ -202,7 +207,6 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         state.applied = meta.last_log_id;
         state.membership = meta.last_membership.clone();
         let index = meta.last_log_id.map_or(0, |id| id.index);
-        state.released = state.released.max(index);
         self.0.end.send_replace(Position(index));
         Ok(())
     }
@@ -210,5 +214,32 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     async fn get_current_snapshot(&mut self) -> Result<Option<Snapshot>, StorageError> {
         let pointer = self.0.state.lock().pointer.clone();
         Ok(pointer.map(|meta| Snapshot { meta, snapshot: Box::new(SnapshotPointer) }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_testing::Scratch;
+
+    use super::*;
+    use crate::raft::{high_water::HighWaterMark, log::LogSizes, types::log_id};
+
+    #[tokio::test]
+    async fn nothing_is_compactable_while_a_leaders_pointer_is_installed() {
+        let chain = ChainId([7; 32]);
+        let directory = Scratch::new("order");
+        let high_water = HighWaterMark::open(&directory.0.join("newest"), chain).unwrap();
+        let sizes = LogSizes { segment: 4_096, ..LogSizes::default() };
+        let log = RaftLog::open(&directory.0, chain, sizes, high_water).unwrap();
+        let machine = StateMachine::open(directory.0.clone(), chain, log).unwrap();
+        let meta = SnapshotMeta {
+            last_log_id: Some(log_id(1, 1, 100)),
+            last_membership: StoredMembership::default(),
+            snapshot_id: String::new(),
+        };
+        // The first step of `install_snapshot`.
+        machine.save_pointer(meta).await.unwrap();
+        let Compactable { after, up_to } = machine.compactable();
+        assert_eq!((after, up_to), (100, 100));
     }
 }
