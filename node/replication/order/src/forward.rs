@@ -11,7 +11,7 @@ use cairn_ledger::{
 use cairn_mesh::{AskError, Channel, Mesh, Peer};
 use tokio::time::Instant;
 
-use super::{AppendError, Batch, encode_within_limits};
+use super::{AppendError, Batch, NUMBER_MAX, encode_within_limits};
 
 /// The timeout of an append. After it, the outcome may be unknown.
 pub(super) const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
@@ -96,7 +96,13 @@ impl AppendOutcome {
     pub(crate) fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("answer to a batch", bytes);
         let outcome = match reader.u8()? {
-            0 => Self::Appended(reader.u64()?),
+            0 => {
+                let position = reader.u64()?;
+                if position > NUMBER_MAX {
+                    return Err(reader.malformed());
+                }
+                Self::Appended(position)
+            }
             1 => match reader.u64()? {
                 0 => Self::NotLeader(None),
                 number => Self::NotLeader(Peer::try_from(number - 1).ok()),
@@ -228,6 +234,20 @@ impl Forwarder {
             Err(AskError::Disconnected(_) | AskError::Declined { .. }) => {
                 AppendOutcome::Unavailable
             }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_answer_with_a_position_that_no_log_reaches_is_malformed() {
+        for (position, is_valid) in [(NUMBER_MAX, true), (NUMBER_MAX + 1, false), (u64::MAX, false)]
+        {
+            let answer = AppendOutcome::Appended(position).encode();
+            assert_eq!(AppendOutcome::decode(&answer).is_ok(), is_valid, "{position}");
         }
     }
 }

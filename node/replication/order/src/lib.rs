@@ -37,6 +37,9 @@ mod contract;
 #[cfg(test)]
 mod faults;
 
+/// Larger positions and terms are invalid in every input, so that additions cannot overflow. No log reaches it.
+const NUMBER_MAX: u64 = 1 << 56;
+
 /// Transactions that are ordered together. They are untrusted, because the log may contain
 /// anything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

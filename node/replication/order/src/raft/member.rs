@@ -23,9 +23,9 @@ use super::{
     recovery::Recovery,
     restart::{self, Inquiry, Participation},
     succession::{Candidate, LeaderContact, OPENRAFT_LEASE},
-    types::{EncodedBatch, NUMBER_MAX, TypeConfig},
+    types::{EncodedBatch, TypeConfig},
 };
-use crate::{Lead, forward::AppendOutcome, supervision::Supervisor};
+use crate::{Lead, NUMBER_MAX, forward::AppendOutcome, supervision::Supervisor};
 
 pub(super) struct Member {
     pub(super) raft: openraft::Raft<TypeConfig>,

@@ -7,9 +7,9 @@ use openraft::{EmptyNode, EntryPayload, Membership, raft::AppendEntriesRequest};
 
 use super::{
     node_of,
-    types::{NUMBER_MAX, SnapshotMeta, TypeConfig, Vote},
+    types::{SnapshotMeta, TypeConfig, Vote},
 };
-use crate::request_error::RequestError;
+use crate::{NUMBER_MAX, request_error::RequestError};
 
 /// A snapshot may end so many entries after a member's log and blocks. No log could continue a snapshot that ends near
 /// the greatest index.

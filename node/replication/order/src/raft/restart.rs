@@ -19,10 +19,11 @@ use super::{
     receiver::TERM_JUMP_MAX,
     recovery::{Recovery, RecoveryAnswer, VoteId, WAIT_FOR_ALL},
     types::{
-        LogId, NUMBER_MAX, Vote, log_id, missing_entry, read_optional_log_id, read_vote,
-        write_optional_log_id, write_vote,
+        LogId, Vote, log_id, missing_entry, read_optional_log_id, read_vote, write_optional_log_id,
+        write_vote,
     },
 };
+use crate::NUMBER_MAX;
 
 /// The pause between requests to the others, until [`WAIT_FOR_ALL`] has passed.
 const PAUSE: Duration = Duration::from_millis(50);

@@ -19,12 +19,12 @@ use super::{
     network::RaftRequest,
     segments::LogOpenError,
     types::{
-        EncodedBatch, Entry, LogId, LogRecord, NUMBER_MAX, SnapshotMeta, StoredMembership,
-        TypeConfig, Vote, log_id,
+        EncodedBatch, Entry, LogId, LogRecord, SnapshotMeta, StoredMembership, TypeConfig, Vote,
+        log_id,
     },
     *,
 };
-use crate::{contract::TIMEOUT, faults::Fault, forward::PAUSE};
+use crate::{NUMBER_MAX, contract::TIMEOUT, faults::Fault, forward::PAUSE};
 use cairn_mesh::{AskError, Decline};
 
 mod deposing;

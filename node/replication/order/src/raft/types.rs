@@ -7,6 +7,8 @@ use cairn_ledger::{
 };
 use openraft::{CommittedLeaderId, EmptyNode, EntryPayload, LeaderId};
 
+use crate::NUMBER_MAX;
+
 openraft::declare_raft_types!(
     /// An entry is an encoded batch. The response to a write is the entry's index.
     pub(crate) TypeConfig:
@@ -27,9 +29,6 @@ pub(crate) type StorageError = openraft::StorageError<u64>;
 
 /// Maximum size of a membership or snapshot record, as JSON. 128 members need a tenth of it.
 pub(crate) const RECORD_BYTES_MAX: usize = 64 * 1024;
-
-/// Larger terms and indices are invalid, so that additions cannot overflow.
-pub(crate) const NUMBER_MAX: u64 = 1 << 56;
 
 /// An encoded batch. openraft requires the serde traits; Cairn's formats do not use them.
 #[derive(Clone, Default, PartialEq, Eq)]

@@ -9,9 +9,10 @@ use super::{
     keys::SetOutcome,
     lease::{self, Lease, ObservedLease},
     retention,
-    slot::{self, NUMBER_MAX, Slot, describe_damaged, describe_missing},
+    slot::{self, Slot, describe_damaged, describe_missing},
     state::{KnownWriter, SharedState},
 };
+use crate::NUMBER_MAX;
 
 /// The maximum number of slots per read. So many full slots have 4 MiB.
 const SLOTS_PER_READ: u32 = 16;

@@ -13,7 +13,7 @@ use cairn_ledger::encoding::{DecodeError, Reader, Writer};
 use cairn_mesh::Peer;
 use tokio::time::Instant;
 
-use super::slot::NUMBER_MAX;
+use crate::NUMBER_MAX;
 
 /// The key of the lease.
 pub(super) const KEY: &[u8] = b"lease";

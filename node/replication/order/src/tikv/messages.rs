@@ -12,10 +12,11 @@ use cairn_mesh::{Decline, Peer, Service};
 use tokio::time::Instant;
 
 use super::{
-    slot::{NUMBER_MAX, SLOT_BYTES_MAX, Slot, SlotError},
+    slot::{SLOT_BYTES_MAX, Slot, SlotError},
     state::{Hint, SharedState},
 };
 use crate::{
+    NUMBER_MAX,
     forward::{APPEND_TIMEOUT, FORWARD},
     request_error::RequestError,
 };

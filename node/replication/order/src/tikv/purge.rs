@@ -9,9 +9,9 @@ use cairn_tikv::{CallError, Write};
 use super::{
     keys::LogKeys,
     retention::raise_floor,
-    slot::{self, NUMBER_MAX, Slot},
+    slot::{self, Slot},
 };
-use crate::Batch;
+use crate::{Batch, NUMBER_MAX};
 
 /// The number of slots per read.
 const SLOTS_PER_READ: u32 = 16;

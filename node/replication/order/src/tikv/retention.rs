@@ -17,6 +17,7 @@ use super::{
     slot,
     state::SharedState,
 };
+use crate::NUMBER_MAX;
 
 /// The key of the floor. The floor is raised before the deletion.
 pub(super) const FLOOR_KEY: &[u8] = b"floor";
@@ -28,7 +29,7 @@ const IDLE_ROUNDS: u32 = 10;
 /// The position up to which slots may have been deleted.
 pub(super) async fn read_floor(keys: &dyn LogKeys) -> Result<u64, CallError> {
     let values = keys.get(vec![FLOOR_KEY.to_vec()]).await?;
-    Ok(decode_position(values.get(FLOOR_KEY)).min(slot::NUMBER_MAX))
+    Ok(decode_position(values.get(FLOOR_KEY)).min(NUMBER_MAX))
 }
 
 /// Raises the floor to a position, unless it is there or higher.

@@ -11,6 +11,8 @@ use cairn_ledger::{
 use cairn_mesh::Peer;
 use cairn_tikv::{pack, unpack};
 
+use crate::NUMBER_MAX;
+
 /// The version of the layout.
 const VERSION: u8 = 2;
 /// Batches are collected up to this size. A larger batch has a slot of its own.
@@ -23,8 +25,6 @@ const HEADER_BYTES: usize = 1 + 8 + 16 + 8 + 2 + 4;
 const BODY_BYTES_MAX: usize = BATCH_BYTES_MAX + 4 * SLOT_BATCHES_MAX;
 /// The maximum size of a slot: incompressible data needs one more byte, and there is a checksum.
 pub(super) const SLOT_BYTES_MAX: usize = HEADER_BYTES + 1 + BODY_BYTES_MAX + 4;
-/// The limit for positions and terms. It excludes overflows, and no log reaches it.
-pub(super) const NUMBER_MAX: u64 = 1 << 56;
 
 // TiKV accepts entries of up to 8 MiB by default, and the client values of up to 6 MiB.
 const _: () = assert!(SLOT_BYTES_MAX <= 2 << 20);
