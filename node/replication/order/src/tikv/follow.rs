@@ -9,7 +9,7 @@ use super::{
     keys::SetOutcome,
     lease::{self, Lease, ObservedLease},
     retention,
-    slot::{self, Slot, describe_damaged, describe_missing},
+    slot::{self, Slot, describe_damaged, describe_malformed_key, describe_missing},
     state::{KnownWriter, SharedState},
 };
 use crate::NUMBER_MAX;
@@ -289,7 +289,7 @@ impl Follower<'_> {
     }
 
     /// Restarts the view after the `released` position: at the slot that has the next position, or at
-    /// the place for a new slot. Returns false if a damaged slot hides that place.
+    /// the place for a new slot. Returns false if a damaged slot or key hides that place.
     async fn locate(&mut self, released: u64) -> Result<bool, CallError> {
         let SharedState { keys, view, .. } = self.shared;
         self.blocks_beyond_log = None;
@@ -299,7 +299,10 @@ impl Follower<'_> {
         let mut end = floor;
         let mut term = 0;
         if let Some((key, value)) = last_pair {
-            let first = slot::position(&key).unwrap_or(0);
+            let Some(first) = slot::position(&key) else {
+                self.shared.raise_alarm(describe_malformed_key(&key));
+                return Ok(false);
+            };
             match Slot::decode(self.shared.chain(), first, value) {
                 Ok(slot) if slot.last() > released => {
                     // Blocks may contain a part of the slot, which is read completely.

@@ -130,7 +130,7 @@ impl Retention {
                 return Ok(());
             }
             let Some(first_kept) = slot::position(kept) else { return Ok(()) };
-            raise_floor(keys, first_kept - 1).await?;
+            raise_floor(keys, first_kept.saturating_sub(1)).await?;
             keys.write(deleted.iter().cloned().map(Write::Delete).collect()).await?;
             self.first_kept = first_kept;
             if slot_keys.len() < KEYS_PER_DELETION as usize {

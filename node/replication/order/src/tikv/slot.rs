@@ -37,7 +37,7 @@ pub(super) struct Slot {
     pub(super) term: u64,
     /// A random id, which distinguishes attempts to write the same position.
     pub(super) nonce: [u8; 16],
-    /// The position of the first batch.
+    /// The position of the first batch. Positions begin at 1.
     pub(super) first: u64,
     /// The validator that wrote it.
     pub(super) writer: Peer,
@@ -115,7 +115,7 @@ impl Slot {
         if stored_first != first {
             return Err(SlotError::WrongPosition(stored_first));
         }
-        if term > NUMBER_MAX || first > NUMBER_MAX {
+        if term > NUMBER_MAX || !(1..=NUMBER_MAX).contains(&first) {
             return Err(reader.malformed().into());
         }
         let count = reader.count(SLOT_BATCHES_MAX)?;
@@ -154,6 +154,11 @@ pub(super) fn position(key: &[u8]) -> Option<u64> {
 /// The alarm for an invalid slot.
 pub(super) fn describe_damaged(first: u64, error: &SlotError) -> String {
     format!("TiKV key log/s {first} was changed: {error}")
+}
+
+/// The alarm for a key among the slots that has no position.
+pub(super) fn describe_malformed_key(key: &[u8]) -> String {
+    format!("the TiKV key log/{} is not the key of a slot", key.escape_ascii())
 }
 
 /// The alarm for a missing slot.
@@ -228,6 +233,15 @@ mod tests {
         newer[0] = 3;
         newer.extend(checksum(&CHAIN, &newer).to_be_bytes());
         assert_eq!(Slot::decode(&CHAIN, 41, newer), Err(SlotError::Version(3)));
+    }
+
+    #[test]
+    fn a_slot_at_an_impossible_position_is_malformed() {
+        for first in [0, NUMBER_MAX + 1] {
+            let value = Slot { first, ..slot(&[b"one"]) }.encode(&CHAIN);
+            let decoded = Slot::decode(&CHAIN, first, value);
+            assert!(matches!(decoded, Err(SlotError::Malformed(_))), "{first}");
+        }
     }
 
     #[test]

@@ -370,6 +370,19 @@ async fn changed_slots_are_reported_and_never_served() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_malformed_key_is_reported_until_it_is_removed() {
+    let fake_keys = FakeKeys::new(11);
+    let key = [slot::key(1), vec![0]].concat();
+    let batches = vec![Bytes::new(); 2];
+    let forged = slot::Slot { term: 1, nonce: [0; 16], first: 0, writer: 0, batches };
+    fake_keys.tamper(key.clone(), Some(forged.encode(&CHAIN)));
+    let nodes = over(&fake_keys, 1);
+    until("it is named", || nodes.view(0).describe().contains("not the key of a slot")).await;
+    fake_keys.tamper(key, None);
+    append(&nodes.view(0), &batch(1, 1, 100)).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn positions_in_blocks_are_not_reused_after_a_rollback() {
     let fake_keys = FakeKeys::new(7);
     let mut nodes = over(&fake_keys, 1);
