@@ -26,6 +26,18 @@ impl RaftLog {
             .map_err(|error| self.storage_error(ErrorSubject::Logs, ErrorVerb::Read, error))?;
         records.into_iter().map(decode_entry).collect()
     }
+
+    /// The first of the new entries that does not follow its predecessor.
+    fn find_gap(&self, entries: &[LogRecord]) -> Option<LogId> {
+        let mut previous = self.last();
+        for entry in entries {
+            if previous.is_some_and(|previous| previous.index + 1 != entry.id.index) {
+                return Some(entry.id);
+            }
+            previous = Some(entry.id);
+        }
+        None
+    }
 }
 
 #[expect(clippy::result_large_err, reason = "openraft's traits want its error as it is")]
@@ -112,7 +124,19 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
         I: IntoIterator<Item = Entry> + OptionalSend,
         I::IntoIter: OptionalSend,
     {
-        let records = entries.into_iter().map(|entry| LogRecord::from_entry(&entry)).collect();
+        let records: Vec<_> =
+            entries.into_iter().map(|entry| LogRecord::from_entry(&entry)).collect();
+        // openraft trusts the leader's ids at committed positions, so a liar can make it pass entries
+        // that do not continue the log. The error stops openraft. It is not recorded as a failure of
+        // the log, because the disk is intact.
+        if let Some(id) = self.find_gap(&records) {
+            let error = io::Error::other("the entry does not continue the log");
+            return Err(StorageError::from_io_error(
+                ErrorSubject::Log(id),
+                ErrorVerb::Write,
+                error,
+            ));
+        }
         let log = self.clone();
         let written = run_blocking(move || log.write(records)).await;
         if let Err(error) = &written {

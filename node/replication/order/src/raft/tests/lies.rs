@@ -1,6 +1,6 @@
 //! Requests that no correct leader sends.
 
-use openraft::{EntryPayload, Membership, raft::AppendEntriesRequest};
+use openraft::{EntryPayload, Membership, raft::AppendEntriesRequest, storage::RaftLogStorageExt};
 
 use super::{
     super::types::{Snapshot, SnapshotPointer},
@@ -82,4 +82,17 @@ async fn a_lie_that_stops_openraft_costs_only_the_log() {
         cluster.works(&[0, 1], 2).await;
         cluster.stop().await;
     }
+}
+
+#[tokio::test]
+async fn entries_that_do_not_continue_the_log_are_rejected_before_any_is_written() {
+    let directory = Scratch::new("order");
+    let mut log = open(&directory).unwrap();
+    put(&log, 0..3, 1);
+    for indices in [[4, 5], [2, 3], [3, 5]] {
+        let entries = indices.map(|index| entry(log_id(2, 1, index), b"batch"));
+        assert!(log.blocking_append(entries).await.is_err(), "{indices:?}");
+        assert_eq!(log.last(), Some(log_id(1, 1, 2)), "{indices:?}");
+    }
+    assert!(log.failure().is_none(), "a lie must not count as a failure of the disk");
 }
