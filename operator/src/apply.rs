@@ -15,7 +15,7 @@ use tracing::{info, warn};
 use crate::{
     api_client::NotAnswered,
     crd::BlockchainCluster,
-    manifest::{Kind, Manifest, Mutations},
+    manifest::{Kind, KindNames, Manifest, Mutations},
     names::{ClusterName, FIELD_MANAGER, GENESIS_KEY, LABEL_CLUSTER, LABEL_VALIDATOR, MEMBERS_KEY},
     observe::{
         Observed,
@@ -293,7 +293,7 @@ impl Writer<'_> {
             Err(kube::Error::Api(status)) if status.is_not_found() || is_another(&status) => {
                 Ok(None)
             }
-            Err(error) => Err(classify(&format!("{} {name}", watched.names().1), error)),
+            Err(error) => Err(classify(&format!("{} {name}", watched.names().kind), error)),
         }
     }
 
@@ -324,7 +324,7 @@ pub(crate) async fn write_status(
     cluster: &BlockchainCluster,
     status: &crate::crd::BlockchainClusterStatus,
 ) -> Result<WrittenObject, kube::Error> {
-    let (api_version, kind, _) = WatchedKind::Cluster.names();
+    let KindNames { api_version, kind, .. } = WatchedKind::Cluster.names();
     let patch = json!({
         "apiVersion": api_version,
         "kind": kind,
@@ -344,9 +344,11 @@ pub(crate) async fn write_status(
 
 fn described(step: &PlanStep) -> String {
     match step {
-        PlanStep::Apply(manifest) => format!("apply {} {}", manifest.kind.names().1, manifest.name),
+        PlanStep::Apply(manifest) => {
+            format!("apply {} {}", manifest.kind.names().kind, manifest.name)
+        }
         PlanStep::CreateGenesis(manifest) => format!("create {}", manifest.name),
-        PlanStep::Delete { kind, name, .. } => format!("delete {} {name}", kind.names().1),
+        PlanStep::Delete { kind, name, .. } => format!("delete {} {name}", kind.names().kind),
         PlanStep::RestartPod { pod, .. } => format!("restart {pod}"),
         PlanStep::AnnotatePod { pod, .. } => format!("annotate {pod}"),
         PlanStep::LabelPod { pod, value, .. } => format!("label {pod} as {value}"),
@@ -354,7 +356,7 @@ fn described(step: &PlanStep) -> String {
 }
 
 fn title(manifest: &Manifest) -> String {
-    format!("{} {}", manifest.kind.names().1, manifest.name)
+    format!("{} {}", manifest.kind.names().kind, manifest.name)
 }
 
 fn written(watched: WatchedKind, object: &DynamicObject) -> WrittenObject {

@@ -294,7 +294,7 @@ fn foreign_objects(uid: &str, observed: &Observed) -> Option<Refusal> {
         field: "metadata.name".into(),
         message: format!(
             "the {} {name} belongs to the {} {} with the uid {}: the operator waits until it is deleted",
-            kind.names().1,
+            kind.names().kind,
             text("kind"),
             text("name"),
             text("uid")

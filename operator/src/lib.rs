@@ -11,11 +11,13 @@
 //! `check`, `plan` and `report` are pure; only `observe` and `apply` use a Kubernetes client.
 //!
 //! Two more pure modules plan the writes for the other resources of [`crd`]: [`backup`] for backups,
-//! schedules and restore rehearsals, and [`shards`] for sharded ledgers. [`run`] has the loops of all
-//! controllers, and [`plugin`] is the command `kubectl cairn`.
+//! schedules and restore rehearsals, and [`shards`] for sharded ledgers. All resources report their state
+//! with the types of [`condition`]. [`run`] has the loops of all controllers, and [`plugin`] is the
+//! command `kubectl cairn`.
 
 pub mod reconcile;
 
+pub mod condition;
 pub mod crd;
 pub mod manifest;
 pub mod names;

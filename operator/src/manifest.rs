@@ -44,6 +44,27 @@ pub enum Kind {
     PrometheusRule,
 }
 
+/// The names under which the API server serves a kind.
+#[derive(Clone, Copy, Debug)]
+pub struct KindNames {
+    /// The group and the version, such as `apps/v1`.
+    pub api_version: &'static str,
+    /// The kind, such as `StatefulSet`.
+    pub kind: &'static str,
+    /// The resource in URLs and RBAC rules, such as `statefulsets`.
+    pub plural: &'static str,
+}
+
+impl KindNames {
+    pub(crate) const fn new(
+        api_version: &'static str,
+        kind: &'static str,
+        plural: &'static str,
+    ) -> Self {
+        Self { api_version, kind, plural }
+    }
+}
+
 impl Kind {
     /// All kinds, in the order in which they are applied: a pod's dependencies come before the pod.
     pub const ALL: [Self; 13] = [
@@ -62,30 +83,40 @@ impl Kind {
         Self::PrometheusRule,
     ];
 
-    /// Group and version, kind, and plural, as the API server names them.
+    /// The names under which the API server serves this kind.
     #[must_use]
-    pub const fn names(self) -> (&'static str, &'static str, &'static str) {
+    pub const fn names(self) -> KindNames {
         match self {
-            Self::ConfigMap => ("v1", "ConfigMap", "configmaps"),
-            Self::Service => ("v1", "Service", "services"),
-            Self::ServiceAccount => ("v1", "ServiceAccount", "serviceaccounts"),
+            Self::ConfigMap => KindNames::new("v1", "ConfigMap", "configmaps"),
+            Self::Service => KindNames::new("v1", "Service", "services"),
+            Self::ServiceAccount => KindNames::new("v1", "ServiceAccount", "serviceaccounts"),
             Self::PersistentVolumeClaim => {
-                ("v1", "PersistentVolumeClaim", "persistentvolumeclaims")
+                KindNames::new("v1", "PersistentVolumeClaim", "persistentvolumeclaims")
             }
-            Self::StatefulSet => ("apps/v1", "StatefulSet", "statefulsets"),
+            Self::StatefulSet => KindNames::new("apps/v1", "StatefulSet", "statefulsets"),
             Self::PodDisruptionBudget => {
-                ("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets")
+                KindNames::new("policy/v1", "PodDisruptionBudget", "poddisruptionbudgets")
             }
-            Self::NetworkPolicy => ("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies"),
-            Self::Ingress => ("networking.k8s.io/v1", "Ingress", "ingresses"),
-            Self::HttpRoute => ("gateway.networking.k8s.io/v1", "HTTPRoute", "httproutes"),
-            Self::BackendTlsPolicy => {
-                ("gateway.networking.k8s.io/v1", "BackendTLSPolicy", "backendtlspolicies")
+            Self::NetworkPolicy => {
+                KindNames::new("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies")
             }
-            Self::Certificate => ("cert-manager.io/v1", "Certificate", "certificates"),
-            Self::PodMonitor => ("monitoring.coreos.com/v1", "PodMonitor", "podmonitors"),
+            Self::Ingress => KindNames::new("networking.k8s.io/v1", "Ingress", "ingresses"),
+            Self::HttpRoute => {
+                KindNames::new("gateway.networking.k8s.io/v1", "HTTPRoute", "httproutes")
+            }
+            Self::BackendTlsPolicy => KindNames::new(
+                "gateway.networking.k8s.io/v1",
+                "BackendTLSPolicy",
+                "backendtlspolicies",
+            ),
+            Self::Certificate => {
+                KindNames::new("cert-manager.io/v1", "Certificate", "certificates")
+            }
+            Self::PodMonitor => {
+                KindNames::new("monitoring.coreos.com/v1", "PodMonitor", "podmonitors")
+            }
             Self::PrometheusRule => {
-                ("monitoring.coreos.com/v1", "PrometheusRule", "prometheusrules")
+                KindNames::new("monitoring.coreos.com/v1", "PrometheusRule", "prometheusrules")
             }
         }
     }

@@ -175,10 +175,10 @@ fn object(
     validator: Option<&str>,
     rest: Value,
 ) -> Manifest {
-    let (version, kind_name, _) = kind.names();
+    let names = kind.names();
     let mut value = rest;
-    value["apiVersion"] = version.into();
-    value["kind"] = kind_name.into();
+    value["apiVersion"] = names.api_version.into();
+    value["kind"] = names.kind.into();
     value["metadata"]["name"] = name.as_str().into();
     value["metadata"]["namespace"] = checked.name.namespace.as_str().into();
     for (key, label) in checked.name.labels(validator) {

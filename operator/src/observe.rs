@@ -56,8 +56,29 @@ pub struct Observed {
     pub mutations: Mutations,
 }
 
-/// What is known of a cluster's observers, by ordinal. They are apart from the validators, so that nothing
-/// counts them towards a quorum.
+impl Observed {
+    /// An existing object of this cluster.
+    pub(crate) fn object(&self, kind: Kind, name: impl Into<String>) -> Option<&Value> {
+        self.objects.get(&(kind, name.into()))
+    }
+
+    pub(crate) fn has_object(&self, kind: Kind, name: impl Into<String>) -> bool {
+        self.object(kind, name).is_some()
+    }
+
+    /// The report of a validator, if it answered.
+    pub(crate) fn report(&self, validator: &str) -> Option<&NodeReport> {
+        self.nodes.get(validator)?.as_ref().ok()
+    }
+
+    /// The reports of all validators that answered, sorted by the validator's name.
+    pub(crate) fn reports(&self) -> impl Iterator<Item = &NodeReport> {
+        self.nodes.values().flatten()
+    }
+}
+
+/// The pods and reports of a cluster's observers, by ordinal. They are kept apart from the validators, so that
+/// nothing counts them towards a quorum.
 #[derive(Clone, Debug, Default)]
 pub struct ObserverPods {
     /// Their pods.

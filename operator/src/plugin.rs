@@ -17,7 +17,6 @@ use serde_json::json;
 use crate::{
     crd::BlockchainCluster,
     names::{ANNOTATION_APPROVE, PORT_ADMIN, PORT_API, selector_text},
-    observe::cache::cluster_name,
 };
 
 pub mod advice;
@@ -209,7 +208,7 @@ impl Arguments {
             Command::Members(command) => run_members(&kubectl, &command)?,
             Command::Logs { ledger, validator, observers, follow, tail } => {
                 let cluster = kubectl.ledger(&ledger)?;
-                let name = cluster_name(&cluster);
+                let name = cluster.cluster_name();
                 let labels = match validator {
                     Some(validator) => name.validator_selector(&validator),
                     None if observers || cluster.spec.has_only_observers() => {
@@ -314,7 +313,7 @@ fn top(kubectl: &Kubectl, ledger: &str) -> Result<u8, String> {
 }
 
 fn admin_port(kubectl: &Kubectl, cluster: &BlockchainCluster, validator: &str) -> Remote {
-    let name = cluster_name(cluster);
+    let name = cluster.cluster_name();
     let object = format!("pod/{}", name.pod(validator));
     Remote { kubectl: kubectl.clone(), namespace: name.namespace, object, port: PORT_ADMIN }
 }
@@ -348,15 +347,15 @@ fn run(kubectl: &Kubectl, cluster: &BlockchainCluster, command: &[OsString]) -> 
 }
 
 fn forward_api(kubectl: &Kubectl, cluster: &BlockchainCluster) -> Result<Forward, String> {
-    let ledger = cluster_name(cluster).name;
+    let ledger = cluster.cluster_name().name;
     if cluster.spec.api.tls.is_some() {
         return Err(format!(
             "the certificate of {ledger} is for its own names, not for this machine: use one of them, as cairn --url https://…"
         ));
     }
-    let object = format!("service/{}", cluster_name(cluster).api());
+    let object = format!("service/{}", cluster.cluster_name().api());
     let kubectl = kubectl.clone();
-    let namespace = cluster_name(cluster).namespace;
+    let namespace = cluster.cluster_name().namespace;
     Remote { kubectl, namespace, object, port: PORT_API }.forward()
 }
 

@@ -177,9 +177,8 @@ impl Operator {
         self.metrics.leader.set(1);
         let (stop, stopped) = tokio::sync::watch::channel(false);
         let mut workers = JoinSet::new();
-        self.queue.wake_all(
-            self.watches.cache.clusters().iter().map(|c| crate::observe::cache::cluster_name(c)),
-        );
+        self.queue
+            .wake_all(self.watches.cache.clusters().iter().map(|cluster| cluster.cluster_name()));
         for _ in 0..self.settings.concurrency.max(1) {
             let mut stopped = stopped.clone();
             let queue = self.queue.clone();

@@ -5,19 +5,20 @@ use std::{collections::BTreeSet, fs, path::Path};
 /// The pure modules, and the modules that each may import.
 #[rustfmt::skip]
 const PURE: &[(&str, &[&str])] = &[
-    ("check",    &["crd", "manifest", "names", "observe", "power", "quantity"]),
-    ("plan",     &["check", "crd", "health", "manifest", "names", "objects", "observe", "power", "votes"]),
-    ("report",   &["apply", "check", "crd", "health", "manifest", "names", "observe", "plan", "power", "votes"]),
-    ("objects",  &["check", "crd", "manifest", "names", "power"]),
-    ("manifest", &["names", "quantity"]),
-    ("health",   &["names", "observe"]),
-    ("votes",    &["health", "observe"]),
-    ("power",    &[]),
-    ("quantity", &[]),
-    ("names",    &[]),
-    ("crd",      &["names"]),
-    ("backup",   &["crd", "health", "manifest", "names", "objects", "observe"]),
-    ("shards",   &["check", "crd", "manifest", "names", "objects"]),
+    ("check",     &["condition", "crd", "manifest", "names", "observe", "power", "quantity"]),
+    ("plan",      &["check", "condition", "crd", "health", "manifest", "names", "objects", "observe", "power", "votes"]),
+    ("report",    &["apply", "check", "condition", "crd", "health", "manifest", "names", "observe", "plan", "power", "votes"]),
+    ("objects",   &["check", "crd", "manifest", "names", "power"]),
+    ("manifest",  &["names", "quantity"]),
+    ("health",    &["condition", "names", "observe"]),
+    ("votes",     &["health", "observe"]),
+    ("condition", &[]),
+    ("power",     &[]),
+    ("quantity",  &[]),
+    ("names",     &[]),
+    ("crd",       &["names"]),
+    ("backup",    &["condition", "crd", "health", "manifest", "names", "objects", "observe"]),
+    ("shards",    &["check", "condition", "crd", "manifest", "names", "objects"]),
 ];
 
 /// What pure modules must not use: no I/O, no waiting, no time but `Observed::now`.

@@ -184,7 +184,7 @@ fn validator(text: &str) -> Value {
 }
 
 fn kind_of(name: &str) -> Result<Kind, Box<dyn Error>> {
-    let kind = Kind::ALL.into_iter().find(|kind| kind.names().1 == name);
+    let kind = Kind::ALL.into_iter().find(|kind| kind.names().kind == name);
     Ok(kind.ok_or_else(|| format!("no kind: {name}"))?)
 }
 
@@ -328,10 +328,10 @@ fn step(step: &PlanStep) -> String {
                 _ if spec["replicas"] == 0 => " with no replicas".to_owned(),
                 _ => String::new(),
             };
-            format!("apply {} {}{detail}", manifest.kind.names().1, manifest.name)
+            format!("apply {} {}{detail}", manifest.kind.names().kind, manifest.name)
         }
         PlanStep::CreateGenesis(manifest) => format!("create {}", manifest.name),
-        PlanStep::Delete { kind, name, .. } => format!("delete {} {name}", kind.names().1),
+        PlanStep::Delete { kind, name, .. } => format!("delete {} {name}", kind.names().kind),
         PlanStep::RestartPod { pod, .. } => format!("restart {pod}"),
         PlanStep::AnnotatePod { pod, .. } => format!("annotate {pod}"),
         PlanStep::LabelPod { pod, value, .. } => format!("label {pod} as {value}"),

@@ -18,11 +18,10 @@ use crate::{
         },
         parts::{StringMap, default},
     },
-    observe::cache::cluster_name,
 };
 
 pub(super) fn writes(state: &NamespaceBackups, cluster: &BlockchainCluster) -> Vec<BackupWrite> {
-    let name = cluster_name(cluster);
+    let name = cluster.cluster_name();
     let scheduled = state.schedules.iter().map(|it| &it.spec.backup);
     let backups = state.backups.iter().map(|it| &it.spec).chain(scheduled);
     let rehearsals = state.rehearsals.iter().map(|it| &it.spec);

@@ -26,7 +26,6 @@ use crate::{
         backup_container, claim_spec,
         parts::{default, mount, to_json},
     },
-    observe::cache::cluster_name,
 };
 
 const SCRATCH_MOUNT: &str = "/scratch";
@@ -126,7 +125,7 @@ fn job(
     });
     let claim = PersistentVolumeClaimTemplate { spec: claim, ..default() };
     let ephemeral = Some(EphemeralVolumeSource { volume_claim_template: Some(claim) });
-    let mut labels = cluster_name(cluster).rehearsal_selector();
+    let mut labels = cluster.cluster_name().rehearsal_selector();
     labels.insert(LABEL_REHEARSAL.into(), rehearsal.uid().unwrap_or_default());
     let pod = JobPod {
         cluster: &spec.cluster,

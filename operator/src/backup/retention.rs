@@ -12,18 +12,17 @@ use crate::{
     crd::{BlockchainCluster, LedgerBackup, LedgerBackupStatus},
     names::BACKUP_RESULT_KEY,
     objects::parts::{config_map, to_json},
-    observe::cache::cluster_name,
 };
 
 /// Whether validators of a cluster may have pruned blocks. The ConfigMap stays when the field is removed.
 pub(super) fn was_set(state: &NamespaceBackups, cluster: &BlockchainCluster) -> bool {
     cluster.spec.retention.is_some()
-        || named(&state.results, &cluster_name(cluster).backup_result()).is_some()
+        || named(&state.results, &cluster.cluster_name().backup_result()).is_some()
 }
 
 /// Only the newest backup at a place counts, because a failure may mean that its files are damaged.
 pub(super) fn write(state: &NamespaceBackups, cluster: &BlockchainCluster) -> Option<BackupWrite> {
-    let name = was_set(state, cluster).then(|| cluster_name(cluster))?;
+    let name = was_set(state, cluster).then(|| cluster.cluster_name())?;
     let own = || {
         state.backups.iter().filter(|it| it.spec.cluster == name.name && !it.is_outdated(cluster))
     };

@@ -26,7 +26,7 @@ pub(super) fn not_installed(spec: &BlockchainClusterSpec, observed: &Observed) -
         field: field.into(),
         message: format!(
             "the API server has no {}, or the operator may not list it: install {product}",
-            kind.names().1
+            kind.names().kind
         ),
     };
     missing.map(refusal).collect()

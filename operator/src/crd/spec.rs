@@ -226,6 +226,27 @@ pub struct BlockchainClusterSpec {
 }
 
 impl BlockchainClusterSpec {
+    /// The validators that other organisations run.
+    #[must_use]
+    pub fn remote_members(&self) -> &[MemberSpec] {
+        match &self.federation {
+            Some(federation) => &federation.members,
+            None => &[],
+        }
+    }
+
+    /// Whether `validators` has an entry of this name.
+    #[must_use]
+    pub fn has_validator(&self, name: &str) -> bool {
+        self.validators.iter().any(|validator| validator.name == name)
+    }
+
+    /// Whether `fencedValidators` stops this validator.
+    #[must_use]
+    pub fn is_fenced(&self, name: &str) -> bool {
+        self.fenced_validators.iter().any(|fenced| fenced == name)
+    }
+
     /// Whether this object follows a chain whose validators all run elsewhere.
     #[must_use]
     pub fn has_only_observers(&self) -> bool {

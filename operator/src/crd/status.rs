@@ -5,11 +5,12 @@
 use std::collections::BTreeMap;
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
-use kube::KubeSchema;
+use kube::{KubeSchema, ResourceExt};
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{ObserversStatus, OrderKind, StoreState, schemas};
+use super::{BlockchainCluster, ObserversStatus, OrderKind, StoreState, schemas};
+use crate::names::ClusterName;
 
 /// The state of the cluster, as the operator observed it.
 #[derive(KubeSchema, Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -94,6 +95,29 @@ pub struct BlockchainClusterStatus {
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     #[schemars(schema_with = "schemas::conditions")]
     pub conditions: Vec<Condition>,
+}
+
+impl BlockchainCluster {
+    /// The namespace and the name, from which the names of the cluster's objects follow.
+    pub(crate) fn cluster_name(&self) -> ClusterName {
+        ClusterName { namespace: self.namespace().unwrap_or_default(), name: self.name_any() }
+    }
+
+    /// The conditions in the stored status, which an earlier pass wrote.
+    pub(crate) fn conditions(&self) -> &[Condition] {
+        match &self.status {
+            Some(status) => &status.conditions,
+            None => &[],
+        }
+    }
+
+    /// The validators in the stored status, which an earlier pass wrote.
+    pub(crate) fn recorded_members(&self) -> &[MemberStatus] {
+        match &self.status {
+            Some(status) => &status.members,
+            None => &[],
+        }
+    }
 }
 
 /// A validator of the federation.

@@ -9,14 +9,14 @@ use std::{
     sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
-use kube::{Resource, ResourceExt};
+use kube::Resource;
 use serde_json::Value;
 use tokio::sync::Notify;
 
 use super::trim::trim;
 use crate::{
     crd::BlockchainCluster,
-    manifest::Kind,
+    manifest::{Kind, KindNames},
     names::{ClusterName, LABEL_CLUSTER},
 };
 
@@ -32,12 +32,12 @@ pub(crate) enum WatchedKind {
 }
 
 impl WatchedKind {
-    /// Group and version, kind, plural.
-    #[must_use]
-    pub(crate) const fn names(self) -> (&'static str, &'static str, &'static str) {
+    pub(crate) const fn names(self) -> KindNames {
         match self {
-            Self::Cluster => ("cairndb.io/v1alpha1", "BlockchainCluster", "blockchainclusters"),
-            Self::Pod => ("v1", "Pod", "pods"),
+            Self::Cluster => {
+                KindNames::new("cairndb.io/v1alpha1", "BlockchainCluster", "blockchainclusters")
+            }
+            Self::Pod => KindNames::new("v1", "Pod", "pods"),
             Self::Owned(kind) => kind.names(),
         }
     }
@@ -216,7 +216,7 @@ impl Cache {
 
     /// A cluster was created, changed or listed. Returns whether it has to be reconciled.
     pub(super) fn put_cluster(&self, watch: &Watch, cluster: BlockchainCluster) -> bool {
-        let name = cluster_name(&cluster);
+        let name = cluster.cluster_name();
         let mut state = self.lock();
         state.record(watch, &name.namespace, &name.name, cluster.meta().resource_version.as_ref());
         state.undecodable.remove(&name);
@@ -359,11 +359,6 @@ impl CacheState {
             }
         }
     }
-}
-
-/// The namespace and name of a cluster.
-pub(crate) fn cluster_name(cluster: &BlockchainCluster) -> ClusterName {
-    ClusterName { namespace: cluster.namespace().unwrap_or_default(), name: cluster.name_any() }
 }
 
 /// Whether a cluster changed in a way that needs a pass. The status does not, because passes write

@@ -16,7 +16,7 @@ use serde_json::Value;
 
 use super::{
     Observed, ObserverPods, PodDefaults, ProbeResult,
-    cache::{Cache, WatchedKind, cluster_name},
+    cache::{Cache, WatchedKind},
     probe::Prober,
     refused,
     trim::trim,
@@ -46,7 +46,7 @@ pub(crate) struct Observer<'a> {
 impl Observer<'_> {
     /// Observes a cluster from the cache.
     pub(crate) async fn cached(self, cluster: &BlockchainCluster) -> Result<Observed, kube::Error> {
-        let objects = self.cache.objects(&cluster_name(cluster));
+        let objects = self.cache.objects(&cluster.cluster_name());
         self.assemble(cluster, objects).await
     }
 
@@ -57,7 +57,7 @@ impl Observer<'_> {
             return None;
         }
         let mut hasher = DefaultHasher::new();
-        self.cache.fingerprint(&cluster_name(cluster)).hash(&mut hasher);
+        self.cache.fingerprint(&cluster.cluster_name()).hash(&mut hasher);
         // Only clusters on TiKV can have rivals.
         let rivals = cluster.spec.tikv.as_ref().map(|_| rivals(cluster, &self.cache.clusters()));
         (rivals, &self.installed).hash(&mut hasher);
@@ -70,7 +70,7 @@ impl Observer<'_> {
         cluster: &BlockchainCluster,
     ) -> BTreeMap<String, ProbeResult> {
         let pods =
-            self.cache.pods(&cluster_name(cluster)).into_iter().filter_map(validator).collect();
+            self.cache.pods(&cluster.cluster_name()).into_iter().filter_map(validator).collect();
         self.probe(cluster, &pods).await
     }
 
@@ -122,7 +122,7 @@ impl Observer<'_> {
                     objects.insert((kind, name), value);
                 }
                 WatchedKind::Pod if value["metadata"]["labels"][LABEL_VALIDATOR].is_null() => {
-                    let ordinal = cluster_name(cluster).observer_ordinal(&name);
+                    let ordinal = cluster.cluster_name().observer_ordinal(&name);
                     of_observers.extend(ordinal.zip(serde_json::from_value(value).ok()));
                 }
                 WatchedKind::Pod => {
@@ -134,7 +134,7 @@ impl Observer<'_> {
             }
         }
         self.add_restored(cluster, &mut objects).await?;
-        let name = cluster_name(cluster);
+        let name = cluster.cluster_name();
         let queries = refused::queries(&name, cluster, &objects, &pods);
         let refused_pods = refused::reasons(self.client, &name.namespace, queries).await;
         let set = objects.get(&(Kind::StatefulSet, name.observers()));
@@ -165,7 +165,7 @@ impl Observer<'_> {
         let query = |at| Some((at, refused::query(pods.get(&at), set)?));
         let queries = (0..cluster.spec.observer_replicas()).filter_map(query).collect();
         let refused =
-            refused::reasons(self.client, &cluster_name(cluster).namespace, queries).await;
+            refused::reasons(self.client, &cluster.cluster_name().namespace, queries).await;
         let probes = pods.iter().map(async |(at, pod)| (*at, self.prober.probe(pod, false).await));
         let nodes = join_all(probes).await.into_iter().collect();
         ObserverPods { pods, nodes, refused }
@@ -181,7 +181,7 @@ impl Observer<'_> {
         if cluster.status.as_ref().is_none_or(|status| status.chain_id.is_none()) {
             return Ok(());
         }
-        let name = cluster_name(cluster);
+        let name = cluster.cluster_name();
         let claims = cluster.spec.validators.iter().map(|validator| name.claim(&validator.name));
         let kept = claims.map(|claim| (Kind::PersistentVolumeClaim, claim));
         for (kind, object) in kept.chain([(Kind::ConfigMap, name.genesis())]) {
@@ -220,7 +220,7 @@ impl Observer<'_> {
         cluster: &BlockchainCluster,
     ) -> Result<Option<String>, kube::Error> {
         let Some(reference) = &cluster.spec.bootstrap.genesis_ref else { return Ok(None) };
-        let namespace = cluster_name(cluster).namespace;
+        let namespace = cluster.cluster_name().namespace;
         let maps: Api<ConfigMap> = Api::namespaced(self.client.clone(), &namespace);
         let map = maps.get_opt(&reference.name).await?;
         Ok(map.and_then(|map| map.data).and_then(|mut data| data.remove(&reference.key)))
@@ -252,11 +252,11 @@ fn rivals(cluster: &BlockchainCluster, all: &[Arc<BlockchainCluster>]) -> Vec<St
         other_tikv.is_some_and(|other_tikv| {
             // Prefixes end with a slash, so one that starts with another is no conflict.
             other_tikv.key_range() == tikv.key_range()
-                && is_same_tikv(&cluster_name(other), other_tikv, &cluster_name(cluster), tikv)
+                && is_same_tikv(&other.cluster_name(), other_tikv, &cluster.cluster_name(), tikv)
         })
     };
     let first = all.iter().filter(|other| rank(other) < rank(cluster) && claims(other));
-    let mut names: Vec<_> = first.map(|other| cluster_name(other).to_string()).collect();
+    let mut names: Vec<_> = first.map(|other| other.cluster_name().to_string()).collect();
     names.sort();
     names
 }

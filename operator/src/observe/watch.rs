@@ -28,7 +28,7 @@ use tracing::{info, warn};
 use super::cache::{Cache, Watch, WatchedKind};
 use crate::{
     crd::{ANNOTATION_SCHEMA, BlockchainCluster, BlockchainClusterStatus, schema_hash},
-    manifest::Kind,
+    manifest::{Kind, KindNames},
     metrics::Metrics,
     names::{ClusterName, FIELD_MANAGER, GROUP},
     run::queue::Queue,
@@ -136,7 +136,7 @@ impl Watches {
             "customresourcedefinitions",
         );
         let crds: Api<DynamicObject> = Api::all_with(self.client.clone(), &resource);
-        let name = format!("{}.{GROUP}", WatchedKind::Cluster.names().2);
+        let name = format!("{}.{GROUP}", WatchedKind::Cluster.names().plural);
         let found = crds.get_metadata_opt(&name).await;
         if let Ok(found) = &found {
             self.metrics.crd_missing.set(found.is_none().into());
@@ -208,14 +208,14 @@ impl Watches {
             let served = match self.is_served(watched).await {
                 Ok(served) => served,
                 Err(error) => {
-                    warn!(kind = kind.names().1, %error, "cannot check whether it is installed");
+                    warn!(kind = kind.names().kind, %error, "cannot check whether it is installed");
                     is_complete = false;
                     continue;
                 }
             };
             if served && !self.installed().contains(&kind) {
                 running.entry(kind).or_insert_with(|| {
-                    info!(kind = kind.names().1, "is installed: watches it");
+                    info!(kind = kind.names().kind, "is installed: watches it");
                     let watches = self.in_namespaces(watched);
                     watches.map(|watch| tasks.spawn(self.clone().follow(watch))).collect()
                 });
@@ -223,15 +223,15 @@ impl Watches {
                 // Before the first list is complete, existing objects would count as missing.
                 let listed = self.cache.has_listed(&watches);
                 if tokio::time::timeout(FIRST_LIST_TIMEOUT, listed).await.is_err() {
-                    warn!(kind = kind.names().1, "cannot be listed: counts as not installed");
+                    warn!(kind = kind.names().kind, "cannot be listed: counts as not installed");
                     is_complete = false;
                     continue;
                 }
                 self.installed.lock().unwrap_or_else(PoisonError::into_inner).insert(kind);
                 self.queue
-                    .wake_all(self.cache.clusters().iter().map(|c| super::cache::cluster_name(c)));
+                    .wake_all(self.cache.clusters().iter().map(|cluster| cluster.cluster_name()));
             } else if !served && let Some(tasks) = running.remove(&kind) {
-                info!(kind = kind.names().1, "is not installed any more");
+                info!(kind = kind.names().kind, "is not installed any more");
                 tasks.iter().for_each(AbortHandle::abort);
                 self.installed.lock().unwrap_or_else(PoisonError::into_inner).remove(&kind);
                 for watch in self.in_namespaces(watched) {
@@ -244,8 +244,8 @@ impl Watches {
 
     /// Whether the API server serves a kind.
     async fn is_served(&self, watched: WatchedKind) -> Result<bool, kube::Error> {
-        let (group_version, kind, _) = watched.names();
-        match self.client.list_api_group_resources(group_version).await {
+        let KindNames { api_version, kind, .. } = watched.names();
+        match self.client.list_api_group_resources(api_version).await {
             Ok(list) => Ok(list.resources.iter().any(|resource| resource.kind == kind)),
             // For an unknown group the API server returns no `Status`, only the code 404.
             Err(kube::Error::Api(status)) if status.code == 404 => Ok(false),
@@ -341,7 +341,7 @@ impl Watches {
     }
 
     fn failed(&self, (watched, namespace): &Watch, error: &watcher::Error) {
-        let (_, _, plural) = watched.names();
+        let plural = watched.names().plural;
         self.metrics.watch_failures.with_label_values(&[plural]).inc();
         warn!(kind = plural, namespace, %error, "the watch failed: it is begun again");
     }
@@ -367,11 +367,11 @@ impl Backoff for CappedBackoff {
 
 /// Converts an object to JSON, with apiVersion and kind, which items of a list lack.
 pub(crate) fn as_value(watched: WatchedKind, object: DynamicObject) -> Value {
-    let (group_version, kind, _) = watched.names();
+    let KindNames { api_version, kind, .. } = watched.names();
     let mut value = object.data;
     let mut metadata = object.metadata;
     metadata.managed_fields = None;
-    value["apiVersion"] = group_version.into();
+    value["apiVersion"] = api_version.into();
     value["kind"] = kind.into();
     value["metadata"] = serde_json::to_value(metadata).unwrap_or_default();
     value
@@ -379,8 +379,8 @@ pub(crate) fn as_value(watched: WatchedKind, object: DynamicObject) -> Value {
 
 /// The API resource of a kind.
 pub(crate) fn api_resource(watched: WatchedKind) -> ApiResource {
-    let (group_version, kind, plural) = watched.names();
-    let (group, version) = group_version.split_once('/').unwrap_or(("", group_version));
+    let KindNames { api_version, kind, plural } = watched.names();
+    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
     ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
 }
 

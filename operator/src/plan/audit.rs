@@ -355,5 +355,5 @@ fn is_ours(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<()
         Some(owner) => owner["uid"] == checked.uid.as_str(),
         None => !sweep,
     };
-    if ours { Ok(()) } else { Err(Violation::NotOurs(format!("{} {name}", kind.names().1))) }
+    if ours { Ok(()) } else { Err(Violation::NotOurs(format!("{} {name}", kind.names().kind))) }
 }

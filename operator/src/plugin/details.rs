@@ -5,10 +5,7 @@ use std::{collections::BTreeMap, thread};
 use serde_json::Value;
 
 use super::kubectl::{Kubectl, KubectlError};
-use crate::{
-    crd::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerRestoreRehearsal},
-    observe::cache::cluster_name,
-};
+use crate::crd::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerRestoreRehearsal};
 
 /// Objects that the user may not read, and validators that do not answer, are left out.
 #[derive(Debug, Default)]
@@ -27,7 +24,7 @@ pub struct Details {
 
 impl Details {
     pub(super) fn read(kubectl: &Kubectl, cluster: &BlockchainCluster) -> Self {
-        let name = cluster_name(cluster);
+        let name = cluster.cluster_name();
         let height = |validator: &str| {
             let height = kubectl.validator_status(&name.pod(validator))?["height"].as_u64()?;
             Some((validator.to_owned(), height))

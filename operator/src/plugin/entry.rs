@@ -6,10 +6,7 @@ use super::{
     kubectl::Kubectl,
     validators::{position, reported},
 };
-use crate::{
-    crd::{BlockchainCluster, MemberSpec, ServiceKind, ValidatorSpec},
-    observe::cache::cluster_name,
-};
+use crate::crd::{BlockchainCluster, MemberSpec, ServiceKind, ValidatorSpec};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -62,7 +59,7 @@ pub(super) fn entry(
         return Err(format!("{name} has not reported its keys: its pod has to run"));
     };
     let is_local = mesh_service.as_ref().is_none_or(|it| it.kind != ServiceKind::LoadBalancer);
-    let local = cluster_name(cluster).mesh(name);
+    let local = cluster.cluster_name().mesh(name);
     let endpoint = validator.endpoint.clone().or(status.endpoint);
     let endpoint = endpoint.or_else(|| is_local.then(|| local.clone()));
     let endpoint =

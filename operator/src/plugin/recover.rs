@@ -8,10 +8,7 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 
 use super::{addresses, admin_port, cairn, is_confirmed, kubectl::Kubectl, program};
-use crate::{
-    objects::{DATA_DIRECTORY, member_key_path},
-    observe::cache::cluster_name,
-};
+use crate::objects::{DATA_DIRECTORY, member_key_path};
 
 #[derive(Debug, Args)]
 pub(super) struct Arguments {
@@ -79,7 +76,7 @@ pub(super) fn run(kubectl: &Kubectl, arguments: &Arguments) -> Result<u8, String
         serde_json::from_slice::<serde_json::Value>(&document).is_ok_and(|it| it["height"] == 0);
     let discard = (arguments.discard_undecided && keeps_no_block).then_some("--discard-undecided");
     for validator in &validators {
-        let pod = cluster_name(&cluster).pod(&validator.name);
+        let pod = cluster.cluster_name().pod(&validator.name);
         let key = member_key_path(validator);
         let mut sign = vec!["cairn", "federation", "recover", "sign", "-", "--key", &key];
         sign.extend(["--record", DATA_DIRECTORY]);

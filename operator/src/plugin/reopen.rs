@@ -18,7 +18,6 @@ use super::{
 use crate::{
     crd::{BlockchainCluster, ShardStatus, ShardedLedger, ValidatorSpec},
     objects::{client_url, member_key_path},
-    observe::cache::cluster_name,
 };
 
 #[derive(Debug, Args)]
@@ -173,7 +172,7 @@ impl Shard {
         let urls = match &forward {
             Some(forward) => format!("http://127.0.0.1:{}", forward.port),
             None if ledger.spec.external_urls.is_empty() => {
-                client_url(&cluster_name(&cluster), api)
+                client_url(&cluster.cluster_name(), api)
             }
             None => ledger.spec.external_urls_of(&name).join(","),
         };
@@ -259,9 +258,9 @@ impl<'a> ComparedLink<'a> {
         kubectl: &Kubectl,
         validator: &ValidatorSpec,
     ) -> Result<Election, String> {
-        let pod = cluster_name(&self.from.cluster).pod(&validator.name);
+        let pod = self.from.cluster.cluster_name().pod(&validator.name);
         let key = member_key_path(validator);
-        let other = client_url(&cluster_name(&self.to.cluster), &self.to.cluster.spec.api);
+        let other = client_url(&self.to.cluster.cluster_name(), &self.to.cluster.spec.api);
         let mut line =
             vec!["exec", "--stdin", &pod, "--", "cairn", "link", "reopen", &self.to.name];
         line.extend(["--other-url", &other, "--key", &key, "--trust=/dev/stdin", "--output=json"]);

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use kube::ResourceExt;
 
 use super::{details::Details, kubectl::Kubectl, status};
-use crate::{crd::BlockchainCluster, observe::cache::cluster_name};
+use crate::crd::BlockchainCluster;
 
 /// What is written besides the status and the logs: a file name and a command. None of these objects has a
 /// private key or a password.
@@ -51,7 +51,7 @@ pub(super) fn write(kubectl: &Kubectl, cluster: &BlockchainCluster) -> Result<()
     for (file, line) in FILES {
         save(file, of(line))?;
     }
-    let names = cluster_name(cluster);
+    let names = cluster.cluster_name();
     let validators = cluster.spec.validators.iter().map(|it| names.pod(&it.name));
     let observers = (0..cluster.spec.observer_replicas()).map(|at| names.observer_pod(at));
     for pod in validators.chain(observers) {

@@ -13,7 +13,6 @@ use super::{
 use crate::{
     crd::{BlockchainCluster, MemberRole, MemberSpec, MemberStatus},
     names::ANNOTATION_REMOVED,
-    observe::cache::cluster_name,
 };
 
 pub(super) fn fence(kubectl: &Kubectl, stop: &Stop) -> Result<(), String> {
@@ -127,7 +126,7 @@ pub(super) fn restart(kubectl: &Kubectl, stop: &Stop) -> Result<(), String> {
     if role != Some(MemberRole::Removing) {
         position(&cluster, validator)?;
     }
-    let pod = cluster_name(&cluster).pod(validator);
+    let pod = cluster.cluster_name().pod(validator);
     if role == Some(MemberRole::Pending) && !says_that_it_votes(kubectl, &pod) {
         // The disruption budget counts pods, and would protect one that has no vote.
         kubectl.output(&["delete", "pod", &pod, "--wait=false"])?;

@@ -306,7 +306,7 @@ fn monitoring(input: &ReportInput<'_>) -> Finding {
         );
     }
     let missing = wanted().filter(|kind| !input.observed.installed.contains(kind));
-    let missing: Vec<_> = missing.map(|kind| kind.names().1).collect();
+    let missing: Vec<_> = missing.map(|kind| kind.names().kind).collect();
     if missing.is_empty() {
         return Finding::new(
             name,

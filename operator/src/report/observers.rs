@@ -16,7 +16,6 @@ use crate::{
     health::{Health, one_line},
     manifest::Kind,
     names::{ClusterName, selector_text},
-    observe::cache::cluster_name,
     plan::{PlanStep, is_outdated},
 };
 
@@ -250,5 +249,5 @@ fn serving(input: &ReportInput<'_>) -> usize {
 }
 
 fn name(input: &ReportInput<'_>) -> ClusterName {
-    cluster_name(input.cluster)
+    input.cluster.cluster_name()
 }

@@ -89,7 +89,7 @@ fn mutations(input: &ReportInput<'_>) -> Option<String> {
     for (key @ (kind, name), mutation) in &input.observed.mutations {
         if input.observed.objects.get(key).is_some_and(|live| mutation.applies_to(live)) {
             let fields: Vec<_> = mutation.fields.keys().map(String::as_str).collect();
-            changed.push(one_line(&format!("{} {name}: {}", kind.names().1, fields.join(", "))));
+            changed.push(one_line(&format!("{} {name}: {}", kind.names().kind, fields.join(", "))));
         }
     }
     changed.truncate(MUTATIONS_MAX);

@@ -220,7 +220,8 @@ async fn state(environment: &Environment) -> BTreeMap<String, Value> {
     let uid = cluster.uid().unwrap();
     let mut state = BTreeMap::new();
     for kind in Kind::ALL.into_iter().filter(|kind| !kind.is_optional()) {
-        let (api_version, title, _) = kind.names();
+        let api_version = kind.names().api_version;
+        let title = kind.names().kind;
         for object in environment.objects(api_version, title).await {
             let mut value = json!({
                 "labels": object.labels(),

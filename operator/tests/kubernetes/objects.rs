@@ -8,7 +8,7 @@ use cairn_ledger::genesis::Genesis;
 use cairn_operator::{
     check::Checked,
     crd::BlockchainCluster,
-    manifest::{Kind, Manifest},
+    manifest::{Kind, KindNames, Manifest},
     names::FIELD_MANAGER,
     render::manifests,
 };
@@ -26,10 +26,10 @@ use crate::servers::shared;
 
 /// A client for one kind of object.
 fn api(client: &Client, kind: Kind, namespace: &str) -> Api<DynamicObject> {
-    let (version, name, plural) = kind.names();
-    let (group, version) = version.rsplit_once('/').unwrap_or(("", version));
+    let KindNames { api_version, kind, plural } = kind.names();
+    let (group, version) = api_version.rsplit_once('/').unwrap_or(("", api_version));
     let resource =
-        ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, name), plural);
+        ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural);
     Api::namespaced_with(client.clone(), namespace, &resource)
 }
 

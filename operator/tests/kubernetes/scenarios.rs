@@ -68,7 +68,8 @@ async fn an_object_of_the_same_name_continues_with_the_kept_volumes() {
     until("nothing is left but volumes and the genesis", async || {
         let mut left = vec![];
         for kind in cairn_operator::manifest::Kind::ALL.into_iter().filter(|k| !k.is_optional()) {
-            let (api_version, title, _) = kind.names();
+            let api_version = kind.names().api_version;
+            let title = kind.names().kind;
             let objects = environment.objects(api_version, title).await;
             left.extend(objects.iter().map(|object| format!("{title} {}", object.name_any())));
         }

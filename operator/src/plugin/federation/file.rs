@@ -10,7 +10,6 @@ use k8s_openapi::api::core::v1::ConfigMap;
 use crate::{
     crd::{BlockchainCluster, ConfigMapKeyRef, MemberRole, MemberSpec, MemberStatus},
     names::GENESIS_KEY,
-    observe::cache::cluster_name,
     plugin::{entry::check_current, kubectl::Kubectl, validators::reported},
 };
 
@@ -18,7 +17,7 @@ use crate::{
 pub(in crate::plugin) fn export(kubectl: &Kubectl, ledger: &str) -> Result<(), String> {
     let cluster = kubectl.ledger(ledger)?;
     check_current(&cluster)?;
-    let place = ConfigMapKeyRef { name: cluster_name(&cluster).genesis(), key: GENESIS_KEY.into() };
+    let place = ConfigMapKeyRef { name: cluster.cluster_name().genesis(), key: GENESIS_KEY.into() };
     let genesis = read_genesis(kubectl, &place)?;
     let genesis = genesis.ok_or_else(|| format!("{ledger} is not founded yet"))?;
     print!("{}", FoundingFile::of_chain(&genesis, elected(&cluster)?)?.to_json());
