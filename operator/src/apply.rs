@@ -14,7 +14,8 @@ use tracing::{info, warn};
 
 use crate::{
     api_client::NotAnswered,
-    crd::BlockchainCluster,
+    condition::{Explanation, Reason},
+    crd::{BlockchainCluster, BlockchainClusterStatus},
     manifest::{Kind, KindNames, Manifest, Mutations},
     names::{ClusterName, FIELD_MANAGER, GENESIS_KEY, LABEL_CLUSTER, LABEL_VALIDATOR, MEMBERS_KEY},
     observe::{
@@ -30,8 +31,8 @@ use crate::{
 pub struct Applied {
     /// Steps that succeeded.
     pub done: Vec<PlanStep>,
-    /// The first step that failed, and why. Steps that depend on it were not tried.
-    pub failed: Option<(PlanStep, ApplyError)>,
+    /// The error of the first step that failed. Steps that depend on that step were not tried.
+    pub failed: Option<ApplyError>,
     /// What admission control changed in the applied objects.
     pub mutations: Mutations,
 }
@@ -42,15 +43,15 @@ pub enum ApplyError {
     /// Another owner has an object of that name.
     #[error("{object} exists already and {owner}: rename one of the two, or delete it")]
     NameConflict {
-        /// Kind and name.
+        /// The kind and the name of the object, such as `Service demo-api`.
         object: String,
-        /// Whose it is, as a clause.
+        /// A clause that names the owner, such as "belongs to the Deployment web".
         owner: String,
     },
     /// The API server rejects the object: the spec has to change.
     #[error("the API server rejects {object}: {message}")]
     Refused {
-        /// Kind and name.
+        /// The kind and the name of the object, such as `Service demo-api`.
         object: String,
         /// The API server's message.
         message: String,
@@ -58,9 +59,9 @@ pub enum ApplyError {
     /// A transient error: no connection, a conflict, too many requests.
     #[error("{object}: {message}; the operator retries it")]
     Transient {
-        /// Kind and name.
+        /// The kind and the name of the object, such as `Service demo-api`.
         object: String,
-        /// What happened.
+        /// The error of the API server or of the connection.
         message: String,
     },
     /// A write was not answered in time. An admission webhook for that kind may hang.
@@ -68,14 +69,31 @@ pub enum ApplyError {
         "{object}: {message}, perhaps because of an admission webhook; the operator retries it"
     )]
     Unanswered {
-        /// Kind and name.
+        /// The kind and the name of the object, such as `Service demo-api`.
         object: String,
-        /// What happened.
+        /// The error of the API server or of the connection.
         message: String,
     },
 }
 
-/// A pass ends when writes of so many kinds were not answered: then the API server itself is slow.
+impl ApplyError {
+    /// Whether a retry may succeed although nobody changes the spec or the other objects.
+    pub(crate) fn is_transient(&self) -> bool {
+        matches!(self, Self::Transient { .. } | Self::Unanswered { .. })
+    }
+
+    /// The reason and the message for the conditions.
+    pub(crate) fn explanation(&self) -> Explanation {
+        let reason = match self {
+            Self::NameConflict { .. } => Reason::NameConflict,
+            Self::Refused { .. } => Reason::ApplyRefused,
+            Self::Transient { .. } | Self::Unanswered { .. } => Reason::Retrying,
+        };
+        Explanation::new(reason, self.to_string())
+    }
+}
+
+/// A pass ends when writes of this many kinds were not answered: then the API server itself is slow.
 const UNANSWERED_KINDS_MAX: usize = 2;
 
 /// Carries out a plan. The second value lists the written objects, which the next pass waits to
@@ -86,39 +104,39 @@ pub(crate) async fn apply(
     observed: &Observed,
     plan: &Plan,
 ) -> (Applied, Vec<WrittenObject>) {
+    let writer = Writer { client, name, observed };
     let mut applied = Applied::default();
     let mut written = vec![];
-    let mut refused: Vec<&PlanStep> = vec![];
-    let mut unanswered: Vec<Kind> = vec![];
+    let mut failed_steps: Vec<&PlanStep> = vec![];
+    let mut unanswered_kinds: Vec<Kind> = vec![];
     for step in &plan.steps {
-        if refused.iter().any(|refused| depends_on(step, refused, observed)) {
+        if failed_steps.iter().any(|failed| depends_on(step, failed, observed)) {
             continue;
         }
-        if matches!(step, PlanStep::Apply(manifest) if unanswered.contains(&manifest.kind)) {
-            refused.push(step);
+        // Another write of such a kind would only wait for the same timeout.
+        if matches!(step, PlanStep::Apply(manifest) if unanswered_kinds.contains(&manifest.kind)) {
+            failed_steps.push(step);
             continue;
         }
-        let writer = Writer { client, name, observed };
         match writer.carry_out(step, &mut applied.mutations).await {
-            Ok(mark) => {
-                info!(step = %described(step), "wrote");
-                written.extend(mark);
+            Ok(object) => {
+                info!(step = %describe_step(step), "wrote");
+                written.extend(object);
                 applied.done.push(step.clone());
             }
             Err(error) => {
-                let ends = match (&error, step) {
+                let ends_pass = match (&error, step) {
                     (ApplyError::Unanswered { .. }, PlanStep::Apply(manifest)) => {
-                        unanswered.push(manifest.kind);
-                        unanswered.len() == UNANSWERED_KINDS_MAX
+                        unanswered_kinds.push(manifest.kind);
+                        unanswered_kinds.len() == UNANSWERED_KINDS_MAX
                     }
-                    (ApplyError::Unanswered { .. } | ApplyError::Transient { .. }, _) => true,
-                    (ApplyError::NameConflict { .. } | ApplyError::Refused { .. }, _) => false,
+                    _ => error.is_transient(),
                 };
-                applied.failed.get_or_insert((step.clone(), error));
-                if ends {
+                applied.failed.get_or_insert(error);
+                if ends_pass {
                     break;
                 }
-                refused.push(step);
+                failed_steps.push(step);
             }
         }
     }
@@ -135,7 +153,7 @@ pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> b
     let PlanStep::Apply(refused) = refused else {
         return matches!(refused, PlanStep::CreateGenesis(_));
     };
-    let is_missing = !observed.objects.contains_key(&(refused.kind, refused.name.clone()));
+    let is_missing = !observed.has_object(refused.kind, &refused.name);
     let validator = match step {
         PlanStep::Apply(set) if set.kind == Kind::StatefulSet => validator_of(set),
         PlanStep::RestartPod { .. } if refused.kind == Kind::Certificate => return is_missing,
@@ -143,6 +161,7 @@ pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> b
         _ => return false,
     };
     match refused.kind {
+        // Every pod mounts the desired members, and an earlier version of them will do.
         Kind::ConfigMap if refused.value["data"][MEMBERS_KEY].is_string() => is_missing,
         Kind::ConfigMap | Kind::StatefulSet => validator_of(refused) == validator,
         Kind::PersistentVolumeClaim | Kind::ServiceAccount => {
@@ -152,6 +171,7 @@ pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> b
     }
 }
 
+/// Sends the steps of one cluster's plan.
 struct Writer<'a> {
     client: &'a Client,
     name: &'a ClusterName,
@@ -165,7 +185,7 @@ impl Writer<'_> {
         mutations: &mut Mutations,
     ) -> Result<Option<WrittenObject>, ApplyError> {
         match step {
-            PlanStep::Apply(manifest) => self.write(manifest, mutations).await.map(Some),
+            PlanStep::Apply(manifest) => self.apply(manifest, mutations).await.map(Some),
             PlanStep::CreateGenesis(manifest) => self.create_genesis(manifest).await.map(Some),
             PlanStep::Delete { kind, name, uid } => {
                 self.delete(WatchedKind::Owned(*kind), name, uid).await
@@ -185,87 +205,89 @@ impl Writer<'_> {
         Api::namespaced_with(self.client.clone(), &self.name.namespace, &resource)
     }
 
-    async fn write(
+    async fn apply(
         &self,
         manifest: &Manifest,
         mutations: &mut Mutations,
     ) -> Result<WrittenObject, ApplyError> {
         let watched = WatchedKind::Owned(manifest.kind);
-        let what = title(manifest);
+        let title = object_title(manifest);
         let api = self.api(watched);
         // The watches show only objects with this cluster's label, so another object of that name
         // may exist.
-        if !self.observed.objects.contains_key(&(manifest.kind, manifest.name.clone())) {
-            let existing = api.get_opt(&manifest.name).await.map_err(|e| classify(&what, e))?;
+        if !self.observed.has_object(manifest.kind, &manifest.name) {
+            let existing =
+                api.get_opt(&manifest.name).await.map_err(|error| classify(&title, error))?;
             if let Some(existing) = existing {
-                self.may_write(manifest, &existing)?;
+                self.check_owner(manifest, &existing)?;
             }
         }
         let parameters = PatchParams::apply(FIELD_MANAGER).force();
         let patch = Patch::Apply(manifest.annotated());
         let answer = api.patch(&manifest.name, &parameters, &patch).await;
-        let mut stored = answer.map_err(|e| classify(&what, e))?;
-        if let Some(patch) = release(manifest, &stored) {
+        let mut stored = answer.map_err(|error| classify(&title, error))?;
+        if let Some(patch) = patch_to_disown_genesis(manifest, &stored) {
             let answer = api.patch(&manifest.name, &PatchParams::default(), &patch).await;
-            stored = answer.map_err(|e| classify(&what, e))?;
+            stored = answer.map_err(|error| classify(&title, error))?;
         }
-        let mark = written(watched, &stored);
+        let written = written_object(watched, &stored);
         if let Some(mutation) = manifest.mutation(&as_value(watched, stored)) {
             let fields = mutation.fields.keys().cloned().collect::<Vec<_>>().join(", ");
-            warn!(object = what, fields, "admission control changed it: accepted");
+            warn!(object = title, fields, "admission control changed it: accepted");
             mutations.insert((manifest.kind, manifest.name.clone()), mutation);
         }
-        Ok(mark)
+        Ok(written)
     }
 
     /// Checks that an object which the watches do not show belongs to this cluster.
-    fn may_write(&self, manifest: &Manifest, existing: &DynamicObject) -> Result<(), ApplyError> {
-        let what = title(manifest);
+    fn check_owner(&self, manifest: &Manifest, existing: &DynamicObject) -> Result<(), ApplyError> {
+        let title = object_title(manifest);
         let labels = existing.metadata.labels.as_ref();
         let label = |key: &str| labels.and_then(|labels| labels.get(key)).map(String::as_str);
-        let ours = label("app.kubernetes.io/managed-by") == Some(FIELD_MANAGER)
+        let is_ours = label("app.kubernetes.io/managed-by") == Some(FIELD_MANAGER)
             && label(LABEL_CLUSTER) == Some(&self.name.name);
-        if !ours {
-            return Err(name_conflict(what, existing));
+        if !is_ours {
+            return Err(name_conflict(title, existing));
         }
-        let wanted = controller(&manifest.value["metadata"]["ownerReferences"]);
+        let wanted = find_controller(&manifest.value["metadata"]["ownerReferences"]);
         let owners = serde_json::to_value(&existing.metadata.owner_references).unwrap_or_default();
-        match controller(&owners) {
+        match find_controller(&owners) {
             None => Ok(()),
             owner if owner == wanted => Ok(()),
             // Garbage collection will delete it soon; then ours can be created.
-            Some((kind, name, _)) if kind == "BlockchainCluster" && name == self.name.name => {
+            Some(owner) if owner.kind == "BlockchainCluster" && owner.name == self.name.name => {
                 let message = "belongs to a deleted cluster of this name, and is being \
                                garbage-collected";
-                Err(ApplyError::Transient { object: what, message: message.into() })
+                Err(ApplyError::Transient { object: title, message: message.into() })
             }
-            Some(_) => Err(name_conflict(what, existing)),
+            Some(_) => Err(name_conflict(title, existing)),
         }
     }
 
     /// Creates an object once. If it exists already, its genesis document has to be the same.
     async fn create_genesis(&self, manifest: &Manifest) -> Result<WrittenObject, ApplyError> {
         let watched = WatchedKind::Owned(manifest.kind);
-        let what = title(manifest);
+        let title = object_title(manifest);
         let api = self.api(watched);
         let object = serde_json::from_value(manifest.annotated()).map_err(|error| {
-            ApplyError::Refused { object: what.clone(), message: error.to_string() }
+            ApplyError::Refused { object: title.clone(), message: error.to_string() }
         })?;
         let parameters =
             PostParams { field_manager: Some(FIELD_MANAGER.into()), ..PostParams::default() };
         match api.create(&parameters, &object).await {
-            Ok(object) => Ok(written(watched, &object)),
+            Ok(object) => Ok(written_object(watched, &object)),
             Err(kube::Error::Api(status)) if status.is_already_exists() => {
-                let existing = api.get(&manifest.name).await.map_err(|e| classify(&what, e))?;
+                let existing =
+                    api.get(&manifest.name).await.map_err(|error| classify(&title, error))?;
                 let document = |value: &Value| value["data"][GENESIS_KEY].clone();
                 if document(&existing.data) == document(&manifest.value) {
-                    self.may_write(manifest, &existing)?;
-                    Ok(written(watched, &existing))
+                    self.check_owner(manifest, &existing)?;
+                    Ok(written_object(watched, &existing))
                 } else {
-                    Err(name_conflict(what, &existing))
+                    Err(name_conflict(title, &existing))
                 }
             }
-            Err(error) => Err(classify(&what, error)),
+            Err(error) => Err(classify(&title, error)),
         }
     }
 
@@ -282,15 +304,16 @@ impl Writer<'_> {
         match deleted {
             // The object may take a while to end. The next pass only has to see that it is being
             // deleted.
-            Ok(either) => Ok(either.left().map(|object| written(watched, &object)).or_else(|| {
-                Some(WrittenObject {
+            Ok(answer) => Ok(Some(match answer.left() {
+                Some(terminating) => written_object(watched, &terminating),
+                None => WrittenObject {
                     watched,
                     name: name.into(),
                     mark: SyncMark::Deleted(uid.into()),
-                })
+                },
             })),
             // The object is gone, or replaced by another one of that name.
-            Err(kube::Error::Api(status)) if status.is_not_found() || is_another(&status) => {
+            Err(kube::Error::Api(status)) if status.is_not_found() || is_uid_conflict(&status) => {
                 Ok(None)
             }
             Err(error) => Err(classify(&format!("{} {name}", watched.names().kind), error)),
@@ -307,7 +330,7 @@ impl Writer<'_> {
         let parameters =
             PatchParams { field_manager: Some(FIELD_MANAGER.into()), ..PatchParams::default() };
         match self.api(WatchedKind::Pod).patch(pod, &parameters, &Patch::Merge(patch)).await {
-            Ok(object) => Ok(Some(written(WatchedKind::Pod, &object))),
+            Ok(object) => Ok(Some(written_object(WatchedKind::Pod, &object))),
             Err(kube::Error::Api(status)) if status.is_not_found() => Ok(None),
             Err(error) => Err(classify(&format!("Pod {pod}"), error)),
         }
@@ -322,7 +345,7 @@ pub(crate) async fn write_status(
     client: &Client,
     name: &ClusterName,
     cluster: &BlockchainCluster,
-    status: &crate::crd::BlockchainClusterStatus,
+    status: &BlockchainClusterStatus,
 ) -> Result<WrittenObject, kube::Error> {
     let KindNames { api_version, kind, .. } = WatchedKind::Cluster.names();
     let patch = json!({
@@ -342,7 +365,7 @@ pub(crate) async fn write_status(
     })
 }
 
-fn described(step: &PlanStep) -> String {
+fn describe_step(step: &PlanStep) -> String {
     match step {
         PlanStep::Apply(manifest) => {
             format!("apply {} {}", manifest.kind.names().kind, manifest.name)
@@ -355,11 +378,11 @@ fn described(step: &PlanStep) -> String {
     }
 }
 
-fn title(manifest: &Manifest) -> String {
+fn object_title(manifest: &Manifest) -> String {
     format!("{} {}", manifest.kind.names().kind, manifest.name)
 }
 
-fn written(watched: WatchedKind, object: &DynamicObject) -> WrittenObject {
+fn written_object(watched: WatchedKind, object: &DynamicObject) -> WrittenObject {
     let version = object.metadata.resource_version.as_deref().unwrap_or_default();
     WrittenObject {
         watched,
@@ -382,25 +405,37 @@ fn name_conflict(object: String, existing: &DynamicObject) -> ApplyError {
 
 /// The patch that removes the cluster from the owners of a genesis that is to outlive it. Applying does
 /// not remove that owner, because the genesis was created with it and not applied.
-fn release(manifest: &Manifest, stored: &DynamicObject) -> Option<Patch<Value>> {
-    let is_kept = manifest.value["data"][GENESIS_KEY].is_string()
+fn patch_to_disown_genesis(manifest: &Manifest, stored: &DynamicObject) -> Option<Patch<Value>> {
+    let is_retained_genesis = manifest.value["data"][GENESIS_KEY].is_string()
         && manifest.value["metadata"]["ownerReferences"].is_null();
     let owners = stored.metadata.owner_references.iter().flatten();
     let (clusters, others): (Vec<_>, Vec<_>) =
-        owners.partition(|it| it.kind == "BlockchainCluster");
-    let metadata = serde_json::json!({ "metadata": { "ownerReferences": others } });
-    (is_kept && !clusters.is_empty()).then_some(Patch::Merge(metadata))
+        owners.partition(|owner| owner.kind == "BlockchainCluster");
+    if !is_retained_genesis || clusters.is_empty() {
+        return None;
+    }
+    Some(Patch::Merge(json!({ "metadata": { "ownerReferences": others } })))
 }
 
-/// Kind, name and uid of the owner that controls an object.
-fn controller(owners: &Value) -> Option<(&str, &str, &str)> {
-    let owners = owners.as_array()?;
-    let owner = owners.iter().find(|owner| owner["controller"] == true)?;
-    Some((owner["kind"].as_str()?, owner["name"].as_str()?, owner["uid"].as_str()?))
+/// The owner that controls an object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Controller<'a> {
+    kind: &'a str,
+    name: &'a str,
+    uid: &'a str,
+}
+
+fn find_controller(owner_references: &Value) -> Option<Controller<'_>> {
+    let owner = owner_references.as_array()?.iter().find(|owner| owner["controller"] == true)?;
+    Some(Controller {
+        kind: owner["kind"].as_str()?,
+        name: owner["name"].as_str()?,
+        uid: owner["uid"].as_str()?,
+    })
 }
 
 /// Whether a delete was refused because the object has another uid.
-fn is_another(status: &Status) -> bool {
+fn is_uid_conflict(status: &Status) -> bool {
     status.is_conflict() && status.message.contains("UID")
 }
 

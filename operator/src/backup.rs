@@ -2,8 +2,10 @@
 //!
 //! A backup is a Job that runs `cairn backup`, and has the backup's name. A schedule is a CronJob, so
 //! backups continue while the operator is down; each of its Jobs gets a `LedgerBackup` afterwards.
-//! `jobs` has the manifests, [`plan`] the writes, and `progress` reads the results from the pods.
+//! `jobs` has the manifests, [`plan`] the writes, `deletion` those that remove files, and `progress` reads the
+//! results from the pods.
 
+mod deletion;
 mod jobs;
 mod network;
 mod plan;
@@ -19,8 +21,8 @@ use jiff::{SignedDuration, Timestamp};
 use kube::ResourceExt;
 use serde_json::Value;
 
+pub(crate) use deletion::{has_finalizer, remove_finalizer, set_finalizer};
 pub use plan::{BackupWrite, Change, plan};
-pub(crate) use plan::{FINALIZER, set_finalizer};
 pub use rehearsal::rehearsal_status;
 pub use status::{backup_status, schedule_status};
 
@@ -29,6 +31,7 @@ use crate::{
         BackupPhase, BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerBackupStatus,
         LedgerRestoreRehearsal,
     },
+    manifest::KindNames,
     names::LABEL_SCHEDULE,
     observe::PodDefaults,
 };
@@ -57,9 +60,6 @@ impl WriteRefusal {
     }
 }
 
-/// Reason and message of a condition.
-type Cause = (&'static str, String);
-
 /// The kinds of objects that backups consist of.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BackupKind {
@@ -84,19 +84,31 @@ pub enum BackupKind {
 }
 
 impl BackupKind {
-    /// Group, version and kind.
+    /// The names under which the API server serves this kind.
     #[must_use]
-    pub fn names(self) -> (&'static str, &'static str, &'static str) {
+    pub fn names(self) -> KindNames {
         match self {
-            Self::Backup => ("cairndb.io", "v1alpha1", "LedgerBackup"),
-            Self::Schedule => ("cairndb.io", "v1alpha1", "LedgerBackupSchedule"),
-            Self::Job => ("batch", "v1", "Job"),
-            Self::CronJob => ("batch", "v1", "CronJob"),
-            Self::Pod => ("", "v1", "Pod"),
-            Self::ConfigMap => ("", "v1", "ConfigMap"),
-            Self::Rehearsal => ("cairndb.io", "v1alpha1", "LedgerRestoreRehearsal"),
-            Self::NetworkPolicy => ("networking.k8s.io", "v1", "NetworkPolicy"),
-            Self::RoleBinding => ("rbac.authorization.k8s.io", "v1", "RoleBinding"),
+            Self::Backup => KindNames::new("cairndb.io/v1alpha1", "LedgerBackup", "ledgerbackups"),
+            Self::Schedule => KindNames::new(
+                "cairndb.io/v1alpha1",
+                "LedgerBackupSchedule",
+                "ledgerbackupschedules",
+            ),
+            Self::Job => KindNames::new("batch/v1", "Job", "jobs"),
+            Self::CronJob => KindNames::new("batch/v1", "CronJob", "cronjobs"),
+            Self::Pod => KindNames::new("v1", "Pod", "pods"),
+            Self::ConfigMap => KindNames::new("v1", "ConfigMap", "configmaps"),
+            Self::Rehearsal => KindNames::new(
+                "cairndb.io/v1alpha1",
+                "LedgerRestoreRehearsal",
+                "ledgerrestorerehearsals",
+            ),
+            Self::NetworkPolicy => {
+                KindNames::new("networking.k8s.io/v1", "NetworkPolicy", "networkpolicies")
+            }
+            Self::RoleBinding => {
+                KindNames::new("rbac.authorization.k8s.io/v1", "RoleBinding", "rolebindings")
+            }
         }
     }
 }
@@ -106,13 +118,13 @@ impl BackupKind {
 pub struct NamespaceBackups {
     /// The time of the observation.
     pub now: Timestamp,
-    /// Its clusters.
+    /// The clusters, from the cache of the controller of clusters.
     pub clusters: Vec<Arc<BlockchainCluster>>,
-    /// Its backups.
+    /// The backups, those that schedules have made included.
     pub backups: Vec<LedgerBackup>,
-    /// Its schedules.
+    /// The schedules. Each gets a CronJob.
     pub schedules: Vec<LedgerBackupSchedule>,
-    /// Its rehearsals.
+    /// The rehearsals; none if their CRD is not installed.
     pub rehearsals: Vec<LedgerRestoreRehearsal>,
     /// The NetworkPolicies of the Jobs.
     pub policies: Vec<Value>,
@@ -128,6 +140,18 @@ pub struct NamespaceBackups {
     pub pod_defaults: PodDefaults,
 }
 
+/// A backup that has completed or failed.
+struct FinishedBackup<'a> {
+    backup: &'a LedgerBackup,
+    status: &'a LedgerBackupStatus,
+}
+
+impl FinishedBackup<'_> {
+    fn has_completed(&self) -> bool {
+        self.status.phase == BackupPhase::Completed
+    }
+}
+
 impl NamespaceBackups {
     /// The cluster of this name, if it has validators and a chain.
     fn cluster(&self, name: &str) -> Option<&BlockchainCluster> {
@@ -137,17 +161,18 @@ impl NamespaceBackups {
     }
 
     fn job(&self, name: &str) -> Option<&Value> {
-        named(&self.jobs, name)
+        find_named(&self.jobs, name)
     }
 
     /// The Job of a backup. A Job of the same name may be left from a backup that was deleted.
     fn job_of(&self, backup: &LedgerBackup) -> Option<&Value> {
         let schedule = backup.labels().get(LABEL_SCHEDULE).map(String::as_str);
-        self.job(&backup.name_any()).filter(|job| {
-            let owner = job["metadata"]["ownerReferences"][0]["uid"].as_str();
-            let made_by = job["metadata"]["labels"][LABEL_SCHEDULE].as_str();
-            owner == backup.metadata.uid.as_deref() || made_by.is_some() && made_by == schedule
-        })
+        let job = self.job(&backup.name_any())?;
+        let owner = job["metadata"]["ownerReferences"][0]["uid"].as_str();
+        let is_owned = owner == backup.metadata.uid.as_deref();
+        let is_of_same_schedule =
+            schedule.is_some() && job["metadata"]["labels"][LABEL_SCHEDULE].as_str() == schedule;
+        (is_owned || is_of_same_schedule).then_some(job)
     }
 
     /// The pod of a Job that succeeded, or else the newest.
@@ -161,31 +186,47 @@ impl NamespaceBackups {
     }
 
     /// The backups of a schedule that completed or failed, the newest first.
-    fn finished_of(
-        &self,
-        schedule: &LedgerBackupSchedule,
-    ) -> Vec<(&LedgerBackup, &LedgerBackupStatus)> {
+    fn finished_backups(&self, schedule: &LedgerBackupSchedule) -> Vec<FinishedBackup<'_>> {
         let name = schedule.name_any();
-        let own = self.backups.iter().filter(|it| it.labels().get(LABEL_SCHEDULE) == Some(&name));
-        let mut finished: Vec<_> = own.filter_map(|it| Some((it, finished(it)?))).collect();
-        finished.sort_by_key(|(backup, status)| (status.finished_at.clone(), backup.name_any()));
+        let mut finished: Vec<_> = self
+            .backups
+            .iter()
+            .filter(|backup| backup.labels().get(LABEL_SCHEDULE) == Some(&name))
+            .filter_map(|backup| Some(FinishedBackup { backup, status: final_status(backup)? }))
+            .collect();
+        finished.sort_by_key(|finished| {
+            (finished.status.finished_at.clone(), finished.backup.name_any())
+        });
         finished.reverse();
         finished
     }
 
     /// Whether more than a period such as `36h` has passed.
     fn has_passed(&self, period: &str, since: Timestamp) -> bool {
-        let minutes = [('m', 1), ('h', 60), ('d', 24 * 60)].into_iter().find_map(|(unit, each)| {
-            Some(i64::from(period.strip_suffix(unit)?.parse::<u32>().ok()?) * each)
-        });
-        minutes.is_some_and(|it| self.now.duration_since(since) > SignedDuration::from_mins(it))
+        parse_period(period).is_some_and(|period| self.now.duration_since(since) > period)
     }
 }
 
+/// Parses a number of minutes, hours or days, such as `36h`.
+fn parse_period(period: &str) -> Option<SignedDuration> {
+    for (unit, minutes_per_unit) in [('m', 1), ('h', 60), ('d', 24 * 60)] {
+        if let Some(count) = period.strip_suffix(unit) {
+            let count = i64::from(count.parse::<u32>().ok()?);
+            return Some(SignedDuration::from_mins(count * minutes_per_unit));
+        }
+    }
+    None
+}
+
 /// The status of a backup that completed or failed. It never changes.
-fn finished(backup: &LedgerBackup) -> Option<&LedgerBackupStatus> {
+fn final_status(backup: &LedgerBackup) -> Option<&LedgerBackupStatus> {
     let status = backup.status.as_ref()?;
     matches!(status.phase, BackupPhase::Completed | BackupPhase::Failed).then_some(status)
+}
+
+/// Whether the operator has ended a Job, which it does by giving it a deadline.
+fn is_given_up(job: &Value) -> bool {
+    !job["spec"]["activeDeadlineSeconds"].is_null()
 }
 
 /// A condition of a Job, if it is true.
@@ -194,6 +235,6 @@ fn job_condition<'a>(job: &'a Value, kind: &str) -> Option<&'a Value> {
     conditions.find(|condition| condition["type"] == kind && condition["status"] == "True")
 }
 
-fn named<'a>(objects: &'a [Value], name: &str) -> Option<&'a Value> {
+fn find_named<'a>(objects: &'a [Value], name: &str) -> Option<&'a Value> {
     objects.iter().find(|object| object["metadata"]["name"] == name)
 }

@@ -62,6 +62,38 @@ pub enum ConditionType {
 }
 
 impl ConditionType {
+    const ALL: &[Self] = &[
+        Self::Ready,
+        Self::Available,
+        Self::Progressing,
+        Self::Degraded,
+        Self::QuorumAtRisk,
+        Self::SpecValid,
+        Self::Initialized,
+        Self::KeysAvailable,
+        Self::CertificatesValid,
+        Self::StorageHealthy,
+        Self::NodesHealthy,
+        Self::MonitoringConfigured,
+        Self::ReconciliationPaused,
+        Self::Suspended,
+        Self::FederationTrust,
+        Self::MembershipChangePending,
+        Self::Restorable,
+        Self::LinksOpen,
+        Self::ObserversReady,
+        Self::SinksHealthy,
+        Self::Reconciling,
+        Self::Stalled,
+        Self::Complete,
+    ];
+
+    /// Reads the text in a status. Returns `None` for a type that only another version of the operator writes.
+    #[must_use]
+    pub fn parse(text: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|type_| type_.as_str() == text)
+    }
+
     /// The text in a status.
     #[must_use]
     pub fn as_str(self) -> &'static str {
@@ -92,16 +124,10 @@ impl ConditionType {
         }
     }
 
-    /// Whether a stored condition has this type.
-    #[must_use]
-    pub fn is_type_of(self, condition: &Condition) -> bool {
-        condition.type_ == self.as_str()
-    }
-
     /// Finds the condition of this type. A status has at most one.
     #[must_use]
     pub fn find_in(self, conditions: &[Condition]) -> Option<&Condition> {
-        conditions.iter().find(|condition| self.is_type_of(condition))
+        conditions.iter().find(|condition| condition.type_ == self.as_str())
     }
 
     /// Whether the condition of this type exists and is true.

@@ -32,9 +32,9 @@ impl EventPublisher {
         for event in events {
             let event = Event {
                 type_: if event.warning { EventType::Warning } else { EventType::Normal },
-                reason: cut(&event.reason, REASON_CHARS_MAX),
-                note: Some(cut(&event.note, NOTE_CHARS_MAX)),
-                action: cut(&event.action, REASON_CHARS_MAX),
+                reason: truncate(event.reason.as_str(), REASON_CHARS_MAX),
+                note: Some(truncate(&event.note, NOTE_CHARS_MAX)),
+                action: truncate(&event.action, REASON_CHARS_MAX),
                 secondary: None,
             };
             if let Err(error) = self.0.publish(&event, about).await {
@@ -44,6 +44,6 @@ impl EventPublisher {
     }
 }
 
-fn cut(text: &str, chars: usize) -> String {
+fn truncate(text: &str, chars: usize) -> String {
     text.chars().take(chars).collect()
 }

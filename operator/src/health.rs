@@ -2,9 +2,12 @@
 //! it, so that the status shows the reasons for which validators are changed.
 
 use jiff::Timestamp;
-use k8s_openapi::api::core::v1::{ContainerState, ContainerStateTerminated, ContainerStatus, Pod};
+use k8s_openapi::api::core::v1::{
+    ContainerState, ContainerStateTerminated, ContainerStatus, Pod, PodCondition,
+};
 
 use crate::{
+    condition::{Explanation, Reason},
     names::{CONTAINER, FETCH_CONTAINER, RESTORE_CONTAINER},
     observe::{NodeReport, Observed, ProbeResult},
 };
@@ -12,7 +15,7 @@ use crate::{
 /// Messages of other programs are cut to this many characters in a status.
 const MESSAGE_CHARS_MAX: usize = 300;
 
-/// What is known of one validator.
+/// What is known of one validator or observer.
 #[derive(Clone, Copy, Debug)]
 pub struct Health<'a> {
     /// Its pod, if it has one.
@@ -23,19 +26,10 @@ pub struct Health<'a> {
     pub refusal: Option<&'a str>,
 }
 
-/// Why a validator does not run, from its pod's status.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
-    /// CamelCase, for a condition.
-    pub reason: &'static str,
-    /// One sentence.
-    pub message: String,
-}
-
 impl<'a> Health<'a> {
     /// The state of the validator with this name.
     #[must_use]
-    pub fn of(observed: &'a Observed, validator: &str) -> Self {
+    pub fn of_validator(observed: &'a Observed, validator: &str) -> Self {
         let refusal = observed.refused_pods.get(validator).map(String::as_str);
         Self { pod: observed.pods.get(validator), answer: observed.nodes.get(validator), refusal }
     }
@@ -43,39 +37,38 @@ impl<'a> Health<'a> {
     /// The state of the observer with this ordinal.
     #[must_use]
     pub fn of_observer(observed: &'a Observed, ordinal: u32) -> Self {
-        let all = &observed.observers;
-        let refusal = all.refused.get(&ordinal).map(String::as_str);
-        Self { pod: all.pods.get(&ordinal), answer: all.nodes.get(&ordinal), refusal }
+        let observers = &observed.observers;
+        let refusal = observers.refused.get(&ordinal).map(String::as_str);
+        Self { pod: observers.pods.get(&ordinal), answer: observers.nodes.get(&ordinal), refusal }
     }
 
     /// Its report, if it answered.
     #[must_use]
     pub fn report(&self) -> Option<&'a NodeReport> {
-        self.answer.and_then(|said| said.as_ref().ok())
+        self.answer?.as_ref().ok()
     }
 
     /// Whether its pod is ready and not being deleted, and it reports itself ready.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        self.pod_is_ready() && self.report().is_some_and(|report| report.ready)
+        self.is_pod_ready() && self.report().is_some_and(|report| report.ready)
     }
 
     /// Whether it votes, and sees a quorum.
     #[must_use]
-    pub fn votes(&self) -> bool {
-        let is_voting = |report: &NodeReport| report.voting && report.quorum;
-        !self.is_terminating() && self.report().is_some_and(is_voting)
+    pub fn is_voting(&self) -> bool {
+        !self.is_terminating() && self.report().is_some_and(|report| report.voting && report.quorum)
     }
 
     /// Whether it certainly does not vote: its container does not run, or it reports so.
     #[must_use]
-    pub fn certainly_does_not_vote(&self) -> bool {
-        !self.runs() || self.report().is_some_and(|report| !report.voting)
+    pub fn is_certainly_not_voting(&self) -> bool {
+        !self.is_running() || self.report().is_some_and(|report| !report.voting)
     }
 
     /// Whether its container runs.
     #[must_use]
-    pub fn runs(&self) -> bool {
+    pub fn is_running(&self) -> bool {
         self.state().is_some_and(|state| state.running.is_some())
     }
 
@@ -85,50 +78,37 @@ impl<'a> Health<'a> {
         self.pod.is_some_and(|pod| pod.metadata.deletion_timestamp.is_some())
     }
 
-    /// The uid of its pod.
+    /// The uid of its pod, which changes with each restart by the operator.
     #[must_use]
     pub fn pod_uid(&self) -> Option<&'a str> {
         self.pod.and_then(|pod| pod.metadata.uid.as_deref())
     }
 
+    pub(crate) fn pod_annotation(&self, key: &str) -> Option<&'a str> {
+        self.pod?.metadata.annotations.as_ref()?.get(key).map(String::as_str)
+    }
+
     /// When its pod was created.
     #[must_use]
-    pub fn pod_since(&self) -> Option<Timestamp> {
+    pub fn pod_created_at(&self) -> Option<Timestamp> {
         Some(self.pod?.metadata.creation_timestamp.as_ref()?.0)
     }
 
     /// Why it does not run, if its pod's status has a reason. `None` while it is only starting.
     #[must_use]
-    pub fn fault(&self) -> Option<Fault> {
-        if self.pod_is_ready() {
+    pub fn fault(&self) -> Option<Explanation> {
+        if self.is_pod_ready() {
             return None;
         }
         if let Some(why) = self.refusal {
-            let reason = if self.pod.is_none() { "PodRefused" } else { "ContainerNotCreated" };
-            return Some(Fault { reason, message: one_line(why) });
+            let reason = match self.pod {
+                None => Reason::PodRefused,
+                Some(_) => Reason::ContainerNotCreated,
+            };
+            return Some(Explanation::new(reason, one_line(why)));
         }
-        let container = self.init_container().or_else(|| self.container());
-        let state = container.and_then(|container| container.state.as_ref());
-        let last = container.and_then(|container| container.last_state.as_ref());
-        let ended = |state: Option<&'a ContainerState>| state.and_then(|s| s.terminated.as_ref());
-        let waiting = state.and_then(|state| state.waiting.as_ref());
-        if let Some(waiting) = waiting
-            && let Some(reason) = waiting.reason.as_deref().and_then(reason_of_waiting)
-        {
-            let words = waiting.message.as_deref().unwrap_or("no reason is given");
-            return Some(Fault { reason, message: one_line(&without_attempt_details(words)) });
-        }
-        if let Some(ended) = ended(state).or_else(|| ended(last)).filter(|e| e.exit_code != 0) {
-            let is_restore = container
-                .is_some_and(|it| [FETCH_CONTAINER, RESTORE_CONTAINER].contains(&&*it.name));
-            let fault = fault_of_exit(ended);
-            return Some(if is_restore {
-                Fault { reason: "RestoreFailed", ..fault }
-            } else {
-                fault
-            });
-        }
-        self.unscheduled()
+        let container = self.pending_init_container().or_else(|| self.container());
+        container.and_then(container_fault).or_else(|| self.scheduling_fault())
     }
 
     /// Why it is not ready, as one sentence.
@@ -152,40 +132,42 @@ impl<'a> Health<'a> {
             (Some(_), Some(Err(why))) => {
                 format!("it could not be asked: {}", one_line(&why.to_string()))
             }
-            (Some(_), Some(Ok(report))) if !report.ready => report
-                .not_ready_because
-                .as_deref()
-                .map_or_else(|| "it reports no reason".into(), without_numbers),
+            (Some(_), Some(Ok(report))) if !report.ready => match &report.not_ready_because {
+                Some(why) => without_numbers(why),
+                None => "it reports no reason".into(),
+            },
             (Some(_), Some(Ok(_))) => "its pod is not ready yet".into(),
         }
     }
 
     /// Whether its pod is ready, but the validator does not answer.
     #[must_use]
-    pub fn is_unknown(&self) -> bool {
-        self.pod_is_ready() && matches!(self.answer, Some(Err(_)))
+    pub fn is_ready_but_unreachable(&self) -> bool {
+        self.is_pod_ready() && matches!(self.answer, Some(Err(_)))
     }
 
     /// Whether its pod is ready and not being deleted.
-    pub(crate) fn pod_is_ready(&self) -> bool {
-        let conditions = self.pod.and_then(|pod| pod.status.as_ref()?.conditions.as_ref());
-        let ready =
-            |c: &k8s_openapi::api::core::v1::PodCondition| c.type_ == "Ready" && c.status == "True";
-        !self.is_terminating() && conditions.is_some_and(|conditions| conditions.iter().any(ready))
+    pub(crate) fn is_pod_ready(&self) -> bool {
+        let ready = self.pod_condition("Ready");
+        !self.is_terminating() && ready.is_some_and(|ready| ready.status == "True")
+    }
+
+    fn pod_condition(&self, type_: &str) -> Option<&'a PodCondition> {
+        let conditions = self.pod?.status.as_ref()?.conditions.as_ref()?;
+        conditions.iter().find(|condition| condition.type_ == type_)
     }
 
     /// Its node, if Kubernetes has lost contact with it. The node controller then marks the pod as
     /// not ready without a reason, while the kubelet's last conditions stay.
     fn lost_node(&self) -> Option<&'a str> {
-        let conditions = self.pod?.status.as_ref()?.conditions.as_ref()?;
-        let find = |kind: &str| conditions.iter().find(|condition| condition.type_ == kind);
-        let ready = find("Ready")?;
-        let containers = find("ContainersReady")?;
-        let given_up = ready.status != "True" && ready.reason.as_deref().unwrap_or("").is_empty();
-        (given_up && containers.status == "True").then(|| self.node())?
+        let ready = self.pod_condition("Ready")?;
+        let containers_ready = self.pod_condition("ContainersReady")?;
+        let has_reason = ready.reason.as_deref().is_some_and(|reason| !reason.is_empty());
+        let is_lost = ready.status != "True" && !has_reason && containers_ready.status == "True";
+        if is_lost { self.node() } else { None }
     }
 
-    /// The node that it runs on.
+    /// The Kubernetes node that its pod is scheduled to.
     #[must_use]
     pub fn node(&self) -> Option<&'a str> {
         self.pod?.spec.as_ref()?.node_name.as_deref()
@@ -197,26 +179,26 @@ impl<'a> Health<'a> {
     }
 
     /// The init container that the pod waits for.
-    fn init_container(&self) -> Option<&'a ContainerStatus> {
+    fn pending_init_container(&self) -> Option<&'a ContainerStatus> {
         let statuses = self.pod?.status.as_ref()?.init_container_statuses.as_ref()?;
         let waiting = self.state()?.waiting.as_ref()?;
-        let initializes = waiting.reason.as_deref() == Some("PodInitializing");
-        statuses.iter().find(|status| initializes && !status.ready)
+        if waiting.reason.as_deref() != Some("PodInitializing") {
+            return None;
+        }
+        statuses.iter().find(|status| !status.ready)
     }
 
     fn state(&self) -> Option<&'a ContainerState> {
         self.container()?.state.as_ref()
     }
 
-    fn unscheduled(&self) -> Option<Fault> {
-        let conditions = self.pod?.status.as_ref()?.conditions.as_ref()?;
-        let unscheduled = conditions.iter().find(|condition| {
-            condition.type_ == "PodScheduled"
-                && condition.status == "False"
-                && condition.reason.as_deref() == Some("Unschedulable")
-        })?;
-        let words = unscheduled.message.as_deref().unwrap_or("the scheduler gives no reason");
-        Some(Fault { reason: "Unschedulable", message: one_line(words) })
+    fn scheduling_fault(&self) -> Option<Explanation> {
+        let scheduled = self.pod_condition("PodScheduled")?;
+        if scheduled.status != "False" || scheduled.reason.as_deref() != Some("Unschedulable") {
+            return None;
+        }
+        let message = scheduled.message.as_deref().unwrap_or("the scheduler gives no reason");
+        Some(Explanation::new(Reason::Unschedulable, one_line(message)))
     }
 }
 
@@ -231,30 +213,56 @@ pub(crate) fn is_being_created(pod: &Pod) -> bool {
 /// an election.
 #[must_use]
 pub fn leader(observed: &Observed) -> Option<&str> {
-    let leads = |said: &ProbeResult| said.as_ref().is_ok_and(|said| said.leads);
-    let mut leaders = observed.nodes.iter().filter(|(_, said)| leads(said));
-    let leader = leaders.next().filter(|_| leaders.next().is_none());
-    leader.map(|(name, _)| name.as_str())
+    let mut leaders = observed
+        .nodes
+        .iter()
+        .filter(|(_, answer)| answer.as_ref().is_ok_and(|report| report.leads));
+    let (name, _) = leaders.next()?;
+    if leaders.next().is_some() {
+        return None;
+    }
+    Some(name)
 }
 
 /// How many blocks a validator is behind the highest known height.
 #[must_use]
 pub fn blocks_behind(observed: &Observed, report: &NodeReport) -> u64 {
-    let reports = observed.nodes.values().filter_map(|said| said.as_ref().ok());
-    let best = reports.map(|report| report.height.max(report.best_peer)).max().unwrap_or(0);
-    best.saturating_sub(report.height)
+    let heights = observed.reports().map(|other| other.height.max(other.best_peer));
+    heights.max().unwrap_or(0).saturating_sub(report.height)
 }
 
-/// Reasons for which a container waits that do not resolve by themselves.
-fn reason_of_waiting(reason: &str) -> Option<&'static str> {
-    match reason {
+/// Why a container cannot be created, or why it has exited with an error.
+fn container_fault(container: &ContainerStatus) -> Option<Explanation> {
+    let state = container.state.as_ref();
+    if let Some(waiting) = state.and_then(|state| state.waiting.as_ref())
+        && let Some(reason) = waiting.reason.as_deref().and_then(translate_waiting_reason)
+    {
+        let message = waiting.message.as_deref().unwrap_or("no reason is given");
+        return Some(Explanation::new(reason, one_line(&without_attempt_details(message))));
+    }
+    // While the kubelet waits to start a container again, the exit is in the last state.
+    let mut states = container.state.iter().chain(&container.last_state);
+    let exit = states.find_map(|state| state.terminated.as_ref())?;
+    if exit.exit_code == 0 {
+        return None;
+    }
+    let mut fault = explain_exit(exit);
+    if [FETCH_CONTAINER, RESTORE_CONTAINER].contains(&container.name.as_str()) {
+        fault.reason = Reason::RestoreFailed;
+    }
+    Some(fault)
+}
+
+/// Translates the kubelet's reason for a waiting container. Returns `None` if the wait ends by itself.
+fn translate_waiting_reason(kubelet_reason: &str) -> Option<Reason> {
+    match kubelet_reason {
         "ErrImagePull"
         | "ImagePullBackOff"
         | "InvalidImageName"
         | "ErrImageNeverPull"
-        | "RegistryUnavailable" => Some("ImagePullFailed"),
+        | "RegistryUnavailable" => Some(Reason::ImagePullFailed),
         "CreateContainerConfigError" | "CreateContainerError" | "RunContainerError" => {
-            Some("ContainerNotCreated")
+            Some(Reason::ContainerNotCreated)
         }
         _ => None,
     }
@@ -262,18 +270,21 @@ fn reason_of_waiting(reason: &str) -> Option<&'static str> {
 
 /// Why an image could not be pulled, without details that differ between attempts: otherwise the
 /// status would be written again at each attempt.
-fn without_attempt_details(words: &str) -> String {
+fn without_attempt_details(message: &str) -> String {
     // Between two attempts, the kubelet reports the back-off first, and then the error of the last
     // attempt.
-    let attempt = words.strip_prefix("Back-off pulling image ");
-    let attempt = attempt.and_then(|waits| waits.split_once(": ErrImagePull: "));
-    let why = attempt.map_or(words, |(_, why)| why);
+    let back_off = message.strip_prefix("Back-off pulling image ");
+    let error = match back_off.and_then(|back_off| back_off.split_once(": ErrImagePull: ")) {
+        Some((_image, error)) => error,
+        None => message,
+    };
     // The local port of a connection differs at each attempt.
     let without_port = |word: &str| {
-        let (here, there) = word.split_once("->")?;
-        Some(format!("{}->{there}", here.rsplit_once(':')?.0))
+        let (local, remote) = word.split_once("->")?;
+        let (local_host, _port) = local.rsplit_once(':')?;
+        Some(format!("{local_host}->{remote}"))
     };
-    let words = why.split_whitespace();
+    let words = error.split_whitespace();
     let words = words.map(|word| without_port(word).unwrap_or_else(|| word.to_owned()));
     words.collect::<Vec<_>>().join(" ")
 }
@@ -281,58 +292,61 @@ fn without_attempt_details(words: &str) -> String {
 /// The exit code of a process that was killed with SIGKILL.
 const SIGKILLED: i32 = 137;
 
-/// The reason for an exit code of `cairn node`. docs/reference/errors.md lists them.
-fn fault_of_exit(ended: &ContainerStateTerminated) -> Fault {
-    let reason = match ended.exit_code {
+/// Explains an exit of `cairn node`. docs/reference/errors.md lists the exit codes.
+fn explain_exit(exit: &ContainerStateTerminated) -> Explanation {
+    let reason = match exit.exit_code {
         // 2: an invalid flag or environment variable. 10: an invalid cairn.toml.
-        2 | 10 => "ConfigRejected",
-        11 => "GenesisMismatch",
-        12 => "VolumeForeignChain",
-        14 => "DiskFull",
-        15 => "StoreCorrupt",
-        16 => "FormatTooNew",
-        17 => "StorageFailed",
-        18 => "KeyMismatch",
-        19 => "SignStateLocked",
-        20 => "SafetyViolated",
-        _ if ended.reason.as_deref() == Some("OOMKilled") => "OutOfMemory",
-        _ => "Crashed",
+        2 | 10 => Reason::ConfigRejected,
+        11 => Reason::GenesisMismatch,
+        12 => Reason::VolumeForeignChain,
+        14 => Reason::DiskFull,
+        15 => Reason::StoreCorrupt,
+        16 => Reason::FormatTooNew,
+        17 => Reason::StorageFailed,
+        18 => Reason::KeyMismatch,
+        19 => Reason::SignStateLocked,
+        20 => Reason::SafetyViolated,
+        _ if exit.reason.as_deref() == Some("OOMKilled") => Reason::OutOfMemory,
+        _ => Reason::Crashed,
     };
-    // A process that is killed says no reason: its last line is about something else.
-    let said = ended.message.as_deref().filter(|_| ended.exit_code != SIGKILLED);
-    let said = said.unwrap_or_default().trim_end();
-    let words = match usage_error(said).or_else(|| said.lines().last()) {
-        Some(words) if !words.is_empty() => one_line(words),
-        _ if ended.exit_code == SIGKILLED => format!("it was killed (exit code {SIGKILLED})"),
-        _ => format!("it exited with code {}", ended.exit_code),
+    // A killed process logs no cause: its last line is about something else.
+    if exit.exit_code == SIGKILLED {
+        return Explanation::new(reason, format!("it was killed (exit code {SIGKILLED})"));
+    }
+    let output = exit.message.as_deref().unwrap_or_default().trim_end();
+    let message = match usage_error(output).or_else(|| output.lines().last()) {
+        Some(error) if !error.is_empty() => one_line(error),
+        _ => format!("it exited with code {}", exit.exit_code),
     };
-    Fault { reason, message: words }
+    Explanation { reason, message }
 }
 
 /// The error in the output of a command line parser, without the usage hint after it.
-fn usage_error(said: &str) -> Option<&str> {
-    said.split("\n\n").find_map(|paragraph| paragraph.strip_prefix("error: "))
+fn usage_error(output: &str) -> Option<&str> {
+    output.split("\n\n").find_map(|paragraph| paragraph.strip_prefix("error: "))
 }
 
 /// A message of another program on one line, cut to [`MESSAGE_CHARS_MAX`] characters. The middle is left
 /// out: the beginning has the failed action, the end has its cause.
 #[must_use]
-pub fn one_line(words: &str) -> String {
-    let words = words.split_whitespace().collect::<Vec<_>>().join(" ");
-    let words = words.trim_end_matches('.').to_owned();
-    let length = words.chars().count();
+pub fn one_line(message: &str) -> String {
+    let line = message.split_whitespace().collect::<Vec<_>>().join(" ");
+    let line = line.trim_end_matches('.');
+    let length = line.chars().count();
     if length <= MESSAGE_CHARS_MAX {
-        return words;
+        return line.to_owned();
     }
-    let begin = MESSAGE_CHARS_MAX / 3;
-    let end = length - (MESSAGE_CHARS_MAX - begin - 1);
-    words.chars().take(begin).chain(['…']).chain(words.chars().skip(end)).collect()
+    let head_chars = MESSAGE_CHARS_MAX / 3;
+    let tail_chars = MESSAGE_CHARS_MAX - head_chars - 1;
+    let head = line.chars().take(head_chars);
+    let tail = line.chars().skip(length - tail_chars);
+    head.chain(['…']).chain(tail).collect()
 }
 
 /// Removes numbers such as heights, so that the status does not change with every block.
-fn without_numbers(words: &str) -> String {
+fn without_numbers(message: &str) -> String {
     let words: Vec<_> =
-        words.split_whitespace().filter(|word| word.parse::<u64>().is_err()).collect();
+        message.split_whitespace().filter(|word| word.parse::<u64>().is_err()).collect();
     one_line(&words.join(" "))
 }
 
@@ -403,11 +417,11 @@ mod tests {
     fn the_message_of_an_exit_is_the_error_without_usage_hints() {
         #[rustfmt::skip]
         let table = [ // exit code, its last words, reason, message
-            (10, "a log line\ncairn: listen.api: no such address\n", "ConfigRejected", "cairn: listen.api: no such address"),
+            (10, "a log line\ncairn: listen.api: no such address\n", Reason::ConfigRejected, "cairn: listen.api: no such address"),
             (2, "error: invalid value 'none' for '--order <ORDER>'\n  [possible values: raft, tikv]\n\nFor more information, try '--help'.\n",
-             "ConfigRejected", "invalid value 'none' for '--order <ORDER>' [possible values: raft, tikv]"),
-            (101, "", "Crashed", "it exited with code 101"),
-            (137, "a log line\n", "Crashed", "it was killed (exit code 137)"),
+             Reason::ConfigRejected, "invalid value 'none' for '--order <ORDER>' [possible values: raft, tikv]"),
+            (101, "", Reason::Crashed, "it exited with code 101"),
+            (137, "a log line\n", Reason::Crashed, "it was killed (exit code 137)"),
         ];
         for (exit_code, said, reason, message) in table {
             let message = message.to_owned();
@@ -416,7 +430,7 @@ mod tests {
                 message: Some(said.into()),
                 ..ContainerStateTerminated::default()
             };
-            assert_eq!(fault_of_exit(&ended), Fault { reason, message });
+            assert_eq!(explain_exit(&ended), Explanation { reason, message });
         }
     }
 }

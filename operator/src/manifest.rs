@@ -7,6 +7,7 @@ pub(crate) use compare::name_of_elements;
 
 use std::collections::BTreeMap;
 
+use kube::core::{ApiResource, GroupVersionKind};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
 
@@ -62,6 +63,15 @@ impl KindNames {
         plural: &'static str,
     ) -> Self {
         Self { api_version, kind, plural }
+    }
+
+    /// The description by which a client addresses objects of this kind.
+    pub(crate) fn api_resource(self) -> ApiResource {
+        let (group, version) = self.api_version.split_once('/').unwrap_or(("", self.api_version));
+        ApiResource::from_gvk_with_plural(
+            &GroupVersionKind::gvk(group, version, self.kind),
+            self.plural,
+        )
     }
 }
 
@@ -144,9 +154,9 @@ impl Kind {
 /// An object as it should be. `metadata` has namespace, labels and owner.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Manifest {
-    /// Its kind.
+    /// The kind, which `value` also has as text.
     pub kind: Kind,
-    /// Its name.
+    /// Its name in the cluster's namespace.
     pub name: String,
     /// The whole object, without the annotation that stores its hash.
     pub value: Value,
@@ -203,7 +213,7 @@ impl Mutation {
 /// Mutations by kind and name of their objects.
 pub type Mutations = BTreeMap<(Kind, String), Mutation>;
 
-/// As [`Manifest::annotated`], for an object of any kind.
+/// Copies an object of any kind, and adds its hash as an annotation.
 pub(crate) fn annotated(object: &Value) -> Value {
     let mut value = object.clone();
     // `IndexMut` creates missing objects.
@@ -211,10 +221,25 @@ pub(crate) fn annotated(object: &Value) -> Value {
     value
 }
 
-/// As [`Manifest::differs`], for an object of any kind.
+/// Compares an object of any kind with the existing one, by the rules of [`Manifest::differs`].
 pub(crate) fn differs(object: &Value, live: &Value) -> bool {
     live["metadata"]["annotations"][ANNOTATION_APPLIED] != hash(object).as_str()
         || !compare::is_within(object, live)
+}
+
+/// Whether an existing object has been deleted, and only waits for its finalizers.
+pub(crate) fn is_being_deleted(live: &Value) -> bool {
+    live.pointer("/metadata/deletionTimestamp").is_some()
+}
+
+/// The reference to the owner that controls an object.
+pub(crate) fn controller(object: &Value) -> Option<&Value> {
+    let owners = object["metadata"]["ownerReferences"].as_array()?;
+    owners.iter().find(|owner| owner["controller"] == true)
+}
+
+pub(crate) fn controller_uid(object: &Value) -> Option<&str> {
+    controller(object)?["uid"].as_str()
 }
 
 /// Whether a ConfigMap is exactly the manifest that was applied last, whichever that was.
@@ -254,7 +279,7 @@ fn write_sorted(value: &Value, text: &mut Vec<u8>) {
             fields.sort_by_key(|(key, _)| *key);
             text.push(b'{');
             for (key, value) in fields {
-                write(key, text);
+                write_json(key, text);
                 text.push(b':');
                 write_sorted(value, text);
                 text.push(b',');
@@ -269,10 +294,10 @@ fn write_sorted(value: &Value, text: &mut Vec<u8>) {
             }
             text.push(b']');
         }
-        other => write(other, text),
+        other => write_json(other, text),
     }
 }
 
-fn write<T: serde::Serialize + ?Sized>(value: &T, text: &mut Vec<u8>) {
+fn write_json<T: serde::Serialize + ?Sized>(value: &T, text: &mut Vec<u8>) {
     serde_json::to_writer(text, value).expect("texts and numbers can be written");
 }

@@ -2,7 +2,7 @@
 //! operator's version, the time, or existing objects. Fields that are not set are not written, so
 //! that others can own them.
 //!
-//! They are grouped by when they may change: [`surroundings`] at any time, [`config`] and
+//! They are grouped by when they may change: [`supporting_objects`] at any time, [`config`] and
 //! [`stateful_set`] when their validator is updated, [`claim`] only to grow, and [`genesis`] never.
 //!
 //! Objects are built from the types of `k8s-openapi`, and become JSON before `podOverrides` is merged
@@ -54,33 +54,30 @@ use crate::{
 /// their configurations, StatefulSets and volumes, and the genesis. Sorted in the order in which they are
 /// applied, then by name. Only the disruption budget depends on `missing`.
 #[must_use]
-pub fn surroundings(checked: &Checked, missing: &MissingVotes) -> Vec<Manifest> {
-    let mut manifests = services::all(checked);
-    manifests.extend(observers::all(checked));
+pub fn supporting_objects(checked: &Checked, missing: &MissingVotes) -> Vec<Manifest> {
+    let mut manifests = services::manifests(checked);
+    manifests.extend(observers::manifests(checked));
     if !checked.is_without_validators() {
-        manifests.extend(network::all(checked));
+        manifests.extend(network::manifests(checked));
         manifests.extend(disruption::budget(checked, missing));
-        manifests.extend(members::desired(checked));
+        manifests.extend(members::desired_members(checked));
     }
     manifests.push(connection::details(checked));
-    manifests.extend(ingress::all(checked));
-    manifests.extend(monitoring::all(checked));
+    manifests.extend(ingress::manifests(checked));
+    manifests.extend(monitoring::manifests(checked));
     manifests.sort_by(|a, b| (a.kind.rank(), &a.name).cmp(&(b.kind.rank(), &b.name)));
     manifests
 }
 
-/// The validators of the spec that get objects, by name: all that have a vote, or can get one.
+/// The validators of the spec that get objects, sorted by name: all that have a vote, or can get one.
 #[must_use]
-pub fn belonging(checked: &Checked) -> Vec<&ValidatorSpec> {
-    let mut validators: Vec<_> = checked
-        .spec
-        .validators
-        .iter()
-        .filter(|validator| {
-            let votes = |power: &Power| power.held_by(&validator.name) > 0;
-            checked.members_can_change() || checked.power.as_ref().is_none_or(votes)
-        })
-        .collect();
+pub fn managed_validators(checked: &Checked) -> Vec<&ValidatorSpec> {
+    let mut validators: Vec<_> = checked.spec.validators.iter().collect();
+    if !checked.members_can_change()
+        && let Some(power) = &checked.power
+    {
+        validators.retain(|validator| power.has_vote(&validator.name));
+    }
     validators.sort_by(|a, b| a.name.cmp(&b.name));
     validators
 }
@@ -95,88 +92,86 @@ struct Member<'a> {
 
 /// The validators that `power` lists, sorted by name. Before the genesis exists, the validators of the spec.
 fn federation_members<'a>(checked: &'a Checked, power: Option<&'a Power>) -> Vec<Member<'a>> {
-    let members = || checked.spec.federation.iter().flat_map(|f| &f.members);
-    let endpoint = |name: &str| {
-        let listed = members().find(|m| m.name == name).map(|m| &m.endpoint);
-        let is_here = checked.membership.left_out.iter().any(|it| it == name);
-        let unlisted = checked.membership.unlisted_endpoints.get(name).filter(|_| !is_here);
-        listed.or(unlisted).map(String::as_str)
-    };
-    let mut all: Vec<_> = match power {
-        Some(power) => power
-            .iter()
-            .map(|(name, power)| Member { name, power, endpoint: endpoint(name) })
-            .collect(),
-        None => {
-            let own = checked.spec.validators.iter().map(|v| Member {
-                name: &v.name,
-                power: v.power.into(),
-                endpoint: None,
-            });
-            let others = members().map(|m| Member {
-                name: &m.name,
-                power: m.power.into(),
-                endpoint: Some(&m.endpoint),
-            });
-            own.chain(others).collect()
+    let mut members = Vec::new();
+    if let Some(power) = power {
+        for (name, power) in power.iter() {
+            members.push(Member { name, power, endpoint: remote_endpoint(checked, name) });
         }
-    };
-    all.sort_by(|a, b| a.name.cmp(b.name));
-    all
+    } else {
+        for local in &checked.spec.validators {
+            members.push(Member { name: &local.name, power: local.power.into(), endpoint: None });
+        }
+        for remote in checked.spec.remote_members() {
+            let endpoint = Some(remote.endpoint.as_str());
+            members.push(Member { name: &remote.name, power: remote.power.into(), endpoint });
+        }
+    }
+    members.sort_by_key(|member| member.name);
+    members
+}
+
+/// The address of a validator that another organisation runs, whether the spec still lists it or not.
+fn remote_endpoint<'a>(checked: &'a Checked, name: &str) -> Option<&'a str> {
+    if let Some(member) = checked.spec.remote_member(name) {
+        return Some(&member.endpoint);
+    }
+    if checked.membership.left_out.iter().any(|local| local == name) {
+        return None;
+    }
+    checked.membership.unlisted_endpoints.get(name).map(String::as_str)
 }
 
 /// Whether the spec stops a validator's pod.
 fn is_stopped(checked: &Checked, validator: &str) -> bool {
-    checked.spec.suspend || checked.spec.fenced_validators.iter().any(|name| name == validator)
+    checked.spec.suspend || checked.spec.is_fenced(validator)
 }
 
-/// An object that is deleted with the cluster.
-fn owned(
+/// Makes an object that is deleted with the cluster. `body` has the fields that are particular to its kind.
+fn owned_manifest(
     checked: &Checked,
     kind: Kind,
     name: String,
     validator: Option<&str>,
-    rest: impl Serialize,
+    body: impl Serialize,
 ) -> Manifest {
-    let mut rest = to_json(rest);
-    rest["metadata"]["ownerReferences"] = to_json([&checked.owner]);
-    object(checked, kind, name, validator, rest)
+    let mut body = to_json(body);
+    body["metadata"]["ownerReferences"] = to_json([&checked.owner]);
+    manifest(checked, kind, name, validator, body)
 }
 
-/// An object that outlives the cluster, unless its retention is `Delete`.
-fn kept(
+/// Makes an object that outlives the cluster, unless its retention is `Delete`.
+fn retained_manifest(
     checked: &Checked,
     kind: Kind,
     name: String,
     validator: Option<&str>,
-    rest: impl Serialize,
+    body: impl Serialize,
 ) -> Manifest {
     match checked.spec.storage.retention.when_deleted {
         Retention::Retain => {
             // Argo CD takes an object without an owner for its own if `app.kubernetes.io/instance` is
             // the name of an application, and prunes it.
-            let mut rest = to_json(rest);
-            rest["metadata"]["annotations"] = to_json(string_map([
+            let mut body = to_json(body);
+            body["metadata"]["annotations"] = to_json(string_map([
                 ("argocd.argoproj.io/sync-options", "Prune=false,Delete=false"),
                 ("argocd.argoproj.io/compare-options", "IgnoreExtraneous"),
             ]));
-            object(checked, kind, name, validator, rest)
+            manifest(checked, kind, name, validator, body)
         }
-        Retention::Delete => owned(checked, kind, name, validator, rest),
+        Retention::Delete => owned_manifest(checked, kind, name, validator, body),
     }
 }
 
-/// Adds the fields that all objects have. `rest` may have labels, annotations and owners in its
+/// Adds the fields that all objects have. `value` may have labels, annotations and owners in its
 /// metadata.
-fn object(
+fn manifest(
     checked: &Checked,
     kind: Kind,
     name: String,
     validator: Option<&str>,
-    rest: Value,
+    mut value: Value,
 ) -> Manifest {
     let names = kind.names();
-    let mut value = rest;
     value["apiVersion"] = names.api_version.into();
     value["kind"] = names.kind.into();
     value["metadata"]["name"] = name.as_str().into();
@@ -189,7 +184,7 @@ fn object(
     if let Some(annotations) = value["metadata"]["annotations"].as_object_mut() {
         annotations.remove(ANNOTATION_APPLIED);
     }
-    pruned(&mut value);
+    remove_nulls(&mut value);
     Manifest { kind, name, value }
 }
 
@@ -207,13 +202,13 @@ pub(crate) fn add_common_metadata(spec: &BlockchainClusterSpec, metadata: &mut V
 }
 
 /// Removes null values, because fields that are not set are not written.
-pub(crate) fn pruned(value: &mut Value) {
+pub(crate) fn remove_nulls(value: &mut Value) {
     match value {
         Value::Object(fields) => {
             fields.retain(|_, value| !value.is_null());
-            fields.values_mut().for_each(pruned);
+            fields.values_mut().for_each(remove_nulls);
         }
-        Value::Array(items) => items.iter_mut().for_each(pruned),
+        Value::Array(items) => items.iter_mut().for_each(remove_nulls),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }

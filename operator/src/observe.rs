@@ -2,9 +2,10 @@
 //! A failed request gives an error, never an old value.
 
 pub(crate) mod cache;
-pub(crate) mod observer;
 pub(crate) mod probe;
+pub(crate) mod reader;
 mod refused;
+mod rivals;
 mod trim;
 pub(crate) mod watch;
 
@@ -48,7 +49,7 @@ pub struct Observed {
     pub installed: BTreeSet<Kind>,
     /// The image that the operator was installed with, for clusters that set none.
     pub default_image: String,
-    /// What else it was installed with, for the pods of all clusters.
+    /// The operator's settings for the pods of all clusters.
     pub pod_defaults: PodDefaults,
     /// Why validators have no pod, or why its files cannot be mounted, as far as Kubernetes says it.
     pub refused_pods: BTreeMap<String, String>,
@@ -81,7 +82,7 @@ impl Observed {
 /// nothing counts them towards a quorum.
 #[derive(Clone, Debug, Default)]
 pub struct ObserverPods {
-    /// Their pods.
+    /// The pods that exist, also those of replicas that the spec has dropped.
     pub pods: BTreeMap<u32, Pod>,
     /// Their reports, or why one could not be asked.
     pub nodes: BTreeMap<u32, ProbeResult>,
@@ -89,7 +90,7 @@ pub struct ObserverPods {
     pub refused: BTreeMap<u32, String>,
 }
 
-/// What the operator was installed with for the pods of all clusters.
+/// The operator's settings for the pods of all clusters.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct PodDefaults {
     /// Secrets to pull images with, if a cluster names none.
@@ -106,7 +107,7 @@ pub struct PodDefaults {
 pub struct NodeReport {
     /// `founding` until it has a genesis, then `running`.
     pub phase: String,
-    /// Its name.
+    /// Its name in the federation.
     pub validator: String,
     /// The chain id in hexadecimal; empty while it is founding.
     pub chain_id: String,
@@ -118,7 +119,7 @@ pub struct NodeReport {
     pub height: u64,
     /// The greatest height that a peer has reported to it.
     pub best_peer: u64,
-    /// Whether it is ready.
+    /// Whether it considers itself ready; its pod follows with the next readiness probe.
     pub ready: bool,
     /// Why it is not ready.
     pub not_ready_because: Option<String>,
@@ -131,7 +132,7 @@ pub struct NodeReport {
     /// Names of the validators whose votes it has received lately, its own included. Older versions do not
     /// report it.
     pub voting_validators: Option<BTreeSet<String>>,
-    /// Those of them to which it has no connection: other validators relay their votes.
+    /// The voting validators to which it has no connection: other validators relay their votes.
     pub relayed_validators: BTreeSet<String>,
     /// How many voters may be lost, the strongest first, before no quorum is left; -1 without a quorum. Older
     /// versions do not report it.
@@ -158,7 +159,7 @@ pub struct NodeReport {
     pub leads: bool,
     /// Whether it sees a quorum.
     pub quorum: bool,
-    /// Why it sees none.
+    /// Why it sees no quorum.
     pub no_quorum_because: Option<String>,
     /// Unix time at which the API's certificate expires; 0 without TLS.
     pub certificate_expiry: i64,
@@ -184,20 +185,22 @@ pub struct NodeReport {
     pub recoveries: Vec<u64>,
     /// By how many seconds the clocks of the federation are ahead of the operator's; 0 if they nearly agree.
     pub clock_ahead_seconds: i64,
-    /// Its version.
+    /// The version of its program.
     pub version: String,
 }
 
 impl NodeReport {
-    /// The report of these responses, without a genesis, the newest protocol and the clocks.
-    fn of(status: NodeStatus, identity: &NodeIdentity) -> Self {
+    /// Combines the responses of `/status` and `/identity`. The caller adds the genesis, the newest protocol and
+    /// the offset of the clocks.
+    fn from_responses(status: NodeStatus, identity: &NodeIdentity) -> Self {
         // A validator that votes lists itself, unless its version reports no votes.
         let reports_votes = !status.voting_validators.is_empty();
+        let reports_peers = !status.peers.is_empty();
         let mut relayed_validators = BTreeSet::from_iter(status.voting_validators.iter().cloned());
         relayed_validators.retain(|name| {
-            !status.peers.is_empty() && *name != status.validator && !status.peers.contains(name)
+            reports_peers && *name != status.validator && !status.peers.contains(name)
         });
-        let steady =
+        let without_moves =
             |link| LinkStatus { carrying: false, open_moves: 0, oldest_move_seconds: 0, ..link };
         Self {
             attention: status.needs_attention(),
@@ -237,7 +240,7 @@ impl NodeReport {
             observer: status.observer.map(|observer| observer.state),
             store: status.store,
             store_change: status.store_change,
-            links: status.ledger_links.into_iter().map(steady).collect(),
+            links: status.ledger_links.into_iter().map(without_moves).collect(),
             links_problem: status.links_problem,
             recoveries: status.recoveries,
             version: status.version,

@@ -3,6 +3,7 @@
 //! checks this again for the finished plan, with independent code.
 
 pub mod audit;
+mod budget;
 mod changes;
 mod endpoints;
 mod founding;
@@ -13,11 +14,13 @@ mod update;
 mod validators;
 mod writes;
 
-pub(crate) use changes::is_outdated;
+pub(crate) use changes::{PodRevision, pod_revision};
 use input::PlanInput;
+use update::UpdatePlan;
 
 use crate::{
     check::Checked,
+    condition::Reason,
     crd::{BlockchainCluster, OperationStatus},
     manifest::{Kind, Manifest},
     observe::Observed,
@@ -26,13 +29,13 @@ use crate::{
 /// The next writes, and the progress of the cluster.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
-    /// In the order in which they have to be carried out. A step may require that the earlier ones
-    /// succeeded.
+    /// The writes, in the order in which they have to be carried out. A step may require that the
+    /// earlier ones succeeded.
     pub steps: Vec<PlanStep>,
     /// The validator that is being changed. This is written to the status before the first step of
     /// the change.
     pub operation: Option<OperationStatus>,
-    /// The progress, for the report.
+    /// What the cluster does or waits for. The condition `Progressing` reports it.
     pub progress: Progress,
     /// Number of validators that run the current spec.
     pub updated: usize,
@@ -45,37 +48,37 @@ pub enum PlanStep {
     Apply(Manifest),
     /// Creates the genesis document, which never changes.
     CreateGenesis(Manifest),
-    /// Deletes an object that is not needed. A volume only with `retention.whenRemoved: Delete`.
+    /// Deletes an object that is not needed. A claim is deleted only with `retention.whenRemoved: Delete`.
     Delete {
-        /// Its kind.
+        /// The kind of the object.
         kind: Kind,
-        /// Its name.
+        /// Its name in the cluster's namespace.
         name: String,
         /// Its uid, so that a new object of the same name is not deleted.
         uid: String,
     },
     /// Deletes a validator's pod, so that its StatefulSet creates one from the current template.
     RestartPod {
-        /// The validator.
+        /// The validator's name in the spec.
         validator: String,
-        /// Its pod.
+        /// The name of its pod.
         pod: String,
         /// The pod's uid, so that its successor is not deleted.
         uid: String,
     },
-    /// Annotates a pod with what one of its files is about, which makes the kubelet update its files at
-    /// once instead of within a minute.
+    /// Sets an annotation of a pod, which makes the kubelet update the pod's mounted files at once
+    /// instead of within a minute.
     AnnotatePod {
-        /// The pod.
+        /// The name of the pod.
         pod: String,
         /// The annotation's key.
         annotation: &'static str,
-        /// The annotation's value.
+        /// An id or a hash of the file's new content.
         value: String,
     },
     /// Changes a label of a pod, to take it out of the client Service or to put it back.
     LabelPod {
-        /// The pod.
+        /// The name of the pod.
         pod: String,
         /// The label's key.
         label: &'static str,
@@ -95,7 +98,7 @@ pub enum Progress {
     Suspended,
     /// Validators have not reported their keys yet, or the agreed genesis is missing.
     Founding {
-        /// What is missing.
+        /// What is missing, as words that follow "waiting for".
         waiting_for: String,
     },
     /// The validators are starting for the first time.
@@ -107,21 +110,21 @@ pub enum Progress {
     Updating {
         /// The validator that is being changed.
         target: String,
-        /// Number of validators that follow.
+        /// Number of validators that are changed after the target.
         remaining: usize,
         /// Whether the others have no quorum while it restarts.
         pauses_writes: bool,
     },
     /// An update waits for a person, a quorum or a validator.
     Waiting {
-        /// CamelCase, such as AwaitingApproval, AwaitingTurn, QuorumAtRisk, NotCaughtUp.
-        reason: &'static str,
-        /// One sentence.
+        /// What it waits for, such as [`Reason::AwaitingApproval`] or [`Reason::QuorumAtRisk`].
+        reason: Reason,
+        /// One sentence for the condition `Progressing`.
         message: String,
     },
     /// An update stopped, because the changed validator did not become ready in time.
     Halted {
-        /// The validator.
+        /// The validator that did not become ready.
         target: String,
         /// One sentence, with the reason from the pod.
         message: String,
@@ -140,46 +143,51 @@ impl Plan {
 #[must_use]
 pub fn plan(cluster: &BlockchainCluster, checked: &Checked, observed: &Observed) -> Plan {
     let input = PlanInput::new(cluster, checked, observed);
-    let updated = changes::updated(&input);
+    let updated = changes::count_updated(&input);
     if checked.spec.paused {
-        let operation = input.operation().cloned();
+        let operation = input.recorded_operation().cloned();
         return Plan { steps: vec![], operation, progress: Progress::Paused, updated };
     }
-    let mut applies = writes::surroundings(&input);
-    applies.extend(validators::claims(&input));
-    applies.extend(validators::stateful_sets(&input));
-    applies.sort_by_key(writes::position);
+    let mut applies = writes::apply_supporting_objects(&input);
+    applies.extend(validators::apply_claims(&input));
+    applies.extend(validators::apply_stateful_sets(&input));
+    applies.sort_by_key(writes::apply_order);
+
     // The genesis comes first, because labels of volumes contain its chain id.
-    let mut steps: Vec<PlanStep> = founding::publish(&input).into_iter().chain(applies).collect();
-    steps.extend(endpoints::labels(&input));
-    steps.extend(founding::annotations_for_genesis(&input));
-    steps.extend(validators::annotations_for_members(&input));
+    let mut steps = Vec::from_iter(founding::publish_genesis(&input));
+    steps.extend(applies);
+    steps.extend(endpoints::label_pods(&input));
+    steps.extend(founding::announce_genesis(&input));
+    steps.extend(validators::announce_members(&input));
     steps.extend(writes::delete_unneeded(&input));
-    let (change, operation, progress) = next_change(&input);
-    let renewals = validators::restarts_for_new_keys(&input);
-    steps.extend(renewals.into_iter().filter(|step| !change.contains(step)));
-    steps.extend(change);
-    steps.extend(validators::removed_claims(&input));
-    Plan { steps, operation, progress, updated }
+
+    let update = plan_disruption(&input);
+    let key_renewals = validators::restart_for_new_keys(&input);
+    steps.extend(key_renewals.into_iter().filter(|restart| !update.steps.contains(restart)));
+    steps.extend(update.steps);
+    steps.extend(validators::delete_claims_of_removed(&input));
+    Plan { steps, operation: update.operation, progress: update.progress, updated }
 }
 
-/// The writes that stop pods, and the progress.
-fn next_change(input: &PlanInput<'_>) -> (Vec<PlanStep>, Option<OperationStatus>, Progress) {
-    let Checked { spec, genesis, founded, waiting_for, .. } = input.checked;
-    if spec.suspend {
-        return (vec![], None, Progress::Suspended);
+/// Plans the writes that stop pods in order to change them.
+fn plan_disruption(input: &PlanInput<'_>) -> UpdatePlan {
+    let checked = input.checked;
+    if checked.spec.suspend {
+        return UpdatePlan::idle(Progress::Suspended);
     }
-    if !founded {
-        // Before there is a genesis no validator votes, so no quorum can be lost.
-        let waiting_for = match genesis {
+    if !checked.founded {
+        let waiting_for = match checked.genesis {
             Some(_) => "the validators to read the genesis".to_owned(),
-            None => waiting_for.clone(),
+            None => checked.waiting_for.clone(),
         };
-        let restarts = founding::restarts(input);
-        return (restarts, None, Progress::Founding { waiting_for });
+        return UpdatePlan {
+            steps: founding::restart_outdated_pods(input),
+            operation: None,
+            progress: Progress::Founding { waiting_for },
+        };
     }
-    if input.checked.is_without_validators() {
-        return (vec![], None, Progress::Settled);
+    if checked.is_without_validators() {
+        return UpdatePlan::idle(Progress::Settled);
     }
-    update::next(input)
+    update::plan_update(input)
 }

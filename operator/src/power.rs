@@ -7,35 +7,47 @@ use cairn_ledger::{genesis::Genesis, quorum};
 /// The voting power of each validator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Power {
-    of: BTreeMap<String, u64>,
+    by_validator: BTreeMap<String, u64>,
     /// The sum over all validators.
     pub total: u64,
 }
 
 impl From<BTreeMap<String, u64>> for Power {
-    fn from(of: BTreeMap<String, u64>) -> Self {
-        let total = of.values().sum();
-        Self { of, total }
+    fn from(by_validator: BTreeMap<String, u64>) -> Self {
+        let total = by_validator.values().sum();
+        Self { by_validator, total }
     }
 }
 
 impl Power {
     /// The voting power that the genesis gives.
     #[must_use]
-    pub fn of(genesis: &Genesis) -> Self {
-        let of = genesis.validators().iter().map(|v| (v.name.clone(), v.power)).collect();
-        Self { of, total: genesis.total_power() }
+    pub fn from_genesis(genesis: &Genesis) -> Self {
+        let founders = genesis.validators().iter();
+        let by_validator = founders.map(|founder| (founder.name.clone(), founder.power)).collect();
+        Self { by_validator, total: genesis.total_power() }
     }
 
     /// The power of a validator; 0 if it has no vote.
     #[must_use]
     pub fn held_by(&self, validator: &str) -> u64 {
-        self.of.get(validator).copied().unwrap_or(0)
+        self.by_validator.get(validator).copied().unwrap_or(0)
+    }
+
+    /// Whether a validator holds any voting power. It may still fail to vote.
+    #[must_use]
+    pub fn has_vote(&self, validator: &str) -> bool {
+        self.held_by(validator) > 0
+    }
+
+    /// The names of all validators, sorted.
+    pub fn names(&self) -> impl Iterator<Item = &str> {
+        self.by_validator.keys().map(String::as_str)
     }
 
     /// All validators with their power, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = (&str, u64)> {
-        self.of.iter().map(|(name, power)| (name.as_str(), *power))
+        self.by_validator.iter().map(|(name, power)| (name.as_str(), *power))
     }
 
     /// Whether this voting power is a quorum: strictly more than two thirds.
@@ -46,13 +58,7 @@ impl Power {
 
     /// The least voting power that is a quorum.
     #[must_use]
-    pub fn needed(&self) -> u64 {
+    pub fn least_quorum(&self) -> u64 {
         quorum::least_quorum(self.total)
-    }
-
-    /// How much voting power may be faulty (f) while the federation still decides correctly.
-    #[must_use]
-    pub fn tolerated(&self) -> u64 {
-        quorum::tolerated(self.total)
     }
 }

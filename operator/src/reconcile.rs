@@ -38,7 +38,7 @@ pub async fn reconcile(
         Err(refusals) => {
             let status = report(&cluster, &observed, &Outcome::Refused(&refusals));
             context.publish(name, &cluster, status).await?;
-            return Ok(context.at_rest());
+            return Ok(context.requeue_at_rest());
         }
     };
     audit(&plan, &checked, &observed)?;
@@ -48,14 +48,14 @@ pub async fn reconcile(
     let published = context.publish(name, &cluster, status).await?;
     let wrote = !applied.done.is_empty();
     match applied.failed {
-        Some((_, error)) => {
+        Some(error) => {
             // The backoff for a refused object must not slow down an update that does not need it.
             let is_updating =
                 plan.operation.is_some() && !matches!(error, ApplyError::Transient { .. });
             Err(ReconcileError::Apply { error, progress: wrote || is_updating })
         }
         None if published || wrote => Ok(PassResult::Written),
-        None => Ok(context.nothing_to_write(name, &cluster, &observed, &plan.progress)),
+        None => Ok(context.finish_without_writes(name, &cluster, &observed, &plan.progress)),
     }
 }
 

@@ -16,7 +16,9 @@ use crate::{
     check::Checked,
     crd::BlockchainCluster,
     manifest::Manifest,
-    objects::{MissingVotes, belonging, claim, config, genesis, stateful_set, surroundings},
+    objects::{
+        MissingVotes, claim, config, genesis, managed_validators, stateful_set, supporting_objects,
+    },
 };
 
 /// Larger than any BlockchainCluster or genesis document, so that a wrong file fails quickly.
@@ -88,9 +90,9 @@ pub fn parse(text: &str) -> Result<BlockchainCluster, String> {
 /// Every manifest of a cluster, in the order in which they are first applied.
 #[must_use]
 pub fn manifests(checked: &Checked) -> Vec<Manifest> {
-    let mut all = surroundings(checked, &MissingVotes::default());
+    let mut all = supporting_objects(checked, &MissingVotes::default());
     all.extend(checked.genesis.as_ref().map(|document| genesis(checked, document)));
-    for validator in belonging(checked) {
+    for validator in managed_validators(checked) {
         all.push(config(checked, validator));
         all.push(claim(checked, validator));
         all.push(stateful_set(checked, validator));

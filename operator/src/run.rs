@@ -22,6 +22,7 @@ use tokio::{net::TcpListener, task::JoinSet};
 use tracing::{Instrument, error, info, info_span, warn};
 
 use backups::BackupController;
+use context::RetryPolicy;
 pub use context::{Context, ReconcileError};
 pub use queue::PassResult;
 use queue::Queue;
@@ -29,6 +30,7 @@ use queue::Queue;
 use crate::{
     api_client::guarded,
     clock::{self, Stopwatch},
+    condition::{ConditionStatus, ConditionType},
     leader::{Candidate, Fence},
     metrics::Metrics,
     names::ClusterName,
@@ -143,7 +145,7 @@ impl Operator {
                 () = stop.as_mut() => break,
                 () = candidate.lead() => {}
             }
-            let mut workers = self.work();
+            let mut workers = self.start_workers();
             let stopped = tokio::select! {
                 () = stop.as_mut() => true,
                 () = candidate.keep() => false,
@@ -155,7 +157,7 @@ impl Operator {
             }
             // Another process may lead now. The client rejects all writes already; ending the
             // workers saves time.
-            workers.workers.shutdown().await;
+            workers.tasks.shutdown().await;
             self.queue.reset();
         }
         candidate.release().await;
@@ -173,7 +175,7 @@ impl Operator {
         info!(clusters = self.watches.cache.clusters().len(), "has seen everything, stands by");
     }
 
-    fn work(&self) -> Workers {
+    fn start_workers(&self) -> Workers {
         self.metrics.leader.set(1);
         let (stop, stopped) = tokio::sync::watch::channel(false);
         let mut workers = JoinSet::new();
@@ -191,7 +193,7 @@ impl Operator {
                         _ = stopped.wait_for(|stopped| *stopped) => return,
                         name = queue.next() => name,
                     };
-                    let pass = pass(&name, &context, &metrics).await;
+                    let pass = run_pass(&name, &context, &metrics).await;
                     queue.finish(name, pass);
                 }
             });
@@ -209,29 +211,29 @@ impl Operator {
                 () = shards => {}
             }
         });
-        Workers { workers, stop }
+        Workers { tasks: workers, stop }
     }
 
     /// Waits for running passes to end, while the Lease is still renewed.
     async fn drain(&self, workers: &mut Workers, candidate: &mut Candidate) {
         workers.stop.send_replace(true);
-        let all = async { while workers.workers.join_next().await.is_some() {} };
+        let all = async { while workers.tasks.join_next().await.is_some() {} };
         tokio::select! {
             () = all => {}
             () = candidate.keep() => {}
             () = tokio::time::sleep(DRAIN_TIMEOUT) => warn!("passes did not end in time: ends without them"),
         }
-        workers.workers.shutdown().await;
+        workers.tasks.shutdown().await;
     }
 }
 
 struct Workers {
-    workers: JoinSet<()>,
+    tasks: JoinSet<()>,
     stop: tokio::sync::watch::Sender<bool>,
 }
 
 /// Runs one pass, with its log lines and metrics.
-async fn pass(name: &ClusterName, context: &Context, metrics: &Metrics) -> PassResult {
+async fn run_pass(name: &ClusterName, context: &Context, metrics: &Metrics) -> PassResult {
     let generation = context.generation(name);
     let span = info_span!("pass", cluster = %name, generation);
     metrics.active.inc();
@@ -244,11 +246,12 @@ async fn pass(name: &ClusterName, context: &Context, metrics: &Metrics) -> PassR
         Ok(pass) => (pass, "settled"),
         Err(error) => {
             let _within = span.enter();
-            let (kind, first, most) = error.backoff();
+            let RetryPolicy { kind, first, most } = error.retry_policy();
             metrics.errors.with_label_values(&[kind]).inc();
-            match kind {
-                "bug" => error!(%error, "the pass was given up"),
-                _ => warn!(%error, kind, "the pass failed"),
+            if matches!(error, ReconcileError::Audit(_)) {
+                error!(%error, "the pass was given up");
+            } else {
+                warn!(%error, kind, "the pass failed");
             }
             let progress = matches!(error, ReconcileError::Apply { progress: true, .. });
             (PassResult::Failed { first, most, progress }, "failed")
@@ -284,11 +287,12 @@ async fn update_gauges(watches: Arc<Watches>, queue: Arc<Queue>, metrics: Arc<Me
         metrics.clusters.reset();
         metrics.conditions.reset();
         for cluster in watches.cache.clusters() {
-            let conditions = cluster.status.iter().flat_map(|status| &status.conditions);
-            for condition in conditions.clone().filter(|condition| condition.status == "True") {
-                metrics.conditions.with_label_values(&[&condition.type_]).inc();
+            for condition in cluster.conditions() {
+                if ConditionStatus::parse(&condition.status).is_true() {
+                    metrics.conditions.with_label_values(&[&condition.type_]).inc();
+                }
             }
-            let ready = conditions.into_iter().find(|condition| condition.type_ == "Ready");
+            let ready = ConditionType::Ready.find_in(cluster.conditions());
             let reason = ready.map_or("Unknown", |ready| ready.reason.as_str());
             metrics.clusters.with_label_values(&[reason]).inc();
         }

@@ -16,11 +16,12 @@ use serde_json::{Value, json};
 
 pub use list::{ShardEntry, ShardList};
 pub use status::status;
+use template::ShardSpec;
 
 use crate::{
-    check::controller_of,
+    condition::Reason,
     crd::{BlockchainCluster, BlockchainClusterStatus, LinkSpec, ShardedLedger},
-    manifest,
+    manifest::{self, controller_uid},
     names::{ClusterName, FIELD_MANAGER, LABEL_SHARDED_LEDGER, shard_list},
     objects::{
         add_common_metadata,
@@ -36,11 +37,11 @@ const API_KEY: &str = "shards";
 pub struct ObservedShards<'a> {
     /// The time of the observation.
     pub now: Timestamp,
-    /// The ledger.
+    /// The ledger that is reconciled.
     pub ledger: &'a ShardedLedger,
-    /// The BlockchainClusters.
+    /// All BlockchainClusters of the namespace, also those of other owners.
     pub clusters: &'a [Value],
-    /// The LedgerBackupSchedules.
+    /// All LedgerBackupSchedules of the namespace, also those of other owners.
     pub schedules: &'a [Value],
     /// The ConfigMap with the name of the ledger's list.
     pub list: Option<&'a Value>,
@@ -61,9 +62,9 @@ pub struct ShardPlan {
 /// Why a ledger or a shard is not ready.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Obstacle {
-    /// The reason in CamelCase.
-    pub reason: String,
-    /// One sentence.
+    /// The reason for the ledger's conditions. That of a shard is passed on, even if this version does not know it.
+    pub reason: Reason,
+    /// One sentence, which names the shard or the object.
     pub message: String,
     /// Whether only a person can end it.
     pub is_stalled: bool,
@@ -72,20 +73,22 @@ pub struct Obstacle {
 impl Obstacle {
     /// An obstacle that waiting does not end.
     #[must_use]
-    pub fn stalled(reason: &str, message: String) -> Self {
-        Self { reason: reason.into(), message, is_stalled: true }
+    pub fn stalled(reason: Reason, message: String) -> Self {
+        Self { reason, message, is_stalled: true }
     }
 }
 
+/// One shard: its wanted spec, and the status of its cluster.
 #[derive(Clone, Debug)]
 struct Shard {
     name: String,
     cluster: ClusterName,
-    /// Without the links to the other shards.
+    /// The spec of its cluster, without the links to the other shards.
     spec: Value,
     /// The URL inside the Kubernetes cluster.
     url: String,
     external_urls: Vec<String>,
+    /// Its chain id, once it has one.
     chain: Option<String>,
     status: BlockchainClusterStatus,
     /// Whether `status` describes the wanted spec.
@@ -98,38 +101,44 @@ struct Shard {
 /// Why nothing may be written.
 pub fn plan(observed: &ObservedShards<'_>) -> Result<ShardPlan, Obstacle> {
     let ledger = observed.ledger;
-    let published = observed.own("ConfigMap", observed.list)?.and_then(ShardList::of_config_map);
-    observed.refuse_to_shrink(published.as_ref())?;
-    let shards = (0..ledger.spec.shards).map(|number| observed.shard(number, published.as_ref()));
-    let shards = shards.collect::<Result<Vec<_>, _>>()?;
-    let mut plan =
-        ShardPlan { list: list::next(ledger, &shards, published.as_ref()), ..ShardPlan::default() };
+    observed.check_owner("ConfigMap", observed.list)?;
+    let published = observed.list.and_then(ShardList::from_config_map);
+    observed.check_shard_count(published.as_ref())?;
+    let mut shards = Vec::new();
+    for number in 0..ledger.spec.shards {
+        shards.push(observed.derive_shard(number, published.as_ref())?);
+    }
+    let list = list::next_list(ledger, &shards, published.as_ref());
+    let mut plan = ShardPlan { list, ..ShardPlan::default() };
     for (number, shard) in (0..).zip(&shards) {
         let name = &shard.cluster.name;
         let cluster = custom_object(ledger, "BlockchainCluster", name, linked_spec(shard, &shards));
-        let is_written = plan.apply(&cluster, named(observed.clusters, name));
-        plan.shards.push(Shard { is_current: shard.is_current && !is_written, ..shard.clone() });
-        let live = observed.own("LedgerBackupSchedule", named(observed.schedules, name));
-        match template::backup_schedule(ledger, number, name) {
-            Some(spec) => {
-                _ = plan.apply(&custom_object(ledger, "LedgerBackupSchedule", name, spec), live?)
-            }
-            None => plan.dropped_schedules.extend(live.ok().flatten().map(|_| name.clone())),
+        let cluster_write = apply_if_needed(&cluster, find_named(observed.clusters, name));
+        let is_current = shard.is_current && cluster_write.is_none();
+        plan.applies.extend(cluster_write);
+        plan.shards.push(Shard { is_current, ..shard.clone() });
+
+        let live_schedule = find_named(observed.schedules, name);
+        let ownership = observed.check_owner("LedgerBackupSchedule", live_schedule);
+        if let Some(spec) = template::backup_schedule(ledger, number, name) {
+            ownership?;
+            let schedule = custom_object(ledger, "LedgerBackupSchedule", name, spec);
+            plan.applies.extend(apply_if_needed(&schedule, live_schedule));
+        } else if live_schedule.is_some() && ownership.is_ok() {
+            plan.dropped_schedules.push(name.clone());
         }
     }
-    if let Some(config_map) = plan.list.as_ref().map(|it| list::config_map(ledger, it, &shards)) {
-        plan.apply(&config_map, observed.list);
+    if let Some(list) = &plan.list {
+        let config_map = list::config_map(ledger, list, &shards);
+        plan.applies.extend(apply_if_needed(&config_map, observed.list));
     }
     Ok(plan)
 }
 
-impl ShardPlan {
-    /// Adds an object unless it exists as it should, and returns whether it did.
-    fn apply(&mut self, wanted: &Value, live: Option<&Value>) -> bool {
-        let differs = live.is_none_or(|live| manifest::differs(wanted, live));
-        self.applies.extend(differs.then(|| manifest::annotated(wanted)));
-        differs
-    }
+/// Returns the object to apply, or `None` if it exists as it should.
+fn apply_if_needed(wanted: &Value, live: Option<&Value>) -> Option<Value> {
+    let is_needed = live.is_none_or(|live| manifest::differs(wanted, live));
+    is_needed.then(|| manifest::annotated(wanted))
 }
 
 impl ObservedShards<'_> {
@@ -137,24 +146,28 @@ impl ObservedShards<'_> {
         live["metadata"]["labels"][LABEL_SHARDED_LEDGER] == self.ledger.name_any()
     }
 
-    /// Refuses an object of somebody else. One that an earlier ledger of this name left is taken over.
-    fn own<'v>(&self, kind: &str, live: Option<&'v Value>) -> Result<Option<&'v Value>, Obstacle> {
-        let is_own = |live: &Value| match controller_of(live) {
+    /// Refuses an existing object of another owner. An object that an earlier ledger of this name left is taken over.
+    fn check_owner(&self, kind: &str, live: Option<&Value>) -> Result<(), Obstacle> {
+        let Some(live) = live else { return Ok(()) };
+        let is_own = match controller_uid(live) {
             Some(owner) => Some(owner) == self.ledger.metadata.uid.as_deref(),
             None => self.has_label(live),
         };
-        let Some(other) = live.filter(|live| !is_own(live)) else { return Ok(live) };
-        let name = other["metadata"]["name"].as_str().unwrap_or_default();
+        if is_own {
+            return Ok(());
+        }
+        let name = live["metadata"]["name"].as_str().unwrap_or_default();
         Err(Obstacle::stalled(
-            "NameConflict",
+            Reason::NameConflict,
             format!("the {kind} {name} exists, and does not belong to this ledger"),
         ))
     }
 
-    /// The API server refuses such an edit, but not a new object with the name of a larger one.
-    fn refuse_to_shrink(&self, published: Option<&ShardList>) -> Result<(), Obstacle> {
-        let existing = self.clusters.iter().filter(|it| self.has_label(it)).count();
-        let known = existing.max(published.map_or(0, |it| it.shards.len()));
+    /// Refuses a spec with fewer shards than exist. The API server refuses such an edit, but not a new object with
+    /// the name of a larger ledger.
+    fn check_shard_count(&self, published: Option<&ShardList>) -> Result<(), Obstacle> {
+        let existing = self.clusters.iter().filter(|cluster| self.has_label(cluster)).count();
+        let known = existing.max(published.map_or(0, |list| list.shards.len()));
         if known <= self.ledger.spec.shards as usize {
             return Ok(());
         }
@@ -162,31 +175,37 @@ impl ObservedShards<'_> {
         let message = format!(
             "a ledger of this name has {known} shards: set spec.shards to {known}; if its data is gone for good, delete the ConfigMap {list}"
         );
-        Err(Obstacle::stalled("ShardsMissing", message))
+        Err(Obstacle::stalled(Reason::ShardsMissing, message))
     }
 
     /// The protocol of the first shard, unless a new chain would have the same.
     fn earlier_protocol(&self) -> Option<Protocol> {
-        let first = named(self.clusters, &format!("{}-0", self.ledger.name_any()))?;
+        let first = find_named(self.clusters, &format!("{}-0", self.ledger.name_any()))?;
         let number = u16::try_from(first["status"]["protocol"].as_u64()?).ok()?;
-        Some(Protocol::of(number).max(Protocol::V3)).filter(|it| !it.includes(Protocol::DEFAULT))
+        Some(Protocol::of(number).max(Protocol::V3))
+            .filter(|protocol| !protocol.includes(Protocol::DEFAULT))
     }
 
-    fn shard(&self, number: u32, published: Option<&ShardList>) -> Result<Shard, Obstacle> {
+    fn derive_shard(&self, number: u32, published: Option<&ShardList>) -> Result<Shard, Obstacle> {
         let ledger = self.ledger;
         let name = shard_name(number);
         let index = number as usize;
         let namespace = ledger.namespace().unwrap_or_default();
         let cluster = ClusterName { namespace, name: format!("{}-{number}", ledger.name_any()) };
-        let invalid = |why: String| Obstacle::stalled("ShardInvalid", format!("{name}: {why}"));
-        let live = self.own("BlockchainCluster", named(self.clusters, &cluster.name))?;
-        let live = live.map(|it| serde_json::from_value::<BlockchainCluster>(it.clone()));
+        let invalid =
+            |why: String| Obstacle::stalled(Reason::ShardInvalid, format!("{name}: {why}"));
+        let live = find_named(self.clusters, &cluster.name);
+        self.check_owner("BlockchainCluster", live)?;
+        let live = live.cloned().map(serde_json::from_value::<BlockchainCluster>);
         let live = live.transpose().map_err(|error| invalid(error.to_string()))?;
-        let status = live.as_ref().and_then(|it| it.status.clone()).unwrap_or_default();
-        let recorded = ledger.status.as_ref().and_then(|it| it.shards.get(index)?.chain_id.clone());
-        let listed = || Some(published?.shards.get(index)?.chain_id.clone());
-        let chain = recorded.or_else(listed).or_else(|| status.chain_id.clone());
-        let (mut spec, url) = template::cluster_spec(ledger, number, &cluster).map_err(invalid)?;
+        let status = live.as_ref().and_then(|live| live.status.clone()).unwrap_or_default();
+        let recorded_chain =
+            ledger.status.as_ref().and_then(|status| status.shards.get(index)?.chain_id.clone());
+        let listed_chain =
+            published.and_then(|list| Some(list.shards.get(index)?.chain_id.clone()));
+        let chain = recorded_chain.or(listed_chain).or_else(|| status.chain_id.clone());
+        let ShardSpec { mut spec, url } =
+            template::cluster_spec(ledger, number, &cluster).map_err(invalid)?;
         // A shard that has lost its volumes must not begin an empty chain under its name.
         if let Some(chain) = &chain {
             spec["chain"]["chainId"] = chain.as_str().into();
@@ -201,26 +220,30 @@ impl ObservedShards<'_> {
         {
             spec["chain"]["protocol"] = protocol.number().into();
         }
-        // It cannot be changed, and matters only to a new object.
+        // The field `bootstrap` cannot be changed, and matters only to a new object.
         if let Some(live) = &live {
             spec["bootstrap"] = to_json(&live.spec.bootstrap);
         }
         let is_current =
-            live.is_some_and(|it| it.metadata.generation == status.observed_generation);
+            live.is_some_and(|live| live.metadata.generation == status.observed_generation);
         let external_urls = ledger.spec.external_urls_of(&name);
         Ok(Shard { name, cluster, spec, url, external_urls, chain, status, is_current })
     }
 }
 
 /// The spec of a shard, with a link to each other one that has a chain.
-fn linked_spec(shard: &Shard, all: &[Shard]) -> Value {
+fn linked_spec(shard: &Shard, shards: &[Shard]) -> Value {
     let mut spec = shard.spec.clone();
     let mut links = spec["links"]["ledgers"].as_array().cloned().unwrap_or_default();
-    for other in all.iter().filter(|other| other.name != shard.name) {
+    for other in shards.iter().filter(|other| other.name != shard.name) {
         let Some(chain_id) = other.chain.clone() else { continue };
-        let inside = vec![other.url.clone()];
-        let outside = other.external_urls.clone();
-        let (urls, connect) = if outside.is_empty() { (inside, vec![]) } else { (outside, inside) };
+        // With external URLs, the link records those, and the validators still connect inside the Kubernetes cluster.
+        let mut urls = vec![other.url.clone()];
+        let mut connect = vec![];
+        if !other.external_urls.is_empty() {
+            connect = urls;
+            urls = other.external_urls.clone();
+        }
         links.push(to_json(LinkSpec {
             name: other.name.clone(),
             chain_id,
@@ -230,7 +253,7 @@ fn linked_spec(shard: &Shard, all: &[Shard]) -> Value {
             api_key: spec["links"].get("keysSecretName").map(|_| API_KEY.into()),
             cap: None,
             shard: true,
-            classes: other.name == all[0].name,
+            classes: other.name == shards[0].name,
             recoveries: other.status.recoveries.clone(),
         }));
     }
@@ -243,12 +266,13 @@ fn shard_name(number: u32) -> String {
     format!("shard-{number}")
 }
 
+/// The number of shards with which the ledger was created.
 fn initial_shards(ledger: &ShardedLedger) -> u32 {
-    ledger.status.as_ref().and_then(|it| it.initial_shards).unwrap_or(ledger.spec.shards)
+    ledger.status.as_ref().and_then(|status| status.initial_shards).unwrap_or(ledger.spec.shards)
 }
 
-fn named<'a>(objects: &'a [Value], name: &str) -> Option<&'a Value> {
-    objects.iter().find(|it| it["metadata"]["name"] == name)
+fn find_named<'a>(objects: &'a [Value], name: &str) -> Option<&'a Value> {
+    objects.iter().find(|object| object["metadata"]["name"] == name)
 }
 
 /// `k8s-openapi` lacks Cairn's kinds, so they are built with `json!`.

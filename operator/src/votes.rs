@@ -21,6 +21,15 @@ pub enum Vote {
     Unknown,
 }
 
+/// Where a validator runs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Location {
+    /// Its pod belongs to this cluster.
+    Local,
+    /// Another organisation or another Kubernetes cluster runs it.
+    Remote,
+}
+
 /// The votes of the federation, from the reports of its validators.
 #[derive(Clone, Debug)]
 pub struct Votes<'a> {
@@ -30,11 +39,11 @@ pub struct Votes<'a> {
 }
 
 impl<'a> Votes<'a> {
-    /// Evaluates the reports.
+    /// Collects the reports of the validators that take part in deciding blocks.
     #[must_use]
-    pub fn of(observed: &'a Observed) -> Self {
-        let validators = observed.nodes.keys().map(|name| Health::of(observed, name));
-        let deciding = validators.filter(Health::votes).filter_map(|health| health.report());
+    pub fn from_reports(observed: &'a Observed) -> Self {
+        let validators = observed.nodes.keys().map(|name| Health::of_validator(observed, name));
+        let deciding = validators.filter(Health::is_voting).filter_map(|health| health.report());
         Self { observed, deciding: deciding.collect() }
     }
 
@@ -50,22 +59,23 @@ impl<'a> Votes<'a> {
 
     /// Whether any validator that votes sees a quorum.
     #[must_use]
-    pub fn see_quorum(&self) -> bool {
+    pub fn has_quorum(&self) -> bool {
         !self.deciding.is_empty()
     }
 
-    /// Whether this validator votes. `runs_here`: its pod belongs to this Kubernetes cluster, so that without a
-    /// running container it cannot vote, whatever the others saw a moment ago.
+    /// Whether this validator votes. A local validator without a running container cannot vote, whatever the
+    /// others saw a moment ago.
     #[must_use]
-    pub fn vote(&self, validator: &str, runs_here: bool) -> Vote {
-        let health = Health::of(self.observed, validator);
-        let stopped = health.is_terminating() || (health.report().is_none() && !health.runs());
-        if runs_here && stopped {
+    pub fn vote(&self, validator: &str, location: Location) -> Vote {
+        let health = Health::of_validator(self.observed, validator);
+        let is_stopped =
+            health.is_terminating() || (health.report().is_none() && !health.is_running());
+        if location == Location::Local && is_stopped {
             return Vote::Missing;
         }
         match health.report() {
             // While others see a quorum, a validator that sees none has no connection to them.
-            Some(report) if report.voting && (report.quorum || !self.see_quorum()) => Vote::Cast,
+            Some(report) if report.voting && (report.quorum || !self.has_quorum()) => Vote::Cast,
             Some(_) => Vote::Missing,
             None => self.reported_by_others(validator),
         }
@@ -78,16 +88,15 @@ impl<'a> Votes<'a> {
 
     /// A vote only counts if all validators that decide receive it.
     fn reported_by_others(&self, validator: &str) -> Vote {
-        let lists: Vec<_> = self.lists().collect();
-        match lists.as_slice() {
-            [] => Vote::Unknown,
-            lists if lists.iter().all(|voting| voting.contains(validator)) => Vote::Cast,
-            _ => Vote::Missing,
+        let reported_voters: Vec<&BTreeSet<String>> =
+            self.deciding.iter().filter_map(|report| report.voting_validators.as_ref()).collect();
+        if reported_voters.is_empty() {
+            Vote::Unknown
+        } else if reported_voters.iter().all(|voting| voting.contains(validator)) {
+            Vote::Cast
+        } else {
+            Vote::Missing
         }
-    }
-
-    fn lists(&self) -> impl Iterator<Item = &'a BTreeSet<String>> {
-        self.deciding.iter().filter_map(|report| report.voting_validators.as_ref())
     }
 
     /// How many validators may be lost, the strongest first, before no quorum is left: the least that a
@@ -149,22 +158,22 @@ mod tests {
         let no_answer = || Err(ProbeError::Transport("no route to host".into()));
         #[rustfmt::skip]
         let table = [
-            // alice, bob, whose vote, whether it runs here, expected, why
-            (report(true, true, all), report(true, true, all), "bob", true, Vote::Cast, "it reports that it votes"),
-            (report(true, true, all), report(false, true, three), "bob", true, Vote::Missing, "it only follows"),
-            (report(true, true, all), report(true, false, None), "bob", true, Vote::Missing, "it has no connection"),
-            (report(true, false, None), report(true, false, None), "bob", true, Vote::Cast, "no validator sees a quorum"),
-            (report(true, true, all), no_answer(), "bob", true, Vote::Cast, "the others receive its votes"),
-            (report(true, true, None), no_answer(), "bob", true, Vote::Unknown, "older versions do not report about others"),
-            (report(true, true, all), report(true, true, all), "dave", false, Vote::Cast, "it runs elsewhere"),
-            (report(true, true, all), report(true, true, three), "dave", false, Vote::Missing, "one does not receive its votes"),
-            (report(true, true, all), report(false, true, three), "dave", false, Vote::Cast, "a follower's list does not count"),
-            (report(true, true, None), report(true, true, None), "dave", false, Vote::Unknown, "no validator reports about it"),
-            (report(true, true, all), report(true, true, all), "dave", true, Vote::Missing, "it should run here and has no pod"),
+            // alice, bob, whose vote, where it runs, expected, why
+            (report(true, true, all), report(true, true, all), "bob", Location::Local, Vote::Cast, "it reports that it votes"),
+            (report(true, true, all), report(false, true, three), "bob", Location::Local, Vote::Missing, "it only follows"),
+            (report(true, true, all), report(true, false, None), "bob", Location::Local, Vote::Missing, "it has no connection"),
+            (report(true, false, None), report(true, false, None), "bob", Location::Local, Vote::Cast, "no validator sees a quorum"),
+            (report(true, true, all), no_answer(), "bob", Location::Local, Vote::Cast, "the others receive its votes"),
+            (report(true, true, None), no_answer(), "bob", Location::Local, Vote::Unknown, "older versions do not report about others"),
+            (report(true, true, all), report(true, true, all), "dave", Location::Remote, Vote::Cast, "it runs elsewhere"),
+            (report(true, true, all), report(true, true, three), "dave", Location::Remote, Vote::Missing, "one does not receive its votes"),
+            (report(true, true, all), report(false, true, three), "dave", Location::Remote, Vote::Cast, "a follower's list does not count"),
+            (report(true, true, None), report(true, true, None), "dave", Location::Remote, Vote::Unknown, "no validator reports about it"),
+            (report(true, true, all), report(true, true, all), "dave", Location::Local, Vote::Missing, "it should run here and has no pod"),
         ];
-        for (alice, bob, validator, runs_here, expected, why) in table {
+        for (alice, bob, validator, location, expected, why) in table {
             let observed = observed(&[("alice", alice), ("bob", bob)]);
-            assert_eq!(Votes::of(&observed).vote(validator, runs_here), expected, "{why}");
+            assert_eq!(Votes::from_reports(&observed).vote(validator, location), expected, "{why}");
         }
     }
 
@@ -181,7 +190,7 @@ mod tests {
         ];
         for (alice, bob, expected, why) in table {
             let observed = observed(&[("alice", alice), ("bob", bob)]);
-            assert_eq!(Votes::of(&observed).margin(), expected, "{why}");
+            assert_eq!(Votes::from_reports(&observed).margin(), expected, "{why}");
         }
     }
 }

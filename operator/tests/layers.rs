@@ -18,7 +18,7 @@ const PURE: &[(&str, &[&str])] = &[
     ("names",     &[]),
     ("crd",       &["names"]),
     ("backup",    &["condition", "crd", "health", "manifest", "names", "objects", "observe"]),
-    ("shards",    &["check", "condition", "crd", "manifest", "names", "objects"]),
+    ("shards",    &["condition", "crd", "manifest", "names", "objects"]),
 ];
 
 /// What pure modules must not use: no I/O, no waiting, no time but `Observed::now`.
@@ -92,7 +92,7 @@ fn only_the_manifests_use_the_alert_rules() {
 #[test]
 fn a_plan_makes_each_manifest_once() {
     let src = Path::new(env!("CARGO_MANIFEST_DIR")).join("src");
-    for making in ["objects::surroundings(", "objects::stateful_set(", "PlanInput::new("] {
+    for making in ["objects::supporting_objects(", "objects::stateful_set(", "PlanInput::new("] {
         let plan = files(&src, "plan");
         let made = plan.iter().map(|(_, text)| without_tests(text).matches(making).count());
         assert_eq!(made.sum::<usize>(), 1, "{making}: use `PlanInput`, which has it");

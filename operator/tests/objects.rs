@@ -10,7 +10,7 @@ use cairn_operator::{
     crd::BlockchainCluster,
     manifest::{Kind, Manifest},
     names::{ANNOTATION_CONFIG, ANNOTATION_TEMPLATE},
-    objects::{MissingVotes, config, stateful_set, surroundings, template_hash},
+    objects::{MissingVotes, config, stateful_set, supporting_objects, template_hash},
     render::{manifests, parse, render},
 };
 use cairn_testing::chain::validator;
@@ -292,7 +292,7 @@ fn alerts(name: &str, suspend: bool) -> BTreeSet<String> {
     let mut checked = checked(name);
     checked.spec.suspend = suspend;
     checked.spec.monitoring.rules = true;
-    let all = surroundings(&checked, &MissingVotes::default());
+    let all = supporting_objects(&checked, &MissingVotes::default());
     let rules = all.iter().find(|m| m.kind == Kind::PrometheusRule).unwrap();
     let groups = rules.value["spec"]["groups"].as_array().unwrap();
     let rules = groups.iter().flat_map(|group| group["rules"].as_array().unwrap());

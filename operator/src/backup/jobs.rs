@@ -11,7 +11,7 @@ use serde_json::Value;
 
 use super::{
     NamespaceBackups,
-    pod::{JobPod, RESULT},
+    pod::{JobPod, RESULT_FLAG},
 };
 use crate::{
     crd::{BlockchainCluster, LedgerBackup, LedgerBackupSchedule, LedgerBackupSpec, ValidatorSpec},
@@ -27,16 +27,16 @@ use crate::{
 };
 
 /// Finished Jobs that a CronJob keeps, so that an operator that was down still finds their results.
-const HISTORY: i32 = 3;
+const KEPT_JOBS: i32 = 3;
 const GENESIS_MOUNT: &str = "/etc/cairn-genesis";
 
 /// The Job of a backup.
-pub(super) fn job(
+pub(super) fn backup_job(
     state: &NamespaceBackups,
     backup: &LedgerBackup,
     cluster: &BlockchainCluster,
 ) -> Value {
-    let mut job = creation(state, &backup.spec, cluster, None);
+    let mut job = backup_job_template(state, &backup.spec, cluster, None);
     job["metadata"]["name"] = backup.name_any().into();
     job["metadata"]["ownerReferences"] = to_json(owners(backup));
     job
@@ -50,7 +50,8 @@ pub(super) fn cron_job(
 ) -> Value {
     let name = schedule.name_any();
     let spec = &schedule.spec;
-    let mut template = creation(state, &spec.backup, cluster, Some(&spec.full_verification_every));
+    let mut template =
+        backup_job_template(state, &spec.backup, cluster, Some(&spec.full_verification_every));
     template["metadata"]["labels"][LABEL_SCHEDULE] = name.as_str().into();
     let suspend = spec.suspend || cluster.spec.suspend;
     let timetable = Timetable { schedule: &spec.schedule, time_zone: &spec.time_zone, suspend };
@@ -76,8 +77,8 @@ impl Timetable<'_> {
             time_zone: Some(self.time_zone.into()),
             suspend: Some(self.suspend),
             concurrency_policy: Some("Forbid".into()),
-            successful_jobs_history_limit: Some(HISTORY),
-            failed_jobs_history_limit: Some(HISTORY),
+            successful_jobs_history_limit: Some(KEPT_JOBS),
+            failed_jobs_history_limit: Some(KEPT_JOBS),
             ..default()
         };
         let owner_references = Some(owners(parent));
@@ -104,7 +105,7 @@ pub(super) fn deletion_name(backup: &LedgerBackup) -> String {
 }
 
 /// The Job that deletes the blocks above a height, or the whole backup.
-pub(super) fn deletion(
+pub(super) fn deletion_job(
     state: &NamespaceBackups,
     backup: &LedgerBackup,
     above: Option<u64>,
@@ -117,11 +118,12 @@ pub(super) fn deletion(
     // Another ledger may use the place by now.
     arguments.extend(status.chain_id.map(|chain| format!("--chain={chain}")));
     let containers = vec![backup_container::container(&spec.to, &arguments, &[])];
-    let mut job = pod(spec, status.image.as_deref(), None).job(state, containers);
+    let mut job = job_pod(spec, status.image.as_deref(), None).into_job(state, containers);
     // Overrides for `create` and `verify` have become containers without an image.
     for list in ["initContainers", "containers"] {
-        if let Some(Value::Array(all)) = job["spec"]["template"]["spec"].get_mut(list) {
-            all.retain(|container| container["name"] != "create" && container["name"] != "verify");
+        if let Some(Value::Array(containers)) = job["spec"]["template"]["spec"].get_mut(list) {
+            containers
+                .retain(|container| container["name"] != "create" && container["name"] != "verify");
         }
     }
     job["metadata"]["name"] = deletion_name(backup).into();
@@ -139,30 +141,32 @@ pub(super) fn owners(parent: &impl Resource<DynamicType = ()>) -> Vec<OwnerRefer
 /// the controller of clusters deletes the objects that it controls and does not know.
 pub(super) fn owned_by(cluster: &BlockchainCluster, name: String, labels: StringMap) -> ObjectMeta {
     let mut owners = owners(cluster);
-    owners.iter_mut().for_each(|owner| owner.controller = Some(false));
+    for owner in &mut owners {
+        owner.controller = Some(false);
+    }
     ObjectMeta { name: Some(name), owner_references: Some(owners), ..with_labels(labels) }
 }
 
 /// A Job, without a name, that adds the new blocks and then verifies the backup: in full, or with `full_every`
 /// only so often.
-fn creation(
+fn backup_job_template(
     state: &NamespaceBackups,
     spec: &LedgerBackupSpec,
     cluster: &BlockchainCluster,
     full_every: Option<&str>,
 ) -> Value {
-    let namespace = cluster.namespace().unwrap_or_default();
-    let name = ClusterName { namespace, name: cluster.name_any() };
-    let admin = |it: &ValidatorSpec| format!("{}:{PORT_ADMIN}", name.validator(&it.name));
+    let name = cluster.cluster_name();
+    let admin =
+        |validator: &ValidatorSpec| format!("{}:{PORT_ADMIN}", name.validator(&validator.name));
     let admins: Vec<_> = cluster.spec.validators.iter().map(admin).collect();
     let place = backup_container::argument(&spec.to);
-    let create = ["create", "--to", place, "--admin", &admins.join(","), RESULT];
+    let create = ["create", "--to", place, "--admin", &admins.join(","), RESULT_FLAG];
     let mut create = Vec::from(create.map(str::to_owned));
     create.extend(spec.rate_limit.map(|rate| format!("--rate={rate}")));
     let mut containers = vec![backup_container::container(&spec.to, &create, &[])];
     if spec.verify {
         let genesis = format!("--genesis={GENESIS_MOUNT}/{GENESIS_KEY}");
-        let verify = ["verify", place, &genesis, RESULT].map(str::to_owned);
+        let verify = ["verify", place, &genesis, RESULT_FLAG].map(str::to_owned);
         let mount = read_only_mount("genesis", GENESIS_MOUNT);
         let mut verify = backup_container::container(&spec.to, &verify, &[mount]);
         // An earlier image would refuse the flag. It ignores the variable, and verifies everything.
@@ -171,10 +175,10 @@ fn creation(
     }
     let image = cluster.status.as_ref().and_then(|status| status.image.as_deref());
     let genesis = config_map_volume("genesis", &name.genesis(), None);
-    pod(spec, image, Some(genesis)).job(state, containers)
+    job_pod(spec, image, Some(genesis)).into_job(state, containers)
 }
 
-fn pod<'a>(
+fn job_pod<'a>(
     spec: &'a LedgerBackupSpec,
     image: Option<&'a str>,
     volume: Option<Volume>,

@@ -1,22 +1,22 @@
 //! The next writes for the backups and schedules of a namespace.
 //! `k8s-openapi` has no types for patches or for a `LedgerBackup`, so they are built with `json!`.
 
-use kube::{ResourceExt, core::ObjectMeta};
+use kube::{Resource, ResourceExt};
 use serde_json::{Value, json};
 
 use super::{
-    BackupKind, NamespaceBackups, finished, job_condition, jobs, named, network,
-    progress::{JobProgress, exit_beside_sidecar, has_started},
-    rehearsal,
+    BackupKind, FinishedBackup, NamespaceBackups,
+    deletion::{delete_files, has_finalizer, is_another_deleting, remove_finalizer, set_finalizer},
+    final_status, find_named, is_given_up, job_condition, jobs, network,
+    progress::{exit_beside_sidecar, has_started},
+    rehearsal, retention,
 };
 use crate::{
-    crd::{BackupPhase, LedgerBackup, LedgerBackupSchedule, Retention},
+    crd::{LedgerBackup, LedgerBackupSchedule, Retention},
     names::{ANNOTATION_APPLIED, LABEL_SCHEDULE},
     objects::add_common_metadata,
 };
 
-/// Keeps a backup with the policy `Delete` until its files are deleted.
-pub(crate) const FINALIZER: &str = "cairndb.io/backup-files";
 /// Annotation of a Job of a schedule: it has had its `LedgerBackup`, which may have been deleted since.
 const ANNOTATION_RECORDED: &str = "cairndb.io/recorded";
 /// Time for a node to be added and an image to be pulled.
@@ -27,9 +27,9 @@ const START_WITHIN: &str = "15m";
 pub struct BackupWrite {
     /// The kind of the object.
     pub kind: BackupKind,
-    /// Its name.
+    /// Its name in the namespace.
     pub name: String,
-    /// What is done.
+    /// The request to send.
     pub change: Change,
 }
 
@@ -40,62 +40,78 @@ pub enum Change {
     Create(Value),
     /// A JSON merge patch. Lists are replaced whole.
     Patch(Value),
-    /// Deletes it.
+    /// Deletes it, and in the background the objects that it owns.
     Delete,
 }
 
-/// Plans the next writes. `is_ending`: the namespace is being deleted, so no Job can run.
+/// Plans the next writes. In a namespace that is being deleted no Job can run, so the files of backups stay.
 #[must_use]
-pub fn plan(state: &NamespaceBackups, is_ending: bool) -> Vec<BackupWrite> {
+pub fn plan(state: &NamespaceBackups, is_namespace_terminating: bool) -> Vec<BackupWrite> {
     let mut writes = Vec::new();
-    for cluster in state.clusters.iter().filter(|it| it.metadata.deletion_timestamp.is_none()) {
-        writes.extend(network::writes(state, cluster));
-        writes.extend(super::retention::write(state, cluster));
+    for cluster in &state.clusters {
+        if !is_being_deleted(&**cluster) {
+            writes.extend(network::write_policies(state, cluster));
+            writes.extend(retention::write_result(state, cluster));
+        }
     }
-    for it in state.rehearsals.iter().filter(|it| it.metadata.deletion_timestamp.is_none()) {
-        writes.extend(rehearsal::writes(state, it));
+    for rehearsal in &state.rehearsals {
+        if !is_being_deleted(rehearsal) {
+            writes.extend(rehearsal::plan(state, rehearsal));
+        }
     }
-    for schedule in state.schedules.iter().filter(|it| it.metadata.deletion_timestamp.is_none()) {
-        writes.extend(cron_job(state, schedule));
-        writes.extend(state.jobs.iter().filter_map(|job| record(state, schedule, job)));
-        writes.extend(expired(state, schedule));
+    for schedule in &state.schedules {
+        if !is_being_deleted(schedule) {
+            writes.extend(write_cron_job(state, schedule));
+            writes.extend(state.jobs.iter().filter_map(|job| record_job(state, schedule, job)));
+            writes.extend(delete_expired(state, schedule));
+        }
     }
-    writes.extend(state.jobs.iter().filter_map(|job| give_up(state, job)));
+    writes.extend(state.jobs.iter().filter_map(|job| give_up_if_stuck(state, job)));
     for backup in &state.backups {
-        let deletes = backup.spec.deletion_policy == Retention::Delete;
-        if backup.metadata.deletion_timestamp.is_none() {
-            writes.extend(finalizer(backup, deletes).or_else(|| start(state, backup)));
-        } else if deletes && !is_ending && backup.finalizers().iter().any(|it| it == FINALIZER) {
+        let deletes_files = backup.spec.deletion_policy == Retention::Delete;
+        if !is_being_deleted(backup) {
+            // The Job starts only once the finalizer is in place, so that no files are left behind.
+            let finalizer = set_finalizer(BackupKind::Backup, &backup.metadata, deletes_files);
+            writes.extend(finalizer.or_else(|| start_job(state, backup)));
+        } else if deletes_files && has_finalizer(&backup.metadata) && !is_namespace_terminating {
             writes.extend(delete_files(state, backup));
         } else {
-            writes.extend(finalizer(backup, false));
+            writes.extend(remove_finalizer(backup));
         }
     }
     writes
 }
 
-fn cron_job(state: &NamespaceBackups, schedule: &LedgerBackupSchedule) -> Option<BackupWrite> {
+fn is_being_deleted(resource: &impl Resource) -> bool {
+    resource.meta().deletion_timestamp.is_some()
+}
+
+fn write_cron_job(
+    state: &NamespaceBackups,
+    schedule: &LedgerBackupSchedule,
+) -> Option<BackupWrite> {
     let wanted = jobs::cron_job(state, schedule, state.cluster(&schedule.spec.backup.cluster)?);
     create_or_patch(BackupKind::CronJob, &state.cron_jobs, wanted)
 }
 
-/// Writes an object, unless one of `live` has its name and hash.
+/// Writes an object, unless one of the existing objects has its name and hash.
 pub(super) fn create_or_patch(
     kind: BackupKind,
-    live: &[Value],
+    existing: &[Value],
     mut wanted: Value,
 ) -> Option<BackupWrite> {
     let name = wanted["metadata"]["name"].as_str()?.to_owned();
-    let applied = |it: &Value| it["metadata"]["annotations"][ANNOTATION_APPLIED].clone();
-    let owner = |it: &Value| it["metadata"]["ownerReferences"][0]["kind"].clone();
+    let hash = |object: &Value| object["metadata"]["annotations"][ANNOTATION_APPLIED].clone();
+    let owner_kind = |object: &Value| object["metadata"]["ownerReferences"][0]["kind"].clone();
     // A schedule and a rehearsal may want one name. The API server then refuses the second.
-    let is_own = |live: &&Value| owner(live).is_null() || owner(live) == owner(&wanted);
-    let change = match named(live, &name).filter(is_own) {
+    let is_own =
+        |live: &&Value| owner_kind(live).is_null() || owner_kind(live) == owner_kind(&wanted);
+    let change = match find_named(existing, &name).filter(is_own) {
         None => Change::Create(wanted),
-        Some(live) if applied(live) == applied(&wanted) => return None,
+        Some(live) if hash(live) == hash(&wanted) => return None,
         Some(live) => {
             if let Some(spec) = wanted.get_mut("spec") {
-                clear_others(spec, &live["spec"]);
+                clear_other_fields(spec, &live["spec"]);
             }
             Change::Patch(wanted)
         }
@@ -104,41 +120,44 @@ pub(super) fn create_or_patch(
 }
 
 /// A merge patch keeps what it does not name, so it names the other fields of the live object as null.
-fn clear_others(patch: &mut Value, live: &Value) {
+fn clear_other_fields(patch: &mut Value, live: &Value) {
     let (Value::Object(patch), Value::Object(live)) = (patch, live) else { return };
     for (key, value) in live {
-        clear_others(patch.entry(key).or_insert(Value::Null), value);
+        clear_other_fields(patch.entry(key).or_insert(Value::Null), value);
     }
 }
 
 /// Ends a Job whose pod does not start, or runs only a sidecar. Kubernetes would wait for ever, and its
 /// schedule with it.
-fn give_up(state: &NamespaceBackups, job: &Value) -> Option<BackupWrite> {
-    let pod = state.last_pod(job);
+fn give_up_if_stuck(state: &NamespaceBackups, job: &Value) -> Option<BackupWrite> {
+    let has_ended = job_condition(job, "Complete").or(job_condition(job, "Failed")).is_some();
+    if has_ended || is_given_up(job) {
+        return None;
+    }
     let name = job["metadata"]["name"].as_str()?;
-    let since = pod.unwrap_or(job)["metadata"]["creationTimestamp"].as_str()?.parse().ok()?;
-    let is_left = has_ended(job) || !job["spec"]["activeDeadlineSeconds"].is_null();
-    let is_stuck = !pod.is_some_and(has_started) && state.has_passed(START_WITHIN, since);
-    let is_done = pod.and_then(exit_beside_sidecar).is_some() && is_reported(state, job, name);
-    let change = Change::Patch(json!({ "spec": { "activeDeadlineSeconds": 1 } }));
-    (!is_left && (is_stuck || is_done)).then(|| BackupWrite {
-        kind: BackupKind::Job,
-        name: name.into(),
-        change,
-    })
+    let pod = state.last_pod(job);
+    let created = pod.unwrap_or(job)["metadata"]["creationTimestamp"].as_str()?.parse().ok()?;
+    let never_started = !pod.is_some_and(has_started) && state.has_passed(START_WITHIN, created);
+    let runs_only_sidecar = pod.and_then(exit_beside_sidecar).is_some();
+    if never_started || (runs_only_sidecar && is_result_saved(state, job, name)) {
+        let change = Change::Patch(json!({ "spec": { "activeDeadlineSeconds": 1 } }));
+        return Some(BackupWrite { kind: BackupKind::Job, name: name.into(), change });
+    }
+    None
 }
 
 /// Whether no status waits for the result of a Job, which is lost with its pod.
-fn is_reported(state: &NamespaceBackups, job: &Value, name: &str) -> bool {
+fn is_result_saved(state: &NamespaceBackups, job: &Value, name: &str) -> bool {
     match state.backups.iter().find(|backup| backup.name_any() == name) {
-        Some(backup) => finished(backup).is_some(),
+        Some(backup) => final_status(backup).is_some(),
+        // The Job had a backup, which has been deleted.
         None if !job["metadata"]["annotations"][ANNOTATION_RECORDED].is_null() => true,
         None => state.rehearsals.iter().filter_map(rehearsal::last_run).any(|run| run.job == name),
     }
 }
 
 /// Gives a Job of a schedule its `LedgerBackup`, once.
-fn record(
+fn record_job(
     state: &NamespaceBackups,
     schedule: &LedgerBackupSchedule,
     job: &Value,
@@ -165,125 +184,37 @@ fn record(
 }
 
 /// Deletes the finished backups that a schedule does not keep.
-fn expired(state: &NamespaceBackups, schedule: &LedgerBackupSchedule) -> Vec<BackupWrite> {
-    let finished = state.finished_of(schedule);
+fn delete_expired(state: &NamespaceBackups, schedule: &LedgerBackupSchedule) -> Vec<BackupWrite> {
+    let finished = state.finished_backups(schedule);
     let keep = &schedule.spec.keep;
-    let newest = finished.iter().position(|(_, status)| status.phase == BackupPhase::Completed);
+    let newest_completed = finished.iter().position(FinishedBackup::has_completed);
     let mut writes = Vec::new();
-    for (at, (backup, status)) in finished.into_iter().enumerate() {
-        let limit = keep.age.as_ref().zip(status.finished_at.as_ref());
-        let is_old = limit.is_some_and(|(age, since)| state.has_passed(age, since.0));
-        let is_expired = (is_old || at >= keep.count as usize) && Some(at) != newest;
-        if is_expired && backup.metadata.deletion_timestamp.is_none() {
+    for (index, FinishedBackup { backup, status }) in finished.into_iter().enumerate() {
+        // The newest completed backup always stays.
+        if Some(index) == newest_completed || is_being_deleted(backup) {
+            continue;
+        }
+        let is_too_old = match (&keep.age, &status.finished_at) {
+            (Some(age), Some(finished_at)) => state.has_passed(age, finished_at.0),
+            _ => false,
+        };
+        if is_too_old || index >= keep.count as usize {
             let name = backup.name_any();
-            let change = Change::Delete;
-            writes.push(BackupWrite { kind: BackupKind::Backup, name, change });
+            writes.push(BackupWrite { kind: BackupKind::Backup, name, change: Change::Delete });
         }
     }
     writes
 }
 
-fn finalizer(backup: &LedgerBackup, wanted: bool) -> Option<BackupWrite> {
-    set_finalizer(BackupKind::Backup, &backup.metadata, wanted)
-}
-
-/// Adds or removes the finalizer, unless it is as wanted.
-pub(crate) fn set_finalizer(
-    kind: BackupKind,
-    object: &ObjectMeta,
-    wanted: bool,
-) -> Option<BackupWrite> {
-    let mut list = object.finalizers.clone().unwrap_or_default();
-    if list.iter().any(|name| name == FINALIZER) == wanted {
-        return None;
-    }
-    list.retain(|name| name != FINALIZER);
-    list.extend(wanted.then(|| FINALIZER.to_owned()));
-    let metadata = json!({ "finalizers": list, "resourceVersion": object.resource_version });
-    let change = Change::Patch(json!({ "metadata": metadata }));
-    Some(BackupWrite { kind, name: object.name.clone()?, change })
-}
-
 /// Creates the Job of a backup that is not finished. It waits while files at its place are deleted.
-fn start(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<BackupWrite> {
+fn start_job(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<BackupWrite> {
     let name = backup.name_any();
-    let is_blocked = others_at(state, backup).any(|other| is_deleting(state, other));
-    if finished(backup).is_some() || state.job(&name).is_some() || is_blocked {
-        return None;
-    }
-    let job = jobs::job(state, backup, state.cluster(&backup.spec.cluster)?);
-    Some(BackupWrite { kind: BackupKind::Job, name, change: Change::Create(job) })
-}
-
-/// The next step for a backup with the policy `Delete` that is being deleted.
-fn delete_files(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<BackupWrite> {
-    let name = jobs::deletion_name(backup);
-    if let Some(job) = state.job(&name) {
-        let is_done = JobProgress::of(state, job, &[]).phase == BackupPhase::Completed;
-        return finalizer(backup, !is_done);
-    }
-    let is_active = |it: &LedgerBackup| finished(it).is_none() && state.job_of(it).is_some();
-    if is_active(backup)
-        || is_restored_from(state, backup)
-        || others_at(state, backup).any(|it| is_active(it) || is_deleting(state, it))
+    if final_status(backup).is_some()
+        || state.job(&name).is_some()
+        || is_another_deleting(state, backup)
     {
         return None;
     }
-    let height = |it: &LedgerBackup| finished(it)?.height;
-    let is_scheduled = state.schedules.iter().any(|it| it.spec.backup.to.is_same(&backup.spec.to));
-    let stays = |it: &&LedgerBackup| {
-        it.metadata.deletion_timestamp.is_none() || it.spec.deletion_policy == Retention::Retain
-    };
-    // One that has not failed and has no height may need every block.
-    let needs = |it: &LedgerBackup| match finished(it).map(|status| status.phase) {
-        Some(BackupPhase::Failed) => height(it),
-        _ => height(it).or(Some(u64::MAX)),
-    };
-    let needed = others_at(state, backup).filter(stays).filter_map(needs).max();
-    // The files may be the last copy of pruned blocks.
-    let is_relied_on =
-        state.cluster(&backup.spec.cluster).is_some_and(|it| super::retention::was_set(state, it))
-            || state.clusters.iter().any(|it| it.spec.reads_history_from(&backup.spec.to));
-    if is_scheduled || is_relied_on || height(backup) <= needed {
-        return finalizer(backup, false);
-    }
-    // Of several that are deleted together, the highest one starts the Job.
-    let is_before = |it: &LedgerBackup| {
-        !stays(&it) && (height(it), it.name_any()) > (height(backup), backup.name_any())
-    };
-    if others_at(state, backup).any(is_before) {
-        return finalizer(backup, false);
-    }
-    let change = Change::Create(jobs::deletion(state, backup, needed));
-    Some(BackupWrite { kind: BackupKind::Job, name, change })
-}
-
-/// The other backups that share files with this one.
-fn others_at<'a>(
-    state: &'a NamespaceBackups,
-    backup: &'a LedgerBackup,
-) -> impl Iterator<Item = &'a LedgerBackup> {
-    let others = state.backups.iter().filter(|other| other.metadata.name != backup.metadata.name);
-    others.filter(|other| other.spec.to.is_same(&backup.spec.to))
-}
-
-/// Whether a Job deletes the files of this backup now.
-fn is_deleting(state: &NamespaceBackups, backup: &LedgerBackup) -> bool {
-    state
-        .job(&jobs::deletion_name(backup))
-        .is_some_and(|job| !JobProgress::of(state, job, &[]).has_ended())
-}
-
-fn has_ended(job: &Value) -> bool {
-    job_condition(job, "Complete").or(job_condition(job, "Failed")).is_some()
-}
-
-/// Whether a cluster is being restored from the place of this backup.
-fn is_restored_from(state: &NamespaceBackups, backup: &LedgerBackup) -> bool {
-    let restoring = state
-        .clusters
-        .iter()
-        .filter(|it| !it.status.as_ref().is_some_and(|status| status.restored));
-    let mut restores = restoring.filter_map(|cluster| cluster.spec.bootstrap.restore.as_ref());
-    restores.any(|restore| restore.from.is_same(&backup.spec.to))
+    let job = jobs::backup_job(state, backup, state.cluster(&backup.spec.cluster)?);
+    Some(BackupWrite { kind: BackupKind::Job, name, change: Change::Create(job) })
 }

@@ -16,12 +16,12 @@ use crate::{
             StringMap, default, empty_volume, mount, push, references, string_map, to_json,
             variable, variant_name, with_labels,
         },
-        pod_security, proxy_variables, pruned,
+        pod_security, proxy_variables, remove_nulls,
     },
 };
 
 /// Kubernetes copies this file of a container into the status of its pod.
-pub(super) const RESULT: &str = "--result=/dev/termination-log";
+pub(super) const RESULT_FLAG: &str = "--result=/dev/termination-log";
 /// How often a Job replaces a failed pod. The new pod continues where the failed pod stopped.
 const RETRIES: i32 = 2;
 
@@ -53,22 +53,27 @@ pub(super) struct JobPod<'a> {
     pub(super) account: Option<&'a str>,
     pub(super) resources: Option<&'a ResourceRequirements>,
     pub(super) overrides: Option<&'a Value>,
-    /// In addition to the volumes of the place.
+    /// A volume that the pod has besides those of the place.
     pub(super) volume: Option<Volume>,
 }
 
 impl JobPod<'_> {
     /// A Job, without a name, that runs the containers one after the other.
-    pub(super) fn job(self, state: &NamespaceBackups, mut containers: Vec<Container>) -> Value {
+    pub(super) fn into_job(
+        self,
+        state: &NamespaceBackups,
+        mut containers: Vec<Container>,
+    ) -> Value {
         let ledger = state.cluster(self.cluster).map(|cluster| &cluster.spec);
-        let pull = ledger.map(|it| &it.image);
-        let secrets = pull.map(|it| &it.pull_secrets).filter(|names| !names.is_empty());
+        let image_spec = ledger.map(|ledger| &ledger.image);
+        let secrets = image_spec.map(|image| &image.pull_secrets).filter(|names| !names.is_empty());
         let secrets = secrets.unwrap_or(&state.pod_defaults.pull_secrets);
         for container in &mut containers {
             container.image = self.image.map(str::to_owned);
-            container.image_pull_policy =
-                Some(variant_name(pull.and_then(|it| it.pull_policy).unwrap_or_default()));
-            let proxy = ledger.and_then(|it| it.proxy.clone());
+            container.image_pull_policy = Some(variant_name(
+                image_spec.and_then(|image| image.pull_policy).unwrap_or_default(),
+            ));
+            let proxy = ledger.and_then(|ledger| ledger.proxy.clone());
             for variable in proxy.into_iter().flat_map(proxy_for_buckets) {
                 push(&mut container.env, variable);
             }
@@ -77,7 +82,7 @@ impl JobPod<'_> {
         }
         let mut volumes = backup_container::volumes(self.place);
         volumes.extend(self.volume);
-        if let Some(verify) = containers.iter_mut().find(|it| it.name == "verify") {
+        if let Some(verify) = containers.iter_mut().find(|container| container.name == "verify") {
             push(&mut verify.env, variable("CAIRN_SCRATCH", SCRATCH));
             push(&mut verify.volume_mounts, mount("scratch", SCRATCH));
             volumes.push(empty_volume("scratch", None));
@@ -88,6 +93,7 @@ impl JobPod<'_> {
             enable_service_links: Some(false),
             security_context: Some(pod_security(&state.pod_defaults)),
             image_pull_secrets: Some(references(secrets)),
+            // Only init containers run one after the other, so all but the last are init containers.
             containers: Vec::from_iter(containers.pop()),
             init_containers: Some(containers),
             volumes: Some(volumes),
@@ -95,7 +101,7 @@ impl JobPod<'_> {
         };
         // The ledger's common annotations may turn the native sidecar off.
         let mut annotations = string_map(NATIVE_SIDECAR.map(|key| (key, "true")));
-        annotations.extend(ledger.iter().flat_map(|it| it.common_annotations.clone()));
+        annotations.extend(ledger.iter().flat_map(|ledger| ledger.common_annotations.clone()));
         let labelled = with_labels(self.labels);
         let mut metadata = ObjectMeta { annotations: Some(annotations), ..labelled.clone() };
         backup_container::set_identity(self.place, self.account, &mut metadata, &mut pod);
@@ -109,7 +115,7 @@ impl JobPod<'_> {
         if let Some(overrides) = self.overrides {
             merge(&mut job["spec"]["template"], overrides);
         }
-        pruned(&mut job);
+        remove_nulls(&mut job);
         job
     }
 }

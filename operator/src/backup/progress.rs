@@ -1,15 +1,19 @@
-//! Reads how far a Job is from it and its pod, into which a service mesh may have put further containers.
+//! Reads the progress of a Job from the Job and its pod, into which a service mesh may have put further containers.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, Time};
 use serde_json::Value;
 
-use super::{Cause, NamespaceBackups, job_condition};
-use crate::{crd::BackupPhase, health::one_line};
+use super::{NamespaceBackups, is_given_up, job_condition};
+use crate::{
+    condition::{Explanation, Reason},
+    crd::BackupPhase,
+    health::one_line,
+};
 
 /// The containers that run `cairn backup`.
 const OWN_CONTAINERS: [&str; 4] = ["create", "verify", "delete", "rehearse"];
 /// The exit code for an unknown command.
-const USAGE: i64 = 2;
+const EXIT_CODE_USAGE: i64 = 2;
 
 /// How far a Job is.
 pub(super) struct JobProgress {
@@ -18,58 +22,37 @@ pub(super) struct JobProgress {
     pub(super) finished_at: Option<Time>,
     /// What the last successful command has written with `--result`, or null.
     pub(super) result: Value,
-    pub(super) cause: Cause,
+    pub(super) explanation: Explanation,
+}
+
+/// How the work of a Job has ended.
+struct JobEnd<'a> {
+    has_succeeded: bool,
+    time: &'a Value,
 }
 
 impl JobProgress {
-    /// `before` has the conditions that were published about this Job.
-    pub(super) fn of(state: &NamespaceBackups, job: &Value, before: &[Condition]) -> Self {
+    /// `previous` has the conditions that were published about this Job.
+    pub(super) fn read(state: &NamespaceBackups, job: &Value, previous: &[Condition]) -> Self {
         let pod = state.last_pod(job);
         let name = job["metadata"]["name"].as_str().unwrap_or_default();
-        let results = pod.into_iter().flat_map(containers).filter(is_own).filter_map(|container| {
-            let ended = &container["state"]["terminated"];
-            serde_json::from_str::<Value>(
-                ended["message"].as_str().filter(|_| ended["exitCode"] == 0)?,
-            )
-            .ok()
-        });
-        // A Job that is given up deletes its pod, and with it the cause.
-        let known = before.iter().find(|it| it.reason == "Retrying");
-        let known = known.filter(|_| !job["spec"]["activeDeadlineSeconds"].is_null());
-        let problem =
-            known.map(|it| ("Failed", it.message.clone())).or_else(|| pod.and_then(problem));
-        let end = end_of(job, pod);
-        let (phase, cause) = match (end, problem) {
-            (Some((true, _)), _) => {
+        let problem = recall_problem(job, previous).or_else(|| pod.and_then(pod_problem));
+        let end = find_end(job, pod);
+        let (phase, explanation) = match &end {
+            Some(end) if end.has_succeeded => {
+                // The caller replaces this message if it finds a result.
                 let message = "its Job completed, and the pod with the result is gone";
-                (BackupPhase::Completed, ("Completed", message.to_owned()))
+                (BackupPhase::Completed, Explanation::new(Reason::Completed, message))
             }
-            (Some(_), problem) => {
-                let of_job = job_condition(job, "Failed").and_then(|it| it["message"].as_str());
-                (
-                    BackupPhase::Failed,
-                    problem.unwrap_or(("Failed", one_line(of_job.unwrap_or_default()))),
-                )
-            }
-            (None, Some((_, why))) => (BackupPhase::Running, ("Retrying", why)),
-            (None, None) if pod.is_some_and(has_started) => {
-                let message =
-                    format!("kubectl logs job/{name} --all-containers shows the progress");
-                (BackupPhase::Running, ("Running", message))
-            }
-            (None, None) => {
-                let message =
-                    format!("if its pod does not start, kubectl describe job {name} says why");
-                (BackupPhase::Running, ("Starting", message))
-            }
+            Some(_) => (BackupPhase::Failed, problem.unwrap_or_else(|| explain_failed_job(job))),
+            None => (BackupPhase::Running, explain_running_job(name, pod, problem)),
         };
-        let finished_at = end.and_then(|(_, time)| serde_json::from_value(time.clone()).ok());
         Self {
             name: name.to_owned(),
             phase,
-            finished_at,
-            result: results.last().unwrap_or_default(),
-            cause,
+            finished_at: end.and_then(|end| serde_json::from_value(end.time.clone()).ok()),
+            result: pod.and_then(last_result).unwrap_or_default(),
+            explanation,
         }
     }
 
@@ -78,64 +61,123 @@ impl JobProgress {
     }
 }
 
-/// Whether the work of a Job has succeeded, and when it ended.
-fn end_of<'a>(job: &'a Value, pod: Option<&'a Value>) -> Option<(bool, &'a Value)> {
-    let by_condition =
-        |kind, is_success| Some((is_success, &job_condition(job, kind)?["lastTransitionTime"]));
-    let by_pod =
-        || pod.and_then(exit_beside_sidecar).map(|it| (it["exitCode"] == 0, &it["finishedAt"]));
-    by_condition("Complete", true).or_else(by_pod).or_else(|| by_condition("Failed", false))
-}
-
 /// How the last command has ended, if only a sidecar keeps its pod running. Such a Job never ends by itself.
 pub(super) fn exit_beside_sidecar(pod: &Value) -> Option<&Value> {
-    let all = pod["status"]["containerStatuses"].as_array()?;
-    let has_sidecar = all.iter().any(|it| !is_own(&it) && it["state"]["running"].is_object());
-    all.iter().find(is_own)?["state"].get("terminated").filter(|_| has_sidecar)
+    let containers = pod["status"]["containerStatuses"].as_array()?;
+    let has_running_sidecar = containers
+        .iter()
+        .any(|container| !is_own(container) && container["state"]["running"].is_object());
+    if !has_running_sidecar {
+        return None;
+    }
+    containers.iter().find(|container| is_own(container))?["state"].get("terminated")
 }
 
 /// Whether the first command has begun.
 pub(super) fn has_started(pod: &Value) -> bool {
-    containers(pod).find(is_own).is_some_and(|first| first["state"]["waiting"].is_null())
+    let first = container_statuses(pod).find(|container| is_own(container));
+    first.is_some_and(|first| first["state"]["waiting"].is_null())
 }
 
 /// Why a pod failed, or cannot start.
-pub(super) fn problem(pod: &Value) -> Option<Cause> {
-    let of_container = |container: &Value| {
-        let ended = &container["state"]["terminated"];
-        let waiting = &container["state"]["waiting"];
-        let Some(code) = ended["exitCode"].as_i64() else {
-            return Some(("Failed", one_line(waiting["message"].as_str()?)));
-        };
-        let said = ended["message"].as_str().and_then(|it| it.trim_end().lines().last());
-        let why = match (ended["reason"].as_str(), said) {
-            (Some("OOMKilled"), _) => "it ran out of memory: raise resources".to_owned(),
-            _ if code == USAGE && container["name"] == "rehearse" => {
-                "its image is too old for rehearsals: name a later one in spec.image".to_owned()
-            }
-            (_, Some(said)) => one_line(said),
-            (_, None) => format!("it exited with code {code}"),
-        };
-        let reason = if container["name"] == "verify" { "VerificationFailed" } else { "Failed" };
-        (code != 0).then_some((reason, why))
-    };
-    let conditions = pod["status"]["conditions"].as_array().into_iter().flatten();
-    let mut unscheduled = conditions.filter(|it| it["reason"] == "Unschedulable");
-    let unscheduled =
-        unscheduled.find_map(|it| Some(("Failed", one_line(it["message"].as_str()?))));
-    // The exit code of a sidecar that was stopped means nothing.
-    containers(pod)
-        .filter(|it| is_own(it) || !has_started(pod))
-        .find_map(of_container)
-        .or(unscheduled)
+pub(super) fn pod_problem(pod: &Value) -> Option<Explanation> {
+    // Another container matters only while it holds up the commands. The exit code of a sidecar that was
+    // stopped afterwards means nothing.
+    let mut relevant =
+        container_statuses(pod).filter(|container| is_own(container) || !has_started(pod));
+    if let Some(problem) = relevant.find_map(container_problem) {
+        return Some(problem);
+    }
+    let conditions = pod["status"]["conditions"].as_array()?;
+    let mut unschedulable =
+        conditions.iter().filter(|condition| condition["reason"] == "Unschedulable");
+    let message = unschedulable.find_map(|condition| condition["message"].as_str())?;
+    Some(Explanation::new(Reason::Failed, one_line(message)))
 }
 
-fn is_own(container: &&Value) -> bool {
+fn container_problem(container: &Value) -> Option<Explanation> {
+    let exit = &container["state"]["terminated"];
+    let Some(code) = exit["exitCode"].as_i64() else {
+        let why_waiting = container["state"]["waiting"]["message"].as_str()?;
+        return Some(Explanation::new(Reason::Failed, one_line(why_waiting)));
+    };
+    if code == 0 {
+        return None;
+    }
+    let last_line = exit["message"].as_str().and_then(|output| output.trim_end().lines().last());
+    let message = if exit["reason"] == "OOMKilled" {
+        "it ran out of memory: raise resources".to_owned()
+    } else if code == EXIT_CODE_USAGE && container["name"] == "rehearse" {
+        "its image is too old for rehearsals: name a later one in spec.image".to_owned()
+    } else if let Some(line) = last_line {
+        one_line(line)
+    } else {
+        format!("it exited with code {code}")
+    };
+    let reason =
+        if container["name"] == "verify" { Reason::VerificationFailed } else { Reason::Failed };
+    Some(Explanation { reason, message })
+}
+
+/// A Job that is given up deletes its pod. Only the condition that was published before still has the cause.
+fn recall_problem(job: &Value, previous: &[Condition]) -> Option<Explanation> {
+    if !is_given_up(job) {
+        return None;
+    }
+    let retrying =
+        previous.iter().find(|condition| Reason::parse(&condition.reason) == Reason::Retrying)?;
+    Some(Explanation::new(Reason::Failed, &retrying.message))
+}
+
+fn explain_failed_job(job: &Value) -> Explanation {
+    let message = job_condition(job, "Failed").and_then(|failed| failed["message"].as_str());
+    Explanation::new(Reason::Failed, one_line(message.unwrap_or_default()))
+}
+
+fn explain_running_job(
+    name: &str,
+    pod: Option<&Value>,
+    problem: Option<Explanation>,
+) -> Explanation {
+    if let Some(problem) = problem {
+        Explanation::new(Reason::Retrying, problem.message)
+    } else if pod.is_some_and(has_started) {
+        let message = format!("kubectl logs job/{name} --all-containers shows the progress");
+        Explanation::new(Reason::Running, message)
+    } else {
+        let message = format!("if its pod does not start, kubectl describe job {name} says why");
+        Explanation::new(Reason::Starting, message)
+    }
+}
+
+/// The exit of a command beside a sidecar counts before a failure of the Job, because such a Job is given up
+/// even if its command has succeeded.
+fn find_end<'a>(job: &'a Value, pod: Option<&'a Value>) -> Option<JobEnd<'a>> {
+    if let Some(complete) = job_condition(job, "Complete") {
+        return Some(JobEnd { has_succeeded: true, time: &complete["lastTransitionTime"] });
+    }
+    if let Some(exit) = pod.and_then(exit_beside_sidecar) {
+        return Some(JobEnd { has_succeeded: exit["exitCode"] == 0, time: &exit["finishedAt"] });
+    }
+    let failed = job_condition(job, "Failed")?;
+    Some(JobEnd { has_succeeded: false, time: &failed["lastTransitionTime"] })
+}
+
+fn last_result(pod: &Value) -> Option<Value> {
+    container_statuses(pod)
+        .filter(|container| is_own(container))
+        .map(|container| &container["state"]["terminated"])
+        .filter(|exit| exit["exitCode"] == 0)
+        .filter_map(|exit| serde_json::from_str::<Value>(exit["message"].as_str()?).ok())
+        .last()
+}
+
+fn is_own(container: &Value) -> bool {
     OWN_CONTAINERS.iter().any(|name| container["name"] == *name)
 }
 
 /// The statuses of a pod's containers, in the order in which they run.
-fn containers(pod: &Value) -> impl Iterator<Item = &Value> {
+fn container_statuses(pod: &Value) -> impl Iterator<Item = &Value> {
     let lists = ["initContainerStatuses", "containerStatuses"].into_iter();
     lists.filter_map(|list| pod["status"][list].as_array()).flatten()
 }

@@ -11,12 +11,11 @@ use serde_json::{Value, json};
 
 pub use self::status::rehearsal_status;
 use super::{
-    BackupKind, BackupWrite, Change, NamespaceBackups,
+    BackupKind, BackupWrite, Change, NamespaceBackups, find_named,
     jobs::{self, Timetable},
-    named,
-    network::rehearsal_policy,
+    network::rehearsal_policy_name,
     plan::create_or_patch,
-    pod::{JobPod, RESULT},
+    pod::{JobPod, RESULT_FLAG},
     progress::JobProgress,
 };
 use crate::{
@@ -32,19 +31,20 @@ const SCRATCH_MOUNT: &str = "/scratch";
 /// How long a failed Job stays for its logs. The volume stays as long as the pod.
 const FAILED_KEPT_SECONDS: u32 = 3600;
 
-pub(super) fn writes(
+pub(super) fn plan(
     state: &NamespaceBackups,
     rehearsal: &LedgerRestoreRehearsal,
 ) -> Vec<BackupWrite> {
     let mut writes: Vec<_> =
         jobs_of(state, rehearsal).filter_map(|job| clean_up(state, rehearsal, job)).collect();
+    // No Job starts before the policy exists that keeps its pod from the validators.
     let is_isolated = |cluster: &&BlockchainCluster| {
         !cluster.spec.network_policy.enabled
-            || named(&state.policies, &rehearsal_policy(cluster)).is_some()
+            || find_named(&state.policies, &rehearsal_policy_name(cluster)).is_some()
     };
     if let Some(cluster) = state.cluster(&rehearsal.spec.cluster).filter(is_isolated) {
-        writes.extend(single_job(state, rehearsal, cluster));
-        writes.extend(cron_job(state, rehearsal, cluster));
+        writes.extend(start_single_job(state, rehearsal, cluster));
+        writes.extend(write_cron_job(state, rehearsal, cluster));
     }
     writes
 }
@@ -74,7 +74,7 @@ fn jobs_of<'a>(
     state.jobs.iter().filter(|job| is_own(rehearsal, job))
 }
 
-fn single_job(
+fn start_single_job(
     state: &NamespaceBackups,
     rehearsal: &LedgerRestoreRehearsal,
     cluster: &BlockchainCluster,
@@ -84,13 +84,13 @@ fn single_job(
     if has_run || rehearsal.spec.suspend || state.job(&name).is_some() {
         return None;
     }
-    let mut job = job(state, rehearsal, cluster);
+    let mut job = job_template(state, rehearsal, cluster);
     job["metadata"]["name"] = name.as_str().into();
     job["metadata"]["ownerReferences"] = to_json(jobs::owners(rehearsal));
     Some(BackupWrite { kind: BackupKind::Job, name, change: Change::Create(job) })
 }
 
-fn cron_job(
+fn write_cron_job(
     state: &NamespaceBackups,
     rehearsal: &LedgerRestoreRehearsal,
     cluster: &BlockchainCluster,
@@ -98,25 +98,30 @@ fn cron_job(
     let name = cron_job_name(rehearsal);
     let spec = &rehearsal.spec;
     // The CronJob of a schedule that was removed stays, suspended.
-    let live = named(&state.cron_jobs, &name).filter(|it| is_own(rehearsal, it));
+    let live = find_named(&state.cron_jobs, &name).filter(|live| is_own(rehearsal, live));
+    let schedule = match &spec.schedule {
+        Some(schedule) => schedule.as_str(),
+        None => live?["spec"]["schedule"].as_str()?,
+    };
     let timetable = Timetable {
-        schedule: spec.schedule.as_deref().or_else(|| live?["spec"]["schedule"].as_str())?,
+        schedule,
         time_zone: &spec.time_zone,
         suspend: spec.suspend || spec.schedule.is_none(),
     };
-    let cron_job = timetable.cron_job(&name, rehearsal, &job(state, rehearsal, cluster));
+    let cron_job = timetable.cron_job(&name, rehearsal, &job_template(state, rehearsal, cluster));
     create_or_patch(BackupKind::CronJob, &state.cron_jobs, jobs::with_hash(cluster, cron_job))
 }
 
-fn job(
+/// The Job without a name. Its volume and resources default to those of the first validator.
+fn job_template(
     state: &NamespaceBackups,
     rehearsal: &LedgerRestoreRehearsal,
     cluster: &BlockchainCluster,
 ) -> Value {
     let spec = &rehearsal.spec;
     let status = cluster.status.clone().unwrap_or_default();
-    let first = cluster.spec.validators.first().cloned().unwrap_or_default();
-    let storage = first.storage.as_ref().unwrap_or(&cluster.spec.storage.data);
+    let first_validator = cluster.spec.validators.first().cloned().unwrap_or_default();
+    let storage = first_validator.storage.as_ref().unwrap_or(&cluster.spec.storage.data);
     let own = spec.storage.clone().unwrap_or_default();
     let claim = claim_spec(&VolumeSpec {
         size: own.size.unwrap_or_else(|| storage.size.clone()),
@@ -136,17 +141,17 @@ fn job(
         resources: spec
             .resources
             .as_ref()
-            .or(first.resources.as_ref())
+            .or(first_validator.resources.as_ref())
             .or(cluster.spec.resources.as_ref()),
         overrides: spec.pod_overrides.as_ref(),
         volume: Some(Volume { name: "scratch".into(), ephemeral, ..default() }),
     };
     let place = backup_container::argument(&spec.from);
     let chain = status.chain_id.as_deref().unwrap_or_default();
-    let arguments = ["rehearse", place, "--chain", chain, "--scratch", SCRATCH_MOUNT, RESULT];
+    let arguments = ["rehearse", place, "--chain", chain, "--scratch", SCRATCH_MOUNT, RESULT_FLAG];
     let arguments = arguments.map(str::to_owned);
     let mounts = [mount("scratch", SCRATCH_MOUNT)];
-    pod.job(state, vec![backup_container::container(&spec.from, &arguments, &mounts)])
+    pod.into_job(state, vec![backup_container::container(&spec.from, &arguments, &mounts)])
 }
 
 /// Lets Kubernetes delete a Job with its volume, once the status does not need it any more.
@@ -156,7 +161,7 @@ fn clean_up(
     job: &Value,
 ) -> Option<BackupWrite> {
     let last = last_run(rehearsal)?;
-    let progress = JobProgress::of(state, job, &[]);
+    let progress = JobProgress::read(state, job, &[]);
     let is_obsolete = match single_job_name(rehearsal) {
         Some(current) => progress.name != current,
         None => progress.finished_at < last.finished_at,

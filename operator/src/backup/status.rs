@@ -1,17 +1,17 @@
 //! The status of backups, from their Jobs and pods, and that of schedules, from their backups.
 
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::{Condition, ObjectMeta, Time};
 use kube::ResourceExt;
 use serde_json::Value;
 
 use super::{
-    Cause, NamespaceBackups, finished, job_condition, jobs,
-    progress::{JobProgress, problem},
+    FinishedBackup, NamespaceBackups, final_status, job_condition, jobs,
+    progress::{JobProgress, pod_problem},
 };
 use crate::{
+    condition::{ConditionType, Explanation, Finding, Reason},
     crd::{
-        BackupPhase, LedgerBackup, LedgerBackupSchedule, LedgerBackupScheduleStatus,
-        LedgerBackupStatus,
+        BackupPhase, BlockchainCluster, LedgerBackup, LedgerBackupSchedule,
+        LedgerBackupScheduleStatus, LedgerBackupStatus,
     },
     health::one_line,
 };
@@ -24,79 +24,23 @@ pub fn backup_status(
     refusal: Option<&str>,
 ) -> LedgerBackupStatus {
     let before = backup.status.clone().unwrap_or_default();
-    let (mut status, cause) = match (finished(backup), state.job_of(backup)) {
-        (Some(_), _) => match failed_deletion(state, backup) {
-            Some(cause) => (before.clone(), cause),
-            None => return before,
-        },
-        (None, Some(job)) => of_job(state, job, &before),
-        (None, None) => (LedgerBackupStatus::default(), not_begun(state, backup, refusal)),
+    let (mut status, explanation) = if final_status(backup).is_some() {
+        let Some(failure) = explain_failed_deletion(state, backup) else { return before };
+        (before.clone(), failure)
+    } else if let Some(job) = state.job_of(backup) {
+        let progress = JobProgress::read(state, job, &before.conditions);
+        let status = status_from_job(job, &progress);
+        let explanation = explain_result(&status).unwrap_or(progress.explanation);
+        (status, explanation)
+    } else {
+        (LedgerBackupStatus::default(), explain_missing_job(state, backup, refusal))
     };
     let is_complete = status.phase == BackupPhase::Completed;
-    let subject = (&backup.metadata, &*before.conditions);
-    status.conditions = vec![condition(state, subject, ("Complete", is_complete), cause)];
+    let complete =
+        Finding::from_explanation(ConditionType::Complete, is_complete.into(), explanation);
+    status.conditions =
+        vec![complete.into_condition(&before.conditions, backup.metadata.generation, state.now)];
     status
-}
-
-fn not_begun(state: &NamespaceBackups, backup: &LedgerBackup, refusal: Option<&str>) -> Cause {
-    match (state.cluster(&backup.spec.cluster), refusal) {
-        (None, _) => cluster_missing(&backup.spec.cluster),
-        (_, Some(why)) => ("ApplyRefused", format!("its Job cannot be created: {}", one_line(why))),
-        (_, None) => ("Pending", format!("it waits for its Job {}", backup.name_any())),
-    }
-}
-
-pub(super) fn cluster_missing(name: &str) -> Cause {
-    (
-        "ClusterMissing",
-        format!("this namespace has no BlockchainCluster {name} with a chain and validators"),
-    )
-}
-
-fn failed_deletion(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<Cause> {
-    let job = state.job(&jobs::deletion_name(backup))?;
-    let of_job = || Some(one_line(job_condition(job, "Failed")?["message"].as_str()?));
-    let why = state.last_pod(job).and_then(problem).map(|(_, why)| why).or_else(of_job)?;
-    let remedy = "delete that Job to try again, or set deletionPolicy to Retain";
-    let name = jobs::deletion_name(backup);
-    Some(("DeletionFailed", format!("the Job {name} cannot delete the files: {why}; {remedy}")))
-}
-
-fn of_job(
-    state: &NamespaceBackups,
-    job: &Value,
-    before: &LedgerBackupStatus,
-) -> (LedgerBackupStatus, Cause) {
-    let JobProgress { phase, finished_at, result, mut cause, .. } =
-        JobProgress::of(state, job, &before.conditions);
-    let image = &job["spec"]["template"]["spec"]["containers"][0]["image"];
-    let status = LedgerBackupStatus {
-        phase,
-        finished_at,
-        chain_id: result["chain_id"].as_str().map(str::to_owned),
-        height: result["height"].as_u64(),
-        block_id: result["block"].as_str().map(str::to_owned),
-        verified_height: result["verified"].as_u64(),
-        checked_height: result["checked"].as_u64(),
-        size: result["bytes"].as_u64().map(size),
-        image: image.as_str().map(str::to_owned),
-        ..LedgerBackupStatus::default()
-    };
-    if let (BackupPhase::Completed, Some(height), Some(verified)) =
-        (phase, status.height, status.verified_height)
-    {
-        cause.1 =
-            format!("it has the blocks up to {height}, and a restore is proven up to {verified}");
-    }
-    (status, cause)
-}
-
-/// Bytes as a quantity of at most five digits, rounded up.
-fn size(bytes: u64) -> String {
-    let units = [("Ki", 10), ("Mi", 20), ("Gi", 30)];
-    let fits = |(_, shift): &(&str, u32)| bytes >> shift < 10_000;
-    let (unit, shift) = units.into_iter().find(fits).unwrap_or(("Ti", 40));
-    format!("{}{unit}", bytes.div_ceil(1 << shift))
 }
 
 /// The status of a schedule. `refusal`: why the API server has just refused its CronJob.
@@ -107,70 +51,162 @@ pub fn schedule_status(
     refusal: Option<&str>,
 ) -> LedgerBackupScheduleStatus {
     let before = schedule.status.clone().unwrap_or_default();
-    let finished = state.finished_of(schedule);
-    let mut status = before.clone();
-    let completed = finished.iter().find(|(_, it)| it.phase == BackupPhase::Completed);
     let cluster = state.cluster(&schedule.spec.backup.cluster);
-    let is_outdated =
-        completed.zip(cluster).is_some_and(|((it, _), cluster)| it.is_outdated(cluster));
-    if is_outdated {
-        status = LedgerBackupScheduleStatus::default();
-    } else if let Some((backup, last)) = completed {
-        status.last_completed = Some(backup.name_any());
-        status.last_completed_at.clone_from(&last.finished_at);
-        (status.height, status.verified_height) = (last.height, last.verified_height);
+    let finished = state.finished_backups(schedule);
+    let mut status = before.clone();
+    let mut is_outdated = false;
+    if let Some(completed) = finished.iter().find(|finished| finished.has_completed()) {
+        is_outdated = cluster.is_some_and(|cluster| completed.backup.is_outdated(cluster));
+        if is_outdated {
+            status = LedgerBackupScheduleStatus::default();
+        } else {
+            status.last_completed = Some(completed.backup.name_any());
+            status.last_completed_at.clone_from(&completed.status.finished_at);
+            status.height = completed.status.height;
+            status.verified_height = completed.status.verified_height;
+        }
     }
-    let failed = finished.first().filter(|(_, it)| it.phase == BackupPhase::Failed);
-    let failed = failed.and_then(|(backup, it)| Some((backup.name_any(), it.conditions.first()?)));
-    let spec = &schedule.spec;
-    let since = status.last_completed_at.as_ref().or(schedule.metadata.creation_timestamp.as_ref());
-    let cause = match (cluster, refusal, failed) {
-        (None, _, _) => cluster_missing(&spec.backup.cluster),
-        (_, Some(why), _) => ("ApplyRefused", format!("its CronJob is refused: {}", one_line(why))),
-        (Some(cluster), _, _) if spec.suspend || cluster.spec.suspend => {
-            ("Suspended", "the schedule or its cluster is suspended".to_owned())
-        }
-        (_, _, Some((name, Condition { reason, message, .. }))) => {
-            let reason = if reason == "VerificationFailed" { "Unverified" } else { "BackupFailed" };
-            (reason, format!("{name}: {message}"))
-        }
-        _ if is_outdated => (
-            "BackupOutdated",
-            "the last backup is of a history that this cluster does not continue".to_owned(),
-        ),
-        _ if since.is_some_and(|since| state.has_passed(&spec.stale_after, since.0)) => {
-            ("Stale", format!("no backup has completed within staleAfter, {}", spec.stale_after))
-        }
-        _ if status.verified_height == Some(0) && status.height > Some(0) => {
-            ("Unverified", "no backup at this place was made with verify: true".to_owned())
-        }
-        _ if status.last_completed.is_none() => {
-            ("Scheduled", "the first backup has not completed yet".to_owned())
-        }
-        _ => ("Current", "the last backup completed".to_owned()),
+    let explanation = if let Some(obstacle) = explain_obstacle(schedule, cluster, refusal) {
+        obstacle
+    } else if let Some(failure) = finished.first().and_then(explain_failed_backup) {
+        failure
+    } else if is_outdated {
+        let message = "the last backup is of a history that this cluster does not continue";
+        Explanation::new(Reason::BackupOutdated, message)
+    } else {
+        explain_last_completed(state, schedule, &status)
     };
-    let is_ready = ["Scheduled", "Current"].contains(&cause.0);
-    let subject = (&schedule.metadata, &*before.conditions);
-    status.conditions = vec![condition(state, subject, ("Ready", is_ready), cause)];
+    let is_ready = matches!(explanation.reason, Reason::Scheduled | Reason::Current);
+    let ready = Finding::from_explanation(ConditionType::Ready, is_ready.into(), explanation);
+    status.conditions =
+        vec![ready.into_condition(&before.conditions, schedule.metadata.generation, state.now)];
     status
 }
 
-/// The transition time only changes with the status.
-pub(super) fn condition(
+pub(super) fn explain_missing_cluster(name: &str) -> Explanation {
+    let message =
+        format!("this namespace has no BlockchainCluster {name} with a chain and validators");
+    Explanation::new(Reason::ClusterMissing, message)
+}
+
+fn explain_missing_job(
     state: &NamespaceBackups,
-    (metadata, before): (&ObjectMeta, &[Condition]),
-    (name, holds): (&str, bool),
-    (reason, message): Cause,
-) -> Condition {
-    let status = if holds { "True" } else { "False" };
-    let since =
-        before.iter().find(|it| it.status == status).map(|it| it.last_transition_time.clone());
-    Condition {
-        type_: name.into(),
-        status: status.into(),
-        reason: reason.into(),
-        message,
-        last_transition_time: since.unwrap_or(Time(state.now)),
-        observed_generation: metadata.generation,
+    backup: &LedgerBackup,
+    refusal: Option<&str>,
+) -> Explanation {
+    if state.cluster(&backup.spec.cluster).is_none() {
+        explain_missing_cluster(&backup.spec.cluster)
+    } else if let Some(why) = refusal {
+        Explanation::new(
+            Reason::ApplyRefused,
+            format!("its Job cannot be created: {}", one_line(why)),
+        )
+    } else {
+        Explanation::new(Reason::Pending, format!("it waits for its Job {}", backup.name_any()))
+    }
+}
+
+fn explain_failed_deletion(state: &NamespaceBackups, backup: &LedgerBackup) -> Option<Explanation> {
+    let name = jobs::deletion_name(backup);
+    let job = state.job(&name)?;
+    let why = match state.last_pod(job).and_then(pod_problem) {
+        Some(problem) => problem.message,
+        None => one_line(job_condition(job, "Failed")?["message"].as_str()?),
+    };
+    let remedy = "delete that Job to try again, or set deletionPolicy to Retain";
+    let message = format!("the Job {name} cannot delete the files: {why}; {remedy}");
+    Some(Explanation::new(Reason::DeletionFailed, message))
+}
+
+/// The status without its condition.
+fn status_from_job(job: &Value, progress: &JobProgress) -> LedgerBackupStatus {
+    let result = &progress.result;
+    let image = &job["spec"]["template"]["spec"]["containers"][0]["image"];
+    LedgerBackupStatus {
+        phase: progress.phase,
+        finished_at: progress.finished_at.clone(),
+        chain_id: result["chain_id"].as_str().map(str::to_owned),
+        height: result["height"].as_u64(),
+        block_id: result["block"].as_str().map(str::to_owned),
+        verified_height: result["verified"].as_u64(),
+        checked_height: result["checked"].as_u64(),
+        size: result["bytes"].as_u64().map(format_size),
+        image: image.as_str().map(str::to_owned),
+        ..LedgerBackupStatus::default()
+    }
+}
+
+/// Returns `None` unless the backup has completed with a result.
+fn explain_result(status: &LedgerBackupStatus) -> Option<Explanation> {
+    if status.phase != BackupPhase::Completed {
+        return None;
+    }
+    let height = status.height?;
+    let verified = status.verified_height?;
+    let message =
+        format!("it has the blocks up to {height}, and a restore is proven up to {verified}");
+    Some(Explanation::new(Reason::Completed, message))
+}
+
+/// Bytes as a quantity of at most five digits, rounded up.
+fn format_size(bytes: u64) -> String {
+    let units = [("Ki", 10), ("Mi", 20), ("Gi", 30)];
+    let fits = |(_, shift): &(&str, u32)| bytes >> shift < 10_000;
+    let (unit, shift) = units.into_iter().find(fits).unwrap_or(("Ti", 40));
+    format!("{}{unit}", bytes.div_ceil(1 << shift))
+}
+
+/// Why a schedule starts no backups.
+fn explain_obstacle(
+    schedule: &LedgerBackupSchedule,
+    cluster: Option<&BlockchainCluster>,
+    refusal: Option<&str>,
+) -> Option<Explanation> {
+    let Some(cluster) = cluster else {
+        return Some(explain_missing_cluster(&schedule.spec.backup.cluster));
+    };
+    if let Some(why) = refusal {
+        let message = format!("its CronJob is refused: {}", one_line(why));
+        return Some(Explanation::new(Reason::ApplyRefused, message));
+    }
+    if schedule.spec.suspend || cluster.spec.suspend {
+        return Some(Explanation::new(
+            Reason::Suspended,
+            "the schedule or its cluster is suspended",
+        ));
+    }
+    None
+}
+
+/// Repeats the condition of a backup for its schedule. Returns `None` if the backup has completed.
+fn explain_failed_backup(finished: &FinishedBackup<'_>) -> Option<Explanation> {
+    if finished.has_completed() {
+        return None;
+    }
+    let condition = finished.status.conditions.first()?;
+    let reason = match Reason::parse(&condition.reason) {
+        Reason::VerificationFailed => Reason::Unverified,
+        _ => Reason::BackupFailed,
+    };
+    Some(Explanation::new(reason, format!("{}: {}", finished.backup.name_any(), condition.message)))
+}
+
+/// Judges a schedule that runs without failures by the last completed backup, which `status` has.
+fn explain_last_completed(
+    state: &NamespaceBackups,
+    schedule: &LedgerBackupSchedule,
+    status: &LedgerBackupScheduleStatus,
+) -> Explanation {
+    let stale_after = &schedule.spec.stale_after;
+    let since = status.last_completed_at.as_ref().or(schedule.metadata.creation_timestamp.as_ref());
+    if since.is_some_and(|since| state.has_passed(stale_after, since.0)) {
+        let message = format!("no backup has completed within staleAfter, {stale_after}");
+        Explanation::new(Reason::Stale, message)
+    } else if status.verified_height == Some(0) && status.height > Some(0) {
+        Explanation::new(Reason::Unverified, "no backup at this place was made with verify: true")
+    } else if status.last_completed.is_none() {
+        Explanation::new(Reason::Scheduled, "the first backup has not completed yet")
+    } else {
+        Explanation::new(Reason::Current, "the last backup completed")
     }
 }

@@ -1,15 +1,21 @@
-//! Decides how addresses reach the validators of a ledger that is shared with other organisations. A change of
-//! `[peers]` restarts a validator, so that table stays as it was written, and `addresses.toml` has the present ones.
+//! Finds the addresses of local validators, for a ledger that is shared with other organisations. A change of
+//! `[peers]` restarts a validator, so that table stays as it was written, and `addresses.toml` has the present
+//! addresses.
 
 use std::collections::BTreeMap;
 
-use super::{Checked, membership::public_endpoint, written};
-use crate::observe::Observed;
+use super::{Checked, written};
+use crate::{
+    crd::{ServiceKind, ValidatorSpec},
+    manifest::Kind,
+    names::{ClusterName, PORT_MESH},
+    observe::Observed,
+};
 
-/// What the files of the validators here depend on.
+/// The addresses that the files of the local validators depend on. Both maps have validators' names as keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Addresses {
-    /// The addresses at which other organisations reach the validators here, which announce them.
+    /// The addresses at which other organisations reach the local validators, which announce them.
     pub public: BTreeMap<String, String>,
     /// The present `[peers]` of each validator that also dials the addresses in `addresses.toml`.
     pub written_peers: BTreeMap<String, BTreeMap<String, String>>,
@@ -21,13 +27,45 @@ pub(super) fn find(checked: &Checked, observed: &Observed) -> Addresses {
         return addresses;
     }
     for validator in &checked.spec.validators {
-        let name = &validator.name;
-        let public = public_endpoint(&checked.name, validator, observed);
-        addresses.public.extend(public.map(|it| (name.clone(), it)));
-        let peers = written_peers(checked, name, observed);
-        addresses.written_peers.extend(peers.map(|it| (name.clone(), it)));
+        if let Some(endpoint) = public_endpoint(&checked.name, validator, observed) {
+            addresses.public.insert(validator.name.clone(), endpoint);
+        }
+        if let Some(peers) = written_peers(checked, &validator.name, observed) {
+            addresses.written_peers.insert(validator.name.clone(), peers);
+        }
     }
     addresses
+}
+
+/// The address at which other organisations reach a validator: from the spec, or else from its load balancer.
+pub(crate) fn public_endpoint(
+    name: &ClusterName,
+    validator: &ValidatorSpec,
+    observed: &Observed,
+) -> Option<String> {
+    if let Some(endpoint) = &validator.endpoint {
+        return Some(endpoint.clone());
+    }
+    let service = observed.object(Kind::Service, name.mesh_service(&validator.name))?;
+    let ingress = service.pointer("/status/loadBalancer/ingress/0")?;
+    let host = ingress["hostname"].as_str().or_else(|| ingress["ip"].as_str())?;
+    let is_ipv6 = host.contains(':');
+    Some(if is_ipv6 { format!("[{host}]:{PORT_MESH}") } else { format!("{host}:{PORT_MESH}") })
+}
+
+/// The address that an election records for a validator. `None` until its load balancer has one.
+pub(crate) fn elected_address(
+    name: &ClusterName,
+    validator: &ValidatorSpec,
+    observed: &Observed,
+) -> Option<String> {
+    if let Some(endpoint) = public_endpoint(name, validator, observed) {
+        return Some(endpoint);
+    }
+    match &validator.mesh_service {
+        Some(service) if service.kind == ServiceKind::LoadBalancer => None,
+        _ => Some(name.mesh(&validator.name)),
+    }
 }
 
 fn written_peers(
@@ -35,12 +73,15 @@ fn written_peers(
     validator: &str,
     observed: &Observed,
 ) -> Option<BTreeMap<String, String>> {
-    // Versions that report no newest protocol dial only `[peers]`. Silence must not cause a restart.
-    let report = observed.nodes.get(validator).and_then(|report| report.as_ref().ok());
-    if report.is_some_and(|it| it.newest_protocol.is_none()) {
+    // Versions that report no newest protocol dial only `[peers]`. A validator that does not answer counts as a
+    // later version, so that a missing report restarts no pod.
+    if observed.report(validator).is_some_and(|report| report.newest_protocol.is_none()) {
         return None;
     }
     let config = written::applied_config(checked, validator, observed)?;
-    let has_file = config["federation"]["members"].is_string();
-    has_file.then(|| serde_json::from_value(config["peers"].clone()).unwrap_or_default())
+    let has_members_file = config["federation"]["members"].is_string();
+    if !has_members_file {
+        return None;
+    }
+    Some(serde_json::from_value(config["peers"].clone()).unwrap_or_default())
 }

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use cairn_ledger::genesis::Genesis;
 use serde::{Deserialize, Serialize};
 
-use super::{Membership, volumes::claim};
+use super::{Membership, volumes::find_claim};
 use crate::{
     crd::{BlockchainCluster, BlockchainClusterSpec},
     manifest::Kind,
@@ -34,19 +34,21 @@ pub enum Outdated {
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
 enum Change {
-    /// That it is a validator. To return, it needs another consensus key than this one.
+    /// The admission with this consensus key. A validator that returns needs another key, so its entry asks for
+    /// a new admission.
     Admission(String),
     MemberKey(String),
     Power(u32),
 }
 
-/// The validators that the spec lists, or has deleted and that may still have a vote. Each has the changes with
-/// which the chain has agreed since their last edit. An annotation of the desired members keeps it between passes.
+/// The validators that the spec lists, and those that an edit has deleted and that may still have a vote. Each has
+/// the changes with which the chain has agreed since its last edit. An annotation of the ConfigMap with the desired
+/// members keeps this record between passes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Listed(BTreeMap<String, BTreeSet<Change>>);
 
 /// Updates `membership.listed`, and moves the differences that no edit has asked for to `membership.outdated`.
-pub(super) fn sift(
+pub(super) fn separate_outdated(
     membership: &mut Membership,
     cluster: &BlockchainCluster,
     name: &ClusterName,
@@ -56,80 +58,108 @@ pub(super) fn sift(
     if cluster.spec.federation.is_none() {
         return;
     }
-    let listed = Listed::stored(cluster, name, genesis, observed).updated(&cluster.spec, observed);
+    let spec = &cluster.spec;
+    let listed = Listed::load(cluster, name, genesis, observed).update(spec, observed);
     let mut outdated: BTreeMap<String, BTreeSet<Outdated>> = BTreeMap::new();
-    let mut counts = |validator: &String, part: Outdated| {
+    let mut note_if_outdated = |validator: &str, part: Outdated| {
         let is_outdated = match listed.0.get(validator) {
             Some(fulfilled) => fulfilled.iter().any(|change| change.outdated_as() == part),
-            None => claim(name, validator, observed).is_none(),
+            // The record lacks the validator. Only a local volume shows that the spec once had it.
+            None => find_claim(name, validator, observed).is_none(),
         };
         if is_outdated {
-            outdated.entry(validator.clone()).or_default().insert(part);
+            outdated.entry(validator.to_owned()).or_default().insert(part);
         }
-        !is_outdated
     };
-    membership.removing.retain(|it| counts(it, Outdated::Unlisted));
-    membership
-        .pending
-        .retain(|it| may_join(it, &cluster.spec, observed) || counts(it, Outdated::Removed));
-    membership.new_keys.retain(|it, _| counts(it, Outdated::MemberKey));
-    membership.reweighted.retain(|(it, ..)| counts(it, Outdated::Power));
-    membership.joining.retain(|it, _| !outdated.contains_key(it));
+    for validator in &membership.removing {
+        note_if_outdated(validator, Outdated::Unlisted);
+    }
+    for validator in &membership.pending {
+        if !may_join(validator, spec, observed) {
+            note_if_outdated(validator, Outdated::Removed);
+        }
+    }
+    for validator in membership.new_keys.keys() {
+        note_if_outdated(validator, Outdated::MemberKey);
+    }
+    for change in &membership.reweighted {
+        note_if_outdated(&change.validator, Outdated::Power);
+    }
+    let is_edit = |validator: &str, part: Outdated| {
+        outdated.get(validator).is_none_or(|parts| !parts.contains(&part))
+    };
+    membership.removing.retain(|validator| is_edit(validator, Outdated::Unlisted));
+    membership.pending.retain(|validator| is_edit(validator, Outdated::Removed));
+    membership.new_keys.retain(|validator, _| is_edit(validator, Outdated::MemberKey));
+    membership.reweighted.retain(|change| is_edit(&change.validator, Outdated::Power));
+    membership.joining.retain(|validator, _| !outdated.contains_key(validator));
     membership.outdated = outdated;
     membership.listed = Some(listed);
 }
 
 impl Listed {
-    /// What the last pass has left, or else what is known without it.
-    fn stored(
+    /// The manifest of a cluster that founds, joins or returns may be of any age. So all its entries count as
+    /// fulfilled, and it asks for no change.
+    pub(super) fn for_new_cluster(spec: &BlockchainClusterSpec) -> Self {
+        Self(requested_changes(spec))
+    }
+
+    /// Reads the record of the last pass, or else reconstructs it.
+    fn load(
         cluster: &BlockchainCluster,
         name: &ClusterName,
         genesis: &Genesis,
         observed: &Observed,
     ) -> Self {
-        let Some(live) = observed.objects.get(&(Kind::ConfigMap, name.desired_members())) else {
-            let is_new = cluster.status.as_ref().is_none_or(|it| it.protocol.is_none());
-            return if is_new { Self::of_new(&cluster.spec) } else { Self::default() };
+        let Some(live) = observed.object(Kind::ConfigMap, name.desired_members()) else {
+            let is_new = cluster.status.as_ref().is_none_or(|status| status.protocol.is_none());
+            return if is_new { Self::for_new_cluster(&cluster.spec) } else { Self::default() };
         };
-        let annotation = live["metadata"]["annotations"][ANNOTATION_LISTED].as_str();
-        annotation.and_then(|text| serde_json::from_str(text).ok()).unwrap_or_else(|| {
-            Self::of_file(live["data"][MEMBERS_KEY].as_str().unwrap_or_default(), genesis)
-        })
+        if let Some(text) = live["metadata"]["annotations"][ANNOTATION_LISTED].as_str()
+            && let Ok(listed) = serde_json::from_str(text)
+        {
+            return listed;
+        }
+        Self::from_members_file(live["data"][MEMBERS_KEY].as_str().unwrap_or_default(), genesis)
     }
 
-    /// What the file of an earlier operator shows. A founder that it lacks was deleted, because the spec had to
-    /// agree with the genesis. Any other validator that it lacks may be a newcomer.
-    fn of_file(file: &str, genesis: &Genesis) -> Self {
-        let founders = genesis.validators().iter().map(|it| (it.name.clone(), BTreeSet::new()));
-        let entries = file.parse::<toml::Table>().unwrap_or_default().into_iter();
-        let entries = entries.filter(|(_, entry)| entry.is_table()).map(|(name, entry)| {
-            let key = entry.get("consensus_key").and_then(toml::Value::as_str);
-            (name, key.map(|it| Change::Admission(it.to_owned())).into_iter().collect())
-        });
-        Self(founders.chain(entries).collect())
+    /// Reconstructs the record from the file of an earlier operator. A founder that the file lacks was deleted,
+    /// because the spec had to agree with the genesis. Any other validator that it lacks may be a newcomer.
+    fn from_members_file(file: &str, genesis: &Genesis) -> Self {
+        let mut listed = BTreeMap::new();
+        for founder in genesis.validators() {
+            listed.insert(founder.name.clone(), BTreeSet::new());
+        }
+        for (name, entry) in file.parse::<toml::Table>().unwrap_or_default() {
+            if entry.is_table() {
+                let key = entry.get("consensus_key").and_then(toml::Value::as_str);
+                let admission = key.map(|key| Change::Admission(key.to_owned()));
+                listed.insert(name, BTreeSet::from_iter(admission));
+            }
+        }
+        Self(listed)
     }
 
-    /// A manifest that founds, joins or returns may be of any age, so it asks for no change.
-    pub(super) fn of_new(spec: &BlockchainClusterSpec) -> Self {
-        Self(changes(spec).map(|(name, changes)| (name.clone(), changes)).collect())
-    }
-
-    fn updated(self, spec: &BlockchainClusterSpec, observed: &Observed) -> Self {
+    /// Forgets the changes that an edit has replaced, and adds those with which the chain agrees now.
+    fn update(self, spec: &BlockchainClusterSpec, observed: &Observed) -> Self {
         let current = current_report(observed);
         // Votes cannot be taken back, so an open election may still overrule an edit.
-        let decided = |name: &str| {
-            current.filter(|report| report.elections.iter().all(|it| it.validator != name))
+        let report_without_election = |name: &str| {
+            current
+                .filter(|report| report.elections.iter().all(|election| election.validator != name))
         };
-        let mut next = BTreeMap::new();
-        for (name, mut changes) in changes(spec) {
+        let mut next = requested_changes(spec);
+        for (name, changes) in &mut next {
+            let report = report_without_election(name);
             changes.retain(|change| {
-                self.0.get(name).is_some_and(|fulfilled| fulfilled.contains(change))
-                    || decided(name).is_some_and(|report| change.is_in_force(name, spec, report))
+                let was_fulfilled = self.0.get(name).is_some_and(|before| before.contains(change));
+                was_fulfilled || report.is_some_and(|report| change.is_in_force(name, spec, report))
             });
-            next.insert(name.clone(), changes);
         }
+        // A deleted validator stays in the record until the chain is known to have removed it.
         for name in self.0.into_keys() {
-            let power = decided(&name).and_then(|report| report.voting_power.as_ref());
+            let report = report_without_election(&name);
+            let power = report.and_then(|report| report.voting_power.as_ref());
             if power.is_none_or(|power| power.contains_key(&name)) {
                 next.entry(name).or_default();
             }
@@ -141,18 +171,19 @@ impl Listed {
 impl Change {
     fn is_in_force(&self, name: &str, spec: &BlockchainClusterSpec, report: &NodeReport) -> bool {
         match self {
-            Self::Power(power) => {
-                report.voting_power.as_ref().and_then(|it| it.get(name)) == Some(&u64::from(*power))
+            Self::Power(wanted) => {
+                let present = report.voting_power.as_ref().and_then(|power| power.get(name));
+                present == Some(&u64::from(*wanted))
             }
             Self::Admission(_) | Self::MemberKey(_) => {
-                let elected = report.members.get(name).map(|it| it.member_key.to_string());
-                let mut members = spec.federation.iter().flat_map(|it| &it.members);
-                members.any(|it| it.name == name && elected.as_ref() == Some(&it.member_key))
+                let Some(elected) = report.members.get(name) else { return false };
+                let Some(member) = spec.remote_member(name) else { return false };
+                elected.member_key.to_string() == member.member_key
             }
         }
     }
 
-    /// What it is if it was fulfilled, and the chain differs now.
+    /// How the spec is outdated if this change was fulfilled, and the chain differs now.
     fn outdated_as(&self) -> Outdated {
         match self {
             Self::Admission(_) => Outdated::Removed,
@@ -162,34 +193,36 @@ impl Change {
     }
 }
 
-/// The newest report of a validator that is level. One that catches up reports validators of the past.
+/// The newest report of a validator that has caught up. A validator that lags reports validators of the past.
 fn current_report(observed: &Observed) -> Option<&NodeReport> {
-    let current = observed.nodes.values().flatten().filter(|it| it.ready && it.quorum);
-    current.max_by_key(|it| it.height)
+    let caught_up = observed.reports().filter(|report| report.ready && report.quorum);
+    caught_up.max_by_key(|report| report.height)
 }
 
-/// Whether an entry without a vote may be more than a leftover: the chain is not known yet, or an election is open
-/// for its consensus key, which the rules refuse once it was removed.
+/// Whether an entry without a vote may be more than a leftover: the chain is not known yet, the validator is local,
+/// or an election is open for its consensus key. The rules refuse an election for a key that was removed.
 fn may_join(name: &str, spec: &BlockchainClusterSpec, observed: &Observed) -> bool {
     let Some(report) = current_report(observed) else { return true };
-    let mut members = spec.federation.iter().flat_map(|it| &it.members);
-    let Some(listed) = members.find(|it| it.name == name) else { return true };
-    let elections = report.elections.iter().filter(|it| it.validator == name);
-    let mut entries = elections.filter_map(|it| it.entry.as_ref());
-    entries.any(|it| it.consensus_key.to_string() == listed.consensus_key)
+    let Some(member) = spec.remote_member(name) else { return true };
+    let elections = report.elections.iter().filter(|election| election.validator == name);
+    let mut proposed = elections.filter_map(|election| election.entry.as_ref());
+    proposed.any(|entry| entry.consensus_key.to_string() == member.consensus_key)
 }
 
-/// The keys of a validator here are those that it runs with, so only its power can be outdated.
-fn changes(spec: &BlockchainClusterSpec) -> impl Iterator<Item = (&String, BTreeSet<Change>)> {
-    let own =
-        spec.validators.iter().map(|it| (&it.name, BTreeSet::from([Change::Power(it.power)])));
-    let others = spec.federation.iter().flat_map(|it| &it.members).map(|it| {
-        let changes = [
-            Change::Admission(it.consensus_key.clone()),
-            Change::MemberKey(it.member_key.clone()),
-            Change::Power(it.power),
-        ];
-        (&it.name, BTreeSet::from(changes))
-    });
-    own.chain(others)
+/// The changes that each entry of the spec stands for. A local validator has the keys that it runs with, so only
+/// its power can be outdated.
+fn requested_changes(spec: &BlockchainClusterSpec) -> BTreeMap<String, BTreeSet<Change>> {
+    let mut requested = BTreeMap::new();
+    for validator in &spec.validators {
+        requested.insert(validator.name.clone(), BTreeSet::from([Change::Power(validator.power)]));
+    }
+    for member in spec.remote_members() {
+        let changes = BTreeSet::from([
+            Change::Admission(member.consensus_key.clone()),
+            Change::MemberKey(member.member_key.clone()),
+            Change::Power(member.power),
+        ]);
+        requested.insert(member.name.clone(), changes);
+    }
+    requested
 }

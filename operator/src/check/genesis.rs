@@ -1,6 +1,12 @@
-//! Finds the genesis: the published ConfigMap, else the document that the federation agreed on
-//! or that a restored validator has, else one made from the validators' keys. It must belong to the chain that the status, the spec
-//! and the volumes name.
+//! Finds the genesis. It is the first of these that exists:
+//!
+//! 1. the published ConfigMap;
+//! 2. the document of a restored validator, or the document that the federation [agreed on](agreed);
+//! 3. a new document with the validators' keys.
+//!
+//! It must belong to the chain that the status, the spec and the volumes name.
+
+mod agreed;
 
 use cairn_ledger::{
     genesis::{Genesis, PROTOCOLS, Validator},
@@ -11,11 +17,12 @@ use kube::ResourceExt;
 use serde_json::Value;
 use sha2::{Digest, Sha256};
 
-use super::{Refusal, can_change, volumes};
+use super::{Refusal, volumes};
 use crate::{
-    crd::{BlockchainCluster, ValidatorSpec},
+    condition::{ConditionType, Reason},
+    crd::{BlockchainCluster, MemberSpec, ValidatorSpec},
     manifest::Kind,
-    names::{ANNOTATION_RETURNS, ClusterName, GENESIS_KEY},
+    names::{ClusterName, GENESIS_KEY},
     observe::{NodeReport, Observed},
 };
 
@@ -25,372 +32,274 @@ pub(super) struct GenesisState {
     pub(super) genesis: Option<Genesis>,
     /// Whether it was published at any time.
     pub(super) founded: bool,
-    /// What it waits for.
+    /// What is missing for a genesis; empty if there is one.
     pub(super) waiting_for: String,
 }
 
-/// Finds the genesis.
+/// The result of looking for a genesis, unless the spec is refused.
+enum Lookup {
+    Found(Genesis),
+    /// What is missing, as words that follow "waiting for".
+    WaitingFor(String),
+}
+
+impl Lookup {
+    fn waiting_for_keys(validators: &[&str]) -> Self {
+        Self::WaitingFor(format!("the public keys of {}", validators.join(", ")))
+    }
+}
+
+/// Finds the genesis, and refuses the genesis of another chain.
 pub(super) fn resolve(
     cluster: &BlockchainCluster,
     name: &ClusterName,
     observed: &Observed,
 ) -> Result<GenesisState, Vec<Refusal>> {
-    let pinned = cluster.status.as_ref().and_then(|status| status.chain_id.clone());
-    let published = observed.objects.get(&(Kind::ConfigMap, name.genesis()));
-    let known = pinned.clone().or_else(|| known_to_volumes(cluster, name, observed));
-    let expected = known.as_ref().or(cluster.spec.chain.chain_id.as_ref()).map(String::as_str);
-    let (genesis, waiting_for) = match published {
-        Some(live) => (Some(read_published(name, live)?), String::new()),
-        None => match create(cluster, name, observed, expected)? {
-            Ok(genesis) => (Some(genesis), String::new()),
-            Err(waiting_for) => (None, waiting_for),
-        },
-    };
-    let chain = genesis.as_ref().map(|genesis| genesis.chain().to_string());
-    let source = if published.is_some() {
-        format!("the ConfigMap {}", name.genesis())
-    } else {
-        "the document".into()
-    };
-    if let Some(chain) = &chain {
-        let wanted = cluster.spec.chain.chain_id.as_ref();
-        for (field, wanted) in [("status.chainId", pinned.as_ref()), ("spec.chain.chainId", wanted)]
-        {
-            if let Some(wanted) = wanted.filter(|wanted| *wanted != chain) {
-                return Err(vec![mismatch(
-                    field,
-                    format!(
-                        "{source} is the genesis of chain {chain}, but this cluster runs chain {wanted}: restore the document of {wanted}"
-                    ),
-                )]);
-            }
+    let pinned_chain = cluster.status.as_ref().and_then(|status| status.chain_id.as_deref());
+    if let Some(live) = observed.object(Kind::ConfigMap, name.genesis()) {
+        let genesis = read_published(name, live).map_err(|refusal| vec![refusal])?;
+        check_chain_id(cluster, &genesis, &format!("the ConfigMap {}", name.genesis()))?;
+        return Ok(GenesisState {
+            genesis: Some(genesis),
+            founded: true,
+            waiting_for: String::new(),
+        });
+    }
+    // The id of a chain that exists already, or the beginning of that id.
+    let existing_chain = pinned_chain.or_else(|| chain_on_volumes(cluster, name, observed));
+    let expected_chain = existing_chain.or(cluster.spec.chain.chain_id.as_deref());
+    let mut state =
+        GenesisState { genesis: None, founded: pinned_chain.is_some(), waiting_for: String::new() };
+    match find_unpublished(cluster, name, observed, expected_chain)? {
+        Lookup::Found(genesis) => {
+            check_chain_id(cluster, &genesis, "the document")?;
+            state.genesis = Some(genesis);
         }
+        Lookup::WaitingFor(missing) => state.waiting_for = missing,
     }
-    // The chain exists, but its document is missing. A new document would start another chain.
-    if published.is_none()
-        && let Some(known) = known
-        && !chain.as_ref().is_some_and(|chain| chain.starts_with(&known))
+    // The chain exists, but its document is missing. Another document would start another chain.
+    if let Some(chain) = existing_chain
+        && !state.genesis.as_ref().is_some_and(|genesis| is_of_chain(genesis, chain))
     {
-        return Err(vec![missing(name, &known)]);
+        return Err(vec![refuse_missing(name, chain)]);
     }
-    Ok(GenesisState { genesis, founded: published.is_some() || pinned.is_some(), waiting_for })
+    Ok(state)
 }
 
-/// Reads the published document. The operator writes it once and immutable, so a mutable one was
-/// changed by someone else.
-fn read_published(name: &ClusterName, live: &Value) -> Result<Genesis, Vec<Refusal>> {
-    let config_map = name.genesis();
-    let field = format!("ConfigMap {config_map}");
-    let text = live.pointer(&format!("/data/{GENESIS_KEY}")).and_then(Value::as_str);
-    let text = text.ok_or_else(|| vec![mismatch(&field, format!("it has no {GENESIS_KEY}"))])?;
+/// The report of a validator that has made its keys.
+pub(super) fn report_with_keys<'a>(
+    observed: &'a Observed,
+    validator: &str,
+) -> Option<&'a NodeReport> {
+    let report = observed.report(validator);
+    report.filter(|report| !report.consensus_key.is_empty() && !report.member_key.is_empty())
+}
+
+/// Reads the published document. The operator creates the ConfigMap immutable, so someone else has
+/// written a mutable one.
+fn read_published(name: &ClusterName, live: &Value) -> Result<Genesis, Refusal> {
+    let field = format!("ConfigMap {}", name.genesis());
+    let Some(text) = live["data"][GENESIS_KEY].as_str() else {
+        return Err(refuse_mismatch(&field, format!("it has no {GENESIS_KEY}")));
+    };
     let genesis =
-        Genesis::from_json(text).map_err(|error| vec![mismatch(&field, error.to_string())])?;
-    if live.get("immutable") != Some(&Value::Bool(true)) {
-        return Err(vec![mismatch(
-            &field,
-            "it is not immutable, so it is not the published one: set immutable: true if its document is right, or restore the right one".into(),
-        )]);
+        Genesis::from_json(text).map_err(|error| refuse_mismatch(&field, error.to_string()))?;
+    if live["immutable"] != true {
+        let message = "it is not immutable, so it is not the published one: set immutable: true if its document is right, or restore the right one";
+        return Err(refuse_mismatch(&field, message.into()));
     }
     Ok(genesis)
 }
 
-/// The chain id that a validator or the label of its volume reports.
-fn known_to_volumes(
+/// Checks a genesis against the chain ids in the status and the spec. `source` names the genesis in messages.
+fn check_chain_id(
     cluster: &BlockchainCluster,
-    name: &ClusterName,
-    observed: &Observed,
-) -> Option<String> {
-    let of = |validator: &str| {
-        let claim = volumes::claim(name, validator, observed).and_then(volumes::label);
-        let report = observed.nodes.get(validator).and_then(|report| report.as_ref().ok());
-        let report =
-            report.map(|report| report.chain_id.as_str()).filter(|chain| !chain.is_empty());
-        claim.or(report).map(str::to_owned)
-    };
-    cluster.spec.validators.iter().find_map(|validator| of(&validator.name))
+    genesis: &Genesis,
+    source: &str,
+) -> Result<(), Vec<Refusal>> {
+    let chain = genesis.chain().to_string();
+    let in_status = cluster.status.as_ref().and_then(|status| status.chain_id.as_deref());
+    let in_spec = cluster.spec.chain.chain_id.as_deref();
+    for (field, wanted) in [("status.chainId", in_status), ("spec.chain.chainId", in_spec)] {
+        if let Some(wanted) = wanted
+            && wanted != chain
+        {
+            let message = format!(
+                "{source} is the genesis of chain {chain}, but this cluster runs chain {wanted}: restore the document of {wanted}"
+            );
+            return Err(vec![refuse_mismatch(field, message)]);
+        }
+    }
+    Ok(())
 }
 
-/// A genesis that can be published, or what it waits for. `expected` is the beginning of the id of a chain that
-/// exists already.
-fn create(
+/// The label of a volume has only the beginning of a chain id, so a prefix suffices.
+fn is_of_chain(genesis: &Genesis, chain_prefix: &str) -> bool {
+    genesis.chain().to_string().starts_with(chain_prefix)
+}
+
+/// The chain id in the label of a validator's volume, or in its report.
+fn chain_on_volumes<'a>(
+    cluster: &BlockchainCluster,
+    name: &ClusterName,
+    observed: &'a Observed,
+) -> Option<&'a str> {
+    cluster.spec.validators.iter().find_map(|validator| {
+        let claim = volumes::find_claim(name, &validator.name, observed);
+        let labelled = claim.and_then(volumes::chain_label);
+        let reported = observed.report(&validator.name).map(|report| report.chain_id.as_str());
+        labelled.or(reported.filter(|chain| !chain.is_empty()))
+    })
+}
+
+/// Finds or makes a genesis that can be published.
+fn find_unpublished(
     cluster: &BlockchainCluster,
     name: &ClusterName,
     observed: &Observed,
-    expected: Option<&str>,
-) -> Result<Result<Genesis, String>, Vec<Refusal>> {
-    if cluster.spec.bootstrap.restore.is_some() {
-        let mut restored = observed.nodes.values().flatten().flat_map(|report| &report.genesis);
-        let genesis = restored.find_map(|text| Genesis::from_json(text).ok());
-        return Ok(genesis.ok_or_else(|| "a validator to restore the backup".to_owned()));
+    expected_chain: Option<&str>,
+) -> Result<Lookup, Vec<Refusal>> {
+    let bootstrap = &cluster.spec.bootstrap;
+    if bootstrap.restore.is_some() {
+        let mut documents = observed.reports().filter_map(|report| report.genesis.as_deref());
+        return Ok(match documents.find_map(|text| Genesis::from_json(text).ok()) {
+            Some(genesis) => Lookup::Found(genesis),
+            None => Lookup::WaitingFor("a validator to restore the backup".to_owned()),
+        });
     }
-    if let Some(reference) = &cluster.spec.bootstrap.genesis_ref {
-        let Some(text) = &observed.genesis_reference else {
-            return Ok(Err(format!(
-                "the ConfigMap {} with the federation's genesis in {}",
-                reference.name, reference.key
-            )));
-        };
-        let genesis = Genesis::from_json(text).map_err(|error| {
-            let message = format!("ConfigMap {}, {}: {error}", reference.name, reference.key);
-            vec![mismatch("spec.bootstrap.genesisRef", message)]
-        })?;
-        let waiting_for = agree(cluster, name, observed, &genesis)?;
-        return Ok(waiting_for.map_or_else(|| supported(cluster, observed, genesis), Err));
-    }
-    let collected = collect(cluster, observed, expected)?;
-    Ok(collected.and_then(|genesis| supported(cluster, observed, genesis)))
+    let lookup = match &bootstrap.genesis_ref {
+        Some(reference) => agreed::read(cluster, name, reference, observed)?,
+        None => {
+            make_from_keys(cluster, observed, expected_chain).map_err(|refusal| vec![refusal])?
+        }
+    };
+    Ok(match lookup {
+        Lookup::Found(genesis) => hold_until_supported(cluster, observed, genesis),
+        waiting => waiting,
+    })
 }
 
 /// Holds a genesis back from programs that would overlook its protocol, and begin the chain with other rules. This
 /// is no refusal, because a new image must still reach the pods.
-fn supported(
+fn hold_until_supported(
     cluster: &BlockchainCluster,
     observed: &Observed,
     genesis: Genesis,
-) -> Result<Genesis, String> {
+) -> Lookup {
     let protocol = genesis.rules();
-    let earlier = without_support(cluster, observed, protocol);
-    if earlier.is_empty() || genesis.without_later_protocol().is_none() {
-        return Ok(genesis);
+    let too_old = validators_without_support(cluster, observed, protocol);
+    if too_old.is_empty() || genesis.without_later_protocol().is_none() {
+        return Lookup::Found(genesis);
     }
-    Err(format!(
+    Lookup::WaitingFor(format!(
         "an image that supports protocol {protocol} on {}: set a later image, or found the chain with protocol 3",
-        earlier.join(", ")
+        too_old.join(", ")
     ))
 }
 
 /// The validators that have answered, and do not report that their program supports a protocol.
-fn without_support<'a>(
+fn validators_without_support<'a>(
     cluster: &'a BlockchainCluster,
     observed: &Observed,
     protocol: Protocol,
 ) -> Vec<&'a str> {
-    let lacks = |report: &NodeReport| {
+    let lacks_support = |report: &NodeReport| {
         report.newest_protocol.is_none_or(|newest| !Protocol::of(newest).includes(protocol))
     };
-    let names = cluster.spec.validators.iter().map(|it| it.name.as_str());
-    names.filter(|name| with_keys(observed, name).is_some_and(lacks)).collect()
+    let names = cluster.spec.validators.iter().map(|validator| validator.name.as_str());
+    names.filter(|name| report_with_keys(observed, name).is_some_and(lacks_support)).collect()
 }
 
 /// The protocol of a new chain. For earlier images the default is the one that they were released with.
 fn first_protocol(cluster: &BlockchainCluster, observed: &Observed) -> Protocol {
-    let is_supported = without_support(cluster, observed, Protocol::DEFAULT).is_empty();
+    let is_supported = validators_without_support(cluster, observed, Protocol::DEFAULT).is_empty();
     let default = if is_supported { Protocol::DEFAULT } else { Protocol::V3 };
     cluster.spec.approved_protocol().unwrap_or(default)
 }
 
-/// Makes the genesis from the keys that the validators report.
-fn collect(
+/// Makes the genesis from the keys that the local validators report, and those of the spec's remote members.
+fn make_from_keys(
     cluster: &BlockchainCluster,
     observed: &Observed,
-    expected: Option<&str>,
-) -> Result<Result<Genesis, String>, Vec<Refusal>> {
-    let mut validators = Vec::new();
-    let mut missing_keys = Vec::new();
-    for spec in &cluster.spec.validators {
-        let Some((consensus_key, member_key)) = with_keys(observed, &spec.name).and_then(keys)
-        else {
-            missing_keys.push(spec.name.as_str());
-            continue;
-        };
-        let name = spec.name.clone();
-        let power = u64::from(spec.power);
-        validators.push(Validator { name, consensus_key, member_key, power });
+    expected_chain: Option<&str>,
+) -> Result<Lookup, Refusal> {
+    let mut founders = Vec::new();
+    let mut without_keys = Vec::new();
+    for validator in &cluster.spec.validators {
+        match local_founder(validator, observed) {
+            Some(founder) => founders.push(founder),
+            None => without_keys.push(validator.name.as_str()),
+        }
     }
-    for member in cluster.spec.federation.iter().flat_map(|federation| &federation.members) {
-        let field = format!("spec.federation.members[{}]", member.name);
-        let key = |text: &str| {
-            text.parse::<PublicKey>().map_err(|error| vec![invalid(&field, error.to_string())])
-        };
-        validators.push(Validator {
-            name: member.name.clone(),
-            consensus_key: key(&member.consensus_key)?,
-            member_key: key(&member.member_key)?,
-            power: u64::from(member.power),
-        });
+    for member in cluster.spec.remote_members() {
+        founders.push(remote_founder(member)?);
     }
-    if !missing_keys.is_empty() {
-        return Ok(Err(format!("the public keys of {}", missing_keys.join(", "))));
+    if !without_keys.is_empty() {
+        return Ok(Lookup::waiting_for_keys(&without_keys));
     }
     let name = cluster.spec.chain.name.clone().unwrap_or_else(|| cluster.name_any());
-    // The salt depends on the object's uid alone: after a crash before publishing, the same
-    // document is made again.
+    let salt = salt(cluster);
+    let make = |protocol| Genesis::of_protocol(protocol, name.clone(), salt, founders.clone());
+    // A lost document has the protocol with which it was made, whatever the spec and the default are now.
+    if let Some(chain) = expected_chain {
+        let mut candidates = PROTOCOLS.filter_map(|protocol| make(protocol).ok());
+        if let Some(genesis) = candidates.find(|genesis| is_of_chain(genesis, chain)) {
+            return Ok(Lookup::Found(genesis));
+        }
+    }
+    match make(first_protocol(cluster, observed).number()) {
+        Ok(genesis) => Ok(Lookup::Found(genesis)),
+        Err(error) => Err(Refusal::invalid("spec.validators", error.to_string())),
+    }
+}
+
+/// Returns `None` until the validator has reported its keys.
+fn local_founder(validator: &ValidatorSpec, observed: &Observed) -> Option<Validator> {
+    let report = report_with_keys(observed, &validator.name)?;
+    Some(Validator {
+        name: validator.name.clone(),
+        consensus_key: report.consensus_key.parse().ok()?,
+        member_key: report.member_key.parse().ok()?,
+        power: u64::from(validator.power),
+    })
+}
+
+fn remote_founder(member: &MemberSpec) -> Result<Validator, Refusal> {
+    let field = format!("spec.federation.members[{}]", member.name);
+    let parse_key = |text: &str| {
+        text.parse::<PublicKey>().map_err(|error| Refusal::invalid(&field, error.to_string()))
+    };
+    Ok(Validator {
+        name: member.name.clone(),
+        consensus_key: parse_key(&member.consensus_key)?,
+        member_key: parse_key(&member.member_key)?,
+        power: u64::from(member.power),
+    })
+}
+
+/// The salt depends on the object's uid alone, so that an operator that crashes before it has published the
+/// genesis makes the same document again.
+fn salt(cluster: &BlockchainCluster) -> [u8; 16] {
     let uid = cluster.uid().unwrap_or_default();
     let hash = Sha256::digest([b"cairn/salt".as_slice(), uid.as_bytes()].concat());
     let mut salt = [0; 16];
     salt.copy_from_slice(&hash[..16]);
-    let make = |protocol| Genesis::of_protocol(protocol, name.clone(), salt, validators.clone());
-    // A lost document has the protocol of its day, whatever the spec and the default are now.
-    let again = expected.and_then(|expected| {
-        let mut all = PROTOCOLS.filter_map(|protocol| make(protocol).ok());
-        all.find(|genesis| genesis.chain().to_string().starts_with(expected))
-    });
-    let genesis = again
-        .map_or_else(|| make(first_protocol(cluster, observed).number()), Ok)
-        .map_err(|error| vec![invalid("spec.validators", error.to_string())])?;
-    Ok(Ok(genesis))
+    salt
 }
 
-/// Compares the federation's document with the validators. `Some`: whose keys are not known yet. Only a founding
-/// needs the validators of the genesis: those of a running chain may have changed since.
-fn agree(
-    cluster: &BlockchainCluster,
-    name: &ClusterName,
-    observed: &Observed,
-    genesis: &Genesis,
-) -> Result<Option<String>, Vec<Refusal>> {
-    if cluster.spec.has_only_observers() {
-        return Ok(None);
-    }
-    if !can_change(genesis, cluster, observed) {
-        return compare(cluster, observed, genesis);
-    }
-    let founder = |name: &str| genesis.validators().iter().find(|it| it.name == name);
-    let here = || cluster.spec.validators.iter().filter_map(|it| Some((it, founder(&it.name)?)));
-    // The genesis has the keys of earlier volumes, so it was made before this object. Without founders, it joins.
-    let is_new = |it: &ValidatorSpec| {
-        it.member_key_secret.is_some() && volumes::claim(name, &it.name, observed).is_none()
-    };
-    let chain = genesis.chain().to_string();
-    let is_declared = cluster.annotations().get(ANNOTATION_RETURNS) == Some(&chain);
-    if is_declared || here().all(|(it, _)| is_new(it)) {
-        return Ok(None);
-    }
-    let silent = here().map(|(it, _)| it.name.as_str());
-    let silent: Vec<_> = silent.filter(|it| with_keys(observed, it).is_none()).collect();
-    if !silent.is_empty() {
-        return Ok(Some(format!("the public keys of {}", silent.join(", "))));
-    }
-    let all = |holds: &dyn Fn(&NodeReport, &Validator) -> bool| {
-        here()
-            .all(|(it, founder)| with_keys(observed, &it.name).is_some_and(|it| holds(it, founder)))
-    };
-    if all(&|report, _| report.chain_id == chain) {
-        return Ok(None);
-    }
-    if !all(&|report, founder| report.consensus_key != founder.consensus_key.to_string()) {
-        return compare(cluster, observed, genesis);
-    }
-    compare(cluster, observed, genesis).map_err(|mut refusals| {
-        let message = format!(
-            "only if this member returns to a running chain, set {ANNOTATION_RETURNS} to {chain}"
-        );
-        refusals.push(mismatch("metadata.annotations", message));
-        refusals
-    })
-}
-
-/// Checks that the genesis has exactly the validators of the spec. `Some`: whose keys are not known yet.
-fn compare(
-    cluster: &BlockchainCluster,
-    observed: &Observed,
-    genesis: &Genesis,
-) -> Result<Option<String>, Vec<Refusal>> {
-    let mut refusals = Vec::new();
-    let mut missing_keys = Vec::new();
-    let mut named = Vec::new();
-    let founder = |name: &str| genesis.validators().iter().find(|v| v.name == name);
-    let spec = &cluster.spec;
-    for validator in &spec.validators {
-        let name = &validator.name;
-        let field = format!("spec.validators[{}]", validator.name);
-        named.push(name);
-        let Some(founder) = founder(name) else {
-            refusals.push(mismatch(&field, format!("the agreed genesis does not name {name}")));
-            continue;
-        };
-        refusals.extend(power_differs(&field, founder, validator.power));
-        match with_keys(observed, name) {
-            Some(report) => refusals.extend(keys_differ(
-                &field,
-                founder,
-                &report.consensus_key,
-                &report.member_key,
-            )),
-            None => missing_keys.push(name.as_str()),
-        }
-    }
-    for member in spec.federation.iter().flat_map(|federation| &federation.members) {
-        let name = &member.name;
-        let field = format!("spec.federation.members[{}]", member.name);
-        named.push(name);
-        let Some(founder) = founder(name) else {
-            refusals.push(mismatch(&field, format!("the agreed genesis does not name {name}")));
-            continue;
-        };
-        refusals.extend(power_differs(&field, founder, member.power));
-        refusals.extend(keys_differ(&field, founder, &member.consensus_key, &member.member_key));
-    }
-    for founder in genesis.validators().iter().filter(|v| !named.contains(&&v.name)) {
-        let message = format!(
-            "the agreed genesis names {}, which is neither in spec.validators nor in spec.federation.members",
-            founder.name
-        );
-        refusals.push(mismatch("spec.federation.members", message));
-    }
-    if !refusals.is_empty() {
-        return Err(refusals);
-    }
-    Ok((!missing_keys.is_empty())
-        .then(|| format!("the public keys of {}", missing_keys.join(", "))))
-}
-
-fn power_differs(field: &str, founder: &Validator, power: u32) -> Option<Refusal> {
-    (founder.power != u64::from(power)).then(|| {
-        let message = format!("power is {power}, the agreed genesis gives {}", founder.power);
-        mismatch(&format!("{field}.power"), message)
-    })
-}
-
-/// The keys that are not those of the genesis.
-fn keys_differ(field: &str, founder: &Validator, consensus: &str, member: &str) -> Vec<Refusal> {
-    let differs = |what: &str, expected: PublicKey, got: &str| {
-        (expected.to_string() != got).then(|| Refusal {
-            reason: "KeyMismatch",
-            condition: "KeysAvailable",
-            field: field.to_owned(),
-            message: format!(
-                "the agreed genesis expects the {what} {expected} of {}, got {got}",
-                founder.name
-            ),
-        })
-    };
-    [
-        differs("consensus key", founder.consensus_key, consensus),
-        differs("member key", founder.member_key, member),
-    ]
-    .into_iter()
-    .flatten()
-    .collect()
-}
-
-/// What a validator says once it has made its keys.
-pub(super) fn with_keys<'a>(observed: &'a Observed, validator: &str) -> Option<&'a NodeReport> {
-    let report = observed.nodes.get(validator)?.as_ref().ok()?;
-    (!report.consensus_key.is_empty() && !report.member_key.is_empty()).then_some(report)
-}
-
-fn keys(report: &NodeReport) -> Option<(PublicKey, PublicKey)> {
-    Some((report.consensus_key.parse().ok()?, report.member_key.parse().ok()?))
-}
-
-fn mismatch(field: &str, message: String) -> Refusal {
+fn refuse_mismatch(field: &str, message: String) -> Refusal {
     Refusal {
-        reason: "GenesisMismatch",
-        condition: "Initialized",
+        reason: Reason::GenesisMismatch,
+        condition: ConditionType::Initialized,
         field: field.to_owned(),
         message,
     }
 }
 
-fn invalid(field: &str, message: String) -> Refusal {
-    Refusal { reason: "SpecInvalid", condition: "SpecValid", field: field.to_owned(), message }
-}
-
-fn missing(name: &ClusterName, chain: &str) -> Refusal {
+fn refuse_missing(name: &ClusterName, chain: &str) -> Refusal {
     Refusal {
-        reason: "GenesisMissing",
-        condition: "Initialized",
+        reason: Reason::GenesisMissing,
+        condition: ConditionType::Initialized,
         field: "spec.bootstrap".into(),
         message: format!(
             "the ConfigMap {} with the genesis of chain {chain} is gone: put it back, with immutable: true; each validator of the chain shows the document at /genesis of its admin port",

@@ -7,7 +7,7 @@ use crate::crd::ImageSpec;
 /// the repository, one with only a repository (a mirror) keeps tag and digest.
 #[must_use]
 pub fn resolve(spec: &ImageSpec, base: &str) -> String {
-    let (repository, version) = split(base);
+    let (repository, version) = split_version(base);
     let repository = spec.repository.as_deref().unwrap_or(repository);
     let tag = spec.tag.as_deref().map(|tag| format!(":{tag}"));
     let digest = spec.digest.as_deref().map(|digest| format!("@{digest}"));
@@ -21,16 +21,22 @@ pub fn resolve(spec: &ImageSpec, base: &str) -> String {
 
 /// Whether a pod runs the wanted image. Admission control may have replaced the registry by a mirror, or
 /// added a digest.
-pub(super) fn is_same(runs: &str, wanted: &str) -> bool {
-    let [runs, wanted] = [runs, wanted].map(|image| image.rsplit('/').next().unwrap_or(image));
-    runs.strip_prefix(wanted).is_some_and(|rest| rest.is_empty() || rest.starts_with('@'))
+pub(super) fn is_same(running: &str, wanted: &str) -> bool {
+    let rest = last_segment(running).strip_prefix(last_segment(wanted));
+    rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('@'))
 }
 
-/// Splits off the tag or digest, with the character before it. A registry's port is not a tag.
-fn split(image: &str) -> (&str, &str) {
-    let path = image.rfind('/').map_or(0, |slash| slash + 1);
-    match image[path..].find([':', '@']) {
-        Some(at) => image.split_at(path + at),
+/// An image reference without its registry and path.
+fn last_segment(image: &str) -> &str {
+    image.rsplit('/').next().unwrap_or(image)
+}
+
+/// Splits an image into its repository, and its tag or digest with the character before it.
+/// A registry's port is not a tag.
+fn split_version(image: &str) -> (&str, &str) {
+    let last_segment_start = image.rfind('/').map_or(0, |slash| slash + 1);
+    match image[last_segment_start..].find([':', '@']) {
+        Some(offset) => image.split_at(last_segment_start + offset),
         None => (image, ""),
     }
 }

@@ -2,10 +2,12 @@
 //! new key only after the restart, and the validator has no vote until the others have elected that key. A change
 //! is held where that cannot end well.
 
+use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
-use super::{Checked, Refusal, membership::newest_report, volumes::claim, written};
+use super::{Checked, Refusal, newest_report, volumes::find_claim, written};
 use crate::{
+    condition::Reason,
     crd::{SecretKeyRef, ValidatorSpec},
     names::{
         ANNOTATION_APPROVE, ANNOTATION_HAS_MEMBER_KEY, CONTAINER, SIGNER_CONTAINER,
@@ -15,35 +17,47 @@ use crate::{
 };
 
 /// The exit code of `cairn node` for a key that is missing or wrong.
-const EXIT_KEY: i32 = 18;
+const EXIT_CODE_WRONG_KEY: i32 = 18;
 
 /// Gives validators whose change is held their present Secret, and notes the volumes that keep a member key.
 pub(super) fn hold_changes(checked: &mut Checked, observed: &Observed) {
-    for (at, validator) in checked.spec.validators.clone().iter().enumerate() {
+    for (index, validator) in checked.spec.validators.clone().iter().enumerate() {
         let name = &validator.name;
         let template = written::template(checked, name, observed);
-        let present = template.map(secret_in);
-        let answers = observed.nodes.get(name).is_some_and(Result::is_ok);
-        let leaves_key = present == Some(None) && validator.member_key_secret.is_some() && answers;
-        let has_key = |live: &Value| {
-            leaves_key || live["metadata"]["annotations"][ANNOTATION_HAS_MEMBER_KEY].is_string()
-        };
-        if claim(&checked.name, name, observed).is_some_and(has_key) {
+        if has_key_on_volume(checked, validator, template, observed) {
             checked.membership.keys_on_volumes.insert(name.clone());
         }
-        if let Some(present) = present.filter(|it| *it != validator.member_key_secret)
-            && let Some(why) = obstacle(checked, validator, observed)
-        {
-            let held = refusal(checked, name, present.as_ref(), why);
-            // The present key needs the present signer, which the spec may no longer describe.
-            if template.is_some_and(has_signer) {
-                checked.barred.insert(name.clone(), held);
-            } else if !is_unanswered(observed) {
-                checked.skipped.push(held);
-            }
-            checked.spec.validators[at].member_key_secret = present;
+        let Some(template) = template else { continue };
+        let present_secret = member_key_secret(template);
+        if present_secret == validator.member_key_secret {
+            continue;
         }
+        let Some(why) = why_held(checked, validator, observed) else { continue };
+        let refusal = refuse_change(checked, name, present_secret.as_ref(), why);
+        // The present key needs the present signer, which the spec may no longer describe.
+        if has_signer(template) {
+            checked.barred.insert(name.clone(), refusal);
+        } else if !is_unanswered(observed) {
+            checked.skipped.push(refusal);
+        }
+        checked.spec.validators[index].member_key_secret = present_secret;
     }
+}
+
+/// Whether a volume keeps a member key although its validator has, or is about to get, a Secret.
+fn has_key_on_volume(
+    checked: &Checked,
+    validator: &ValidatorSpec,
+    template: Option<&Value>,
+    observed: &Observed,
+) -> bool {
+    let Some(claim) = find_claim(&checked.name, &validator.name, observed) else { return false };
+    let is_recorded = claim["metadata"]["annotations"][ANNOTATION_HAS_MEMBER_KEY].is_string();
+    // A validator that answers without a Secret has made its key on the volume.
+    let runs_without_secret = template
+        .is_some_and(|template| member_key_secret(template).is_none())
+        && observed.report(&validator.name).is_some();
+    is_recorded || (runs_without_secret && validator.member_key_secret.is_some())
 }
 
 /// Whether validators were asked and none has answered. The next pass may know more, so this is no refusal.
@@ -52,14 +66,14 @@ fn is_unanswered(observed: &Observed) -> bool {
 }
 
 /// Why a validator must not restart with the key that the spec names.
-fn obstacle(
+fn why_held(
     checked: &Checked,
     validator: &ValidatorSpec,
     observed: &Observed,
 ) -> Option<&'static str> {
     let name = &validator.name;
-    let power = checked.power.as_ref()?;
-    if !checked.founded || checked.approved || power.held_by(name) == 0 {
+    let power = checked.power_once_founded()?;
+    if checked.approved || !power.has_vote(name) {
         return None;
     }
     if validator.member_key_secret.is_none() && !checked.membership.keys_on_volumes.contains(name) {
@@ -81,39 +95,49 @@ fn obstacle(
 
 /// Whether a validator lacks the member key that the chain knows, so that a change can only help.
 fn is_locked_out(checked: &Checked, name: &str, observed: &Observed) -> bool {
-    let statuses =
-        observed.pods.get(name).and_then(|it| it.status.as_ref()?.container_statuses.as_ref());
-    let stopped = statuses.into_iter().flatten().filter(|it| it.name == CONTAINER && !it.ready);
-    let mut states = stopped.flat_map(|it| it.state.iter().chain(&it.last_state));
     checked.membership.new_keys.contains_key(name)
-        || claim(&checked.name, name, observed).is_none()
+        || find_claim(&checked.name, name, observed).is_none()
         || observed.refused_pods.contains_key(name)
-        || states.any(|it| it.terminated.as_ref().is_some_and(|it| it.exit_code == EXIT_KEY))
+        || observed.pods.get(name).is_some_and(has_exited_for_its_key)
 }
 
-fn refusal(checked: &Checked, name: &str, present: Option<&SecretKeyRef>, why: &str) -> Refusal {
-    let back = present.map_or_else(
-        || "remove the field".to_owned(),
-        |SecretKeyRef { name, key }| format!("put {{name: {name}, key: {key}}} back"),
+fn has_exited_for_its_key(pod: &Pod) -> bool {
+    let statuses = pod.status.as_ref().and_then(|status| status.container_statuses.as_ref());
+    statuses
+        .into_iter()
+        .flatten()
+        .filter(|container| container.name == CONTAINER && !container.ready)
+        .flat_map(|container| container.state.iter().chain(&container.last_state))
+        .filter_map(|state| state.terminated.as_ref())
+        .any(|exit| exit.exit_code == EXIT_CODE_WRONG_KEY)
+}
+
+fn refuse_change(
+    checked: &Checked,
+    name: &str,
+    present_secret: Option<&SecretKeyRef>,
+    why: &str,
+) -> Refusal {
+    let revert = match present_secret {
+        Some(secret) => format!("put {{name: {}, key: {}}} back", secret.name, secret.key),
+        None => "remove the field".to_owned(),
+    };
+    let message = format!(
+        "{name} keeps its member key, because {why}: {revert}; or, if the new place has the key that the chain knows, set the annotation {ANNOTATION_APPROVE}=\"{}\"",
+        checked.generation
     );
-    Refusal {
-        reason: "KeyChangeHeld",
-        condition: "SpecValid",
-        field: format!("spec.validators[{name}].memberKeySecret"),
-        message: format!(
-            "{name} keeps its member key, because {why}: {back}; or, if the new place has the key that the chain knows, set the annotation {ANNOTATION_APPROVE}=\"{}\"",
-            checked.generation
-        ),
-    }
+    let field = format!("spec.validators[{name}].memberKeySecret");
+    Refusal::of_spec(Reason::KeyChangeHeld, &field, message)
 }
 
-fn secret_in(template: &Value) -> Option<SecretKeyRef> {
-    let secret = &written::named(&template["spec"]["volumes"], VOLUME_MEMBER_KEY)?["secret"];
+/// The Secret from which a pod template mounts the member key.
+fn member_key_secret(template: &Value) -> Option<SecretKeyRef> {
+    let secret = &written::find_named(&template["spec"]["volumes"], VOLUME_MEMBER_KEY)?["secret"];
     let name = secret["secretName"].as_str()?;
     let key = secret["items"][0]["key"].as_str()?;
     Some(SecretKeyRef { name: name.to_owned(), key: key.to_owned() })
 }
 
 fn has_signer(template: &Value) -> bool {
-    written::named(&template["spec"]["containers"], SIGNER_CONTAINER).is_some()
+    written::find_named(&template["spec"]["containers"], SIGNER_CONTAINER).is_some()
 }

@@ -4,51 +4,65 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use cairn_ledger::{genesis::Genesis, protocol::Protocol};
+use cairn_ledger::genesis::Genesis;
 
 use super::{
+    Addresses,
     edits::{self, Listed, Outdated},
-    genesis::with_keys,
-    volumes::claim,
+    elected_address,
+    genesis::report_with_keys,
+    members_can_change, newest_report,
+    volumes::find_claim,
 };
 use crate::{
-    crd::{BlockchainCluster, BlockchainClusterSpec, MemberRole, ServiceKind, ValidatorSpec},
+    crd::{BlockchainCluster, BlockchainClusterSpec},
     manifest::Kind,
-    names::{ANNOTATION_AWAITED, ClusterName, PORT_MESH},
-    observe::{NodeReport, Observed},
+    names::{ANNOTATION_AWAITED, ClusterName},
+    observe::Observed,
     power::Power,
 };
 
-/// The differences between the spec's validators and those that vote. Only `outdated` has those that no edit has
-/// asked for.
+/// The differences between the spec's validators and those that vote. A difference that no edit of the spec has
+/// asked for is only in `outdated`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Membership {
-    /// In the spec, without a vote.
+    /// Validators that are in the spec, and have no vote.
     pub pending: Vec<String>,
-    /// They have a vote, and are not in the spec.
+    /// Validators that have a vote, and are not in the spec.
     pub removing: Vec<String>,
-    /// Those of `removing` whose volumes are in this Kubernetes cluster.
+    /// The validators of `removing` whose volumes are in this Kubernetes cluster.
     pub left_out: Vec<String>,
-    /// In both, with different voting power: name, power now, power in the spec.
-    pub reweighted: Vec<(String, u64, u64)>,
-    /// Keys and addresses of those that are pending, as far as they are known. Without them, no
+    /// Validators that have a vote with another power than the spec gives them.
+    pub reweighted: Vec<PowerChange>,
+    /// Keys and addresses of the pending validators, as far as they are known. Without them, no
     /// election can propose a validator.
     pub joining: BTreeMap<String, Joining>,
-    /// Validators with a vote whose member key is not the chain's: the key that one here runs with, or that
-    /// the spec has for one elsewhere.
+    /// Validators with a vote whose member key differs from the key that the chain knows. A local validator
+    /// reports its key; the key of a remote validator is in the spec.
     pub new_keys: BTreeMap<String, NewKeys>,
-    /// New validators that do not vote yet, while others are to be removed. Those stay until it is empty.
+    /// New validators that do not vote yet. The validators of `removing` stay until this list is empty.
     pub awaited: Vec<String>,
-    /// The addresses of validators elsewhere that are not in the spec, and are founders or still needed.
+    /// The addresses of remote validators that are not in the spec, and are founders or still needed.
     pub unlisted_endpoints: BTreeMap<String, String>,
-    /// The addresses that the files of the validators here have, or must keep.
-    pub addresses: super::Addresses,
+    /// The addresses that the files of the local validators have, or must keep.
+    pub addresses: Addresses,
     /// Validators whose volumes have a member key from before they got a Secret.
     pub keys_on_volumes: BTreeSet<String>,
     /// The validators that other organisations have changed, and for which the spec has not followed.
     pub outdated: BTreeMap<String, BTreeSet<Outdated>>,
-    /// What the next pass needs to tell that. `None` without other organisations.
+    /// The record by which the next pass tells edits from outdated entries. `None` without other organisations.
     pub listed: Option<Listed>,
+}
+
+/// A change of voting power that needs an election.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PowerChange {
+    /// The name of a local or remote validator.
+    pub validator: String,
+    /// Its power on the chain.
+    pub present: u64,
+    /// Its power in the spec.
+    pub wanted: u64,
 }
 
 /// The keys that an election has to give to a validator, in base58.
@@ -75,7 +89,10 @@ pub struct Joining {
 
 impl Membership {
     pub(super) fn before_genesis(spec: &BlockchainClusterSpec) -> Self {
-        Self { listed: spec.federation.as_ref().map(|_| Listed::of_new(spec)), ..Self::default() }
+        Self {
+            listed: spec.federation.as_ref().map(|_| Listed::for_new_cluster(spec)),
+            ..Self::default()
+        }
     }
 
     /// Whether the spec is behind the chain in this way for a validator.
@@ -84,218 +101,154 @@ impl Membership {
         self.outdated.get(name).is_some_and(|parts| parts.contains(&part))
     }
 
-    /// Whether no change is pending.
+    /// Whether a validator waits for the election that admits it.
     #[must_use]
-    pub fn is_settled(&self) -> bool {
-        self.pending.is_empty()
-            && self.removing.is_empty()
-            && self.reweighted.is_empty()
-            && self.new_keys.is_empty()
+    pub fn is_pending(&self, name: &str) -> bool {
+        self.pending.iter().any(|pending| pending == name)
+    }
+
+    /// Whether the spec asks for any change that needs an election.
+    #[must_use]
+    pub fn has_changes(&self) -> bool {
+        !self.pending.is_empty()
+            || !self.removing.is_empty()
+            || !self.reweighted.is_empty()
+            || !self.new_keys.is_empty()
     }
 }
 
-/// The protocol of the next block. It only grows, and the genesis says nothing of an upgrade.
-pub(crate) fn protocol(genesis: &Genesis, cluster: &BlockchainCluster, observed: &Observed) -> u16 {
-    let reported = observed.nodes.values().flatten().map(|report| report.protocol);
-    let recorded = cluster.status.as_ref().and_then(|status| status.protocol);
-    reported.chain(recorded).fold(genesis.protocol(), u16::max)
-}
-
-/// Whether the validators of a chain can change, now or after the upgrade that the spec approves.
-pub(crate) fn can_change(
-    genesis: &Genesis,
+/// Lists the differences. If the chain has no elections, it also removes the validators without a vote from `spec`,
+/// which is a copy of the cluster's spec.
+pub(super) fn compare(
+    spec: &mut BlockchainClusterSpec,
     cluster: &BlockchainCluster,
-    observed: &Observed,
-) -> bool {
-    Protocol::of(protocol(genesis, cluster, observed)).changes_validators()
-        || cluster.spec.approves_upgrade()
-}
-
-/// The reports of validators that have a vote, as far as they know.
-fn voters(observed: &Observed) -> impl Iterator<Item = (&NodeReport, &BTreeMap<String, u64>)> {
-    let reports = observed.nodes.values().filter_map(|report| report.as_ref().ok());
-    let known = reports.filter_map(|report| Some((report, report.voting_power.as_ref()?)));
-    known.filter(|(report, power)| power.contains_key(&report.validator))
-}
-
-/// The report with the most blocks. A validator that joins has its own view of the chain until it is level.
-pub(crate) fn newest_report(observed: &Observed) -> Option<&NodeReport> {
-    observed.nodes.values().flatten().max_by_key(|report| (report.height, report.members.len()))
-}
-
-/// The voting power as the last status has it.
-fn recorded(cluster: &BlockchainCluster) -> BTreeMap<String, u64> {
-    use MemberRole::{External, Fenced, Removing, Validator};
-    let members = cluster.status.iter().flat_map(|status| &status.members);
-    let votes = members.filter(|it| matches!(it.role, Validator | Fenced | External | Removing));
-    votes.map(|member| (member.name.clone(), u64::from(member.power))).collect()
-}
-
-/// The voting power of each validator of the next block: as the validator with the most blocks reports
-/// it; while none answers, as the status has it.
-pub(crate) fn voting_power(
     genesis: &Genesis,
-    cluster: &BlockchainCluster,
-    observed: &Observed,
-) -> Power {
-    if !can_change(genesis, cluster, observed) {
-        return Power::of(genesis);
-    }
-    // Without these, an organisation would not notice that its last validator was voted out.
-    let reports = observed.nodes.values().flatten();
-    let informed = reports.filter(|it| it.consensus_key_retired || it.ready && it.quorum);
-    let informed = informed.filter_map(|report| Some((report, report.voting_power.as_ref()?)));
-    let newest = informed.chain(voters(observed)).max_by_key(|(report, _)| report.height);
-    let known = || {
-        // A status from before the genesis has the members elsewhere, and the founders here without a vote.
-        let members = cluster.status.iter().flat_map(|status| &status.members);
-        let founding: Vec<_> = members.filter(|it| it.role == MemberRole::Founding).collect();
-        let founders = genesis.validators().iter();
-        let founders = founders.filter(|it| founding.iter().any(|member| member.name == it.name));
-        let mut power = recorded(cluster);
-        power.extend(founders.map(|it| (it.name.clone(), it.power)));
-        power
-    };
-    let power = newest.map_or_else(known, |(_, power)| power.clone());
-    if power.is_empty() { Power::of(genesis) } else { Power::from(power) }
-}
-
-/// Validators that have a vote, or had one a moment ago. One that leaves runs until all others here
-/// know it: they may still need its vote.
-pub(super) fn still_needed(
     power: &Power,
-    cluster: &BlockchainCluster,
     observed: &Observed,
-) -> BTreeSet<String> {
-    let reported = voters(observed).flat_map(|(_, power)| power.keys().cloned());
-    let known = power.iter().map(|(name, _)| name.to_owned());
-    known.chain(reported).chain(recorded(cluster).into_keys()).collect()
-}
-
-/// The address at which other organisations reach a validator, if it has one.
-pub(crate) fn public_endpoint(
-    name: &ClusterName,
-    validator: &ValidatorSpec,
-    observed: &Observed,
-) -> Option<String> {
-    let of_load_balancer = || {
-        let service = observed.objects.get(&(Kind::Service, name.mesh_service(&validator.name)))?;
-        let ingress = service.pointer("/status/loadBalancer/ingress/0")?;
-        let host = ingress["hostname"].as_str().or_else(|| ingress["ip"].as_str())?;
-        Some(if host.contains(':') {
-            format!("[{host}]:{PORT_MESH}")
-        } else {
-            format!("{host}:{PORT_MESH}")
-        })
-    };
-    validator.endpoint.clone().or_else(of_load_balancer)
-}
-
-/// The address that an election records. `None` until its load balancer has one.
-pub(crate) fn elected_address(
-    name: &ClusterName,
-    validator: &ValidatorSpec,
-    observed: &Observed,
-) -> Option<String> {
-    let service = validator.mesh_service.as_ref();
-    let is_local = service.is_none_or(|service| service.kind != ServiceKind::LoadBalancer);
-    public_endpoint(name, validator, observed)
-        .or_else(|| is_local.then(|| name.mesh(&validator.name)))
-}
-
-/// Lists the differences. Removes from the spec what can never vote.
-pub(super) fn reconcile(
-    cluster: &BlockchainCluster,
-    name: &ClusterName,
-    (genesis, power): (&Genesis, &Power),
-    observed: &Observed,
-) -> (BlockchainClusterSpec, Membership) {
+) -> Membership {
+    let name = cluster.cluster_name();
     let mut membership = Membership::default();
-    let can_change = can_change(genesis, cluster, observed);
-    let mut votes = |name: &str, wanted: u32| {
-        let held = power.held_by(name);
-        let wanted = u64::from(wanted);
-        if held == 0 {
-            membership.pending.push(name.to_owned());
-        } else if held != wanted {
-            membership.reweighted.push((name.to_owned(), held, wanted));
-        }
-        held > 0 || can_change
-    };
-    let mut run = cluster.spec.clone();
-    run.validators.retain(|validator| votes(&validator.name, validator.power));
-    if let Some(federation) = &mut run.federation {
-        federation.members.retain(|member| votes(&member.name, member.power));
-    }
-    let members = || run.federation.iter().flat_map(|federation| &federation.members);
-    let named: Vec<&str> = (run.validators.iter().map(|validator| validator.name.as_str()))
-        .chain(members().map(|member| member.name.as_str()))
-        .collect();
-    let left = power.iter().map(|(name, _)| name).filter(|name| !named.contains(name));
-    membership.removing = left.map(str::to_owned).collect();
-    let is_here = |validator: &&String| claim(name, validator, observed).is_some();
-    membership.left_out = membership.removing.iter().filter(is_here).cloned().collect();
-    if can_change {
-        let here = run.validators.iter().filter_map(|validator| {
-            let NodeReport { consensus_key, member_key, .. } =
-                with_keys(observed, &validator.name)?;
-            let address = elected_address(name, validator, observed)?;
-            let consensus_key = consensus_key.clone();
-            let member_key = member_key.clone();
-            Some((&validator.name, Joining { consensus_key, member_key, address }))
-        });
-        let elsewhere = members().map(|member| {
-            let consensus_key = member.consensus_key.clone();
-            let member_key = member.member_key.clone();
-            let address = member.endpoint.clone();
-            (&member.name, Joining { consensus_key, member_key, address })
-        });
-        let joining = here.chain(elsewhere).filter(|(name, _)| power.held_by(name) == 0);
-        membership.joining = joining.map(|(name, joining)| (name.clone(), joining)).collect();
-        membership.new_keys = new_keys(&run, power, observed);
-        edits::sift(&mut membership, cluster, name, genesis, observed);
-        if !membership.removing.is_empty() {
-            let is_awaited = |it: &&str| {
-                !membership.is_outdated(it, Outdated::Removed)
-                    && (power.held_by(it) == 0 || is_still_awaited(name, it, observed))
-            };
-            membership.awaited = named.into_iter().filter(is_awaited).map(str::to_owned).collect();
+    for (validator, wanted) in wanted_powers(spec) {
+        let present = power.held_by(validator);
+        if present == 0 {
+            membership.pending.push(validator.to_owned());
+        } else if present != wanted {
+            membership.reweighted.push(PowerChange {
+                validator: validator.to_owned(),
+                present,
+                wanted,
+            });
         }
     }
-    (run, membership)
+    for voter in power.names() {
+        if !spec.has_validator(voter) && spec.remote_member(voter).is_none() {
+            membership.removing.push(voter.to_owned());
+            if find_claim(&name, voter, observed).is_some() {
+                membership.left_out.push(voter.to_owned());
+            }
+        }
+    }
+    if !members_can_change(genesis, cluster, observed) {
+        spec.validators.retain(|validator| power.has_vote(&validator.name));
+        if let Some(federation) = &mut spec.federation {
+            federation.members.retain(|member| power.has_vote(&member.name));
+        }
+        return membership;
+    }
+    membership.joining = find_joining(spec, &name, power, observed);
+    membership.new_keys = find_new_keys(spec, power, observed);
+    edits::separate_outdated(&mut membership, cluster, &name, genesis, observed);
+    if !membership.removing.is_empty() {
+        for (validator, _) in wanted_powers(spec) {
+            let is_new = !power.has_vote(validator) || is_still_awaited(&name, validator, observed);
+            if is_new && !membership.is_outdated(validator, Outdated::Removed) {
+                membership.awaited.push(validator.to_owned());
+            }
+        }
+    }
+    membership
 }
 
-fn new_keys(
+/// The name and the power of each validator in the spec, the local ones first.
+fn wanted_powers(spec: &BlockchainClusterSpec) -> impl Iterator<Item = (&str, u64)> {
+    let local = spec.validators.iter().map(|local| (local.name.as_str(), u64::from(local.power)));
+    let remote = spec.remote_members().iter();
+    local.chain(remote.map(|remote| (remote.name.as_str(), u64::from(remote.power))))
+}
+
+fn find_joining(
+    spec: &BlockchainClusterSpec,
+    name: &ClusterName,
+    power: &Power,
+    observed: &Observed,
+) -> BTreeMap<String, Joining> {
+    let mut joining = BTreeMap::new();
+    for validator in &spec.validators {
+        if !power.has_vote(&validator.name)
+            && let Some(report) = report_with_keys(observed, &validator.name)
+            && let Some(address) = elected_address(name, validator, observed)
+        {
+            let entry = Joining {
+                consensus_key: report.consensus_key.clone(),
+                member_key: report.member_key.clone(),
+                address,
+            };
+            joining.insert(validator.name.clone(), entry);
+        }
+    }
+    for member in spec.remote_members() {
+        if !power.has_vote(&member.name) {
+            let entry = Joining {
+                consensus_key: member.consensus_key.clone(),
+                member_key: member.member_key.clone(),
+                address: member.endpoint.clone(),
+            };
+            joining.insert(member.name.clone(), entry);
+        }
+    }
+    joining
+}
+
+fn find_new_keys(
     spec: &BlockchainClusterSpec,
     power: &Power,
     observed: &Observed,
 ) -> BTreeMap<String, NewKeys> {
-    let here = spec.validators.iter().filter_map(|it| {
-        with_keys(observed, &it.name)
-            .map(|shown| (&it.name, &shown.consensus_key, &shown.member_key))
-    });
-    let elsewhere = spec.federation.iter().flat_map(|federation| &federation.members);
-    let elsewhere = elsewhere.map(|it| (&it.name, &it.consensus_key, &it.member_key));
-    let newest = newest_report(observed);
-    let differing = here.chain(elsewhere).filter_map(|(name, consensus_key, member_key)| {
-        let replaces = newest?.members.get(name)?.member_key.to_string();
-        (power.held_by(name) > 0 && replaces != *member_key).then(|| {
-            let consensus_key = consensus_key.clone();
-            let member_key = member_key.clone();
-            (name.clone(), NewKeys { consensus_key, member_key, replaces })
-        })
-    });
-    differing.collect()
+    let mut new_keys = BTreeMap::new();
+    let Some(newest) = newest_report(observed) else { return new_keys };
+    let mut add_if_new = |name: &str, consensus_key: &str, member_key: &str| {
+        let Some(elected) = newest.members.get(name) else { return };
+        let replaces = elected.member_key.to_string();
+        if power.has_vote(name) && replaces != member_key {
+            let keys = NewKeys {
+                consensus_key: consensus_key.to_owned(),
+                member_key: member_key.to_owned(),
+                replaces,
+            };
+            new_keys.insert(name.to_owned(), keys);
+        }
+    };
+    for validator in &spec.validators {
+        if let Some(report) = report_with_keys(observed, &validator.name) {
+            add_if_new(&validator.name, &report.consensus_key, &report.member_key);
+        }
+    }
+    for member in spec.remote_members() {
+        add_if_new(&member.name, &member.consensus_key, &member.member_key);
+    }
+    new_keys
 }
 
 /// Whether removals waited for a validator when the desired members were last written, and no validator with a
 /// quorum reports its vote yet.
 fn is_still_awaited(name: &ClusterName, validator: &str, observed: &Observed) -> bool {
-    let live = observed.objects.get(&(Kind::ConfigMap, name.desired_members()));
-    let awaited =
-        live.and_then(|live| live["metadata"]["annotations"][ANNOTATION_AWAITED].as_str());
-    let deciding = observed.nodes.values().flatten().filter(|it| it.voting && it.quorum);
-    let mut lists = deciding.filter_map(|report| report.voting_validators.as_ref());
-    awaited.is_some_and(|names| names.split(',').any(|it| it == validator))
-        && !lists.any(|voting| voting.contains(validator))
+    let Some(live) = observed.object(Kind::ConfigMap, name.desired_members()) else { return false };
+    let awaited = live["metadata"]["annotations"][ANNOTATION_AWAITED].as_str();
+    let was_awaited = awaited.is_some_and(|names| names.split(',').any(|name| name == validator));
+    let has_voted = observed.reports().any(|report| {
+        report.voting
+            && report.quorum
+            && report.voting_validators.as_ref().is_some_and(|voting| voting.contains(validator))
+    });
+    was_awaited && !has_voted
 }

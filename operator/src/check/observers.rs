@@ -4,10 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_api_types::address::parse_key;
+use cairn_ledger::ids::PublicKey;
 use serde_json::{Value, json};
 
 use super::{Checked, Refusal};
 use crate::{
+    condition::Reason,
     crd::{BlockchainCluster, VolumeSpec},
     manifest::Kind,
     names::{ClusterName, LABEL_VALIDATOR, OBSERVERS_KEY},
@@ -15,7 +17,7 @@ use crate::{
     quantity::bytes,
 };
 
-/// What exists of a cluster's observers.
+/// The key and the volumes that a cluster's observers have now.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ExistingObservers {
     /// The public key that they share, once a pod has reported it.
@@ -28,34 +30,19 @@ pub struct ExistingObservers {
     pub volumes: BTreeMap<u32, VolumeSpec>,
 }
 
-pub(super) fn existing(
+pub(super) fn find_existing(
     cluster: &BlockchainCluster,
     name: &ClusterName,
     observed: &Observed,
 ) -> ExistingObservers {
-    let live = |kind, name| observed.objects.get(&(kind, name));
-    let own = cluster.spec.observers.as_ref().map(|it| it.storage.as_ref());
-    let wanted = own.map(|own| own.unwrap_or(&cluster.spec.storage.data));
-    let volume = |((kind, claim), live): (&(Kind, String), &Value)| {
-        let ordinal = name.observer_ordinal(claim.strip_prefix("data-")?)?;
-        let is_observers = live["metadata"]["labels"][LABEL_VALIDATOR].is_null();
-        let mut volume =
-            volume_of(live).filter(|_| *kind == Kind::PersistentVolumeClaim && is_observers)?;
-        // The API server lets only a bound claim grow.
-        if let Some(wanted) = wanted.filter(|it| bytes(&it.size.0) > bytes(&volume.size.0))
-            && live["status"]["phase"] == "Bound"
-        {
-            volume.size = wanted.size.clone();
-        }
-        Some((ordinal, volume))
-    };
+    let desired_members = observed.object(Kind::ConfigMap, name.desired_members());
+    let stateful_set = observed.object(Kind::StatefulSet, name.observers());
     ExistingObservers {
         public_key: observer_key(cluster, observed),
-        has_list: live(Kind::ConfigMap, name.desired_members())
-            .is_some_and(|map| map["data"][OBSERVERS_KEY].is_string()),
-        claim_template: live(Kind::StatefulSet, name.observers())
-            .and_then(|set| volume_of(&set["spec"]["volumeClaimTemplates"][0])),
-        volumes: observed.objects.iter().filter_map(volume).collect(),
+        has_list: desired_members.is_some_and(|live| live["data"][OBSERVERS_KEY].is_string()),
+        claim_template: stateful_set
+            .and_then(|live| read_volume(&live["spec"]["volumeClaimTemplates"][0])),
+        volumes: find_volumes(cluster, name, observed),
     }
 }
 
@@ -63,43 +50,82 @@ pub(super) fn existing(
 /// key stays as it is, so that no restart revokes it.
 pub(crate) fn observer_key(cluster: &BlockchainCluster, observed: &Observed) -> Option<String> {
     let replicas = cluster.spec.observers.as_ref()?.replicas;
-    let key_of = |ordinal: u32| {
+    let reported_key = |ordinal: u32| {
         let report = observed.observers.nodes.get(&ordinal)?.as_ref().ok()?;
         Some(report.member_key.clone())
     };
-    let recorded = || cluster.status.as_ref()?.observers.as_ref()?.public_key.clone();
-    let last = replicas.checked_sub(1).and_then(key_of);
-    last.or_else(recorded).or_else(|| (0..replicas).find_map(key_of))
+    let recorded_key = || cluster.status.as_ref()?.observers.as_ref()?.public_key.clone();
+    let key_of_last = replicas.checked_sub(1).and_then(reported_key);
+    key_of_last.or_else(recorded_key).or_else(|| (0..replicas).find_map(reported_key))
 }
 
 /// Reports admissions that the validators cannot make. An invalid key is left out, because the validators
 /// would reject the whole list.
 pub(super) fn skip_inadmissible(checked: &mut Checked) {
-    let refusal =
-        |reason, field: String, message| Refusal { reason, condition: "SpecValid", field, message };
-    let own = checked.spec.observers.as_ref().map(|_| "spec.observers");
-    let field = own.or(checked.spec.admitted_observers.first().map(|_| "spec.admittedObservers"));
-    if let Some(field) =
-        field.filter(|_| !checked.can_admit_observers() && !checked.awaits_upgrade())
+    let admitting_field = if checked.spec.observers.is_some() {
+        Some("spec.observers")
+    } else if !checked.spec.admitted_observers.is_empty() {
+        Some("spec.admittedObservers")
+    } else {
+        None
+    };
+    if let Some(field) = admitting_field
+        && !checked.can_admit_observers()
+        && !checked.awaits_upgrade()
     {
         let message = "observers need protocol 3: set spec.chain.protocol to 3".to_owned();
-        checked.skipped.push(refusal("ProtocolTooOld", field.into(), message));
+        checked.skipped.push(Refusal::of_spec(Reason::ProtocolTooOld, field, message));
     }
-    let mut seen = BTreeSet::new();
-    checked.spec.admitted_observers.retain(|observer| {
-        let message = match parse_key(&observer.public_key).map(|key| seen.insert(key)) {
-            Ok(true) => return true,
-            // CEL cannot compare a key with its address.
-            Ok(false) => "another admitted observer has this key: remove one".to_owned(),
+    let mut keys = BTreeSet::<PublicKey>::new();
+    for observer in std::mem::take(&mut checked.spec.admitted_observers) {
+        let message = match parse_key(&observer.public_key) {
             Err(error) => error.to_string(),
+            // The CRD cannot refuse this, because CEL cannot compare a key with its address.
+            Ok(key) if keys.contains(&key) => {
+                "another admitted observer has this key: remove one".to_owned()
+            }
+            Ok(key) => {
+                keys.insert(key);
+                checked.spec.admitted_observers.push(observer);
+                continue;
+            }
         };
         let field = format!("spec.admittedObservers[{}].publicKey", observer.name);
-        checked.skipped.push(refusal("SpecInvalid", field, message));
-        false
-    });
+        checked.skipped.push(Refusal::invalid(&field, message));
+    }
 }
 
-fn volume_of(claim: &Value) -> Option<VolumeSpec> {
+/// The existing claims of observers by ordinal, grown to the size of the spec where that is possible.
+fn find_volumes(
+    cluster: &BlockchainCluster,
+    name: &ClusterName,
+    observed: &Observed,
+) -> BTreeMap<u32, VolumeSpec> {
+    let observers = cluster.spec.observers.as_ref();
+    let wanted =
+        observers.map(|observers| observers.storage.as_ref().unwrap_or(&cluster.spec.storage.data));
+    let mut volumes = BTreeMap::new();
+    for ((kind, claim), live) in &observed.objects {
+        let is_of_validator = !live["metadata"]["labels"][LABEL_VALIDATOR].is_null();
+        if *kind != Kind::PersistentVolumeClaim || is_of_validator {
+            continue;
+        }
+        let Some(pod) = claim.strip_prefix("data-") else { continue };
+        let Some(ordinal) = name.observer_ordinal(pod) else { continue };
+        let Some(mut volume) = read_volume(live) else { continue };
+        // The API server lets only a bound claim grow.
+        if let Some(wanted) = wanted
+            && bytes(&wanted.size.0) > bytes(&volume.size.0)
+            && live["status"]["phase"] == "Bound"
+        {
+            volume.size = wanted.size.clone();
+        }
+        volumes.insert(ordinal, volume);
+    }
+    volumes
+}
+
+fn read_volume(claim: &Value) -> Option<VolumeSpec> {
     let spec = claim.get("spec")?;
     let volume = json!({
         "size": spec["resources"]["requests"]["storage"],

@@ -8,9 +8,10 @@ use serde_json::Value;
 
 use super::{
     Checked, Refusal, image,
-    written::{applied_config, config, config_hash, config_text, named, template},
+    written::{applied_config, config, config_hash, config_text, find_named, template},
 };
 use crate::{
+    condition::Reason,
     crd::{BlockchainClusterSpec, OrderKind, StoreKind, TikvSpec, TikvTlsSpec, ValidatorSpec},
     names::{ANNOTATION_CONFIG, CONTAINER, VOLUME_TIKV_TLS},
     observe::Observed,
@@ -23,7 +24,7 @@ pub struct Backend {
     pub order: OrderKind,
     /// Where it keeps blocks and state.
     pub store: StoreKind,
-    /// Its TiKV cluster.
+    /// The TiKV cluster of its log or its store, or the one from which it still copies blocks.
     pub tikv: Option<TikvSpec>,
 }
 
@@ -40,98 +41,101 @@ pub struct OrderChange {
 
 impl Backend {
     /// The backend that the spec describes.
-    pub(super) fn of(spec: &BlockchainClusterSpec) -> Self {
+    pub(super) fn from_spec(spec: &BlockchainClusterSpec) -> Self {
         Self { order: spec.order.kind, store: spec.store.kind, tikv: spec.tikv.clone() }
     }
 
     /// Whether both have the same log, or none. Another prefix or keyspace in TiKV is another log.
     fn has_order_of(&self, other: &Self) -> bool {
-        let both = self.tikv.as_ref().zip(other.tikv.as_ref());
-        let is_same_range = both.is_some_and(|(a, b)| a.key_range() == b.key_range());
-        self.order == other.order && (self.order != OrderKind::TiKV || is_same_range)
+        let has_same_range = match (&self.tikv, &other.tikv) {
+            (Some(tikv), Some(other_tikv)) => tikv.key_range() == other_tikv.key_range(),
+            _ => false,
+        };
+        self.order == other.order && (self.order != OrderKind::TiKV || has_same_range)
     }
 
-    /// This order beside the store of the spec. The store's TiKV follows the spec at any time.
+    /// Combines this order with the store of the spec. The store's TiKV follows the spec at any time.
     fn with_store_of(&self, spec: &BlockchainClusterSpec) -> Self {
         let tikv = match spec.store.kind {
             StoreKind::TiKV => spec.tikv.clone(),
-            StoreKind::Embedded => self.tikv.clone().filter(|_| self.order == OrderKind::TiKV),
+            StoreKind::Embedded if self.order == OrderKind::TiKV => self.tikv.clone(),
+            StoreKind::Embedded => None,
         };
         Self { order: self.order, store: spec.store.kind, tikv }
     }
 }
 
 /// Refuses to found a chain with an order that its protocol lacks.
-pub(super) fn refusal_to_found(spec: &BlockchainClusterSpec, founded: bool) -> Option<Refusal> {
+pub(super) fn check_order_of_new_chain(spec: &BlockchainClusterSpec) -> Option<Refusal> {
+    // A chain that exists already may have a later protocol than its genesis.
+    if spec.bootstrap.genesis_ref.is_some() || spec.bootstrap.restore.is_some() {
+        return None;
+    }
     let protocol = Protocol::of(spec.protocol().into());
-    // An existing chain may have a later protocol than its genesis.
-    let is_new =
-        !founded && spec.bootstrap.genesis_ref.is_none() && spec.bootstrap.restore.is_none();
-    (is_new && spec.order.kind == OrderKind::Direct && !protocol.has_direct_path()).then(|| Refusal {
-        reason: "SpecInvalid",
-        condition: "SpecValid",
-        field: "spec.order.type".into(),
-        message: format!(
-            "Direct needs protocol 3, and spec.chain.protocol is {protocol}: choose Raft or TiKV, or protocol 3"
-        ),
-    })
+    if spec.order.kind != OrderKind::Direct || protocol.has_direct_path() {
+        return None;
+    }
+    let message = format!(
+        "Direct needs protocol 3, and spec.chain.protocol is {protocol}: choose Raft or TiKV, or protocol 3"
+    );
+    Some(Refusal::invalid("spec.order.type", message))
 }
 
-/// The next step towards `spec.order`, and why the change is held, if it is. `recorded` is `status.order`.
-pub(super) fn next_step(
-    checked: &Checked,
+/// Sets `checked.order_change` to the next step towards `spec.order`, and skips the field if the change is held.
+/// `recorded` is `status.order`.
+pub(super) fn choose_orders(
+    checked: &mut Checked,
     recorded: Option<OrderKind>,
     observed: &Observed,
-) -> (OrderChange, Option<Refusal>) {
+) {
     if !checked.founded {
-        return (OrderChange::default(), None);
+        return;
     }
     let spec = &checked.spec;
-    let wanted = Backend::of(spec);
+    let wanted = Backend::from_spec(spec);
     let completed = common_order(checked, observed).or(recorded);
-    let present = present_backends(checked, completed, observed);
-    let has_other_log = |it: &Backend| it.order != OrderKind::Direct && !it.has_order_of(&wanted);
-    let is_other_log_in_use = active(checked, observed)
-        .any(|validator| present.get(&validator.name).is_some_and(has_other_log))
+    let backends = present_backends(checked, completed, observed);
+    let has_other_log =
+        |backend: &Backend| backend.order != OrderKind::Direct && !backend.has_order_of(&wanted);
+    let is_other_log_in_use = active_validators(checked, observed)
+        .any(|validator| backends.get(&validator.name).is_some_and(has_other_log))
         || completed.is_some_and(|order| order != OrderKind::Direct && order != wanted.order);
     let obstacle =
         protocol_obstacle(checked, observed).or_else(|| image_obstacle(checked, observed));
-    // A validator with `Direct` on an earlier protocol does not start, and any log mends that.
     let can_run_direct = checked.rules().is_some_and(Protocol::has_direct_path);
     let mut change = OrderChange { completed, ..OrderChange::default() };
-    let mut held = None;
-    for (validator, has) in &present {
-        if spec.tikv.is_none() {
-            let endpoints = has.tikv.iter().flat_map(|tikv| &tikv.pd_endpoints);
-            change.remaining_pd_endpoints.extend(endpoints.cloned());
+    let mut refusal = None;
+    for (validator, present) in &backends {
+        if spec.tikv.is_none()
+            && let Some(tikv) = &present.tikv
+        {
+            change.remaining_pd_endpoints.extend_from_slice(&tikv.pd_endpoints);
         }
-        if has.has_order_of(&wanted) || (has.order == OrderKind::Direct && !can_run_direct) {
+        // A validator with `Direct` on an earlier protocol does not start, so it gets the wanted log at once.
+        let cannot_start = present.order == OrderKind::Direct && !can_run_direct;
+        if present.has_order_of(&wanted) || cannot_start {
             continue;
         }
-        let needs_direct = is_other_log_in_use || has_other_log(has);
-        let interim = if let Some(obstacle) = &obstacle {
-            held = Some(hold(has.order, obstacle));
-            has
+        let needs_direct = is_other_log_in_use || has_other_log(present);
+        if let Some(obstacle) = &obstacle {
+            refusal = Some(refuse_change(present.order, obstacle));
+            change.interim.insert(validator.clone(), present.with_store_of(spec));
         } else if needs_direct && wanted.order != OrderKind::Direct {
-            &Backend { order: OrderKind::Direct, store: has.store, tikv: None }
-        } else {
-            continue;
-        };
-        change.interim.insert(validator.clone(), interim.with_store_of(spec));
+            let direct = Backend { order: OrderKind::Direct, store: present.store, tikv: None };
+            change.interim.insert(validator.clone(), direct.with_store_of(spec));
+        }
     }
-    (change, held)
+    checked.order_change = change;
+    checked.skipped.extend(refusal);
 }
 
-fn hold(kept: OrderKind, obstacle: &str) -> Refusal {
-    Refusal {
-        reason: "OrderChangeHeld",
-        condition: "SpecValid",
-        field: "spec.order.type".into(),
-        message: format!("validators keep the order {kept:?}, because {obstacle}"),
-    }
+fn refuse_change(kept: OrderKind, obstacle: &str) -> Refusal {
+    let message = format!("validators keep the order {kept:?}, because {obstacle}");
+    Refusal::of_spec(Reason::OrderChangeHeld, "spec.order.type", message)
 }
 
-/// Before protocol 3 blocks depend on the log. A validator that lacks the block of the upgrade counts too.
+/// Before protocol 3, blocks depend on the log. So the order stays until every validator has the block of the
+/// upgrade.
 fn protocol_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
     if let Some(rules) = checked.rules().filter(|rules| !rules.has_direct_path()) {
         return Some(format!(
@@ -139,7 +143,7 @@ fn protocol_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
         ));
     }
     // A validator reports 0 until it has opened its chain.
-    let mut reports = observed.nodes.values().flatten().filter(|report| report.protocol > 0);
+    let mut reports = observed.reports().filter(|report| report.protocol > 0);
     let behind = reports.find(|report| !Protocol::of(report.protocol).has_direct_path())?;
     Some(format!(
         "{} has not reached protocol 3: the change continues when it has caught up",
@@ -147,89 +151,127 @@ fn protocol_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
     ))
 }
 
-/// Only running the chain shows that an image knows its protocol, so a new image comes first.
+/// A new image is rolled out before a new backend, because only running the chain shows that the image supports
+/// the chain's protocol.
 pub(super) fn image_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
-    let changeable = active(checked, observed).filter(|it| !checked.barred.contains_key(&it.name));
-    changeable.into_iter().find_map(|validator| {
-        let name = &validator.name;
-        let wanted = checked.spec.pod_overrides.as_ref().and_then(image_in);
-        let wanted = wanted.map_or_else(|| checked.image_of(validator), str::to_owned);
-        let containers = observed.pods.get(name).and_then(|pod| pod.spec.as_ref());
-        let mut containers = containers.into_iter().flat_map(|spec| &spec.containers);
-        let runs = containers.find(|it| it.name == CONTAINER).and_then(|it| it.image.as_deref());
-        let runs = runs.or_else(|| image_in(template(checked, name, observed)?))?;
-        (!image::is_same(runs, &wanted)).then(|| {
-            format!(
+    let overridden = checked.spec.pod_overrides.as_ref().and_then(image_in);
+    for validator in active_validators(checked, observed) {
+        if checked.barred.contains_key(&validator.name) {
+            continue;
+        }
+        let Some(running) = running_image(checked, &validator.name, observed) else { continue };
+        let wanted = match overridden {
+            Some(image) => image.to_owned(),
+            None => checked.image_of(validator),
+        };
+        if !image::is_same(running, &wanted) {
+            return Some(format!(
                 "not all of them run {wanted} yet: the change continues after that update, or when the image is put back"
-            )
-        })
-    })
+            ));
+        }
+    }
+    None
+}
+
+/// The image in a validator's pod, or else in its pod template.
+fn running_image<'a>(
+    checked: &Checked,
+    validator: &str,
+    observed: &'a Observed,
+) -> Option<&'a str> {
+    if let Some(pod) = observed.pods.get(validator).and_then(|pod| pod.spec.as_ref())
+        && let Some(container) = pod.containers.iter().find(|container| container.name == CONTAINER)
+        && let Some(image) = &container.image
+    {
+        return Some(image);
+    }
+    image_in(template(checked, validator, observed)?)
 }
 
 /// The validators that run, or are about to.
-fn active<'a>(
+fn active_validators<'a>(
     checked: &'a Checked,
     observed: &'a Observed,
 ) -> impl Iterator<Item = &'a ValidatorSpec> {
-    checked.spec.validators.iter().filter(|ValidatorSpec { name, .. }| {
+    checked.spec.validators.iter().filter(move |ValidatorSpec { name, .. }| {
         let is_lost = checked.barred.contains_key(name) && !observed.pods.contains_key(name);
-        !is_lost && !checked.spec.fenced_validators.contains(name)
+        !is_lost && !checked.spec.is_fenced(name)
     })
 }
 
 /// The order of all validators, if each is ready with its present configuration.
 fn common_order(checked: &Checked, observed: &Observed) -> Option<OrderKind> {
-    let mut orders = active(checked, observed).map(|ValidatorSpec { name, .. }| {
-        let started_with =
-            observed.pods.get(name)?.metadata.annotations.as_ref()?.get(ANNOTATION_CONFIG)?;
-        let is_current = config_hash(template(checked, name, observed)?) == Some(started_with);
-        let is_ready = observed.nodes.get(name)?.as_ref().is_ok_and(|report| report.ready);
-        Some(configured(checked, name, observed).filter(|_| is_current && is_ready)?.order)
-    });
-    let first = orders.next()??;
-    orders.all(|order| order == Some(first)).then_some(first)
+    let mut common: Option<OrderKind> = None;
+    for validator in active_validators(checked, observed) {
+        let order = running_order(checked, &validator.name, observed)?;
+        if common.is_some_and(|common| common != order) {
+            return None;
+        }
+        common = Some(order);
+    }
+    common
 }
 
-/// The backend of each validator. Without a configuration of its own it has that of another validator,
-/// or the order that all ran last.
+/// The order of a validator that is ready, and has started with its present configuration.
+fn running_order(checked: &Checked, validator: &str, observed: &Observed) -> Option<OrderKind> {
+    let pod = observed.pods.get(validator)?;
+    let hash_at_start = pod.metadata.annotations.as_ref()?.get(ANNOTATION_CONFIG)?;
+    let present_hash = config_hash(template(checked, validator, observed)?)?;
+    if hash_at_start != present_hash || !observed.report(validator)?.ready {
+        return None;
+    }
+    Some(configured_backend(checked, validator, observed)?.order)
+}
+
+/// The backend of each validator. A validator without an intact configuration counts as having the backend of
+/// another validator, or else the order that all ran last.
 pub(super) fn present_backends(
     checked: &Checked,
     completed: Option<OrderKind>,
     observed: &Observed,
 ) -> BTreeMap<String, Backend> {
-    let names = checked.spec.validators.iter().map(|validator| &validator.name);
-    let own: Vec<_> = names.map(|name| (name, configured(checked, name, observed))).collect();
-    // Between the writes of a file and of its pod template, only that file names a store that is held.
-    let applied = || {
-        own.iter().find_map(|(name, _)| {
-            backend_in(
-                &applied_config(checked, name, observed)?,
-                template(checked, name, observed)?,
-            )
-        })
+    let validators = &checked.spec.validators;
+    let configured: Vec<Option<Backend>> = validators
+        .iter()
+        .map(|validator| configured_backend(checked, &validator.name, observed))
+        .collect();
+    let fallback = match configured.iter().flatten().next() {
+        Some(backend) => Some(backend.clone()),
+        None => completed.map(|order| reconstruct_backend(checked, order, observed)),
     };
-    // An edited file still names a TiKV that is being left.
-    let left_tikv = || {
-        own.iter().find_map(|(name, _)| {
-            let config: Value = toml::from_str(config_text(checked, name, observed)?).ok()?;
-            tikv_in(&config, template(checked, name, observed)?)
-        })
-    };
-    let last = || {
-        let Backend { store, tikv, .. } = applied().unwrap_or_else(|| Backend::of(&checked.spec));
-        let of_log = || checked.spec.tikv.clone().filter(|_| completed == Some(OrderKind::TiKV));
-        let tikv = tikv.or_else(of_log).or_else(left_tikv);
-        Some(Backend { order: completed?, store, tikv })
-    };
-    let fallback = own.iter().find_map(|(_, backend)| backend.clone()).or_else(last);
-    let known = |(name, own): (&String, Option<Backend>)| {
-        Some((name.clone(), own.or_else(|| fallback.clone())?))
-    };
-    own.into_iter().filter_map(known).collect()
+    let mut backends = BTreeMap::new();
+    for (validator, backend) in validators.iter().zip(configured) {
+        if let Some(backend) = backend.or_else(|| fallback.clone()) {
+            backends.insert(validator.name.clone(), backend);
+        }
+    }
+    backends
 }
 
-/// The backend in a validator's `cairn.toml`.
-fn configured(checked: &Checked, validator: &str, observed: &Observed) -> Option<Backend> {
+/// Finds the store and the TiKV that belong to the order that all ran last, while no configuration is intact.
+fn reconstruct_backend(checked: &Checked, order: OrderKind, observed: &Observed) -> Backend {
+    let names = || checked.spec.validators.iter().map(|validator| &validator.name);
+    // Between the writes of a file and of its pod template, only that file names a store that is held.
+    let applied = names().find_map(|name| {
+        backend_in(&applied_config(checked, name, observed)?, template(checked, name, observed)?)
+    });
+    let mut backend = applied.unwrap_or_else(|| Backend::from_spec(&checked.spec));
+    backend.order = order;
+    if backend.tikv.is_none() && order == OrderKind::TiKV {
+        backend.tikv.clone_from(&checked.spec.tikv);
+    }
+    if backend.tikv.is_none() {
+        // An edited file still names a TiKV that is being left.
+        backend.tikv = names().find_map(|name| {
+            let config: Value = toml::from_str(config_text(checked, name, observed)?).ok()?;
+            tikv_in(&config, template(checked, name, observed)?)
+        });
+    }
+    backend
+}
+
+/// The backend in a validator's `cairn.toml`, if that file is intact.
+fn configured_backend(checked: &Checked, validator: &str, observed: &Observed) -> Option<Backend> {
     backend_in(&config(checked, validator, observed)?, template(checked, validator, observed)?)
 }
 
@@ -237,13 +279,13 @@ fn backend_in(config: &Value, template: &Value) -> Option<Backend> {
     let order = OrderKind::ALL.into_iter().find(|order| config["order"] == order.in_config())?;
     let store = [StoreKind::Embedded, StoreKind::TiKV]
         .into_iter()
-        .find(|it| config["store"] == it.in_config())?;
+        .find(|store| config["store"] == store.in_config())?;
     Some(Backend { order, store, tikv: tikv_in(config, template) })
 }
 
 fn tikv_in(config: &Value, template: &Value) -> Option<TikvSpec> {
     let tikv = config.get("tikv")?;
-    let secret = named(&template["spec"]["volumes"], VOLUME_TIKV_TLS)
+    let secret = find_named(&template["spec"]["volumes"], VOLUME_TIKV_TLS)
         .and_then(|volume| volume["secret"]["secretName"].as_str());
     Some(TikvSpec {
         pd_endpoints: serde_json::from_value(tikv["pd"].clone()).ok()?,
@@ -255,5 +297,5 @@ fn tikv_in(config: &Value, template: &Value) -> Option<TikvSpec> {
 }
 
 fn image_in(template: &Value) -> Option<&str> {
-    named(&template["spec"]["containers"], CONTAINER)?["image"].as_str()
+    find_named(&template["spec"]["containers"], CONTAINER)?["image"].as_str()
 }

@@ -10,33 +10,26 @@ use cairn_ledger::limits::VOTING_POWER_TOTAL_MAX;
 use super::Refusal;
 use crate::crd::{BlockchainClusterSpec, OrderKind, StoreKind};
 
-/// All problems of the spec itself.
-pub(super) fn refusals(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
+/// Finds all problems of the spec that do not depend on the state of the cluster.
+pub(super) fn check_fields(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
     let mut refusals = Vec::new();
-    let mut refuse = |field: &str, message: String| {
-        refusals.push(Refusal {
-            reason: "SpecInvalid",
-            condition: "SpecValid",
-            field: field.to_owned(),
-            message,
-        });
-    };
-    let follows = spec.has_only_observers() && spec.bootstrap.genesis_ref.is_some();
-    if spec.validators.is_empty() && !follows || spec.validators.len() > 31 {
-        let count = spec.validators.len();
+    let mut refuse = |field: &str, message: String| refusals.push(Refusal::invalid(field, message));
+    let count = spec.validators.len();
+    let only_follows = spec.has_only_observers() && spec.bootstrap.genesis_ref.is_some();
+    if (count == 0 && !only_follows) || count > 31 {
         refuse("spec.validators", format!("there are {count}: must be 1 to 31"));
     }
-    if spec.observers.is_some() && spec.validators.iter().any(|it| it.name.starts_with("observers"))
-    {
+    let local_names = spec.validators.iter().map(|validator| &validator.name);
+    if spec.observers.is_some() && local_names.clone().any(|name| name.starts_with("observers")) {
         refuse("spec.observers", "the name of a validator must not begin with observers".into());
     }
-    let members = || spec.federation.iter().flat_map(|federation| &federation.members);
-    let names = (spec.validators.iter().map(|v| &v.name)).chain(members().map(|m| &m.name));
+    let members = spec.remote_members();
+    let names = local_names.chain(members.iter().map(|member| &member.name));
     let mut seen = BTreeSet::new();
     for name in names {
-        if !is_label(name) {
-            let fine = "must be a lower-case DNS label of at most 20 characters";
-            refuse("spec.validators", format!("{name:?} is not a valid name: {fine}"));
+        if !is_dns_label(name) {
+            let rule = "must be a lower-case DNS label of at most 20 characters";
+            refuse("spec.validators", format!("{name:?} is not a valid name: {rule}"));
         }
         if !seen.insert(name) {
             refuse(
@@ -45,7 +38,7 @@ pub(super) fn refusals(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
             );
         }
     }
-    for member in members() {
+    for member in members {
         for (name, key) in
             [("consensusKey", &member.consensus_key), ("memberKey", &member.member_key)]
         {
@@ -57,13 +50,14 @@ pub(super) fn refusals(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
             }
         }
     }
-    let powers = spec.validators.iter().map(|v| v.power).chain(members().map(|m| m.power));
+    let local_powers = spec.validators.iter().map(|validator| validator.power);
+    let mut powers = local_powers.chain(members.iter().map(|member| member.power));
     let total: u64 = powers.clone().map(u64::from).sum();
-    if powers.clone().any(|power| power == 0) || total > VOTING_POWER_TOTAL_MAX {
+    if powers.any(|power| power == 0) || total > VOTING_POWER_TOTAL_MAX {
         refuse("spec.validators", "a power of 0: every validator has at least 1".into());
     }
     for name in &spec.fenced_validators {
-        if !spec.validators.iter().any(|validator| validator.name == *name) {
+        if !spec.has_validator(name) {
             refuse("spec.fencedValidators", format!("{name} is not in spec.validators"));
         }
     }
@@ -72,22 +66,22 @@ pub(super) fn refusals(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
     }
     let uses_tikv = spec.order.kind == OrderKind::TiKV || spec.store.kind == StoreKind::TiKV;
     if uses_tikv != spec.tikv.is_some() {
-        let fine = "must be set if spec.order or spec.store is of type TiKV, and only then";
-        refuse("spec.tikv", fine.into());
+        let rule = "must be set if spec.order or spec.store is of type TiKV, and only then";
+        refuse("spec.tikv", rule.into());
     }
     if let Some(tikv) = &spec.tikv
         && tikv.tls.is_some() == tikv.plaintext
     {
-        let fine = "exactly one of tls and plaintext: true must be set";
-        refuse("spec.tikv", fine.into());
+        let rule = "exactly one of tls and plaintext: true must be set";
+        refuse("spec.tikv", rule.into());
     }
     refusals
 }
 
-fn is_label(name: &str) -> bool {
-    let inside = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
+fn is_dns_label(name: &str) -> bool {
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     (1..=20).contains(&name.len())
-        && name.bytes().all(inside)
+        && name.bytes().all(is_allowed)
         && !name.starts_with('-')
         && !name.ends_with('-')
 }
@@ -108,7 +102,7 @@ mod tests {
         });
         let spec = json!({"validators": [{"name": "alice"}], "federation": {"members": [bob]}});
         let spec: BlockchainClusterSpec = serde_json::from_value(spec).unwrap();
-        let fields: Vec<_> = refusals(&spec).into_iter().map(|it| it.field).collect();
+        let fields: Vec<_> = check_fields(&spec).into_iter().map(|refusal| refusal.field).collect();
         assert_eq!(fields, ["spec.federation.members[bob].consensusKey"]);
         let members = spec.federation.unwrap().members;
         assert_eq!(members[0].member_key, "4K9sWUMFwTgaDGPfdynrbxWqWS6sWmKbZoTjxLtVUibD");

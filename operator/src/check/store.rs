@@ -8,6 +8,7 @@ use super::{
     order::{image_obstacle, present_backends},
 };
 use crate::{
+    condition::Reason,
     crd::{OrderKind, StoreKind, StoreState},
     observe::{NodeReport, Observed},
 };
@@ -21,106 +22,133 @@ pub struct StoreChange {
     pub state: Option<StoreState>,
 }
 
-/// The next step towards `spec.store`, and why the change is held, if it is. `recorded` is `status.store`.
-pub(super) fn next_step(
-    checked: &Checked,
+/// The backend that one validator gets now.
+struct BackendChoice {
+    backend: Backend,
+    /// Why the validator does not get the store of the spec yet.
+    held_because: Option<String>,
+}
+
+/// Sets `checked.store_change` to the next step towards `spec.store`, and skips the field if the change is held.
+/// `recorded` is `status.store`.
+pub(super) fn choose_stores(
+    checked: &mut Checked,
     recorded: Option<StoreState>,
     observed: &Observed,
-) -> (StoreChange, Option<Refusal>) {
+) {
     if !checked.founded {
-        return (StoreChange::default(), None);
+        return;
     }
-    let present = present_backends(checked, checked.order_change.completed, observed);
-    let state = state(&present, recorded, observed);
-    let obstacle = image_obstacle(checked, observed).or_else(|| {
-        (state.is_none() || running(observed).any(|it| it.store.is_none())).then(|| {
-            "their image is not known to copy blocks: let a current one run first".to_owned()
-        })
-    });
+    let backends = present_backends(checked, checked.order_change.completed, observed);
+    let state = store_state(&backends, recorded, observed);
+    let all_can_copy =
+        state.is_some() && opened_reports(observed).all(|report| report.store.is_some());
+    let mut obstacle = image_obstacle(checked, observed);
+    if obstacle.is_none() && !all_can_copy {
+        obstacle =
+            Some("their image is not known to copy blocks: let a current one run first".into());
+    }
     let mut change = StoreChange { state, ..StoreChange::default() };
-    let mut held = None;
+    let mut held_because: Option<String> = None;
     for validator in &checked.spec.validators {
-        let Some(has) = present.get(&validator.name) else { continue };
+        let Some(present) = backends.get(&validator.name) else { continue };
         let wanted = checked.backend_of(validator);
-        let (next, why) = step(has, &wanted, state == Some(StoreState::Mixed), obstacle.as_deref());
-        held = held.or(why);
-        if next != wanted {
-            change.interim.insert(validator.name.clone(), next);
+        let choice = choose_backend(present, &wanted, state, obstacle.as_deref());
+        held_because = held_because.or(choice.held_because);
+        if choice.backend != wanted {
+            change.interim.insert(validator.name.clone(), choice.backend);
         }
     }
-    let refusal = held.map(|why| Refusal {
-        reason: "StoreChangeHeld",
-        condition: "SpecValid",
-        field: "spec.store.type".into(),
-        message: format!("validators keep their store, because {why}"),
-    });
-    (change, refusal)
+    checked.store_change = change;
+    if let Some(why) = held_because {
+        let message = format!("validators keep their store, because {why}");
+        checked.skipped.push(Refusal::of_spec(Reason::StoreChangeHeld, "spec.store.type", message));
+    }
 }
 
-/// The backend that a validator gets now, and why its change is held.
-fn step(
-    has: &Backend,
+fn choose_backend(
+    present: &Backend,
     wanted: &Backend,
-    is_mixed: bool,
+    state: Option<StoreState>,
     obstacle: Option<&str>,
-) -> (Backend, Option<String>) {
-    let with_blocks = has.tikv.as_ref().filter(|_| is_mixed || has.store == StoreKind::TiKV);
-    if let Some((old, new)) = with_blocks.zip(wanted.tikv.as_ref())
+) -> BackendChoice {
+    let may_have_blocks_in_tikv =
+        state == Some(StoreState::Mixed) || present.store == StoreKind::TiKV;
+    if let Some(old) = &present.tikv
+        && let Some(new) = &wanted.tikv
         && old.key_range() != new.key_range()
     {
-        let why = format!(
-            "blocks are still under {}: remove tikv, and wait until status.store is Embedded",
-            old.key_range()
-        );
-        return (has.clone(), Some(why));
+        let hold = |why| BackendChoice { backend: present.clone(), held_because: Some(why) };
+        if may_have_blocks_in_tikv {
+            return hold(format!(
+                "blocks are still under {}: remove tikv, and wait until status.store is Embedded",
+                old.key_range()
+            ));
+        }
+        // Log and store share one prefix, and a validator keeps its log while a change of the order is held.
+        if present.order == OrderKind::TiKV && wanted.order == OrderKind::TiKV {
+            return hold(format!("their log is still under {}", old.key_range()));
+        }
     }
-    // Log and store share one prefix, and a validator keeps its log while a change of the order is held.
-    if let Some((old, new)) = has.tikv.as_ref().zip(wanted.tikv.as_ref())
-        && old.key_range() != new.key_range()
-        && [has.order, wanted.order] == [OrderKind::TiKV; 2]
+    let mut store = wanted.store;
+    let mut held_because = None;
+    if let Some(obstacle) = obstacle
+        && present.store != wanted.store
     {
-        let why = format!("their log is still under {}", old.key_range());
-        return (has.clone(), Some(why));
+        store = present.store;
+        held_because = Some(obstacle.to_owned());
     }
-    let held = obstacle.filter(|_| has.store != wanted.store).map(str::to_owned);
-    let store = if held.is_some() { has.store } else { wanted.store };
-    let needs_tikv =
-        with_blocks.is_some() || store == StoreKind::TiKV || wanted.order == OrderKind::TiKV;
-    let tikv = wanted.tikv.as_ref().or(with_blocks).filter(|_| needs_tikv).cloned();
-    (Backend { order: wanted.order, store, tikv }, held)
+    let tikv = if may_have_blocks_in_tikv && present.tikv.is_some() {
+        // The validator needs its TiKV until the copy is complete, even if the spec has none.
+        wanted.tikv.as_ref().or(present.tikv.as_ref()).cloned()
+    } else if store == StoreKind::TiKV || wanted.order == OrderKind::TiKV {
+        wanted.tikv.clone()
+    } else {
+        None
+    };
+    BackendChoice { backend: Backend { order: wanted.order, store, tikv }, held_because }
 }
 
-/// A change ends only when every validator has reported that, a fenced one too.
-fn state(
-    present: &BTreeMap<String, Backend>,
+/// Finds where the blocks are. A change ends only when every validator has reported its end, a fenced one too.
+fn store_state(
+    backends: &BTreeMap<String, Backend>,
     recorded: Option<StoreState>,
     observed: &Observed,
 ) -> Option<StoreState> {
-    let reported = || running(observed).filter_map(|it| it.store.as_deref());
-    let stores: BTreeSet<_> =
-        present.values().map(|it| it.store.in_config()).chain(reported()).collect();
-    if stores.len() > 1 || running(observed).any(|it| it.store_change.is_some()) {
+    let reports: Vec<_> = opened_reports(observed).collect();
+    let mut stores: BTreeSet<&str> =
+        reports.iter().filter_map(|report| report.store.as_deref()).collect();
+    let is_reported = !stores.is_empty();
+    for backend in backends.values() {
+        stores.insert(backend.store.in_config());
+    }
+    if stores.len() > 1 || reports.iter().any(|report| report.store_change.is_some()) {
         return Some(StoreState::Mixed);
     }
-    let Some(first) = present.values().next() else { return recorded };
+    let Some(first) = backends.values().next() else { return recorded };
     let common = StoreState::from(first.store);
-    let reports =
-        |name: &String| running(observed).any(|it| it.validator == *name && it.store.is_some());
-    // A status can be lost. The files then show a change by a TiKV that neither order nor store names.
-    let is_leaving = |it: &Backend| {
-        it.tikv.is_some() && it.store != StoreKind::TiKV && it.order != OrderKind::TiKV
+    let was_changing = match recorded {
+        Some(recorded) => recorded != common,
+        // A status can be lost. The files then show a change by a TiKV that neither order nor store names.
+        None => backends.values().any(|backend| {
+            backend.tikv.is_some()
+                && backend.store != StoreKind::TiKV
+                && backend.order != OrderKind::TiKV
+        }),
     };
-    let was_changing = recorded.map_or_else(|| present.values().any(is_leaving), |it| it != common);
-    if was_changing && !present.keys().all(reports) {
-        return Some(StoreState::Mixed);
-    }
-    match running(observed).next() {
-        None => recorded,
-        Some(_) => reported().next().map(|_| common),
+    let all_have_reported = backends.keys().all(|name| {
+        reports.iter().any(|report| report.validator == *name && report.store.is_some())
+    });
+    if was_changing && !all_have_reported {
+        Some(StoreState::Mixed)
+    } else if reports.is_empty() {
+        recorded
+    } else {
+        is_reported.then_some(common)
     }
 }
 
 /// The reports of validators that have opened their store.
-fn running(observed: &Observed) -> impl Iterator<Item = &NodeReport> {
-    observed.nodes.values().flatten().filter(|it| it.ready || it.store.is_some())
+fn opened_reports(observed: &Observed) -> impl Iterator<Item = &NodeReport> {
+    observed.reports().filter(|report| report.ready || report.store.is_some())
 }

@@ -1,4 +1,4 @@
-//! Finds the addresses of validators elsewhere that the spec no longer lists. They vote until an election
+//! Finds the addresses of remote validators that the spec no longer lists. They vote until an election
 //! removes them, which may never happen. A founder's address also stays afterwards, because a change of
 //! `[peers]` restarts every validator.
 
@@ -6,38 +6,59 @@ use std::collections::BTreeMap;
 
 use cairn_ledger::genesis::Genesis;
 
-use super::{Checked, membership::newest_report, written};
+use super::{Checked, find_founder, newest_report, written};
 use crate::{
     crd::{BlockchainCluster, MemberRole},
     observe::Observed,
 };
 
-/// The last known addresses by name, without those of Services in this namespace.
-pub(super) fn endpoints(
+/// Finds the last known address of each such validator, unless it is that of a Service in this namespace.
+pub(super) fn find_endpoints(
     checked: &Checked,
     cluster: &BlockchainCluster,
     observed: &Observed,
 ) -> BTreeMap<String, String> {
-    let own = || checked.spec.validators.iter().map(|it| &it.name);
-    let others = || checked.spec.federation.iter().flat_map(|it| &it.members).map(|it| &it.name);
-    let founders = || checked.genesis.iter().flat_map(Genesis::validators).map(|it| &it.name);
-    let unlisted = founders().chain(&checked.needed);
-    let mut unlisted =
-        unlisted.filter(|name| own().chain(others()).all(|it| it != *name)).peekable();
-    if unlisted.peek().is_none() {
-        return BTreeMap::new();
+    let spec = &checked.spec;
+    let founders = checked.genesis.iter().flat_map(Genesis::validators);
+    let unlisted: Vec<&String> = founders
+        .map(|founder| &founder.name)
+        .chain(&checked.needed)
+        .filter(|name| !spec.has_validator(name) && spec.remote_member(name).is_none())
+        .collect();
+    let mut endpoints = BTreeMap::new();
+    // Usually there is none, and no file has to be parsed.
+    if unlisted.is_empty() {
+        return endpoints;
     }
-    let here = own().chain(&checked.membership.left_out);
-    let configs: Vec<_> = here.filter_map(|it| written::config(checked, it, observed)).collect();
-    let endpoint = |name: &String| {
-        let mut members = cluster.status.iter().flat_map(|status| &status.members);
-        let recorded = members.find(|it| it.name == *name && it.role == MemberRole::External);
-        let recorded = recorded.and_then(|it| it.endpoint.as_deref());
+    let local = spec.validators.iter().map(|validator| &validator.name);
+    let configs: Vec<_> = local
+        .chain(&checked.membership.left_out)
+        .filter_map(|validator| written::config(checked, validator, observed))
+        .collect();
+    for name in unlisted {
+        let elected = elected_endpoint(checked, name, observed);
+        let recorded = recorded_endpoint(cluster, name);
         let configured = configs.iter().filter_map(|config| config["peers"][name].as_str());
-        let elected = newest_report(observed).and_then(|report| report.members.get(name));
-        let elected = elected.filter(|_| founders().all(|it| it != name)).map(|it| &*it.address);
-        let mut known = elected.into_iter().chain(recorded).chain(configured);
-        Some((name.clone(), known.find(|it| *it != checked.name.mesh(name))?.to_owned()))
-    };
-    unlisted.filter_map(endpoint).collect()
+        let mut candidates = elected.into_iter().chain(recorded).chain(configured);
+        let local_service = checked.name.mesh(name);
+        if let Some(endpoint) = candidates.find(|endpoint| *endpoint != local_service) {
+            endpoints.insert(name.clone(), endpoint.to_owned());
+        }
+    }
+    endpoints
+}
+
+/// The address that the chain has for a validator. A founder keeps the address of `[peers]` instead.
+fn elected_endpoint<'a>(checked: &Checked, name: &str, observed: &'a Observed) -> Option<&'a str> {
+    if checked.genesis.as_ref().is_some_and(|genesis| find_founder(genesis, name).is_some()) {
+        return None;
+    }
+    Some(&newest_report(observed)?.members.get(name)?.address)
+}
+
+fn recorded_endpoint<'a>(cluster: &'a BlockchainCluster, name: &str) -> Option<&'a str> {
+    let mut members = cluster.recorded_members().iter();
+    let member =
+        members.find(|member| member.name == name && member.role == MemberRole::External)?;
+    member.endpoint.as_deref()
 }

@@ -19,15 +19,19 @@ pub(super) fn config(checked: &Checked, validator: &str, observed: &Observed) ->
     toml::from_str(text).ok()
 }
 
-/// The same also if the pod template has not followed yet. `None` if the file was edited.
+/// A validator's `cairn.toml` as the operator applied it last, even if the pod template has not followed yet.
+/// `None` if someone has edited the file.
 pub(super) fn applied_config(
     checked: &Checked,
     validator: &str,
     observed: &Observed,
 ) -> Option<Value> {
     let text = config_text(checked, validator, observed)?;
-    let live = observed.objects.get(&(Kind::ConfigMap, checked.name.validator(validator)))?;
-    toml::from_str(text).ok().filter(|_| is_unedited_config_map(live))
+    let live = observed.object(Kind::ConfigMap, checked.name.validator(validator))?;
+    if !is_unedited_config_map(live) {
+        return None;
+    }
+    toml::from_str(text).ok()
 }
 
 /// The text of a validator's `cairn.toml`, whoever wrote it.
@@ -36,7 +40,7 @@ pub(super) fn config_text<'a>(
     validator: &str,
     observed: &'a Observed,
 ) -> Option<&'a str> {
-    let live = observed.objects.get(&(Kind::ConfigMap, checked.name.validator(validator)))?;
+    let live = observed.object(Kind::ConfigMap, checked.name.validator(validator))?;
     live["data"][CONFIG_KEY].as_str()
 }
 
@@ -46,14 +50,16 @@ pub(super) fn template<'a>(
     validator: &str,
     observed: &'a Observed,
 ) -> Option<&'a Value> {
-    let live = observed.objects.get(&(Kind::StatefulSet, checked.name.validator(validator)))?;
+    let live = observed.object(Kind::StatefulSet, checked.name.validator(validator))?;
     live.pointer("/spec/template")
 }
 
+/// The hash of the `cairn.toml` that was written together with a pod template.
 pub(super) fn config_hash(template: &Value) -> Option<&str> {
     template["metadata"]["annotations"][ANNOTATION_CONFIG].as_str()
 }
 
-pub(super) fn named<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
+/// Finds an element in a list of containers or volumes.
+pub(super) fn find_named<'a>(list: &'a Value, name: &str) -> Option<&'a Value> {
     list.as_array()?.iter().find(|item| item["name"] == name)
 }

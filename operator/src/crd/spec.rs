@@ -235,10 +235,22 @@ impl BlockchainClusterSpec {
         }
     }
 
+    /// The entry of this name among the validators that other organisations run.
+    #[must_use]
+    pub fn remote_member(&self, name: &str) -> Option<&MemberSpec> {
+        self.remote_members().iter().find(|member| member.name == name)
+    }
+
+    /// The entry of this name among the validators that this object runs.
+    #[must_use]
+    pub fn validator(&self, name: &str) -> Option<&ValidatorSpec> {
+        self.validators.iter().find(|validator| validator.name == name)
+    }
+
     /// Whether `validators` has an entry of this name.
     #[must_use]
     pub fn has_validator(&self, name: &str) -> bool {
-        self.validators.iter().any(|validator| validator.name == name)
+        self.validator(name).is_some()
     }
 
     /// Whether `fencedValidators` stops this validator.

@@ -10,37 +10,62 @@ use crate::quantity::billionths;
 
 /// Whether `live` has everything that `desired` has.
 pub(super) fn is_within(desired: &Value, live: &Value) -> bool {
-    value_within("", desired, live, false)
+    is_value_within("", desired, live, false)
 }
 
 /// The values of `live` that differ from those of `desired`, by the path of their field.
 pub(super) fn differences(desired: &Value, live: &Value) -> BTreeMap<String, Value> {
-    let mut found = BTreeMap::new();
-    let mut open = vec![(String::new(), "", desired, live, false)];
-    while let Some((path, field, desired, live, quantities)) = open.pop() {
-        if value_within(field, desired, live, quantities) {
+    let mut differences = BTreeMap::new();
+    let root = Comparison { path: String::new(), field: "", desired, live, quantities: false };
+    let mut pending = vec![root];
+    while let Some(Comparison { path, field, desired, live, quantities }) = pending.pop() {
+        if is_value_within(field, desired, live, quantities) {
             continue;
         }
-        let quantities = quantities || has_quantities(field);
         match (desired, live, name_of_elements(field)) {
             (Value::Object(fields), Value::Object(_), _) => {
                 for (key, value) in fields {
-                    open.push((format!("{path}.{key}"), key, value, &live[key], quantities));
+                    pending.push(Comparison {
+                        path: format!("{path}.{key}"),
+                        field: key,
+                        desired: value,
+                        live: &live[key],
+                        quantities: quantities || has_quantities(field),
+                    });
                 }
             }
-            (Value::Array(items), Value::Array(others), Some(key))
+            (Value::Array(items), Value::Array(live_items), Some(key))
                 if items.iter().all(|item| item[key].is_string()) =>
             {
                 for item in items {
-                    let other = others.iter().find(|other| other[key] == item[key]);
-                    let path = format!("{path}[{}]", item[key].as_str().unwrap_or_default());
-                    open.push((path, "", item, other.unwrap_or(&Value::Null), false));
+                    let live_item = live_items.iter().find(|live_item| live_item[key] == item[key]);
+                    pending.push(Comparison {
+                        path: format!("{path}[{}]", item[key].as_str().unwrap_or_default()),
+                        field: "",
+                        desired: item,
+                        live: live_item.unwrap_or(&Value::Null),
+                        quantities: false,
+                    });
                 }
             }
-            _ => drop(found.insert(path, live.clone())),
+            _ => {
+                differences.insert(path, live.clone());
+            }
         }
     }
-    found
+    differences
+}
+
+/// The two values at one place in an object.
+struct Comparison<'a> {
+    /// The place, such as `.spec.containers[cairn].image`.
+    path: String,
+    /// The name of the field that has the values; empty for elements of a list.
+    field: &'a str,
+    desired: &'a Value,
+    live: &'a Value,
+    /// Whether strings at this place are Kubernetes quantities.
+    quantities: bool,
 }
 
 fn has_quantities(field: &str) -> bool {
@@ -48,13 +73,15 @@ fn has_quantities(field: &str) -> bool {
 }
 
 /// Compares the value of a field. `quantities`: strings in it are Kubernetes quantities.
-fn value_within(field: &str, desired: &Value, live: &Value, quantities: bool) -> bool {
+fn is_value_within(field: &str, desired: &Value, live: &Value, quantities: bool) -> bool {
     let quantities = quantities || has_quantities(field);
     match (desired, live) {
         (desired, Value::Null) => is_empty(desired),
         (Value::Null, live) => is_empty(live),
-        (Value::Object(desired), Value::Object(live)) => object_within(desired, live, quantities),
-        (Value::Array(desired), Value::Array(live)) => list_within(field, desired, live),
+        (Value::Object(desired), Value::Object(live)) => {
+            is_object_within(desired, live, quantities)
+        }
+        (Value::Array(desired), Value::Array(live)) => is_list_within(field, desired, live),
         (Value::Number(a), Value::Number(b)) => a == b || a.as_f64() == b.as_f64(),
         (Value::String(a), Value::String(b)) => {
             a == b || (quantities && billionths(a).is_some() && billionths(a) == billionths(b))
@@ -69,26 +96,25 @@ fn value_within(field: &str, desired: &Value, live: &Value, quantities: bool) ->
     }
 }
 
-fn object_within(
+fn is_object_within(
     desired: &Map<String, Value>,
     live: &Map<String, Value>,
     quantities: bool,
 ) -> bool {
     desired.iter().all(|(key, value)| {
         let live = live.get(key).unwrap_or(&Value::Null);
-        value_within(key, value, live, quantities)
+        is_value_within(key, value, live, quantities)
     })
 }
 
 /// Lists are compared element by element. Lists with named elements may have further elements.
-fn list_within(field: &str, desired: &[Value], live: &[Value]) -> bool {
-    let is_within = |(a, b): (&Value, &Value)| value_within("", a, b, false);
-    let Some(name) = name_of_elements(field) else {
-        return desired.len() == live.len() && desired.iter().zip(live).all(is_within);
+fn is_list_within(field: &str, desired: &[Value], live: &[Value]) -> bool {
+    let Some(key) = name_of_elements(field) else {
+        return desired.len() == live.len()
+            && desired.iter().zip(live).all(|(desired, live)| is_within(desired, live));
     };
     desired.iter().all(|element| {
-        let of_that_name = |other: &&Value| other.get(name) == element.get(name);
-        live.iter().filter(of_that_name).any(|other| is_within((element, other)))
+        live.iter().any(|other| other.get(key) == element.get(key) && is_within(element, other))
     })
 }
 

@@ -4,15 +4,22 @@ use crate::check::Checked;
 
 /// The text of `observers.toml`. A cluster that never had observers gets none, so that its members can admit
 /// with the command.
-pub(super) fn list(checked: &Checked) -> Option<String> {
-    let spec = &checked.spec;
+pub(super) fn observers_toml(checked: &Checked) -> Option<String> {
+    if !checked.can_admit_observers() {
+        return None;
+    }
     let own_key = checked.observers.public_key.as_ref();
-    let own = own_key.map(|key| (checked.name.observers(), key));
-    let others = spec.admitted_observers.iter().filter(|it| Some(&it.public_key) != own_key);
-    let all = others.map(|it| (it.name.clone(), &it.public_key)).chain(own);
-    let table: toml::Table = all.map(|(name, key)| (name, key.as_str().into())).collect();
+    let mut table = toml::Table::new();
+    for observer in &checked.spec.admitted_observers {
+        if Some(&observer.public_key) != own_key {
+            table.insert(observer.name.clone(), observer.public_key.as_str().into());
+        }
+    }
+    if let Some(key) = own_key {
+        table.insert(checked.name.observers(), key.as_str().into());
+    }
     let is_needed = checked.observers.has_list || !table.is_empty();
-    (is_needed && checked.can_admit_observers()).then(|| format!("[observers]\n{table}"))
+    is_needed.then(|| format!("[observers]\n{table}"))
 }
 
 /// The names of the observers whose forwarded transactions the validators take, sorted.
@@ -20,10 +27,11 @@ pub(super) fn writers(checked: &Checked) -> Vec<String> {
     if !checked.can_admit_observers() {
         return vec![];
     }
-    let own = checked.spec.observers.iter().filter(|it| it.forward_writes);
-    let others = checked.spec.admitted_observers.iter().filter(|it| it.allow_writes);
-    let mut names: Vec<_> = others.map(|it| it.name.clone()).collect();
-    names.extend(own.map(|_| checked.name.observers()));
+    let admitted = checked.spec.admitted_observers.iter().filter(|observer| observer.allow_writes);
+    let mut names: Vec<_> = admitted.map(|observer| observer.name.clone()).collect();
+    if checked.spec.observers.as_ref().is_some_and(|own| own.forward_writes) {
+        names.push(checked.name.observers());
+    }
     names.sort();
     names
 }

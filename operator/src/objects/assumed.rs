@@ -34,7 +34,7 @@ impl Checked {
             founded: genesis.is_some(),
             protocol: genesis.as_ref().map(Genesis::protocol),
             restore: cluster.spec.bootstrap.restore.clone(),
-            power: genesis.as_ref().map(Power::of),
+            power: genesis.as_ref().map(Power::from_genesis),
             needed: BTreeSet::new(),
             genesis,
             waiting_for: String::new(),

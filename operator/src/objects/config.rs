@@ -18,13 +18,13 @@ use crate::{
 pub(super) fn cairn_toml(checked: &Checked, validator: &ValidatorSpec) -> String {
     let mut config = checked.spec.config.clone().unwrap_or_default();
     merge(&mut config, &fixed_fields(checked, validator));
-    text_of(config)
+    to_toml_text(config)
 }
 
 /// An object as TOML, without its nulls.
-pub(super) fn text_of(mut config: Value) -> String {
-    super::pruned(&mut config);
-    match toml_of(&config) {
+pub(super) fn to_toml_text(mut config: Value) -> String {
+    super::remove_nulls(&mut config);
+    match to_toml(&config) {
         Some(toml::Value::Table(table)) => table.to_string(),
         _ => unreachable!("a JSON object is a TOML table"),
     }
@@ -112,22 +112,21 @@ fn any_address(port: u16) -> String {
 /// chain tells the validators the addresses of the others. A validator that reads `addresses.toml` keeps the
 /// entries that it has, and gets no further ones.
 fn peers(checked: &Checked, validator: &ValidatorSpec) -> Value {
-    let founders = checked.genesis.as_ref().map(Power::of);
+    let founders = checked.genesis.as_ref().map(Power::from_genesis);
     let founders = federation_members(checked, founders.as_ref());
-    let others = founders.into_iter().filter(|member| member.name != validator.name);
     let written = checked.membership.addresses.written_peers.get(&validator.name);
-    others
-        .filter_map(|member| {
-            let address = match written {
-                Some(written) => written.get(member.name)?.clone(),
-                None => {
-                    member.endpoint.map_or_else(|| checked.name.mesh(member.name), String::from)
-                }
-            };
-            Some((member.name.to_owned(), Value::from(address)))
-        })
-        .collect::<serde_json::Map<_, _>>()
-        .into()
+    let mut peers = serde_json::Map::new();
+    for founder in founders.iter().filter(|founder| founder.name != validator.name) {
+        let address = match (written, founder.endpoint) {
+            (Some(written), _) => written.get(founder.name).cloned(),
+            (None, Some(endpoint)) => Some(endpoint.to_owned()),
+            (None, None) => Some(checked.name.mesh(founder.name)),
+        };
+        if let Some(address) = address {
+            peers.insert(founder.name.to_owned(), address.into());
+        }
+    }
+    peers.into()
 }
 
 fn tikv(tikv: &TikvSpec) -> Value {
@@ -147,19 +146,19 @@ fn tikv(tikv: &TikvSpec) -> Value {
 
 /// Converts JSON to TOML. TOML has no null, and integers of at most 64 bits with a sign. Larger
 /// ones become floats, which the validator rejects with the name of the field.
-fn toml_of(value: &Value) -> Option<toml::Value> {
+fn to_toml(value: &Value) -> Option<toml::Value> {
     Some(match value {
         Value::Null => return None,
-        Value::Bool(yes) => toml::Value::Boolean(*yes),
+        Value::Bool(boolean) => toml::Value::Boolean(*boolean),
         Value::Number(number) => match (number.as_i64(), number.as_f64()) {
             (Some(whole), _) => toml::Value::Integer(whole),
             (None, Some(float)) => toml::Value::Float(float),
             (None, None) => return None,
         },
         Value::String(text) => toml::Value::String(text.clone()),
-        Value::Array(items) => toml::Value::Array(items.iter().filter_map(toml_of).collect()),
+        Value::Array(items) => toml::Value::Array(items.iter().filter_map(to_toml).collect()),
         Value::Object(fields) => toml::Value::Table(
-            fields.iter().filter_map(|(key, value)| Some((key.clone(), toml_of(value)?))).collect(),
+            fields.iter().filter_map(|(key, value)| Some((key.clone(), to_toml(value)?))).collect(),
         ),
     })
 }

@@ -1,6 +1,6 @@
 //! The ConfigMap with the connection details for clients: URL, certificate authorities, chain id and genesis.
 
-use super::{ingress, owned, parts::config_map};
+use super::{ingress, owned_manifest, parts::config_map};
 use crate::{
     check::Checked,
     crd::ApiSpec,
@@ -14,14 +14,14 @@ pub(super) fn details(checked: &Checked) -> Manifest {
     let observers = format!("{}.{}.svc", checked.name.observers(), checked.name.namespace);
     let api = &checked.spec.api;
     let has_observers = checked.spec.observers.is_some();
-    let rest = config_map([
+    let body = config_map([
         ("CAIRN_URL", Some(client_url(&checked.name, api))),
         ("CAIRN_OBSERVERS_URL", has_observers.then(|| direct_url(api, &observers))),
         ("CAIRN_CHAIN_ID", genesis.map(|genesis| genesis.chain().to_string())),
         (GENESIS_KEY, genesis.map(|genesis| genesis.to_json())),
         ("ca.crt", api.tls.as_ref().and_then(|tls| tls.ca_bundle.clone())),
     ]);
-    owned(checked, Kind::ConfigMap, checked.name.connection(), None, rest)
+    owned_manifest(checked, Kind::ConfigMap, checked.name.connection(), None, body)
 }
 
 /// The URL of the API, with a host name that its certificate has.

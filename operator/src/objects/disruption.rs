@@ -8,13 +8,12 @@ use std::{cmp::Reverse, collections::BTreeSet};
 use cairn_ledger::quorum::is_quorum;
 use k8s_openapi::{
     api::policy::v1::{PodDisruptionBudget, PodDisruptionBudgetSpec},
-    apimachinery::pkg::apis::meta::v1::ObjectMeta,
     apimachinery::pkg::util::intstr::IntOrString,
 };
 
 use super::{
-    Member, federation_members, is_stopped, owned,
-    parts::{default, selector, string_map},
+    Member, federation_members, is_stopped, owned_manifest,
+    parts::{StringMap, default, selector, with_annotations},
 };
 use crate::{
     check::Checked,
@@ -42,54 +41,55 @@ pub(super) fn budget(checked: &Checked, missing: &MissingVotes) -> Option<Manife
         DisruptionBudget::Disabled => return None,
         DisruptionBudget::Auto | DisruptionBudget::InTurns => {}
     }
-    let all = federation_members(checked, checked.power.as_ref());
-    let is_here =
-        |member: &Member<'_>| member.endpoint.is_none() && !is_stopped(checked, member.name);
-    let follows = |member: &Member<'_>| missing.followers.contains(member.name);
-    let votes = |member: &Member<'_>| !follows(member) && !missing.absent.contains(member.name);
-    let powers = |wanted: &dyn Fn(&Member<'_>) -> bool| -> Vec<u64> {
-        all.iter().filter(|member| wanted(member)).map(|member| member.power).collect()
-    };
-    let pods = Pods {
-        total: powers(&|_| true).iter().sum(),
-        elsewhere: powers(&|member| member.endpoint.is_some() && votes(member)).iter().sum(),
-        voting: powers(&|member| is_here(member) && votes(member)),
-        silent: powers(&|member| is_here(member) && !votes(member)),
+    let mut pods = CoveredPods {
         followers: missing.followers.len(),
         margin: missing.margin,
+        ..CoveredPods::default()
     };
-    let least = pods.min_available();
-    let because = (least >= pods.voting.len() + pods.silent.len()).then(|| {
+    for Member { name, power, endpoint } in federation_members(checked, checked.power.as_ref()) {
+        pods.total += power;
+        let is_voting = !missing.followers.contains(name) && !missing.absent.contains(name);
+        match endpoint {
+            Some(_) if is_voting => pods.elsewhere += power,
+            Some(_) => {}
+            None if is_stopped(checked, name) => {}
+            None if is_voting => pods.voting.push(power),
+            None => pods.silent.push(power),
+        }
+    }
+    let min_available = pods.min_available();
+    let mut annotations = StringMap::new();
+    if min_available >= pods.voting.len() + pods.silent.len() {
         let total = pods.total;
         let turns = if missing.turns.is_some() { ", and the members take turns" } else { "" };
-        format!(
+        let why = format!(
             "no pod may be evicted: more than 2/3 of the voting power of {total} has to vote{turns}"
-        )
-    });
-    let mut annotations = because.map(|why| string_map([(ANNOTATION_BECAUSE, &why)]));
+        );
+        annotations.insert(ANNOTATION_BECAUSE.to_owned(), why);
+    }
     if let Some(turns) = &missing.turns {
-        annotations.get_or_insert_default().insert(ANNOTATION_TURNS.to_owned(), turns.clone());
+        annotations.insert(ANNOTATION_TURNS.to_owned(), turns.clone());
     }
     let spec = PodDisruptionBudgetSpec {
-        min_available: Some(IntOrString::Int(least as i32)),
+        min_available: Some(IntOrString::Int(min_available as i32)),
         selector: Some(selector(checked.name.selector())),
         ..default()
     };
-    let metadata = ObjectMeta { annotations, ..default() };
-    let rest = PodDisruptionBudget { metadata, spec: Some(spec), ..default() };
-    Some(owned(checked, Kind::PodDisruptionBudget, checked.name.name.clone(), None, rest))
+    let metadata = with_annotations(&annotations);
+    let body = PodDisruptionBudget { metadata, spec: Some(spec), ..default() };
+    Some(owned_manifest(checked, Kind::PodDisruptionBudget, checked.name.name.clone(), None, body))
 }
 
 /// The pods that a budget covers, as the voting power behind them.
-#[derive(Debug)]
-struct Pods {
+#[derive(Debug, Default)]
+struct CoveredPods {
     /// The voting power of all validators.
     total: u64,
     /// The voting power that votes elsewhere.
     elsewhere: u64,
-    /// Validators here that vote.
+    /// The power of each local validator that votes.
     voting: Vec<u64>,
-    /// Validators here that should vote and do not.
+    /// The power of each local validator that should vote and does not.
     silent: Vec<u64>,
     /// How many pods run without a vote that counts.
     followers: usize,
@@ -97,7 +97,7 @@ struct Pods {
     margin: Option<usize>,
 }
 
-impl Pods {
+impl CoveredPods {
     /// How many pods have to stay. The budget counts every pod that is ready, so each follower raises the number
     /// by one: its pod must not stand in for one that votes. The number never falls below that of a cluster
     /// in which all vote: a validator that comes back is covered before the operator has noticed it.
@@ -114,11 +114,15 @@ impl Pods {
         let mut voting = voting.to_vec();
         voting.sort_by_key(|power| Reverse(*power));
         let mut left = self.elsewhere + voting.iter().sum::<u64>();
-        let leaves_quorum = |power: &&u64| {
-            left -= **power;
-            is_quorum(left, self.total)
-        };
-        voting.iter().take_while(leaves_quorum).count()
+        let mut spare = 0;
+        for power in voting {
+            left -= power;
+            if !is_quorum(left, self.total) {
+                break;
+            }
+            spare += 1;
+        }
+        spare
     }
 }
 
@@ -157,7 +161,7 @@ mod tests {
                 voting.iter().chain(silent).sum::<u64>() + if elsewhere > 0 { 2 } else { 0 };
             let voting = voting.to_vec();
             let silent = silent.to_vec();
-            let pods = Pods { total, elsewhere, voting, silent, followers, margin: None };
+            let pods = CoveredPods { total, elsewhere, voting, silent, followers, margin: None };
             assert_eq!(pods.min_available(), least, "{why}");
         }
     }
@@ -167,7 +171,7 @@ mod tests {
         for (margin, least) in [(None, 3), (Some(1), 3), (Some(2), 3), (Some(0), 4)] {
             let voting = vec![1; 4];
             let silent = vec![];
-            let pods = Pods { total: 4, elsewhere: 0, voting, silent, followers: 0, margin };
+            let pods = CoveredPods { total: 4, elsewhere: 0, voting, silent, followers: 0, margin };
             assert_eq!(pods.min_available(), least, "{margin:?}");
         }
     }
@@ -184,7 +188,7 @@ mod tests {
         ) {
             let followers = ready.min(silent.len());
             let total = voting.iter().chain(&silent).sum::<u64>() + elsewhere + away;
-            let pods = Pods {
+            let pods = CoveredPods {
                 total, elsewhere, voting: voting.clone(), silent: silent.clone(), followers, margin: None,
             };
             let decides = |gone: u64| (elsewhere + voting.iter().sum::<u64>() - gone) * 3 > total * 2;

@@ -33,8 +33,14 @@ pub(super) fn settings(retention: &BlockRetention) -> Option<Value> {
 
 /// The TCP ports that the pods connect to for the bucket.
 pub(super) fn ports(retention: Option<&BlockRetention>) -> Vec<u16> {
-    let reading = retention.filter(|it| it.history_place().is_some());
-    reading.map_or_else(Vec::new, |it| [&[PORT_HTTPS][..], &it.egress_ports[..]].concat())
+    match retention {
+        Some(retention) if retention.history_place().is_some() => {
+            let mut ports = vec![PORT_HTTPS];
+            ports.extend_from_slice(&retention.egress_ports);
+            ports
+        }
+        _ => vec![],
+    }
 }
 
 /// Gives the node's container access to the bucket. Call it after the init containers are added, because they

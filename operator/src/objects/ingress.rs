@@ -9,7 +9,7 @@ use k8s_openapi::api::networking::v1::{
 use serde_json::{Value, json};
 
 use super::{
-    owned,
+    owned_manifest,
     parts::{default, unless_empty, with_annotations},
 };
 use crate::{
@@ -19,18 +19,24 @@ use crate::{
     names::{ClusterName, PORT_API},
 };
 
-pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
+pub(super) fn manifests(checked: &Checked) -> Vec<Manifest> {
     let api = &checked.spec.api;
-    let issuer = api.tls.as_ref().and_then(|tls| Some((tls, tls.issuer_ref.as_ref()?)));
-    [
-        api.ingress.as_ref().map(|spec| ingress(checked, spec)),
-        api.gateway.as_ref().map(|spec| http_route(checked, spec)),
-        api.has_backend_tls().then(|| backend_tls_policy(checked)),
-        issuer.map(|(tls, issuer)| certificate(checked, issuer, &tls.dns_names)),
-    ]
-    .into_iter()
-    .flatten()
-    .collect()
+    let mut manifests = Vec::new();
+    if let Some(spec) = &api.ingress {
+        manifests.push(ingress(checked, spec));
+    }
+    if let Some(spec) = &api.gateway {
+        manifests.push(http_route(checked, spec));
+    }
+    if api.has_backend_tls() {
+        manifests.push(backend_tls_policy(checked));
+    }
+    if let Some(tls) = &api.tls
+        && let Some(issuer) = &tls.issuer_ref
+    {
+        manifests.push(certificate(checked, issuer, &tls.dns_names));
+    }
+    manifests
 }
 
 fn ingress(checked: &Checked, spec: &crd::IngressSpec) -> Manifest {
@@ -47,20 +53,20 @@ fn ingress(checked: &Checked, spec: &crd::IngressSpec) -> Manifest {
         tls: tls_secret_name.is_some().then(|| vec![tls]),
         ..default()
     };
-    let rest = Ingress { metadata: with_annotations(annotations), spec: Some(spec), ..default() };
-    owned(checked, Kind::Ingress, checked.name.api(), None, rest)
+    let body = Ingress { metadata: with_annotations(annotations), spec: Some(spec), ..default() };
+    owned_manifest(checked, Kind::Ingress, checked.name.api(), None, body)
 }
 
 fn http_route(checked: &Checked, spec: &GatewaySpec) -> Manifest {
     let GatewaySpec { name, namespace, hostnames } = spec;
-    let rest = json!({
+    let body = json!({
         "spec": {
             "parentRefs": [{ "name": name, "namespace": namespace }],
             "hostnames": unless_empty(hostnames),
             "rules": [{ "backendRefs": [{ "name": checked.name.api(), "port": PORT_API }] }],
         }
     });
-    owned(checked, Kind::HttpRoute, checked.name.api(), None, rest)
+    owned_manifest(checked, Kind::HttpRoute, checked.name.api(), None, body)
 }
 
 /// Makes a Gateway connect to the validators with TLS.
@@ -73,8 +79,8 @@ fn backend_tls_policy(checked: &Checked) -> Manifest {
         validation["wellKnownCACertificates"] = "System".into();
     }
     let service = json!({ "group": "", "kind": "Service", "name": checked.name.api() });
-    let rest = json!({ "spec": { "targetRefs": [service], "validation": validation } });
-    owned(checked, Kind::BackendTlsPolicy, checked.name.api(), None, rest)
+    let body = json!({ "spec": { "targetRefs": [service], "validation": validation } });
+    owned_manifest(checked, Kind::BackendTlsPolicy, checked.name.api(), None, body)
 }
 
 /// The host names of the Ingress and of the HTTPRoute.
@@ -87,13 +93,16 @@ pub(super) fn routed_hosts(api: &ApiSpec) -> impl Iterator<Item = &String> {
 pub(super) fn certified_host(cluster: &ClusterName, api: &ApiSpec) -> String {
     let service = format!("{}.{}.svc", cluster.api(), cluster.namespace);
     let names = api.tls.as_ref().map_or(&[][..], |tls| &tls.dns_names);
+    if names.contains(&service) {
+        return service;
+    }
     let matches_wildcard = |host: &&String| {
         host.split_once('.')
             .is_some_and(|(first, rest)| first != "*" && names.contains(&format!("*.{rest}")))
     };
     let other = names.iter().find(|name| !name.starts_with('*'));
     let other = other.or_else(|| routed_hosts(api).find(matches_wildcard));
-    other.filter(|_| !names.contains(&service)).cloned().unwrap_or(service)
+    other.cloned().unwrap_or(service)
 }
 
 /// cert-manager creates and renews the Secret; validators load changes without a restart.
@@ -108,14 +117,16 @@ fn certificate(checked: &Checked, issuer: &IssuerRef, wanted: &[String]) -> Mani
         ]
     };
     let mut names = of_service(checked.name.api()).to_vec();
-    names.extend(checked.spec.observers.iter().flat_map(|_| of_service(checked.name.observers())));
+    if checked.spec.observers.is_some() {
+        names.extend(of_service(checked.name.observers()));
+    }
     names.extend(routed_hosts(&checked.spec.api).cloned());
     let mut seen = std::collections::BTreeSet::new();
     names.retain(|name| seen.insert(name.clone()));
     if !wanted.is_empty() {
         names = wanted.to_vec();
     }
-    let rest = json!({
+    let body = json!({
         "spec": {
             "secretName": checked.name.api_certificate(),
             "dnsNames": names,
@@ -124,7 +135,7 @@ fn certificate(checked: &Checked, issuer: &IssuerRef, wanted: &[String]) -> Mani
             "usages": ["digital signature", "server auth"],
         }
     });
-    owned(checked, Kind::Certificate, checked.name.api_certificate(), None, rest)
+    owned_manifest(checked, Kind::Certificate, checked.name.api_certificate(), None, body)
 }
 
 fn issuer_ref(IssuerRef { name, kind }: &IssuerRef) -> Value {

@@ -3,12 +3,12 @@
 
 use serde_json::json;
 
-use super::{config::text_of, parts::unless_empty, pod::mounts};
+use super::{config::to_toml_text, parts::unless_empty, pod::mounts};
 use crate::{check::Checked, names::LINKS_CA_KEY};
 
 /// The text of `links.toml`, if the spec has links.
-pub(super) fn list(checked: &Checked) -> Option<String> {
-    let links = checked.spec.links.as_ref().filter(|it| !it.ledgers.is_empty())?;
+pub(super) fn links_toml(checked: &Checked) -> Option<String> {
+    let links = checked.spec.links.as_ref().filter(|links| !links.ledgers.is_empty())?;
     let mut file = json!({});
     for link in &links.ledgers {
         file["links"][&link.name] = json!({
@@ -23,5 +23,5 @@ pub(super) fn list(checked: &Checked) -> Option<String> {
             "ca_file": links.ca_bundle.as_ref().map(|_| LINKS_CA_KEY),
         });
     }
-    Some(text_of(file))
+    Some(to_toml_text(file))
 }

@@ -5,22 +5,27 @@
 use cairn_dashboards::rules::{self, Scope};
 use serde_json::{Value, json};
 
-use super::owned;
+use super::owned_manifest;
 use crate::{
     check::Checked,
     manifest::{Kind, Manifest},
     names::{LABEL_CLUSTER, LABEL_VALIDATOR},
 };
 
-pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
+pub(super) fn manifests(checked: &Checked) -> Vec<Manifest> {
     let monitoring = &checked.spec.monitoring;
     let mut manifests = vec![];
     let name = &checked.name;
     if monitoring.pod_monitor && !checked.is_without_validators() {
-        manifests.push(labelled(checked, Kind::PodMonitor, &name.name, pod_monitor(checked)));
+        manifests.push(monitoring_manifest(
+            checked,
+            Kind::PodMonitor,
+            &name.name,
+            pod_monitor(checked),
+        ));
     }
     if monitoring.pod_monitor && checked.spec.observers.is_some() {
-        manifests.push(labelled(
+        manifests.push(monitoring_manifest(
             checked,
             Kind::PodMonitor,
             &name.observers(),
@@ -28,14 +33,19 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
         ));
     }
     if monitoring.rules {
-        manifests.push(labelled(checked, Kind::PrometheusRule, &name.name, rules(checked)));
+        manifests.push(monitoring_manifest(
+            checked,
+            Kind::PrometheusRule,
+            &name.name,
+            rules(checked),
+        ));
     }
     manifests
 }
 
-fn labelled(checked: &Checked, kind: Kind, name: &str, spec: Value) -> Manifest {
-    let rest = json!({ "metadata": { "labels": checked.spec.monitoring.labels }, "spec": spec });
-    owned(checked, kind, name.to_owned(), None, rest)
+fn monitoring_manifest(checked: &Checked, kind: Kind, name: &str, spec: Value) -> Manifest {
+    let body = json!({ "metadata": { "labels": checked.spec.monitoring.labels }, "spec": spec });
+    owned_manifest(checked, kind, name.to_owned(), None, body)
 }
 
 fn pod_monitor(checked: &Checked) -> Value {

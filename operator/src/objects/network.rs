@@ -13,7 +13,7 @@ use k8s_openapi::{
 use serde_json::Value;
 
 use super::{
-    history, owned,
+    history, owned_manifest,
     parts::{StringMap, default, selector, string_map, strings, unless_empty},
 };
 use crate::{
@@ -48,17 +48,17 @@ const LABEL_NAME: &str = "app.kubernetes.io/name";
 /// The `policyTypes` of a policy that restricts both directions.
 pub(crate) const BOTH: &[&str] = &["Ingress", "Egress"];
 
-pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
+pub(super) fn manifests(checked: &Checked) -> Vec<Manifest> {
     if !checked.spec.network_policy.enabled {
         return vec![];
     }
-    let ours = || checked.name.selector();
+    let validators = || checked.name.selector();
     let policies = [
-        ("deny", policy(ours(), BOTH, vec![], vec![])),
+        ("deny", policy(validators(), BOTH, vec![], vec![])),
         ("mesh", mesh(checked)),
-        ("api", policy(ours(), &["Ingress"], vec![api(checked)], vec![])),
-        ("admin", policy(ours(), &["Ingress"], vec![admin(checked)], vec![])),
-        ("outside", policy(ours(), &["Egress"], vec![], outside(checked))),
+        ("api", policy(validators(), &["Ingress"], vec![api(checked)], vec![])),
+        ("admin", policy(validators(), &["Ingress"], vec![admin(checked)], vec![])),
+        ("outside", policy(validators(), &["Egress"], vec![], outside(checked))),
     ];
     policies
         .into_iter()
@@ -66,7 +66,7 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
         .chain(links(checked).map(|policy| ("links", policy)))
         .map(|(purpose, policy)| {
             let name = format!("{}-{purpose}", checked.name.name);
-            owned(checked, Kind::NetworkPolicy, name, None, policy)
+            owned_manifest(checked, Kind::NetworkPolicy, name, None, policy)
         })
         .collect()
 }
@@ -80,21 +80,23 @@ pub(super) fn of_observers(checked: &Checked, ports: impl Iterator<Item = u16>) 
 /// Connections from validators and observers. The source addresses of other organisations' nodes are not
 /// known, so with such nodes the port is open to all: the mesh rejects keys that the chain does not name.
 fn mesh(checked: &Checked) -> NetworkPolicy {
-    let ours = pods(checked.name.selector());
-    let members = checked.spec.federation.as_ref().map_or(&[][..], |f| &f.members);
+    let validators = pods(checked.name.selector());
+    let members = checked.spec.remote_members();
     let leaving = checked.membership.unlisted_endpoints.iter();
-    let leaving = leaving.filter(|(name, _)| checked.needed.contains(*name)).map(|(_, it)| it);
+    let leaving =
+        leaving.filter(|(name, _)| checked.needed.contains(*name)).map(|(_, endpoint)| endpoint);
     let endpoints: Vec<_> = members.iter().map(|member| &member.endpoint).chain(leaving).collect();
     // If a validator joined with a load balancer's address, local validators use that address, too.
-    let is_exposed = checked.spec.validators.iter().any(|it| it.mesh_service.is_some());
+    let is_exposed =
+        checked.spec.validators.iter().any(|validator| validator.mesh_service.is_some());
     let is_open =
         !endpoints.is_empty() || is_exposed || !checked.spec.admitted_observers.is_empty();
-    let from = match checked.spec.observers {
-        _ if is_open => None,
-        Some(_) => Some(vec![ours.clone(), pods(checked.name.observer_selector())]),
-        None => Some(vec![ours.clone()]),
-    };
-    let mut egress = vec![to_peers(vec![ours], PORT_MESH)];
+    let mut sources = vec![validators.clone()];
+    if checked.spec.observers.is_some() {
+        sources.push(pods(checked.name.observer_selector()));
+    }
+    let from = if is_open { None } else { Some(sources) };
+    let mut egress = vec![to_peers(vec![validators], PORT_MESH)];
     let elsewhere = endpoints.iter().filter_map(|endpoint| port_of(endpoint));
     let elsewhere = tcp(elsewhere.chain(is_exposed.then_some(PORT_MESH)));
     if !elsewhere.is_empty() {
@@ -137,9 +139,9 @@ fn admin(checked: &Checked) -> IngressRule {
 /// During a restore from a claim, the validators copy the blocks from the validator that mounts the claim.
 fn restore(checked: &Checked) -> Option<NetworkPolicy> {
     checked.restore.as_ref()?.from.claim_name.as_ref()?;
-    let ours = vec![pods(checked.name.selector())];
-    let ingress = vec![from_peers(ours.clone(), PORT_ADMIN)];
-    Some(policy(checked.name.selector(), BOTH, ingress, vec![to_peers(ours, PORT_ADMIN)]))
+    let validators = vec![pods(checked.name.selector())];
+    let ingress = vec![from_peers(validators.clone(), PORT_ADMIN)];
+    Some(policy(checked.name.selector(), BOTH, ingress, vec![to_peers(validators, PORT_ADMIN)]))
 }
 
 /// Validators fetch proofs from the APIs of linked ledgers. Linked ledgers in this namespace also fetch
@@ -148,14 +150,16 @@ fn links(checked: &Checked) -> Option<NetworkPolicy> {
     let mut clusters = Vec::new();
     let mut ports = Vec::new();
     for link in checked.spec.linked_ledgers() {
-        let cluster = link.cluster.clone().map(|name| ClusterName { name, ..checked.name.clone() });
-        let service =
-            cluster.as_ref().map(|it| format!("://{}.{}.svc:{PORT_API}", it.api(), it.namespace));
-        let urls = if link.connect.is_empty() { &link.urls } else { &link.connect };
-        let elsewhere =
-            urls.iter().filter(|url| service.as_ref().is_none_or(|it| !url.ends_with(it)));
-        ports.extend(elsewhere.filter_map(|url| port_of_url(url)));
-        clusters.extend(cluster.map(|it| pods(it.selector())));
+        let dialled = if link.connect.is_empty() { &link.urls } else { &link.connect };
+        let mut urls: Vec<&String> = dialled.iter().collect();
+        if let Some(name) = &link.cluster {
+            // The rule for a cluster in this namespace selects its pods, so its Service needs no open port.
+            let cluster = ClusterName { name: name.clone(), ..checked.name.clone() };
+            let service = format!("://{}.{}.svc:{PORT_API}", cluster.api(), cluster.namespace);
+            urls.retain(|url| !url.ends_with(&service));
+            clusters.push(pods(cluster.selector()));
+        }
+        ports.extend(urls.into_iter().filter_map(|url| port_of_url(url)));
     }
     let mut ingress = Vec::new();
     let mut egress = Vec::new();
@@ -164,7 +168,9 @@ fn links(checked: &Checked) -> Option<NetworkPolicy> {
         ingress.push(from_peers(clusters.clone(), PORT_API));
         egress.push(to_peers(clusters, PORT_API));
     }
-    egress.extend((!ports.is_empty()).then(|| to_anywhere(tcp(ports))));
+    if !ports.is_empty() {
+        egress.push(to_anywhere(tcp(ports)));
+    }
     (!egress.is_empty()).then(|| policy(checked.name.selector(), BOTH, ingress, egress))
 }
 
@@ -183,8 +189,9 @@ fn outside(checked: &Checked) -> Vec<EgressRule> {
         let pd = endpoints.iter().filter_map(|endpoint| port_of(endpoint));
         egress.push(to_anywhere(tcp(pd.chain([PORT_TIKV]))));
     }
-    let signers = checked.spec.validators.iter().filter_map(|it| it.member_key_signer.as_ref());
-    let signers = tcp(signers.flat_map(|it| it.egress_ports.iter().copied()));
+    let signers =
+        checked.spec.validators.iter().filter_map(|validator| validator.member_key_signer.as_ref());
+    let signers = tcp(signers.flat_map(|signer| signer.egress_ports.iter().copied()));
     if !signers.is_empty() {
         egress.push(to_anywhere(signers));
     }

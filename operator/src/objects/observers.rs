@@ -19,9 +19,9 @@ use serde_json::Value;
 
 use super::{
     history::{self, PORT_HTTPS},
-    kept, network, owned,
+    network, owned_manifest,
     parts::{config_map, default, selector, to_json, with_labels, without_kind},
-    services,
+    retained_manifest, services,
     validator::{claim_spec, set_without_template},
 };
 use crate::{
@@ -31,18 +31,18 @@ use crate::{
     names::{ADDRESSES_KEY, PORT_MESH},
 };
 
-pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
+pub(super) fn manifests(checked: &Checked) -> Vec<Manifest> {
     let mut manifests = claims(checked);
     let Some(observers) = &checked.spec.observers else { return manifests };
     let spec = &checked.spec;
     let pods = checked.name.observer_selector();
     let addresses = toml::Table::from_iter(
-        config::peers(checked, observers).into_iter().map(|(name, it)| (name, it.into())),
+        config::peers(checked, observers).into_iter().map(|(name, address)| (name, address.into())),
     );
     let mut objects = vec![
         (Kind::ServiceAccount, to_json(services::account_without_token())),
         (Kind::ConfigMap, to_json(config_map([(ADDRESSES_KEY, Some(addresses.to_string()))]))),
-        (Kind::Service, to_json(services::of_api(checked, &observers.service, pods.clone()))),
+        (Kind::Service, to_json(services::api_service(checked, &observers.service, pods.clone()))),
     ];
     if spec.network_policy.enabled {
         objects.push((Kind::NetworkPolicy, to_json(policy(checked, observers))));
@@ -61,8 +61,11 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
     if checked.genesis.is_some() {
         objects.push((Kind::StatefulSet, stateful_set(checked, observers)));
     }
-    let object = |(kind, rest)| {
-        labelled(checked, owned(checked, kind, checked.name.observers(), None, rest))
+    let object = |(kind, body)| {
+        with_observer_labels(
+            checked,
+            owned_manifest(checked, kind, checked.name.observers(), None, body),
+        )
     };
     manifests.extend(objects.into_iter().map(object));
     manifests
@@ -100,14 +103,22 @@ fn stateful_set(checked: &Checked, observers: &ObserversSpec) -> Value {
 /// The operator writes the claims before the StatefulSet would, because a claim template cannot grow. The
 /// claims of replicas that no longer run stay, and follow `retention.whenDeleted`.
 fn claims(checked: &Checked) -> Vec<Manifest> {
-    let observers = checked.spec.observers.iter();
-    let wanted = observers.flat_map(|it| (0..it.replicas).map(|at| (at, volume(checked, it))));
-    let mut volumes = BTreeMap::from_iter(wanted);
-    volumes.extend(checked.observers.volumes.iter().map(|(at, volume)| (*at, volume)));
+    let mut volumes = BTreeMap::new();
+    if let Some(observers) = &checked.spec.observers {
+        for ordinal in 0..observers.replicas {
+            volumes.insert(ordinal, volume(checked, observers));
+        }
+    }
+    for (ordinal, existing) in &checked.observers.volumes {
+        volumes.insert(*ordinal, existing);
+    }
     let claim = |(ordinal, volume)| {
         let name = checked.name.observer_claim(ordinal);
-        let rest = PersistentVolumeClaim { spec: Some(claim_spec(volume)), ..default() };
-        labelled(checked, kept(checked, Kind::PersistentVolumeClaim, name, None, rest))
+        let body = PersistentVolumeClaim { spec: Some(claim_spec(volume)), ..default() };
+        with_observer_labels(
+            checked,
+            retained_manifest(checked, Kind::PersistentVolumeClaim, name, None, body),
+        )
     };
     volumes.into_iter().map(claim).collect()
 }
@@ -118,7 +129,7 @@ fn volume<'a>(checked: &'a Checked, observers: &'a ObserversSpec) -> &'a VolumeS
 
 fn policy(checked: &Checked, observers: &ObserversSpec) -> NetworkPolicy {
     let peers = config::peers(checked, observers);
-    let settings = config::of_user(checked, observers);
+    let settings = config::user_settings(checked, observers);
     let ports = (peers.values().filter_map(|endpoint| network::port_of(endpoint)))
         .chain([PORT_MESH])
         .chain(sinks::ports(&observers.sinks))
@@ -129,7 +140,7 @@ fn policy(checked: &Checked, observers: &ObserversSpec) -> NetworkPolicy {
     network::of_observers(checked, ports)
 }
 
-fn labelled(checked: &Checked, mut manifest: Manifest) -> Manifest {
+fn with_observer_labels(checked: &Checked, mut manifest: Manifest) -> Manifest {
     for (key, label) in checked.name.observer_labels() {
         manifest.value["metadata"]["labels"][key] = label.into();
     }

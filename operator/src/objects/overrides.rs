@@ -35,23 +35,30 @@ pub(super) fn apply(
     }
     let config = &base["metadata"]["annotations"][ANNOTATION_CONFIG];
     template["metadata"]["annotations"][ANNOTATION_CONFIG] = config.clone();
-    put_back(&mut template, &base, "containers", CONTAINER, false);
-    put_back(&mut template, &base, "volumes", "data", true);
+    restore_element(&mut template, &base, "containers", CONTAINER, Restore::IfMissing);
+    restore_element(&mut template, &base, "volumes", "data", Restore::Always);
     template
 }
 
-/// Restores the list element of that name if it is missing, and with `exactly` also if it was
-/// changed.
-fn put_back(template: &mut Value, base: &Value, list: &str, name: &str, exactly: bool) {
-    let named = |value: &Value| value["name"] == name;
-    let original = base["spec"][list].as_array().and_then(|items| items.iter().find(|i| named(i)));
+/// When an element of the operator's template replaces what the overrides have made of it.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Restore {
+    IfMissing,
+    Always,
+}
+
+/// Restores the element of that name in a list of the pod's spec.
+fn restore_element(template: &mut Value, base: &Value, list: &str, name: &str, when: Restore) {
+    let original = base["spec"][list]
+        .as_array()
+        .and_then(|items| items.iter().find(|item| item["name"] == name));
     let Some(original) = original else { return };
     if !template["spec"][list].is_array() {
         template["spec"][list] = base["spec"][list].clone();
     }
     let Some(items) = template["spec"][list].as_array_mut() else { return };
-    match items.iter_mut().find(|item| named(item)) {
-        Some(item) if exactly => *item = original.clone(),
+    match items.iter_mut().find(|item| item["name"] == name) {
+        Some(item) if when == Restore::Always => *item = original.clone(),
         Some(_) => {}
         None => items.insert(0, original.clone()),
     }

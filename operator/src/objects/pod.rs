@@ -72,7 +72,7 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
         service_account_name: Some(name.validator(&validator.name)),
         affinity: affinity(checked, spec.availability.anti_affinity, name.selector()),
         topology_spread_constraints: spread(checked, &name.selector()),
-        ..common(checked, validator, volumes(checked, validator))
+        ..common_spec(checked, validator, volumes(checked, validator))
     };
     let overrides = spec.pod_overrides.as_ref();
     if checked.has_default_requests && !sets_resources(checked, validator, overrides) {
@@ -86,11 +86,11 @@ pub(super) fn template(checked: &Checked, validator: &ValidatorSpec) -> Value {
         signer::add(&mut pod, spec);
     }
     let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
-    customized(checked, base, overrides, name.labels(Some(&validator.name)))
+    customize(checked, base, overrides, name.labels(Some(&validator.name)))
 }
 
 /// The template with the spec's common metadata and the overrides, which cannot change `labels`.
-pub(super) fn customized(
+pub(super) fn customize(
     checked: &Checked,
     base: PodTemplateSpec,
     overrides: Option<&Value>,
@@ -99,7 +99,7 @@ pub(super) fn customized(
     let mut base = to_json(base);
     super::add_common_metadata(&checked.spec, &mut base["metadata"]);
     let mut template = overrides::apply(overrides, labels, base);
-    super::pruned(&mut template);
+    super::remove_nulls(&mut template);
     template
 }
 
@@ -117,13 +117,14 @@ pub(super) fn metadata(checked: &Checked, labels: StringMap, config: &str) -> Ob
 }
 
 /// The fields that the pods of validators and observers share. The only container runs the node.
-pub(super) fn common(
+pub(super) fn common_spec(
     checked: &Checked,
     validator: &ValidatorSpec,
     volumes: Vec<MountedVolume>,
 ) -> PodSpec {
     let spec = &checked.spec;
-    let (mounts, volumes) = volumes.into_iter().map(|it| (it.mount, it.volume)).unzip();
+    let (mounts, volumes) =
+        volumes.into_iter().map(|mounted| (mounted.mount, mounted.volume)).unzip();
     let tolerated =
         if validator.tolerations.is_empty() { &spec.tolerations } else { &validator.tolerations };
     PodSpec {
@@ -157,10 +158,10 @@ pub(super) fn sets_resources(
 ) -> bool {
     let pod = &overrides.unwrap_or(&Value::Null)["spec"];
     let containers = pod["containers"].as_array().into_iter().flatten();
-    let mut overrides = containers.filter(|it| it["name"] == CONTAINER).chain([pod]);
+    let mut overrides = containers.filter(|container| container["name"] == CONTAINER).chain([pod]);
     validator.resources.is_some()
         || checked.spec.resources.is_some()
-        || overrides.any(|it| it.get("resources").is_some())
+        || overrides.any(|section| section.get("resources").is_some())
 }
 
 /// The security context of a pod.
@@ -203,7 +204,8 @@ pub(super) fn restricted_container(name: &str, mounts: Vec<VolumeMount>) -> Cont
 /// returns.
 fn tolerations(named: &[Toleration]) -> Vec<Toleration> {
     let ours = ["node.kubernetes.io/not-ready", "node.kubernetes.io/unreachable"];
-    let not_named = |key: &&str| !named.iter().any(|it| it.key.as_deref() == Some(key));
+    let not_named =
+        |key: &&str| !named.iter().any(|toleration| toleration.key.as_deref() == Some(key));
     let ours = ours.into_iter().filter(not_named).map(|key| Toleration {
         key: Some(key.to_owned()),
         operator: Some("Exists".to_owned()),
@@ -215,7 +217,7 @@ fn tolerations(named: &[Toleration]) -> Vec<Toleration> {
 
 fn container(checked: &Checked, validator: &ValidatorSpec, mounts: Vec<VolumeMount>) -> Container {
     let own = validator.image.as_ref();
-    let pull_policy = own.and_then(|i| i.pull_policy).or(checked.spec.image.pull_policy);
+    let pull_policy = own.and_then(|image| image.pull_policy).or(checked.spec.image.pull_policy);
     let config = format!("{}/{CONFIG_KEY}", mounts::CONFIG);
     let port = |name: &str, port: u16| ContainerPort {
         name: Some(name.into()),
@@ -303,7 +305,11 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
         let members = config_map_volume("members", &name.desired_members(), None);
         volumes.push(read(mounts::MEMBERS, optional(members)));
     }
-    if checked.spec.retention_of(&validator.name).is_some_and(|it| it.history_place().is_none()) {
+    if checked
+        .spec
+        .retention_of(&validator.name)
+        .is_some_and(|retention| retention.history_place().is_none())
+    {
         let result = config_map_volume("backup-result", &name.backup_result(), None);
         volumes.push(read(mounts::BACKUP_RESULT, optional(result)));
     }
@@ -312,7 +318,9 @@ fn volumes(checked: &Checked, validator: &ValidatorSpec) -> Vec<MountedVolume> {
         volumes.push(read(mounts::MEMBER_KEY, secret_volume(VOLUME_MEMBER_KEY, &key.name, item)));
     }
     volumes.extend(api_volumes(checked));
-    if let Some(keys) = checked.spec.links.as_ref().and_then(|it| it.keys_secret_name.as_ref()) {
+    if let Some(keys) =
+        checked.spec.links.as_ref().and_then(|links| links.keys_secret_name.as_ref())
+    {
         volumes.push(read(mounts::LINK_KEYS, secret_volume("link-keys", keys, None)));
     }
     if let Some(tls) = checked.backend_of(validator).tikv.and_then(|tikv| tikv.tls) {
@@ -329,8 +337,8 @@ pub(super) fn api_volumes(checked: &Checked) -> Vec<MountedVolume> {
     let read = MountedVolume::read_only;
     let mut volumes = vec![];
     if let Some(ApiTlsSpec { secret_name, .. }) = &spec.api.tls {
-        let made = name.api_certificate();
-        let certificate = secret_name.as_ref().unwrap_or(&made);
+        let issued = name.api_certificate();
+        let certificate = secret_name.as_ref().unwrap_or(&issued);
         volumes.push(read(mounts::API_TLS, secret_volume("api-tls", certificate, None)));
     }
     if let Some(keys) = &spec.api.keys_secret {
@@ -343,20 +351,21 @@ pub(super) fn api_volumes(checked: &Checked) -> Vec<MountedVolume> {
 /// The first list that is not empty: the validator's, the spec's, or the operator's.
 fn pull_secrets(checked: &Checked, validator: &ValidatorSpec) -> Option<Vec<LocalObjectReference>> {
     let images = validator.image.iter().chain([&checked.spec.image]);
-    let mut lists = images.map(|it| &it.pull_secrets).chain([&checked.pod_defaults.pull_secrets]);
+    let mut lists =
+        images.map(|image| &image.pull_secrets).chain([&checked.pod_defaults.pull_secrets]);
     lists.find(|names| !names.is_empty()).map(|names| references(names))
 }
 
 /// Keeps the pods with these labels on different nodes.
 pub(super) fn affinity(
     checked: &Checked,
-    apart: AntiAffinity,
+    anti_affinity: AntiAffinity,
     pods: StringMap,
 ) -> Option<Affinity> {
     let topology_key = checked.spec.availability.topology_key.clone();
     let term = PodAffinityTerm { label_selector: Some(selector(pods)), topology_key, ..default() };
     let mut rules = PodAntiAffinity::default();
-    match apart {
+    match anti_affinity {
         AntiAffinity::None => return None,
         AntiAffinity::Required => {
             rules.required_during_scheduling_ignored_during_execution = Some(vec![term]);

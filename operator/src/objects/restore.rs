@@ -42,13 +42,18 @@ pub(super) fn add(
     let place = backup_container::argument(&restore.from);
     let arguments = [RESTORE_CONTAINER, place, "--data", mounts::DATA, "--unless-exists"];
     let mut arguments = Vec::from(arguments.map(str::to_owned));
-    arguments.extend(last_block(restore));
+    arguments.extend(last_block_flag(restore));
     let is_into_tikv = checked.backend_of(validator).store == StoreKind::TiKV;
-    arguments.extend(is_into_tikv.then(|| format!("--config={}/{CONFIG_KEY}", mounts::CONFIG)));
+    if is_into_tikv {
+        arguments.push(format!("--config={}/{CONFIG_KEY}", mounts::CONFIG));
+    }
     let node = &pod.containers[0];
     let data = [mount("data", mounts::DATA)];
     // The configuration loads only with the files that it names.
-    let mounts = node.volume_mounts.as_deref().filter(|_| is_into_tikv).unwrap_or(&data);
+    let mounts = match &node.volume_mounts {
+        Some(node_mounts) if is_into_tikv => node_mounts.as_slice(),
+        _ => data.as_slice(),
+    };
     let mut containers = vec![backup_container::container(&restore.from, &arguments, mounts)];
     let mut volumes = backup_container::volumes(&restore.from);
     if let Some(first) = restores_through(checked, validator) {
@@ -75,8 +80,11 @@ pub(super) fn add_to_observer(
     let mut arguments = Vec::from(arguments.map(str::to_owned));
     arguments.push(format!("--genesis={}/{GENESIS_KEY}", mounts::GENESIS));
     // The later blocks of the backup from which the validators came are of an abandoned branch.
-    let of_validators = checked.spec.bootstrap.restore.iter().filter(|it| it.from.is_same(from));
-    arguments.extend(of_validators.flat_map(last_block));
+    if let Some(of_validators) = &checked.spec.bootstrap.restore
+        && of_validators.from.is_same(from)
+    {
+        arguments.extend(last_block_flag(of_validators));
+    }
     let mounts = [mount("data", mounts::DATA), read_only_mount("genesis", mounts::GENESIS)];
     let container = backup_container::container(from, &arguments, &mounts);
     attach(from, vec![container], backup_container::volumes(from), pod);
@@ -84,9 +92,11 @@ pub(super) fn add_to_observer(
 }
 
 /// The argument that ends a restore before the end of its backup.
-fn last_block(restore: &RestoreSpec) -> Option<String> {
-    let by_time = || Some(format!("--to-time={}", restore.to_time.as_ref()?.0));
-    restore.to_height.map(|height| format!("--to-height={height}")).or_else(by_time)
+fn last_block_flag(restore: &RestoreSpec) -> Option<String> {
+    match restore.to_height {
+        Some(height) => Some(format!("--to-height={height}")),
+        None => Some(format!("--to-time={}", restore.to_time.as_ref()?.0)),
+    }
 }
 
 /// Adds init containers, with the image, the resources and the variables of the node.

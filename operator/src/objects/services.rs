@@ -6,7 +6,7 @@ use k8s_openapi::{
 };
 
 use super::{
-    belonging, owned,
+    managed_validators, owned_manifest,
     parts::{StringMap, default, unless_empty, variant_name, with_annotations},
 };
 use crate::{
@@ -16,9 +16,9 @@ use crate::{
     names::{COMPONENT_VALIDATOR, LABEL_COMPONENT, PORT_ADMIN, PORT_API, PORT_EVENTS, PORT_MESH},
 };
 
-pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
+pub(super) fn manifests(checked: &Checked) -> Vec<Manifest> {
     let mut manifests = vec![client_service(checked)];
-    let validators = belonging(checked);
+    let validators = managed_validators(checked);
     let names = validators.iter().map(|validator| &validator.name);
     for validator in names.chain(&checked.membership.left_out) {
         manifests.push(account(checked, validator));
@@ -33,12 +33,18 @@ pub(super) fn all(checked: &Checked) -> Vec<Manifest> {
 
 /// The account of a validator's pod. It has no permissions, and its token is not mounted.
 fn account(checked: &Checked, validator: &str) -> Manifest {
-    let mut rest = account_without_token();
-    let spec = checked.spec.validators.iter().find(|it| it.name == validator);
-    if let Some(signer) = spec.and_then(|it| it.member_key_signer.as_ref()) {
-        rest.metadata = with_annotations(&signer.service_account_annotations);
+    let mut body = account_without_token();
+    let spec = checked.spec.validator(validator);
+    if let Some(signer) = spec.and_then(|spec| spec.member_key_signer.as_ref()) {
+        body.metadata = with_annotations(&signer.service_account_annotations);
     }
-    owned(checked, Kind::ServiceAccount, checked.name.validator(validator), Some(validator), rest)
+    owned_manifest(
+        checked,
+        Kind::ServiceAccount,
+        checked.name.validator(validator),
+        Some(validator),
+        body,
+    )
 }
 
 pub(super) fn account_without_token() -> ServiceAccount {
@@ -56,8 +62,8 @@ fn peer_service(checked: &Checked, validator: &str) -> Manifest {
         ports: Some(vec![port("mesh", PORT_MESH), port("admin", PORT_ADMIN)]),
         ..default()
     };
-    let rest = Service { spec: Some(spec), ..default() };
-    owned(checked, Kind::Service, checked.name.validator(validator), Some(validator), rest)
+    let body = Service { spec: Some(spec), ..default() };
+    owned_manifest(checked, Kind::Service, checked.name.validator(validator), Some(validator), body)
 }
 
 /// The address of a validator for other organisations. It includes pods that are not ready, too.
@@ -68,8 +74,14 @@ fn mesh_service(checked: &Checked, validator: &str, spec: &crd::ServiceSpec) -> 
         ports: Some(vec![port("mesh", PORT_MESH)]),
         ..default()
     };
-    let rest = exposed(checked, spec, base);
-    owned(checked, Kind::Service, checked.name.mesh_service(validator), Some(validator), rest)
+    let body = with_user_settings(checked, spec, base);
+    owned_manifest(
+        checked,
+        Kind::Service,
+        checked.name.mesh_service(validator),
+        Some(validator),
+        body,
+    )
 }
 
 /// The client API of the validators that are ready, except those whose label `plan::endpoints` has changed.
@@ -80,22 +92,26 @@ fn client_service(checked: &Checked) -> Manifest {
     if checked.is_without_validators() {
         selector = checked.name.observer_selector();
     }
-    let rest = of_api(checked, &checked.spec.api.service, selector);
-    owned(checked, Kind::Service, checked.name.api(), None, rest)
+    let body = api_service(checked, &checked.spec.api.service, selector);
+    owned_manifest(checked, Kind::Service, checked.name.api(), None, body)
 }
 
 /// A Service for the client API of the pods with these labels.
-pub(super) fn of_api(checked: &Checked, service: &crd::ServiceSpec, pods: StringMap) -> Service {
+pub(super) fn api_service(
+    checked: &Checked,
+    service: &crd::ServiceSpec,
+    pods: StringMap,
+) -> Service {
     let protocol = if checked.spec.api.tls.is_some() { "https" } else { "http" };
     let api = ServicePort { name: Some("http".into()), ..port("api", PORT_API) };
     let ports = [api, port("events", PORT_EVENTS)]
         .map(|port| ServicePort { app_protocol: Some(protocol.into()), ..port });
     let base = ServiceSpec { selector: Some(pods), ports: Some(ports.into()), ..default() };
-    exposed(checked, service, base)
+    with_user_settings(checked, service, base)
 }
 
 /// Adds the fields that users choose to `base`.
-fn exposed(checked: &Checked, service: &crd::ServiceSpec, base: ServiceSpec) -> Service {
+fn with_user_settings(checked: &Checked, service: &crd::ServiceSpec, base: ServiceSpec) -> Service {
     let families = service.ip_family_policy.or(checked.spec.api.service.ip_family_policy);
     let spec = ServiceSpec {
         type_: Some(variant_name(service.kind)),

@@ -11,9 +11,9 @@ use k8s_openapi::{
 };
 
 use super::{
-    config as configuration, is_stopped, kept, owned,
+    config as configuration, is_stopped, owned_manifest,
     parts::{StringMap, config_map, default, selector, string_map, variant_name, with_labels},
-    pod,
+    pod, retained_manifest,
 };
 use crate::{
     check::Checked,
@@ -31,8 +31,8 @@ const REVISIONS: i32 = 3;
 pub fn config(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
     let text = configuration::cairn_toml(checked, validator);
     let name = checked.name.validator(&validator.name);
-    let rest = config_map([(CONFIG_KEY, Some(text))]);
-    owned(checked, Kind::ConfigMap, name, Some(&validator.name), rest)
+    let body = config_map([(CONFIG_KEY, Some(text))]);
+    owned_manifest(checked, Kind::ConfigMap, name, Some(&validator.name), body)
 }
 
 /// The StatefulSet of a validator. The number of replicas is not part of the template, so stopping
@@ -45,7 +45,7 @@ pub fn stateful_set(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
     let replicas = (!is_stopped(checked, &validator.name)).into();
     let set =
         set_without_template(&name, checked.name.validator_selector(&validator.name), replicas);
-    let mut manifest = owned(checked, Kind::StatefulSet, name, Some(&validator.name), set);
+    let mut manifest = owned_manifest(checked, Kind::StatefulSet, name, Some(&validator.name), set);
     manifest.value["spec"]["template"] = template;
     manifest
 }
@@ -78,9 +78,10 @@ pub fn template_hash(stateful_set: &Manifest) -> &str {
 pub fn claim(checked: &Checked, validator: &ValidatorSpec) -> Manifest {
     let volume = validator.storage.as_ref().unwrap_or(&checked.spec.storage.data);
     let metadata = checked.genesis.as_ref().map(with_chain_label).unwrap_or_default();
-    let rest = PersistentVolumeClaim { metadata, spec: Some(claim_spec(volume)), ..default() };
+    let body = PersistentVolumeClaim { metadata, spec: Some(claim_spec(volume)), ..default() };
     let name = checked.name.claim(&validator.name);
-    let mut claim = kept(checked, Kind::PersistentVolumeClaim, name, Some(&validator.name), rest);
+    let mut claim =
+        retained_manifest(checked, Kind::PersistentVolumeClaim, name, Some(&validator.name), body);
     if checked.membership.keys_on_volumes.contains(&validator.name) {
         claim.value["metadata"]["annotations"][ANNOTATION_HAS_MEMBER_KEY] = "true".into();
     }
@@ -101,8 +102,8 @@ pub(crate) fn claim_spec(volume: &VolumeSpec) -> PersistentVolumeClaimSpec {
 #[must_use]
 pub fn genesis(checked: &Checked, genesis: &Genesis) -> Manifest {
     let data = config_map([(GENESIS_KEY, Some(genesis.to_json()))]);
-    let rest = ConfigMap { metadata: with_chain_label(genesis), immutable: Some(true), ..data };
-    kept(checked, Kind::ConfigMap, checked.name.genesis(), None, rest)
+    let body = ConfigMap { metadata: with_chain_label(genesis), immutable: Some(true), ..data };
+    retained_manifest(checked, Kind::ConfigMap, checked.name.genesis(), None, body)
 }
 
 /// Label values have at most 63 characters, a chain id has 64.

@@ -43,8 +43,34 @@ impl WatchedKind {
     }
 }
 
-/// A watch of one kind, in one namespace or in all.
-pub(super) type Watch = (WatchedKind, Option<String>);
+/// A watch of one kind.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Watch {
+    pub(super) watched: WatchedKind,
+    /// `None` for all namespaces.
+    pub(super) namespace: Option<String>,
+}
+
+/// An object of a cluster, without the fields that the operator does not use.
+pub(super) struct WatchedObject {
+    pub(super) watched: WatchedKind,
+    pub(super) name: String,
+    pub(super) value: Value,
+}
+
+/// What identifies an object in the whole Kubernetes cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+struct ObjectKey {
+    watched: WatchedKind,
+    namespace: String,
+    name: String,
+}
+
+impl ObjectKey {
+    fn new(watch: &Watch, namespace: &str, name: &str) -> Self {
+        Self { watched: watch.watched, namespace: namespace.to_owned(), name: name.to_owned() }
+    }
+}
 
 /// An object that a pass wrote, and that the next pass has to see.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -73,9 +99,10 @@ struct CachedObject {
 #[derive(Default)]
 struct CacheState {
     clusters: HashMap<ClusterName, Arc<BlockchainCluster>>,
+    /// The objects of each cluster, by kind and name.
     objects: HashMap<ClusterName, BTreeMap<(WatchedKind, String), CachedObject>>,
     /// The cluster of each object. Its label may change.
-    cluster_of: HashMap<(WatchedKind, String, String), ClusterName>,
+    cluster_of: HashMap<ObjectKey, ClusterName>,
     /// The resource version that each watch has reached. Missing until its first list is complete.
     reached: HashMap<Watch, u64>,
     /// Lists that are in progress.
@@ -87,11 +114,11 @@ struct CacheState {
 /// What a list has returned so far. Objects are only removed from the cache when it is complete.
 #[derive(Default)]
 struct ListInProgress {
-    returned: HashSet<(String, String)>,
+    returned: HashSet<ObjectKey>,
     version: u64,
 }
 
-/// The cache.
+/// The clusters and their objects, as the watches last returned them.
 #[derive(Default)]
 pub(crate) struct Cache {
     state: Mutex<CacheState>,
@@ -117,30 +144,35 @@ impl Cache {
 
     /// The number of clusters that could not be decoded.
     #[must_use]
-    pub(crate) fn undecodable(&self) -> usize {
+    pub(crate) fn undecodable_count(&self) -> usize {
         self.lock().undecodable.len()
     }
 
     /// The objects of a cluster, as JSON.
-    pub(super) fn objects(&self, name: &ClusterName) -> Vec<(WatchedKind, String, Value)> {
-        let kept = self.lock().objects.get(name).cloned().unwrap_or_default();
-        let parse = |((watched, name), kept): ((WatchedKind, String), CachedObject)| {
-            Some((watched, name, serde_json::from_str(&kept.body).ok()?))
-        };
-        kept.into_iter().filter_map(parse).collect()
+    pub(super) fn objects(&self, name: &ClusterName) -> Vec<WatchedObject> {
+        // The objects are copied, so that they are parsed without the lock.
+        let cached = self.lock().objects.get(name).cloned().unwrap_or_default();
+        let mut objects = Vec::new();
+        for ((watched, name), object) in cached {
+            if let Ok(value) = serde_json::from_str(&object.body) {
+                objects.push(WatchedObject { watched, name, value });
+            }
+        }
+        objects
     }
 
     /// The pods of a cluster, as JSON.
     pub(super) fn pods(&self, name: &ClusterName) -> Vec<Value> {
         let state = self.lock();
-        let of_pods = (WatchedKind::Pod, String::new())..=(WatchedKind::Pod, char::MAX.to_string());
+        let pod_keys =
+            (WatchedKind::Pod, String::new())..=(WatchedKind::Pod, char::MAX.to_string());
         let objects = state.objects.get(name).into_iter();
-        let pods = objects.flat_map(|objects| objects.range(of_pods.clone()));
-        pods.filter_map(|(_, kept)| serde_json::from_str(&kept.body).ok()).collect()
+        let pods = objects.flat_map(|objects| objects.range(pod_keys.clone()));
+        pods.filter_map(|(_, cached)| serde_json::from_str(&cached.body).ok()).collect()
     }
 
     /// The number of clusters.
-    pub(crate) fn count(&self) -> usize {
+    pub(crate) fn cluster_count(&self) -> usize {
         self.lock().clusters.len()
     }
 
@@ -150,15 +182,15 @@ impl Cache {
         let mut hasher = DefaultHasher::new();
         let cluster = state.clusters.get(name);
         cluster.map(|cluster| &cluster.metadata.resource_version).hash(&mut hasher);
-        for (place, kept) in state.objects.get(name).into_iter().flatten() {
-            (place, &kept.uid, &kept.body).hash(&mut hasher);
+        for (key, cached) in state.objects.get(name).into_iter().flatten() {
+            (key, &cached.uid, &cached.body).hash(&mut hasher);
         }
         hasher.finish()
     }
 
     /// Returns when the cache has all of these writes. Needs a timeout: an object that was deleted
     /// before it was listed never appears.
-    pub(crate) fn has_seen<'a>(
+    pub(crate) fn wait_for_writes<'a>(
         &'a self,
         cluster: &'a ClusterName,
         written: &'a [WrittenObject],
@@ -167,7 +199,7 @@ impl Cache {
     }
 
     /// Returns when the first lists of these watches are complete.
-    pub(super) fn has_listed<'a>(
+    pub(super) fn wait_for_lists<'a>(
         &'a self,
         watches: &'a [Watch],
     ) -> impl Future<Output = ()> + Send + 'a {
@@ -177,7 +209,7 @@ impl Cache {
     async fn wait_until(&self, holds: impl Fn(&CacheState) -> bool + Send) {
         loop {
             let mut changed = std::pin::pin!(self.changed.notified());
-            // Registered before the check, so that no change in between is missed.
+            // The waiter is registered before the check, so that no change in between is missed.
             changed.as_mut().enable();
             if holds(&self.lock()) {
                 return;
@@ -186,19 +218,22 @@ impl Cache {
         }
     }
 
-    /// A list begins.
+    /// Notes that a watch lists all its objects again.
     pub(super) fn begin_list(&self, watch: &Watch) {
         self.lock().listing.insert(watch.clone(), ListInProgress::default());
     }
 
-    /// A list is complete: objects that it did not return are deleted. Returns the affected
+    /// Removes the objects that a complete list did not return. Returns the affected
     /// clusters.
     pub(super) fn end_list(&self, watch: &Watch) -> BTreeSet<ClusterName> {
         let mut state = self.lock();
         let ListInProgress { returned, version } = state.listing.remove(watch).unwrap_or_default();
-        let gone = state.of(watch).into_iter().filter(|at| !returned.contains(at));
-        let gone: Vec<_> = gone.collect();
-        let affected = gone.iter().filter_map(|at| state.remove(watch.0, at)).collect();
+        let mut affected = BTreeSet::new();
+        for key in state.keys_covered_by(watch) {
+            if !returned.contains(&key) {
+                affected.extend(state.remove(key));
+            }
+        }
         let reached = state.reached.entry(watch.clone()).or_default();
         *reached = (*reached).max(version);
         drop(state);
@@ -206,7 +241,7 @@ impl Cache {
         affected
     }
 
-    /// The kind was uninstalled: its objects are removed. Returns the affected clusters.
+    /// Removes the objects of a kind that was uninstalled. Returns the affected clusters.
     pub(super) fn close(&self, watch: &Watch) -> BTreeSet<ClusterName> {
         self.begin_list(watch);
         let affected = self.end_list(watch);
@@ -214,11 +249,16 @@ impl Cache {
         affected
     }
 
-    /// A cluster was created, changed or listed. Returns whether it has to be reconciled.
+    /// Stores a cluster that was created, changed or listed. Returns whether it has to be reconciled.
     pub(super) fn put_cluster(&self, watch: &Watch, cluster: BlockchainCluster) -> bool {
         let name = cluster.cluster_name();
         let mut state = self.lock();
-        state.record(watch, &name.namespace, &name.name, cluster.meta().resource_version.as_ref());
+        state.record_event(
+            watch,
+            &name.namespace,
+            &name.name,
+            cluster.meta().resource_version.as_ref(),
+        );
         state.undecodable.remove(&name);
         let affected = state.clusters.get(&name).is_none_or(|before| needs_pass(before, &cluster));
         state.clusters.insert(name, Arc::new(cluster));
@@ -227,15 +267,15 @@ impl Cache {
         affected
     }
 
-    /// A cluster that cannot be decoded is not reconciled.
+    /// Notes a cluster that cannot be decoded. It is not reconciled.
     pub(super) fn put_undecodable(&self, watch: &Watch, name: ClusterName) {
         let mut state = self.lock();
-        state.record(watch, &name.namespace, &name.name, None);
+        state.record_event(watch, &name.namespace, &name.name, None);
         state.clusters.remove(&name);
         state.undecodable.insert(name);
     }
 
-    /// An object was created, changed or listed. Returns the clusters to reconcile.
+    /// Stores an object that was created, changed or listed. Returns the clusters to reconcile.
     pub(super) fn put(&self, watch: &Watch, mut object: Value) -> BTreeSet<ClusterName> {
         let metadata = &object["metadata"];
         let text = |field: &str| metadata[field].as_str().unwrap_or_default().to_owned();
@@ -246,17 +286,18 @@ impl Cache {
         let cluster = metadata["labels"][LABEL_CLUSTER]
             .as_str()
             .map(|cluster| ClusterName { namespace: namespace.clone(), name: cluster.to_owned() });
-        trim(watch.0, &mut object);
-        let kept = CachedObject { uid, body: object.to_string().into() };
+        trim(watch.watched, &mut object);
+        let cached = CachedObject { uid, body: object.to_string().into() };
         let mut state = self.lock();
-        state.record(watch, &namespace, &name, Some(&version));
-        let affected = state.insert(watch.0, (namespace, name), cluster, kept);
+        state.record_event(watch, &namespace, &name, Some(&version));
+        let affected =
+            state.insert(ObjectKey { watched: watch.watched, namespace, name }, cluster, cached);
         drop(state);
         self.changed.notify_waiters();
         affected
     }
 
-    /// An object or a cluster was deleted. Returns the cluster to reconcile.
+    /// Removes an object or a cluster that was deleted. Returns the cluster to reconcile.
     pub(super) fn delete(
         &self,
         watch: &Watch,
@@ -265,8 +306,8 @@ impl Cache {
         version: Option<&String>,
     ) -> Option<ClusterName> {
         let mut state = self.lock();
-        state.record(watch, namespace, name, version);
-        let affected = state.remove(watch.0, &(namespace.into(), name.into()));
+        state.record_event(watch, namespace, name, version);
+        let affected = state.remove(ObjectKey::new(watch, namespace, name));
         drop(state);
         self.changed.notify_waiters();
         affected
@@ -274,88 +315,101 @@ impl Cache {
 }
 
 impl CacheState {
-    fn record(&mut self, watch: &Watch, namespace: &str, name: &str, version: Option<&String>) {
+    /// Advances a watch, or its list in progress, to the resource version of an event.
+    fn record_event(
+        &mut self,
+        watch: &Watch,
+        namespace: &str,
+        name: &str,
+        version: Option<&String>,
+    ) {
         let version = version.and_then(|version| version.parse().ok()).unwrap_or_default();
         if let Some(listing) = self.listing.get_mut(watch) {
-            listing.returned.insert((namespace.into(), name.into()));
+            listing.returned.insert(ObjectKey::new(watch, namespace, name));
             listing.version = listing.version.max(version);
         } else if let Some(reached) = self.reached.get_mut(watch) {
             *reached = (*reached).max(version);
         }
     }
 
+    /// Stores an object under the cluster that its label names now. Returns the clusters whose objects changed.
     fn insert(
         &mut self,
-        watched: WatchedKind,
-        (namespace, name): (String, String),
+        key: ObjectKey,
         cluster: Option<ClusterName>,
-        kept: CachedObject,
+        object: CachedObject,
     ) -> BTreeSet<ClusterName> {
         let mut affected = BTreeSet::new();
-        let at = (watched, namespace, name.clone());
-        if let Some(before) = self.cluster_of.get(&at).cloned()
-            && Some(&before) != cluster.as_ref()
+        if let Some(previous_cluster) = self.cluster_of.get(&key).cloned()
+            && Some(&previous_cluster) != cluster.as_ref()
         {
-            self.remove_from(&at, &before);
-            affected.insert(before);
+            self.remove_from_cluster(&key, &previous_cluster);
+            affected.insert(previous_cluster);
         }
         let Some(cluster) = cluster else { return affected };
-        self.cluster_of.insert(at, cluster.clone());
         let objects = self.objects.entry(cluster.clone()).or_default();
-        let before = objects.insert((watched, name), kept.clone());
-        if before.is_none_or(|before| before.body != kept.body) {
+        let previous = objects.insert((key.watched, key.name.clone()), object.clone());
+        self.cluster_of.insert(key, cluster.clone());
+        if previous.is_none_or(|previous| previous.body != object.body) {
             affected.insert(cluster);
         }
         affected
     }
 
-    fn remove(&mut self, watched: WatchedKind, at: &(String, String)) -> Option<ClusterName> {
-        let (namespace, name) = at.clone();
-        if watched == WatchedKind::Cluster {
-            let name = ClusterName { namespace, name };
+    /// Removes an object or a cluster. Returns the cluster that is affected.
+    fn remove(&mut self, key: ObjectKey) -> Option<ClusterName> {
+        if key.watched == WatchedKind::Cluster {
+            let name = ClusterName { namespace: key.namespace, name: key.name };
             self.undecodable.remove(&name);
-            return self.clusters.remove(&name).map(|_| name);
+            self.clusters.remove(&name)?;
+            return Some(name);
         }
-        let at = (watched, namespace, name);
-        let cluster = self.cluster_of.get(&at).cloned()?;
-        self.remove_from(&at, &cluster);
+        let cluster = self.cluster_of.get(&key).cloned()?;
+        self.remove_from_cluster(&key, &cluster);
         Some(cluster)
     }
 
-    fn remove_from(&mut self, at: &(WatchedKind, String, String), cluster: &ClusterName) {
-        self.cluster_of.remove(at);
+    fn remove_from_cluster(&mut self, key: &ObjectKey, cluster: &ClusterName) {
+        self.cluster_of.remove(key);
         if let Some(objects) = self.objects.get_mut(cluster) {
-            objects.remove(&(at.0, at.2.clone()));
+            objects.remove(&(key.watched, key.name.clone()));
             if objects.is_empty() {
                 self.objects.remove(cluster);
             }
         }
     }
 
-    /// The objects in the cache that a watch covers.
-    fn of(&self, (watched, namespace): &Watch) -> Vec<(String, String)> {
-        let within = |n: &String| namespace.as_ref().is_none_or(|namespace| namespace == n);
-        if *watched == WatchedKind::Cluster {
-            let names = self.clusters.keys().chain(&self.undecodable);
-            let names = names.filter(|name| within(&name.namespace));
-            return names.map(|name| (name.namespace.clone(), name.name.clone())).collect();
+    /// The cached objects that a list of this watch has to return if they still exist.
+    fn keys_covered_by(&self, watch: &Watch) -> Vec<ObjectKey> {
+        let is_in_scope =
+            |namespace: &str| watch.namespace.as_deref().is_none_or(|scope| scope == namespace);
+        if watch.watched == WatchedKind::Cluster {
+            let clusters = self.clusters.keys().chain(&self.undecodable);
+            return clusters
+                .filter(|cluster| is_in_scope(&cluster.namespace))
+                .map(|cluster| ObjectKey::new(watch, &cluster.namespace, &cluster.name))
+                .collect();
         }
-        let cluster_of = self.cluster_of.keys().filter(|(w, n, _)| w == watched && within(n));
-        cluster_of.map(|(_, namespace, name)| (namespace.clone(), name.clone())).collect()
+        let keys = self.cluster_of.keys();
+        keys.filter(|key| key.watched == watch.watched && is_in_scope(&key.namespace))
+            .cloned()
+            .collect()
     }
 
     fn has_seen(&self, cluster: &ClusterName, written: &WrittenObject) -> bool {
         match &written.mark {
             SyncMark::Version(version) => {
-                let all = (written.watched, None);
-                let one = (written.watched, Some(cluster.namespace.clone()));
-                let reached = self.reached.get(&all).or_else(|| self.reached.get(&one));
+                let watched = written.watched;
+                let global = Watch { watched, namespace: None };
+                let namespaced = Watch { watched, namespace: Some(cluster.namespace.clone()) };
+                let reached = self.reached.get(&global).or_else(|| self.reached.get(&namespaced));
                 reached.is_some_and(|reached| reached >= version)
             }
             SyncMark::Deleted(uid) => {
                 let objects = self.objects.get(cluster);
-                let kept = objects.and_then(|o| o.get(&(written.watched, written.name.clone())));
-                kept.is_none_or(|kept| kept.uid != *uid)
+                let cached = objects
+                    .and_then(|objects| objects.get(&(written.watched, written.name.clone())));
+                cached.is_none_or(|cached| cached.uid != *uid)
             }
         }
     }
@@ -364,16 +418,12 @@ impl CacheState {
 /// Whether a cluster changed in a way that needs a pass. The status does not, because passes write
 /// it.
 fn needs_pass(before: &BlockchainCluster, after: &BlockchainCluster) -> bool {
-    let what = |cluster: &BlockchainCluster| {
-        let meta = cluster.meta();
-        (
-            meta.uid.clone(),
-            meta.generation,
-            meta.annotations.clone(),
-            meta.deletion_timestamp.clone(),
-        )
-    };
-    what(before) != what(after)
+    let before = before.meta();
+    let after = after.meta();
+    before.uid != after.uid
+        || before.generation != after.generation
+        || before.annotations != after.annotations
+        || before.deletion_timestamp != after.deletion_timestamp
 }
 
 #[cfg(test)]
@@ -405,7 +455,7 @@ mod tests {
     /// A cache with the complete list of `a` and `b`.
     fn listed() -> (Cache, Watch) {
         let cache = Cache::default();
-        let watch = (WatchedKind::Owned(Kind::Service), None);
+        let watch = Watch { watched: WatchedKind::Owned(Kind::Service), namespace: None };
         cache.begin_list(&watch);
         cache.put(&watch, service("a", 5, 1));
         cache.put(&watch, service("b", 7, 1));
@@ -429,7 +479,7 @@ mod tests {
         let gone = look();
         assert_eq!(cache.delete(&watch, "test", "a", None), None);
         assert_eq!(look(), gone);
-        let clusters = (WatchedKind::Cluster, None);
+        let clusters = Watch { watched: WatchedKind::Cluster, namespace: None };
         let cluster = json!({"apiVersion": "cairndb.io/v1alpha1", "kind": "BlockchainCluster",
             "metadata": {"namespace": "test", "name": "demo", "resourceVersion": "10"},
             "spec": {"validators": []}});
@@ -445,7 +495,7 @@ mod tests {
         assert_eq!(cache.objects(&demo()).len(), 2);
         assert_eq!(cache.end_list(&watch), BTreeSet::from([demo()]));
         let left = cache.objects(&demo());
-        assert_eq!(left.iter().map(|(_, name, _)| name.as_str()).collect::<Vec<_>>(), ["b"]);
+        assert_eq!(left.iter().map(|object| object.name.as_str()).collect::<Vec<_>>(), ["b"]);
     }
 
     #[tokio::test(start_paused = true)]
@@ -453,7 +503,9 @@ mod tests {
         let (cache, watch) = listed();
         let second = std::time::Duration::from_secs(1);
         let seen = async |version| {
-            tokio::time::timeout(second, cache.has_seen(&demo(), &written(version))).await.is_ok()
+            tokio::time::timeout(second, cache.wait_for_writes(&demo(), &written(version)))
+                .await
+                .is_ok()
         };
         assert!(seen(7).await, "the list has reached this version");
         assert!(!seen(8).await);

@@ -35,7 +35,7 @@ const TEXT_CHARS_MAX: usize = 512;
 /// The number of validators that are asked at the same time, over all clusters.
 const CONCURRENT_MAX: usize = 64;
 
-/// Clocks that differ by less agree: the header `Date` has whole seconds.
+/// Clocks that differ by less than this count as equal, because the header `Date` has whole seconds.
 const CLOCKS_AGREE_SECONDS: i64 = 3;
 
 /// The body of a response.
@@ -45,6 +45,14 @@ struct Response {
     body: JsonObject,
     /// How far the sender's clock is ahead of this machine's, if it has sent its time.
     clock_ahead: Option<SignedDuration>,
+}
+
+/// The responses of one node's admin port.
+struct Responses {
+    status: Response,
+    identity: JsonObject,
+    /// Requested only during a restore.
+    genesis: Option<JsonObject>,
 }
 
 /// Why a node has no report. The messages follow the node's name in conditions.
@@ -79,11 +87,11 @@ pub enum ProbeError {
 
 impl From<hyper::Error> for ProbeError {
     fn from(error: hyper::Error) -> Self {
-        Self::Transport(chain(&error))
+        Self::Transport(describe_with_causes(&error))
     }
 }
 
-/// Sends the requests.
+/// Asks nodes for their reports, a limited number at a time.
 pub(crate) struct Prober {
     permits: Semaphore,
     timeout: Duration,
@@ -112,7 +120,7 @@ impl Prober {
         let begun = Stopwatch::start();
         let answer = tokio::time::timeout(self.timeout, fetch(address, with_genesis)).await;
         self.metrics.probes.observe(begun.elapsed().as_secs_f64());
-        let (status, identity, genesis) =
+        let Responses { status, identity, genesis } =
             answer.map_err(|_| ProbeError::Timeout(self.timeout))??;
         let genesis = genesis.map(|genesis| Value::Object(genesis).to_string());
         let clock_ahead_seconds = federation_ahead_seconds(&status);
@@ -123,17 +131,16 @@ impl Prober {
 /// How far the clocks of a validator's peers are ahead of this machine's; 0 if they agree or are unknown.
 fn federation_ahead_seconds(status: &Response) -> i64 {
     let offset_ms = status.body.get("clock_offset_ms").and_then(Value::as_i64);
-    let Some((ahead, offset_ms)) = status.clock_ahead.zip(offset_ms) else { return 0 };
-    let seconds = ahead.saturating_sub(SignedDuration::from_millis(offset_ms)).as_secs();
+    let Some(offset_ms) = offset_ms else { return 0 };
+    let Some(validator_ahead) = status.clock_ahead else { return 0 };
+    // The offset says how far the validator's clock is ahead of those of its peers.
+    let seconds = validator_ahead.saturating_sub(SignedDuration::from_millis(offset_ms)).as_secs();
     if seconds.abs() < CLOCKS_AGREE_SECONDS { 0 } else { seconds }
 }
 
 /// Sends all requests on one connection, and closes it: the validator would close an idle one
 /// before the next pass.
-async fn fetch(
-    address: SocketAddr,
-    with_genesis: bool,
-) -> Result<(Response, JsonObject, Option<JsonObject>), ProbeError> {
+async fn fetch(address: SocketAddr, with_genesis: bool) -> Result<Responses, ProbeError> {
     let stream = TcpStream::connect(address).await;
     let stream =
         stream.map_err(|error| ProbeError::Transport(format!("cannot connect: {error}")))?;
@@ -147,7 +154,7 @@ async fn fetch(
         } else {
             None
         };
-        Ok((status, identity, genesis))
+        Ok(Responses { status, identity, genesis })
     };
     // If the connection fails, the pending request returns the error.
     let (responses, _) = tokio::join!(requests, connection);
@@ -181,16 +188,19 @@ async fn get(
 fn merge(status: JsonObject, identity: JsonObject) -> ProbeResult {
     let newest_protocol = identity.get("newest_protocol").and_then(Value::as_u64);
     let newest_protocol = newest_protocol.and_then(|number| u16::try_from(number).ok());
-    Ok(NodeReport { newest_protocol, ..NodeReport::of(parse(status)?, &parse(identity)?) })
+    Ok(NodeReport {
+        newest_protocol,
+        ..NodeReport::from_responses(parse(status)?, &parse(identity)?)
+    })
 }
 
 fn parse<T: DeserializeOwned>(response: JsonObject) -> Result<T, ProbeError> {
-    let fields = response.into_iter().map(|(key, value)| (key, shortened(value))).collect();
+    let fields = response.into_iter().map(|(key, value)| (key, truncate_text(value))).collect();
     serde_json::from_value(Value::Object(fields))
         .map_err(|error| ProbeError::InvalidFields(error.to_string()))
 }
 
-fn shortened(value: Value) -> Value {
+fn truncate_text(value: Value) -> Value {
     match value {
         Value::String(text) if text.chars().count() > TEXT_CHARS_MAX => {
             Value::String(text.chars().take(TEXT_CHARS_MAX).collect())
@@ -208,8 +218,8 @@ fn admin_port(pod: &Pod) -> u16 {
     admin.and_then(|port| u16::try_from(port.container_port).ok()).unwrap_or(PORT_ADMIN)
 }
 
-/// An error with its causes, without repetition.
-fn chain(error: &dyn std::error::Error) -> String {
+/// The text of an error, followed by the texts of its causes.
+fn describe_with_causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();
     while let Some(error) = source {
@@ -296,7 +306,7 @@ mod tests {
         };
         let both = async { tokio::join!(fetch(address, false), validator) };
         let (responses, ()) = tokio::time::timeout(Duration::from_secs(10), both).await.unwrap();
-        let (status, identity, _) = responses.unwrap();
+        let Responses { status, identity, .. } = responses.unwrap();
         assert!(status.clock_ahead.is_some());
         assert_eq!(status.body, object(json!({"asked": "/status"})));
         assert_eq!(identity, object(json!({"asked": "/identity"})));

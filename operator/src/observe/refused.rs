@@ -11,48 +11,53 @@ use tracing::warn;
 
 use crate::{crd::BlockchainCluster, health::is_being_created, manifest::Kind, names::ClusterName};
 
-/// Field selectors for the events that may have the reason, by validator.
-pub(super) fn queries(
+/// The field selectors for the events that may have the cause, by validator.
+pub(super) fn event_selectors(
     name: &ClusterName,
     cluster: &BlockchainCluster,
     objects: &BTreeMap<(Kind, String), Value>,
     pods: &BTreeMap<String, Pod>,
-) -> Vec<(String, String)> {
-    let of = |validator: &String| {
-        let set = objects.get(&(Kind::StatefulSet, name.validator(validator)));
-        Some((validator.clone(), query(pods.get(validator), set)?))
-    };
-    cluster.spec.validators.iter().filter_map(|validator| of(&validator.name)).collect()
+) -> BTreeMap<String, String> {
+    let mut selectors = BTreeMap::new();
+    for validator in &cluster.spec.validators {
+        let set = objects.get(&(Kind::StatefulSet, name.validator(&validator.name)));
+        if let Some(selector) = event_selector(pods.get(&validator.name), set) {
+            selectors.insert(validator.name.clone(), selector);
+        }
+    }
+    selectors
 }
 
 /// The field selector for one pod of a StatefulSet. `None` if the pod runs, or is not meant to.
-pub(super) fn query(pod: Option<&Pod>, set: Option<&Value>) -> Option<String> {
-    let (uid, reason) = match pod {
-        Some(pod) if is_being_created(pod) => (pod.metadata.uid.as_deref()?, "FailedMount"),
-        Some(_) => return None,
-        None => {
-            let set = set.filter(|set| set["spec"]["replicas"] != 0)?;
-            (set["metadata"]["uid"].as_str()?, "FailedCreate")
+pub(super) fn event_selector(pod: Option<&Pod>, set: Option<&Value>) -> Option<String> {
+    match (pod, set) {
+        (Some(pod), _) if is_being_created(pod) => {
+            Some(format!("involvedObject.uid={},reason=FailedMount", pod.metadata.uid.as_deref()?))
         }
-    };
-    Some(format!("involvedObject.uid={uid},reason={reason}"))
+        (None, Some(set)) if set["spec"]["replicas"] != 0 => {
+            let uid = set["metadata"]["uid"].as_str()?;
+            Some(format!("involvedObject.uid={uid},reason=FailedCreate"))
+        }
+        _ => None,
+    }
 }
 
-/// The last reason of each query, by the name of a validator or the ordinal of an observer.
-pub(super) async fn reasons<K: Ord + Display>(
+/// Lists the events of each selector, and returns the last cause among them. The keys are names of validators, or
+/// ordinals of observers.
+pub(super) async fn fetch_causes<K: Ord + Display>(
     client: &Client,
     namespace: &str,
-    queries: Vec<(K, String)>,
+    selectors: BTreeMap<K, String>,
 ) -> BTreeMap<K, String> {
     let events: Api<Event> = Api::namespaced(client.clone(), namespace);
-    let reasons = queries.into_iter().map(async |(validator, fields)| {
-        let found = events.list(&ListParams::default().fields(&fields)).await;
-        let found = found
+    let causes = selectors.into_iter().map(async |(validator, selector)| {
+        let listed = events.list(&ListParams::default().fields(&selector)).await;
+        let listed = listed
             .inspect_err(|error| warn!(%error, %validator, "cannot list the events of its pod"));
-        let lasting = found.ok()?.items.into_iter().filter(needs_a_person).collect();
-        Some((validator, reason(lasting)?))
+        let lasting = listed.ok()?.items.into_iter().filter(needs_a_person).collect();
+        Some((validator, last_cause(lasting)?))
     });
-    join_all(reasons).await.into_iter().flatten().collect()
+    join_all(causes).await.into_iter().flatten().collect()
 }
 
 /// Mounts also fail for a moment in an ordinary start, for example while a volume is attached.
@@ -63,13 +68,13 @@ fn needs_a_person(event: &Event) -> bool {
         || message.contains("references non-existent")
 }
 
-fn reason(events: Vec<Event>) -> Option<String> {
+fn last_cause(events: Vec<Event>) -> Option<String> {
     let time = |event: &Event| {
         let last = event.last_timestamp.as_ref().map(|time| time.0);
         last.or_else(|| event.event_time.as_ref().map(|time| time.0))
     };
     let message = events.into_iter().max_by_key(time)?.message?;
-    // What comes before names the pod and its StatefulSet.
+    // The beginning of the message only names the pod and its StatefulSet.
     let why = message.split_once("failed error: ").map(|(_, why)| why.to_owned());
     Some(why.unwrap_or(message))
 }
@@ -95,8 +100,8 @@ mod tests {
             ),
             event("2031-01-01T00:00:01Z", "create Pod a-0 in StatefulSet a failed error: other"),
         ];
-        let why = reason(events).unwrap();
+        let why = last_cause(events).unwrap();
         assert_eq!(why, r#"pods "a-0" is forbidden: exceeded quota: small"#);
-        assert_eq!(reason(vec![]), None);
+        assert_eq!(last_cause(vec![]), None);
     }
 }

@@ -40,7 +40,7 @@ const CLAIM_STATUS: &[&str] = &["allocatedResourceStatuses", "capacity", "condit
 /// Removes all fields that are not used.
 pub(super) fn trim(watched: WatchedKind, object: &mut Value) {
     let Some(object) = object.as_object_mut() else { return };
-    retain(object, "metadata", METADATA);
+    trim_section(object, "metadata", METADATA);
     let status: &[&str] = match watched {
         WatchedKind::Pod => {
             trim_pod_spec(object);
@@ -52,7 +52,7 @@ pub(super) fn trim(watched: WatchedKind, object: &mut Value) {
         WatchedKind::Owned(Kind::Certificate) => &["conditions", "notAfter"],
         WatchedKind::Owned(_) | WatchedKind::Cluster => &[],
     };
-    retain(object, "status", status);
+    trim_section(object, "status", status);
     let conditions = object.get_mut("status").and_then(|status| status.get_mut("conditions"));
     for condition in conditions.and_then(Value::as_array_mut).into_iter().flatten() {
         keep_fields(condition, CONDITION);
@@ -60,29 +60,36 @@ pub(super) fn trim(watched: WatchedKind, object: &mut Value) {
 }
 
 /// Removes all fields that the schema of a CRD does not have.
-pub(super) fn to_schema(value: &mut Value, schema: &Value) {
+pub(super) fn trim_to_schema(value: &mut Value, schema: &Value) {
     match (value, schema["properties"].as_object()) {
-        (Value::Array(items), _) => items.iter_mut().for_each(|it| to_schema(it, &schema["items"])),
-        (Value::Object(fields), Some(known)) => {
-            fields.retain(|name, _| known.contains_key(name));
-            fields.iter_mut().for_each(|(name, field)| to_schema(field, &known[name]));
+        (Value::Array(items), _) => {
+            for item in items {
+                trim_to_schema(item, &schema["items"]);
+            }
+        }
+        (Value::Object(fields), Some(properties)) => {
+            fields.retain(|name, _| properties.contains_key(name));
+            for (name, field) in fields {
+                trim_to_schema(field, &properties[name]);
+            }
         }
         _ => {}
     }
 }
 
 fn trim_pod_spec(object: &mut Map<String, Value>) {
-    retain(object, "spec", POD_SPEC);
+    trim_section(object, "spec", POD_SPEC);
     let containers = object.get_mut("spec").and_then(|spec| spec.get_mut("containers"));
     for container in containers.and_then(Value::as_array_mut).into_iter().flatten() {
         keep_fields(container, POD_CONTAINER);
     }
 }
 
-fn retain(object: &mut Map<String, Value>, field: &str, fields: &[&str]) {
+/// Keeps only these `fields` of a section such as `status`. Without any, it removes the section.
+fn trim_section(object: &mut Map<String, Value>, section: &str, fields: &[&str]) {
     if fields.is_empty() {
-        object.remove(field);
-    } else if let Some(value) = object.get_mut(field) {
+        object.remove(section);
+    } else if let Some(value) = object.get_mut(section) {
         keep_fields(value, fields);
     }
 }
@@ -103,7 +110,7 @@ mod tests {
     fn a_status_keeps_the_fields_of_an_earlier_schema() {
         let schema = json!({"properties": {"members": {"items": {"properties": {"name": {}}}}, "certificates": {}}});
         let mut status = json!({"store": "TiKV", "members": [{"name": "a", "lag": 1}], "certificates": {"b": 2}});
-        to_schema(&mut status, &schema);
+        trim_to_schema(&mut status, &schema);
         assert_eq!(status, json!({"members": [{"name": "a"}], "certificates": {"b": 2}}));
     }
 

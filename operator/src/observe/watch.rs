@@ -49,6 +49,7 @@ const PAGE_SIZE: u32 = 100;
 /// The watches, and the cache that they fill.
 pub(crate) struct Watches {
     client: Client,
+    /// Each kind has one watch for each entry. `None` stands for all namespaces.
     namespaces: Vec<Option<String>>,
     metrics: Arc<Metrics>,
     queue: Arc<Queue>,
@@ -57,7 +58,7 @@ pub(crate) struct Watches {
     installed: Mutex<BTreeSet<Kind>>,
     /// Whether the installed CRD was of another version at the last comparison.
     crd_outdated: AtomicBool,
-    /// The schema of its status, while it is of another version.
+    /// The schema of the status in the installed CRD, while that CRD is of another version.
     other_status_schema: Mutex<Option<serde_json::Value>>,
     /// Whether the optional kinds were checked once.
     discovered: tokio::sync::watch::Sender<bool>,
@@ -72,9 +73,10 @@ impl Watches {
         metrics: Arc<Metrics>,
         queue: Arc<Queue>,
     ) -> Self {
-        let one = |namespace: &String| Some(namespace.clone());
-        let namespaces =
-            if namespaces.is_empty() { vec![None] } else { namespaces.iter().map(one).collect() };
+        let namespaces = match namespaces {
+            [] => vec![None],
+            namespaces => namespaces.iter().cloned().map(Some).collect(),
+        };
         Self {
             client,
             namespaces,
@@ -88,12 +90,15 @@ impl Watches {
         }
     }
 
-    /// A status without the fields that the installed CRD lacks. The API server would refuse it as a whole.
-    pub(crate) fn storable(&self, status: BlockchainClusterStatus) -> BlockchainClusterStatus {
+    /// Removes the fields that the installed CRD lacks. The API server would refuse the whole status otherwise.
+    pub(crate) fn fit_to_installed_crd(
+        &self,
+        status: BlockchainClusterStatus,
+    ) -> BlockchainClusterStatus {
         let schema = self.other_status_schema.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(schema) = &*schema else { return status };
         let mut value = serde_json::json!(status);
-        super::trim::to_schema(&mut value, schema);
+        super::trim::trim_to_schema(&mut value, schema);
         serde_json::from_value(value).unwrap_or(status)
     }
 
@@ -137,54 +142,58 @@ impl Watches {
         );
         let crds: Api<DynamicObject> = Api::all_with(self.client.clone(), &resource);
         let name = format!("{}.{GROUP}", WatchedKind::Cluster.names().plural);
-        let found = crds.get_metadata_opt(&name).await;
-        if let Ok(found) = &found {
-            self.metrics.crd_missing.set(found.is_none().into());
-        }
-        match found {
-            Ok(None) => warn!("the CRD was removed: install the chart cairn-crds"),
-            Ok(Some(crd)) => {
-                let outdated = crd.annotations().get(ANNOTATION_SCHEMA) != Some(&schema_hash());
-                let was_outdated = self.crd_outdated.swap(outdated, Ordering::Relaxed);
-                if outdated && !was_outdated {
-                    warn!(
-                        "the installed CRD is of another version: fields may be lost; upgrade the chart cairn-crds"
-                    );
-                }
-                self.metrics.crd_outdated.set(outdated.into());
-                let other = if outdated { crds.get_opt(&name).await } else { Ok(None) };
-                // After an error the last known schema stays in use.
-                let Ok(other) = other else { return };
-                let pointer = "/spec/versions/0/schema/openAPIV3Schema/properties/status";
-                *self.other_status_schema.lock().unwrap_or_else(PoisonError::into_inner) =
-                    other.and_then(|crd| crd.data.pointer(pointer).cloned());
+        let crd = match crds.get_metadata_opt(&name).await {
+            Ok(crd) => crd,
+            Err(error) => {
+                warn!(%error, "cannot compare the installed CRD with this version");
+                return;
             }
-            Err(error) => warn!(%error, "cannot compare the installed CRD with this version"),
+        };
+        self.metrics.crd_missing.set(crd.is_none().into());
+        let Some(crd) = crd else {
+            warn!("the CRD was removed: install the chart cairn-crds");
+            return;
+        };
+        let is_outdated = crd.annotations().get(ANNOTATION_SCHEMA) != Some(&schema_hash());
+        let was_outdated = self.crd_outdated.swap(is_outdated, Ordering::Relaxed);
+        if is_outdated && !was_outdated {
+            warn!(
+                "the installed CRD is of another version: fields may be lost; upgrade the chart cairn-crds"
+            );
         }
+        self.metrics.crd_outdated.set(is_outdated.into());
+        let mut status_schema = None;
+        if is_outdated {
+            // After an error the last known schema stays in use.
+            let Ok(whole_crd) = crds.get_opt(&name).await else { return };
+            let pointer = "/spec/versions/0/schema/openAPIV3Schema/properties/status";
+            status_schema = whole_crd.and_then(|crd| crd.data.pointer(pointer).cloned());
+        }
+        *self.other_status_schema.lock().unwrap_or_else(PoisonError::into_inner) = status_schema;
     }
 
     /// Returns when the first lists of all required kinds are complete, and the optional ones were
     /// checked: before that, a pass would report them as missing.
     pub(crate) async fn wait_for_sync(&self) {
-        self.cache.has_listed(&self.needed()).await;
+        self.cache.wait_for_lists(&self.required_watches()).await;
         drop(self.discovered.subscribe().wait_for(|discovered| *discovered).await);
     }
 
-    fn needed(&self) -> Vec<Watch> {
+    fn required_watches(&self) -> Vec<Watch> {
         let kinds =
             Kind::ALL.into_iter().filter(|kind| !kind.is_optional()).map(WatchedKind::Owned);
         let kinds = [WatchedKind::Cluster, WatchedKind::Pod].into_iter().chain(kinds);
-        kinds.flat_map(|watched| self.in_namespaces(watched)).collect()
+        kinds.flat_map(|watched| self.watches_of(watched)).collect()
     }
 
-    fn in_namespaces(&self, watched: WatchedKind) -> impl Iterator<Item = Watch> {
-        self.namespaces.iter().map(move |namespace| (watched, namespace.clone()))
+    fn watches_of(&self, watched: WatchedKind) -> impl Iterator<Item = Watch> {
+        self.namespaces.iter().map(move |namespace| Watch { watched, namespace: namespace.clone() })
     }
 
     /// Watches until it is dropped.
     pub(crate) async fn run(self: Arc<Self>) {
         let mut tasks = JoinSet::new();
-        for watch in self.needed() {
+        for watch in self.required_watches() {
             tasks.spawn(self.clone().follow(watch));
         }
         let mut optional = BTreeMap::new();
@@ -196,6 +205,7 @@ impl Watches {
         }
     }
 
+    /// Starts the watches of optional kinds that were installed, and stops those of kinds that were removed.
     /// Returns whether every kind could be checked.
     async fn discover(
         self: &Arc<Self>,
@@ -216,12 +226,12 @@ impl Watches {
             if served && !self.installed().contains(&kind) {
                 running.entry(kind).or_insert_with(|| {
                     info!(kind = kind.names().kind, "is installed: watches it");
-                    let watches = self.in_namespaces(watched);
+                    let watches = self.watches_of(watched);
                     watches.map(|watch| tasks.spawn(self.clone().follow(watch))).collect()
                 });
-                let watches: Vec<_> = self.in_namespaces(watched).collect();
+                let watches: Vec<_> = self.watches_of(watched).collect();
                 // Before the first list is complete, existing objects would count as missing.
-                let listed = self.cache.has_listed(&watches);
+                let listed = self.cache.wait_for_lists(&watches);
                 if tokio::time::timeout(FIRST_LIST_TIMEOUT, listed).await.is_err() {
                     warn!(kind = kind.names().kind, "cannot be listed: counts as not installed");
                     is_complete = false;
@@ -234,7 +244,7 @@ impl Watches {
                 info!(kind = kind.names().kind, "is not installed any more");
                 tasks.iter().for_each(AbortHandle::abort);
                 self.installed.lock().unwrap_or_else(PoisonError::into_inner).remove(&kind);
-                for watch in self.in_namespaces(watched) {
+                for watch in self.watches_of(watched) {
                     self.wake(self.cache.close(&watch));
                 }
             }
@@ -254,38 +264,38 @@ impl Watches {
     }
 
     async fn follow(self: Arc<Self>, watch: Watch) {
-        if watch.0 == WatchedKind::Cluster {
+        if watch.watched == WatchedKind::Cluster {
             let config = watcher::Config::default().page_size(PAGE_SIZE);
             let stream =
                 watcher(api::<DeserializeGuard<BlockchainCluster>>(&self.client, &watch), config);
             let mut events = std::pin::pin!(stream.backoff(CappedBackoff::default()));
             while let Some(event) = events.next().await {
-                self.cluster(&watch, event);
+                self.handle_cluster_event(&watch, event);
             }
             return;
         }
         let config = watcher::Config::default()
             .page_size(PAGE_SIZE)
             .labels(&format!("app.kubernetes.io/managed-by={FIELD_MANAGER}"));
-        let resource = api_resource(watch.0);
-        let api: Api<DynamicObject> = match &watch.1 {
+        let resource = api_resource(watch.watched);
+        let api: Api<DynamicObject> = match &watch.namespace {
             Some(namespace) => Api::namespaced_with(self.client.clone(), namespace, &resource),
             None => Api::all_with(self.client.clone(), &resource),
         };
         let mut events =
             std::pin::pin!(watcher(api, config).backoff(CappedBackoff::default()).into_stream());
         while let Some(event) = events.next().await {
-            self.object(&watch, event);
+            self.handle_object_event(&watch, event);
         }
     }
 
-    fn cluster(
+    fn handle_cluster_event(
         &self,
         watch: &Watch,
         event: watcher::Result<Event<DeserializeGuard<BlockchainCluster>>>,
     ) {
         match event {
-            Ok(Event::Apply(guard) | Event::InitApply(guard)) => self.read(watch, guard),
+            Ok(Event::Apply(guard) | Event::InitApply(guard)) => self.store_cluster(watch, guard),
             Ok(Event::Delete(guard)) => {
                 let meta = kube::Resource::meta(&guard);
                 let namespace = meta.namespace.clone().unwrap_or_default();
@@ -294,12 +304,14 @@ impl Watches {
             }
             Ok(Event::Init) => self.cache.begin_list(watch),
             Ok(Event::InitDone) => self.wake(self.cache.end_list(watch)),
-            Err(error) => self.failed(watch, &error),
+            Err(error) => self.note_failure(watch, &error),
         }
-        self.metrics.undecodable.set(i64::try_from(self.cache.undecodable()).unwrap_or(i64::MAX));
+        self.metrics
+            .undecodable
+            .set(i64::try_from(self.cache.undecodable_count()).unwrap_or(i64::MAX));
     }
 
-    fn read(&self, watch: &Watch, guard: DeserializeGuard<BlockchainCluster>) {
+    fn store_cluster(&self, watch: &Watch, guard: DeserializeGuard<BlockchainCluster>) {
         let name = ClusterName {
             namespace: guard.namespace().unwrap_or_default(),
             name: guard.name_any(),
@@ -318,10 +330,10 @@ impl Watches {
         }
     }
 
-    fn object(&self, watch: &Watch, event: watcher::Result<Event<DynamicObject>>) {
+    fn handle_object_event(&self, watch: &Watch, event: watcher::Result<Event<DynamicObject>>) {
         match event {
             Ok(Event::Apply(object) | Event::InitApply(object)) => {
-                self.wake(self.cache.put(watch, as_value(watch.0, object)));
+                self.wake(self.cache.put(watch, as_value(watch.watched, object)));
             }
             Ok(Event::Delete(object)) => {
                 let namespace = object.namespace().unwrap_or_default();
@@ -330,7 +342,7 @@ impl Watches {
             }
             Ok(Event::Init) => self.cache.begin_list(watch),
             Ok(Event::InitDone) => self.wake(self.cache.end_list(watch)),
-            Err(error) => self.failed(watch, &error),
+            Err(error) => self.note_failure(watch, &error),
         }
     }
 
@@ -340,7 +352,8 @@ impl Watches {
         }
     }
 
-    fn failed(&self, (watched, namespace): &Watch, error: &watcher::Error) {
+    fn note_failure(&self, watch: &Watch, error: &watcher::Error) {
+        let Watch { watched, namespace } = watch;
         let plural = watched.names().plural;
         self.metrics.watch_failures.with_label_values(&[plural]).inc();
         warn!(kind = plural, namespace, %error, "the watch failed: it is begun again");
@@ -379,16 +392,14 @@ pub(crate) fn as_value(watched: WatchedKind, object: DynamicObject) -> Value {
 
 /// The API resource of a kind.
 pub(crate) fn api_resource(watched: WatchedKind) -> ApiResource {
-    let KindNames { api_version, kind, plural } = watched.names();
-    let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
-    ApiResource::from_gvk_with_plural(&GroupVersionKind::gvk(group, version, kind), plural)
+    watched.names().api_resource()
 }
 
 fn api<K>(client: &Client, watch: &Watch) -> Api<K>
 where
     K: kube::Resource<DynamicType = (), Scope = kube::core::NamespaceResourceScope>,
 {
-    match &watch.1 {
+    match &watch.namespace {
         Some(namespace) => Api::namespaced(client.clone(), namespace),
         None => Api::all(client.clone()),
     }

@@ -1,6 +1,8 @@
 //! Checks a finished plan for actions that must never happen. A violation is a bug of the operator,
 //! and nothing of the plan is carried out. To be independent, this module shares no code with the
-//! planning: it counts votes itself, from pods and validators' reports.
+//! planning: it counts votes itself, from pods and validators' reports, and spells out the names of objects.
+
+use std::collections::BTreeSet;
 
 use cairn_ledger::{genesis::Genesis, protocol::Protocol};
 use serde_json::Value;
@@ -9,8 +11,8 @@ use crate::{
     check::Checked,
     crd::Retention,
     manifest::{Kind, Manifest, short_hash},
-    names::{ANNOTATION_CONFIG, CONFIG_KEY, GENESIS_KEY},
-    observe::{Observed, ProbeResult},
+    names::{ANNOTATION_CONFIG, CONFIG_KEY, CONTAINER, GENESIS_KEY},
+    observe::Observed,
     plan::{Plan, PlanStep},
 };
 
@@ -58,47 +60,49 @@ pub enum Violation {
 /// The first violation.
 pub fn audit(plan: &Plan, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
     for step in &plan.steps {
-        volumes_stay(step, checked, observed)?;
-        genesis_stays(step, checked, observed)?;
-        order_may_change(step, checked, observed)?;
-        is_ours(step, checked, observed)?;
+        check_volumes(step, checked, observed)?;
+        check_genesis(step, checked, observed)?;
+        check_order(step, checked, observed)?;
+        check_owner(step, checked, observed)?;
     }
-    let stopped = stopped(plan, checked, observed);
+    let mut stopped = stopped_validators(plan, checked, observed);
     // Without validators in the spec no voting power is known, so none may be stopped.
-    if let Some(one) = stopped.first().filter(|_| checked.is_without_validators()) {
-        return Err(Violation::NotOnRecord(one.clone()));
+    if checked.is_without_validators()
+        && let Some(validator) = stopped.first()
+    {
+        return Err(Violation::NotOnRecord(validator.clone()));
     }
     // Before there is a chain, no validator votes.
-    let Some(power) = checked.power.as_ref().filter(|_| checked.founded) else {
+    if !checked.founded {
         return Ok(());
-    };
-    let voters: Vec<_> = power.iter().collect();
-    let names: Vec<_> = voters.iter().map(|(name, _)| *name).collect();
-    let stopped: Vec<_> = stopped.into_iter().filter(|n| names.contains(&n.as_str())).collect();
+    }
+    let Some(power) = &checked.power else { return Ok(()) };
+    let voters: Vec<_> = power.iter().map(|(name, power)| Voter { name, power }).collect();
+    stopped.retain(|name| voters.iter().any(|voter| voter.name == name.as_str()));
     match stopped.as_slice() {
         [] => Ok(()),
-        [one] => {
-            let on_record = plan.operation.as_ref().is_some_and(|record| record.target == *one);
-            if !on_record {
-                return Err(Violation::NotOnRecord(one.clone()));
+        [validator] => {
+            let operation = plan.operation.as_ref();
+            let is_recorded = operation.is_some_and(|operation| operation.target == *validator);
+            if !is_recorded {
+                return Err(Violation::NotOnRecord(validator.clone()));
             }
-            others_decide(one, &voters, checked, observed)
+            Stop { stopped: validator, voters: &voters, checked, observed }.check_quorum()
         }
-        more => Err(Violation::TwoAtOnce(more.to_vec())),
+        several => Err(Violation::TwoAtOnce(several.to_vec())),
     }
 }
 
-/// Validators whose pods the plan stops, although the spec does not.
-fn stopped(plan: &Plan, checked: &Checked, observed: &Observed) -> Vec<String> {
+/// The validators whose pods the plan stops, although the spec does not ask for that.
+fn stopped_validators(plan: &Plan, checked: &Checked, observed: &Observed) -> Vec<String> {
     let mut stopped = Vec::new();
     for step in &plan.steps {
         let validator = match step {
             PlanStep::RestartPod { validator, .. } => validator.clone(),
             PlanStep::Apply(Manifest { kind: Kind::StatefulSet, name, value }) => {
                 let validator = validator_of(checked, name);
-                let asked =
-                    checked.spec.suspend || checked.spec.fenced_validators.contains(&validator);
-                if asked || value.pointer("/spec/replicas").and_then(Value::as_u64) != Some(0) {
+                let is_requested = checked.spec.suspend || checked.spec.is_fenced(&validator);
+                if is_requested || value["spec"]["replicas"].as_u64() != Some(0) {
                     continue;
                 }
                 validator
@@ -113,127 +117,167 @@ fn stopped(plan: &Plan, checked: &Checked, observed: &Observed) -> Vec<String> {
     stopped
 }
 
-fn validator_of(checked: &Checked, stateful_set: &str) -> String {
+/// The validator in the name of a StatefulSet or a ConfigMap.
+fn validator_of(checked: &Checked, object: &str) -> String {
     let prefix = format!("{}-", checked.name.name);
-    stateful_set.strip_prefix(&prefix).unwrap_or(stateful_set).to_owned()
+    object.strip_prefix(&prefix).unwrap_or(object).to_owned()
 }
 
-/// Checks that the remaining validators have strictly more than two thirds of the voting power. A
-/// validator may also be stopped if it does not vote, or if all others vote and even they are no
-/// quorum. With an approval, those that have lost their keys do not count among all others, nor do
-/// the validators elsewhere that a person has named.
-fn others_decide(
-    stopped: &str,
-    voters: &[(&str, u64)],
-    checked: &Checked,
-    observed: &Observed,
-) -> Result<(), Violation> {
-    if is_silent(stopped, observed) {
-        return Ok(());
-    }
-    let elsewhere = |name: &str| {
-        let named = checked.spec.validators.iter().any(|spec| spec.name == name);
-        let set = format!("{}-{name}", checked.name.name);
-        !named && !observed.objects.contains_key(&(Kind::StatefulSet, set))
-    };
-    // A validator elsewhere counts when every validator here that votes reports that it does. Older versions
-    // do not report it: it then counts when all validators that should run here vote.
-    let here = voters.iter().map(|(name, _)| *name).filter(|name| !elsewhere(name));
-    let voting: Vec<_> = here.filter(|name| is_voting(name, observed)).collect();
-    // The connections of the stopped one end anyway, so its report counts only if there is no other.
-    let reports = voting.iter().copied().filter(|name| *name != stopped || voting.len() == 1);
-    let reports = reports.filter_map(|name| observed.nodes.get(name)?.as_ref().ok());
-    let lists: Vec<_> = reports.filter_map(|report| report.voting_validators.as_ref()).collect();
-    let doubt = voters.iter().any(|(name, _)| {
-        let fenced = checked.spec.fenced_validators.iter().any(|fenced| fenced == name);
-        *name != stopped && !elsewhere(name) && !fenced && !is_voting(name, observed)
-    });
-    let alone = voters.iter().all(|(name, _)| *name == stopped || elsewhere(name));
-    let mut left = 0;
-    let mut own = 0;
-    let mut total = 0;
-    for (name, held) in voters.iter().copied() {
-        total += held;
-        if name == stopped {
-            own = held;
-        } else if elsewhere(name) {
-            let votes = match lists.as_slice() {
-                [] => !doubt && !alone,
-                lists => lists.iter().all(|voting| voting.contains(name)),
-            };
-            left += if votes { held } else { 0 };
-        } else if is_voting(name, observed) {
-            left += held;
-        }
-    }
-    let enough = |votes: u64| u128::from(votes) * 3 > u128::from(total) * 2;
-    let lost = voters.iter().filter(|(name, _)| {
-        checked.approved
-            && *name != stopped
-            && !elsewhere(name)
-            && is_keyless(name, checked, observed)
-    });
-    let most = total - own - lost.map(|(_, held)| held).sum::<u64>();
-    let is_approved = |name: &str| checked.approved_without.iter().any(|it| it == name);
-    let is_in_order = |name: &str| {
-        let mut reports = observed.nodes.values().flatten();
-        if elsewhere(name) {
-            reports.any(|it| it.voting_validators.as_ref().is_some_and(|it| it.contains(name)))
-        } else {
-            checked.spec.fenced_validators.iter().any(|fenced| fenced == name)
-                || matches!(observed.nodes.get(name), Some(Ok(report)) if report.ready)
-        }
-    };
-    let mut others = voters.iter().map(|(name, _)| *name).filter(|name| *name != stopped);
-    let pause_is_approved = others.clone().any(|name| elsewhere(name) && is_approved(name))
-        && others.all(|name| is_in_order(name) || (elsewhere(name) && is_approved(name)));
-    if enough(left) || left == most || pause_is_approved {
-        return Ok(());
-    }
-    Err(Violation::BelowQuorum { stopped: stopped.to_owned(), left, total })
+fn claim_of(checked: &Checked, validator: &str) -> String {
+    format!("data-{}-{validator}", checked.name.name)
 }
 
-/// Whether it does not vote, and has no volume or another key than the genesis names.
+/// A validator that has a vote.
+struct Voter<'a> {
+    name: &'a str,
+    power: u64,
+}
+
+/// The stop of one voter, and what is known of the others.
+struct Stop<'a> {
+    stopped: &'a str,
+    /// All voters, including the stopped one.
+    voters: &'a [Voter<'a>],
+    checked: &'a Checked,
+    observed: &'a Observed,
+}
+
+impl<'a> Stop<'a> {
+    /// Checks that the remaining validators have strictly more than two thirds of the voting power. A
+    /// validator may also be stopped if it does not vote, if all others vote and even they are no quorum,
+    /// or if a person has approved the pause of writes.
+    fn check_quorum(&self) -> Result<(), Violation> {
+        if is_silent(self.stopped, self.observed) {
+            return Ok(());
+        }
+        let total: u64 = self.voters.iter().map(|voter| voter.power).sum();
+        let left = self.remaining_power();
+        let is_quorum = u128::from(left) * 3 > u128::from(total) * 2;
+        if is_quorum || left == self.attainable_power() || self.is_pause_approved() {
+            return Ok(());
+        }
+        Err(Violation::BelowQuorum { stopped: self.stopped.to_owned(), left, total })
+    }
+
+    fn others(&self) -> impl Iterator<Item = &'a Voter<'a>> {
+        let stopped = self.stopped;
+        self.voters.iter().filter(move |voter| voter.name != stopped)
+    }
+
+    fn is_remote(&self, name: &str) -> bool {
+        let stateful_set = format!("{}-{name}", self.checked.name.name);
+        !self.checked.spec.has_validator(name)
+            && !self.observed.has_object(Kind::StatefulSet, stateful_set)
+    }
+
+    /// The power of the others that vote now.
+    fn remaining_power(&self) -> u64 {
+        let reported_voters = self.reported_voters();
+        let is_counted = |name: &str| {
+            if !self.is_remote(name) {
+                is_voting(name, self.observed)
+            } else if reported_voters.is_empty() {
+                self.may_assume_remote_votes()
+            } else {
+                reported_voters.iter().all(|voting| voting.contains(name))
+            }
+        };
+        self.others().filter(|voter| is_counted(voter.name)).map(|voter| voter.power).sum()
+    }
+
+    /// For each local validator that votes, the validators whose votes it receives. Older versions do not
+    /// report them.
+    fn reported_voters(&self) -> Vec<&'a BTreeSet<String>> {
+        let observed = self.observed;
+        let mut reporters: Vec<&str> = self.voters.iter().map(|voter| voter.name).collect();
+        reporters.retain(|name| !self.is_remote(name) && is_voting(name, observed));
+        // The connections of the stopped validator end anyway, so its report counts only if there is no other.
+        if reporters.len() > 1 {
+            reporters.retain(|name| *name != self.stopped);
+        }
+        let reports = reporters.into_iter().filter_map(|name| observed.report(name));
+        reports.filter_map(|report| report.voting_validators.as_ref()).collect()
+    }
+
+    /// Without reports about them, remote validators count if there are other local validators, and all of
+    /// those vote unless they are fenced.
+    fn may_assume_remote_votes(&self) -> bool {
+        let local: Vec<_> = self.others().filter(|voter| !self.is_remote(voter.name)).collect();
+        !local.is_empty()
+            && local.iter().all(|voter| {
+                self.checked.spec.is_fenced(voter.name) || is_voting(voter.name, self.observed)
+            })
+    }
+
+    /// The power of all others. With an approval, it lacks the local validators that have lost their keys.
+    fn attainable_power(&self) -> u64 {
+        let is_written_off = |name: &str| {
+            self.checked.approved
+                && !self.is_remote(name)
+                && is_keyless(name, self.checked, self.observed)
+        };
+        self.others().filter(|voter| !is_written_off(voter.name)).map(|voter| voter.power).sum()
+    }
+
+    /// Whether a person has named remote validators to go on without, and all other validators are healthy.
+    fn is_pause_approved(&self) -> bool {
+        let is_waived = |name: &str| {
+            self.is_remote(name) && self.checked.approved_without.iter().any(|named| named == name)
+        };
+        self.others().any(|voter| is_waived(voter.name))
+            && self.others().all(|voter| is_waived(voter.name) || self.is_healthy(voter.name))
+    }
+
+    /// Whether some validator reports the vote of a remote validator, or a local one is ready or fenced.
+    fn is_healthy(&self, name: &str) -> bool {
+        if self.is_remote(name) {
+            return self.observed.reports().any(|report| {
+                report.voting_validators.as_ref().is_some_and(|voting| voting.contains(name))
+            });
+        }
+        self.checked.spec.is_fenced(name)
+            || self.observed.report(name).is_some_and(|report| report.ready)
+    }
+}
+
+/// Whether a validator does not vote, and has no volume or another key than the genesis names.
 fn is_keyless(validator: &str, checked: &Checked, observed: &Observed) -> bool {
-    let claim = (Kind::PersistentVolumeClaim, format!("data-{}-{validator}", checked.name.name));
+    let has_no_volume = checked.barred.contains_key(validator)
+        && !observed.has_object(Kind::PersistentVolumeClaim, claim_of(checked, validator));
     let mut founders = checked.genesis.iter().flat_map(Genesis::validators);
-    let report = observed.nodes.get(validator).and_then(|report| report.as_ref().ok());
-    let is_stranger = checked.has_fixed_validators()
-        && report.is_some_and(|report| {
-            founders.any(|it| {
-                it.name == validator && it.consensus_key.to_string() != report.consensus_key
+    let has_another_key = checked.has_fixed_validators()
+        && observed.report(validator).is_some_and(|report| {
+            founders.any(|founder| {
+                founder.name == validator
+                    && founder.consensus_key.to_string() != report.consensus_key
             })
         });
-    is_silent(validator, observed)
-        && (is_stranger
-            || checked.barred.contains_key(validator) && !observed.objects.contains_key(&claim))
+    is_silent(validator, observed) && (has_no_volume || has_another_key)
 }
 
-/// Whether its pod is not being deleted, and it reports that it votes and sees a quorum.
+/// Whether a validator's pod is not being deleted, and it reports that it votes and sees a quorum.
 fn is_voting(validator: &str, observed: &Observed) -> bool {
-    let stays =
-        observed.pods.get(validator).is_some_and(|pod| pod.metadata.deletion_timestamp.is_none());
-    let signs =
-        |said: &ProbeResult| said.as_ref().is_ok_and(|report| report.voting && report.quorum);
-    stays && observed.nodes.get(validator).is_some_and(signs)
+    let pod = observed.pods.get(validator);
+    pod.is_some_and(|pod| pod.metadata.deletion_timestamp.is_none())
+        && observed.report(validator).is_some_and(|report| report.voting && report.quorum)
 }
 
-/// Whether its container does not run, or it reports that it does not vote.
+/// Whether a validator's container does not run, or it reports that it does not vote.
 fn is_silent(validator: &str, observed: &Observed) -> bool {
     let statuses = observed
         .pods
         .get(validator)
         .and_then(|pod| pod.status.as_ref()?.container_statuses.as_ref());
-    let runs = statuses
+    let is_running = statuses
         .into_iter()
         .flatten()
-        .filter(|container| container.name == crate::names::CONTAINER)
+        .filter(|container| container.name == CONTAINER)
         .any(|container| container.state.as_ref().is_some_and(|state| state.running.is_some()));
-    let says_so = |said: &ProbeResult| said.as_ref().is_ok_and(|report| !report.voting);
-    !runs || observed.nodes.get(validator).is_some_and(says_so)
+    !is_running || observed.report(validator).is_some_and(|report| !report.voting)
 }
 
-fn volumes_stay(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
+/// Checks that no volume with the keys of a voter is deleted, or replaced by an empty volume.
+fn check_volumes(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
     match step {
         PlanStep::Delete { kind: Kind::PersistentVolumeClaim, name, .. }
             if !may_be_deleted(name, checked) =>
@@ -242,9 +286,9 @@ fn volumes_stay(step: &PlanStep, checked: &Checked, observed: &Observed) -> Resu
         }
         PlanStep::Apply(Manifest { kind: Kind::PersistentVolumeClaim, name, .. })
             if checked.founded
-                && has_vote(name, checked)
-                && !keeps_its_member_key(name, checked)
-                && !observed.objects.contains_key(&(Kind::PersistentVolumeClaim, name.clone())) =>
+                && is_claim_of_voter(name, checked)
+                && !may_be_empty(name, checked)
+                && !observed.has_object(Kind::PersistentVolumeClaim, name) =>
         {
             Err(Violation::VolumeReplaced(name.clone()))
         }
@@ -252,78 +296,71 @@ fn volumes_stay(step: &PlanStep, checked: &Checked, observed: &Observed) -> Resu
     }
 }
 
-/// Whether the spec asks for it, and the validator of this claim is neither in the spec nor in the federation.
+/// Whether the spec asks for the deletion, and the claim's validator is neither in the spec nor in the
+/// federation.
 fn may_be_deleted(claim: &str, checked: &Checked) -> bool {
     let spec = &checked.spec;
-    let is_wanted = spec.validators.iter().any(|it| claim == checked.name.claim(&it.name));
+    let is_in_spec =
+        spec.validators.iter().any(|validator| claim == claim_of(checked, &validator.name));
     spec.storage.retention.when_removed == Retention::Delete
         && checked.founded
-        && !is_wanted
-        && !has_vote(claim, checked)
+        && !is_in_spec
+        && !is_claim_of_voter(claim, checked)
 }
 
-/// Whether the validator of this claim has a vote: its keys are known, and must not get lost.
-fn has_vote(claim: &str, checked: &Checked) -> bool {
-    let of = |name: &str| claim == format!("data-{}-{name}", checked.name.name);
-    checked.power.as_ref().is_some_and(|power| power.iter().any(|(name, _)| of(name)))
+fn is_claim_of_voter(claim: &str, checked: &Checked) -> bool {
+    let Some(power) = &checked.power else { return false };
+    power.iter().any(|(name, _)| claim == claim_of(checked, name))
 }
 
-/// Whether the validator of this claim can use an empty volume: its member key is in a Secret, and
-/// it should run.
-fn keeps_its_member_key(claim: &str, checked: &Checked) -> bool {
-    let own = |name: &str| claim == format!("data-{}-{name}", checked.name.name);
-    let stopped = |name: &String| checked.spec.fenced_validators.contains(name);
-    let mut validators = checked.spec.validators.iter();
-    let it = validators.find(|validator| own(&validator.name));
-    !checked.spec.suspend
-        && it.is_some_and(|it| it.member_key_secret.is_some() && !stopped(&it.name))
+/// Whether the claim's validator can use an empty volume: its member key is in a Secret, and it should run.
+fn may_be_empty(claim: &str, checked: &Checked) -> bool {
+    let spec = &checked.spec;
+    let validator =
+        spec.validators.iter().find(|validator| claim == claim_of(checked, &validator.name));
+    let Some(validator) = validator else { return false };
+    validator.member_key_secret.is_some() && !spec.suspend && !spec.is_fenced(&validator.name)
 }
 
-fn genesis_stays(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
-    let genesis = format!("{}-genesis", checked.name.name);
-    let live = observed.objects.get(&(Kind::ConfigMap, genesis.clone()));
-    let is_it = |manifest: &Manifest| manifest.kind == Kind::ConfigMap && manifest.name == genesis;
-    let broken = match step {
-        PlanStep::CreateGenesis(manifest) => {
-            let text = manifest.value["data"][GENESIS_KEY].as_str().unwrap_or_default();
+/// Checks that the genesis is created once, for the checked chain, and that its document never changes.
+fn check_genesis(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
+    let genesis_name = format!("{}-genesis", checked.name.name);
+    let live = observed.object(Kind::ConfigMap, &genesis_name);
+    let is_genesis = |kind: Kind, name: &str| kind == Kind::ConfigMap && name == genesis_name;
+    let is_replaced = match step {
+        PlanStep::CreateGenesis(Manifest { kind, name, value }) => {
+            let text = value["data"][GENESIS_KEY].as_str().unwrap_or_default();
             let chain = Genesis::from_json(text).ok().map(|genesis| genesis.chain());
-            let checked_chain = checked.genesis.as_ref().map(Genesis::chain);
-            live.is_some() || !is_it(manifest) || chain.is_none() || chain != checked_chain
+            let is_checked_chain =
+                chain.is_some() && chain == checked.genesis.as_ref().map(Genesis::chain);
+            live.is_some() || !is_genesis(*kind, name) || !is_checked_chain
         }
-        PlanStep::Apply(manifest) => {
-            is_it(manifest) && live.is_none_or(|live| live["data"] != manifest.value["data"])
+        PlanStep::Apply(Manifest { kind, name, value }) => {
+            is_genesis(*kind, name) && live.is_none_or(|live| live["data"] != value["data"])
         }
-        PlanStep::Delete { kind, name, .. } => *kind == Kind::ConfigMap && *name == genesis,
+        PlanStep::Delete { kind, name, .. } => is_genesis(*kind, name),
         PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } | PlanStep::LabelPod { .. } => {
             false
         }
     };
-    if broken { Err(Violation::GenesisReplaced) } else { Ok(()) }
+    if is_replaced { Err(Violation::GenesisReplaced) } else { Ok(()) }
 }
 
 /// Checks that a validator leaves its log only for `direct`, and only on a chain that has the direct path.
-fn order_may_change(
-    step: &PlanStep,
-    checked: &Checked,
-    observed: &Observed,
-) -> Result<(), Violation> {
+fn check_order(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
     let PlanStep::Apply(Manifest { kind: Kind::ConfigMap, name, value }) = step else {
         return Ok(());
     };
-    let live = |kind| observed.objects.get(&(kind, name.clone()));
-    let order_in = |config: &Value| {
-        let table: toml::Table = config["data"][CONFIG_KEY].as_str()?.parse().ok()?;
-        Some(table.get("order")?.as_str()?.to_owned())
-    };
-    // Reverting what someone else wrote into the file changes no order.
-    let is_written_by_operator = |config: &&Value| {
-        let hash = short_hash(config["data"][CONFIG_KEY].as_str().unwrap_or_default().as_bytes());
-        live(Kind::StatefulSet).is_some_and(|set| {
-            set["spec"]["template"]["metadata"]["annotations"][ANNOTATION_CONFIG] == hash
-        })
-    };
-    let before = live(Kind::ConfigMap).filter(is_written_by_operator).and_then(order_in);
-    let Some((before, after)) = before.zip(order_in(value)) else { return Ok(()) };
+    let Some(live) = observed.object(Kind::ConfigMap, name) else { return Ok(()) };
+    let Some(stateful_set) = observed.object(Kind::StatefulSet, name) else { return Ok(()) };
+    // The pod template has the hash of the file that the operator wrote. Reverting what someone else wrote
+    // into the file changes no order.
+    let live_hash = short_hash(live["data"][CONFIG_KEY].as_str().unwrap_or_default().as_bytes());
+    if stateful_set["spec"]["template"]["metadata"]["annotations"][ANNOTATION_CONFIG] != live_hash {
+        return Ok(());
+    }
+    let Some(before) = configured_order(live) else { return Ok(()) };
+    let Some(after) = configured_order(value) else { return Ok(()) };
     let may_leave = after == "direct" && checked.rules().is_some_and(Protocol::has_direct_path);
     if !checked.founded || before == after || before == "direct" || may_leave {
         return Ok(());
@@ -331,29 +368,33 @@ fn order_may_change(
     Err(Violation::OrderChanged(validator_of(checked, name)))
 }
 
+/// The field `order` of the `cairn.toml` in a ConfigMap.
+fn configured_order(config_map: &Value) -> Option<String> {
+    let table: toml::Table = config_map["data"][CONFIG_KEY].as_str()?.parse().ok()?;
+    Some(table.get("order")?.as_str()?.to_owned())
+}
+
 /// Checks that an object is in the cluster's namespace, and has no other owner.
-fn is_ours(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
-    let (kind, name, sweep) = match step {
+fn check_owner(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
+    let (kind, name) = match step {
         PlanStep::Apply(manifest) | PlanStep::CreateGenesis(manifest) => {
             if manifest.value["metadata"]["namespace"] != checked.name.namespace.as_str() {
                 return Err(Violation::NotOurs(manifest.name.clone()));
             }
-            (manifest.kind, &manifest.name, false)
+            (manifest.kind, &manifest.name)
         }
-        // A volume that outlives its cluster has no owner.
-        PlanStep::Delete { kind, name, .. } => (*kind, name, *kind != Kind::PersistentVolumeClaim),
+        PlanStep::Delete { kind, name, .. } => (*kind, name),
         PlanStep::RestartPod { .. } | PlanStep::AnnotatePod { .. } | PlanStep::LabelPod { .. } => {
             return Ok(());
         }
     };
-    let owners = observed
-        .objects
-        .get(&(kind, name.clone()))
-        .and_then(|live| live.pointer("/metadata/ownerReferences")?.as_array());
-    let mut controllers = owners.into_iter().flatten().filter(|owner| owner["controller"] == true);
-    let ours = match controllers.next() {
+    let live = observed.object(kind, name);
+    let owners = live.and_then(|live| live["metadata"]["ownerReferences"].as_array());
+    let controller = owners.into_iter().flatten().find(|owner| owner["controller"] == true);
+    let is_ours = match controller {
         Some(owner) => owner["uid"] == checked.uid.as_str(),
-        None => !sweep,
+        // Of the objects without an owner, only claims may be deleted: they have none to outlive their cluster.
+        None => !matches!(step, PlanStep::Delete { .. }) || kind == Kind::PersistentVolumeClaim,
     };
-    if ours { Ok(()) } else { Err(Violation::NotOurs(format!("{} {name}", kind.names().kind))) }
+    if is_ours { Ok(()) } else { Err(Violation::NotOurs(format!("{} {name}", kind.names().kind))) }
 }

@@ -4,21 +4,21 @@ use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
 
-use super::input::{PlanInput, is_going};
+use super::input::PlanInput;
 use crate::{
     crd::{OperationKind, ValidatorSpec},
-    manifest::{Kind, Manifest},
+    manifest::{Kind, Manifest, is_being_deleted},
     names::ANNOTATION_TEMPLATE,
     objects,
 };
 
 /// How long a volume may take to grow while its validator runs.
-const RESIZE_PATIENCE: SignedDuration = SignedDuration::from_mins(5);
+const ONLINE_RESIZE_TIMEOUT: SignedDuration = SignedDuration::from_mins(5);
 
 /// Label of a StatefulSet's pod: the revision of its template.
 const LABEL_REVISION: &str = "controller-revision-hash";
 
-/// A change that a validator changes.
+/// A change that a validator still needs.
 #[derive(Clone, Debug)]
 pub(super) struct PendingChange {
     pub(super) validator: String,
@@ -39,87 +39,126 @@ pub(super) enum NextAction {
     Restart,
 }
 
-/// All pending changes by validator, without those of fenced and barred validators.
+/// How the template of a pod compares with the template of its StatefulSet.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum PodRevision {
+    Current,
+    Outdated,
+    /// The StatefulSet's controller has not processed the latest change yet.
+    Unknown,
+}
+
+/// The pending changes, sorted by validator. Fenced and barred validators have none.
 pub(super) fn pending_changes(input: &PlanInput<'_>) -> Vec<PendingChange> {
-    let changeable = input.changeable().filter(|validator| !input.is_fenced(&validator.name));
-    let mut changes: Vec<_> =
-        changeable.filter_map(|validator| pending_change(input, validator)).collect();
+    let mut changes: Vec<_> = input
+        .changeable_validators()
+        .filter(|validator| !input.is_fenced(&validator.name))
+        .filter_map(|validator| pending_change(input, validator))
+        .collect();
     changes.sort_by(|a, b| a.validator.cmp(&b.validator));
     changes
 }
 
-fn pending_change(input: &PlanInput<'_>, validator: &ValidatorSpec) -> Option<PendingChange> {
-    let (desired, live) = input.stateful_set(validator);
-    let live = live.filter(|live| !is_going(live))?;
-    let change =
-        |kind, to, next| Some(PendingChange { validator: validator.name.clone(), kind, to, next });
-    let to = objects::template_hash(desired).to_owned();
-    if !holds_this_template(desired, live) {
-        let config = Box::new(objects::config(input.checked, validator));
-        return change(
-            OperationKind::Update,
-            to,
-            NextAction::Apply { config, stateful_set: Box::new(desired.clone()) },
-        );
-    }
-    let health = input.health(&validator.name);
-    let pod = health.pod.filter(|_| !health.is_terminating())?;
-    match is_outdated(pod, live) {
-        None => return change(OperationKind::Update, to, NextAction::Await),
-        Some(true) => return change(OperationKind::Update, to, NextAction::Restart),
-        Some(false) => {}
-    }
-    let claim = input.checked.name.claim(&validator.name);
-    let claim_live = input.live(Kind::PersistentVolumeClaim, &claim)?;
-    if !grows_at_restart(claim_live, pod, input.observed.now) {
-        return None;
-    }
-    let claim = objects::claim(input.checked, validator);
-    let size = claim.value.pointer("/spec/resources/requests/storage").and_then(Value::as_str)?;
-    change(OperationKind::VolumeGrowth, size.to_owned(), NextAction::Restart)
-}
-
-/// Whether the StatefulSet has this template. Other fields may differ; they are applied at any
-/// time.
-pub(super) fn holds_this_template(desired: &Manifest, live: &Value) -> bool {
-    let metadata = live.pointer("/spec/template/metadata");
-    let annotations = metadata.and_then(|metadata| metadata.get("annotations"));
-    let held = annotations.and_then(|annotations| annotations.get(ANNOTATION_TEMPLATE));
-    held.and_then(Value::as_str) == Some(objects::template_hash(desired))
-}
-
-/// Whether a pod's template is older than its StatefulSet's. `None` until the StatefulSet's
-/// controller has processed the latest change.
-pub(crate) fn is_outdated(pod: &Pod, live: &Value) -> Option<bool> {
-    let generation = live.pointer("/metadata/generation").and_then(Value::as_i64)?;
-    let looked_at = live.pointer("/status/observedGeneration").and_then(Value::as_i64)?;
-    let revision = live.pointer("/status/updateRevision").and_then(Value::as_str)?;
-    if looked_at < generation {
-        return None;
-    }
-    let labels = pod.metadata.labels.as_ref();
-    Some(labels.and_then(|labels| labels.get(LABEL_REVISION)).is_none_or(|has| has != revision))
-}
-
-/// Whether the file system only grows at a restart, and the pod has not restarted since. Most drivers grow it
-/// while it is in use, and say that it is pending for a moment.
-fn grows_at_restart(claim: &Value, pod: &Pod, now: Timestamp) -> bool {
-    let conditions = claim.pointer("/status/conditions").and_then(Value::as_array);
-    let since = conditions.into_iter().flatten().find_map(|condition| {
-        (condition["type"] == "FileSystemResizePending" && condition["status"] == "True")
-            .then(|| condition["lastTransitionTime"].as_str()?.parse::<Timestamp>().ok())?
-    });
-    let started = pod.metadata.creation_timestamp.as_ref().map(|time| time.0);
-    let is_due = |since: Timestamp| now.duration_since(since) >= RESIZE_PATIENCE;
-    matches!((since, started), (Some(since), Some(started)) if started <= since && is_due(since))
-}
-
-/// Number of validators that run the current spec.
-pub(super) fn updated(input: &PlanInput<'_>) -> usize {
+/// Counts the validators that run the current spec. A volume that has yet to grow does not matter.
+pub(super) fn count_updated(input: &PlanInput<'_>) -> usize {
     let is_updated = |validator: &&ValidatorSpec| {
-        let (_, live) = input.stateful_set(validator);
         let change = pending_change(input, validator);
-        live.is_some() && change.is_none_or(|change| change.kind != OperationKind::Update)
+        let needs_update = change.is_some_and(|change| change.kind == OperationKind::Update);
+        input.live_stateful_set(validator).is_some() && !needs_update
     };
     input.checked.spec.validators.iter().filter(is_updated).count()
+}
+
+/// Whether the StatefulSet has the desired pod template. Its other fields may differ; they are applied
+/// at any time.
+pub(super) fn has_desired_template(desired: &Manifest, live: &Value) -> bool {
+    let annotations = &live["spec"]["template"]["metadata"]["annotations"];
+    annotations[ANNOTATION_TEMPLATE].as_str() == Some(objects::template_hash(desired))
+}
+
+pub(crate) fn pod_revision(pod: &Pod, stateful_set: &Value) -> PodRevision {
+    let Some(latest) = latest_revision(stateful_set) else { return PodRevision::Unknown };
+    let revision = pod.metadata.labels.as_ref().and_then(|labels| labels.get(LABEL_REVISION));
+    if revision.is_some_and(|revision| revision == latest) {
+        PodRevision::Current
+    } else {
+        PodRevision::Outdated
+    }
+}
+
+/// Returns `None` while the status of the StatefulSet is older than its spec.
+fn latest_revision(stateful_set: &Value) -> Option<&str> {
+    let generation = stateful_set["metadata"]["generation"].as_i64()?;
+    let observed_generation = stateful_set["status"]["observedGeneration"].as_i64()?;
+    if observed_generation < generation {
+        return None;
+    }
+    stateful_set["status"]["updateRevision"].as_str()
+}
+
+fn pending_change(input: &PlanInput<'_>, validator: &ValidatorSpec) -> Option<PendingChange> {
+    let desired = input.desired_stateful_set(validator);
+    let live = input.live_stateful_set(validator)?;
+    if is_being_deleted(live) {
+        return None;
+    }
+    let next = if has_desired_template(desired, live) {
+        let health = input.health(&validator.name);
+        let pod = health.pod?;
+        if health.is_terminating() {
+            return None;
+        }
+        match pod_revision(pod, live) {
+            PodRevision::Unknown => NextAction::Await,
+            PodRevision::Outdated => NextAction::Restart,
+            PodRevision::Current => return pending_volume_growth(input, validator, pod),
+        }
+    } else {
+        NextAction::Apply {
+            config: Box::new(objects::config(input.checked, validator)),
+            stateful_set: Box::new(desired.clone()),
+        }
+    };
+    Some(PendingChange {
+        validator: validator.name.clone(),
+        kind: OperationKind::Update,
+        to: objects::template_hash(desired).to_owned(),
+        next,
+    })
+}
+
+fn pending_volume_growth(
+    input: &PlanInput<'_>,
+    validator: &ValidatorSpec,
+    pod: &Pod,
+) -> Option<PendingChange> {
+    let claim_name = input.checked.name.claim(&validator.name);
+    let live = input.observed.object(Kind::PersistentVolumeClaim, claim_name)?;
+    if !needs_restart_to_grow(live, pod, input.observed.now) {
+        return None;
+    }
+    let desired = objects::claim(input.checked, validator);
+    let size = desired.value["spec"]["resources"]["requests"]["storage"].as_str()?;
+    Some(PendingChange {
+        validator: validator.name.clone(),
+        kind: OperationKind::VolumeGrowth,
+        to: size.to_owned(),
+        next: NextAction::Restart,
+    })
+}
+
+/// Whether the file system grows only at a restart, and the pod has not restarted since the resize. Most
+/// drivers grow a file system while it is in use, and report the resize as pending only for a moment.
+fn needs_restart_to_grow(claim: &Value, pod: &Pod, now: Timestamp) -> bool {
+    let Some(pending_since) = resize_pending_since(claim) else { return false };
+    let Some(created) = &pod.metadata.creation_timestamp else { return false };
+    created.0 <= pending_since && now.duration_since(pending_since) >= ONLINE_RESIZE_TIMEOUT
+}
+
+fn resize_pending_since(claim: &Value) -> Option<Timestamp> {
+    let conditions = claim["status"]["conditions"].as_array()?;
+    let pending = conditions.iter().find(|condition| {
+        condition["type"] == "FileSystemResizePending" && condition["status"] == "True"
+    })?;
+    pending["lastTransitionTime"].as_str()?.parse().ok()
 }

@@ -1,13 +1,13 @@
-//! Chooses the pods behind the client Service: of those that are ready, the ones that serve clients best.
+//! Chooses the pods behind the client Service: the ready pods that serve clients best.
 //!
-//! The Service selects a label of the pod template, and the operator changes it on the other pods. So a new pod is
-//! reachable without the operator. While no validator can commit a transaction, all of them serve reads.
+//! The Service selects a label of the pod template, and the operator changes that label on the other pods. So a
+//! new pod is reachable without the operator. While no validator can commit a transaction, all of them serve reads.
 
 use super::{PlanStep, input::PlanInput};
 use crate::{
     names::{COMPONENT_READER, COMPONENT_VALIDATOR, LABEL_COMPONENT},
     power::Power,
-    votes::{Vote, Votes},
+    votes::{Location, Vote, Votes},
 };
 
 /// How well a validator serves clients, the worst first.
@@ -23,54 +23,79 @@ enum Fitness {
     Writes,
 }
 
-/// The labels that take pods out of the Service, and put them back. The latter come first, so that the Service is
-/// never empty.
-pub(super) fn labels(input: &PlanInput<'_>) -> Vec<PlanStep> {
-    let Some(power) = input.checked.power.as_ref().filter(|_| input.checked.founded) else {
-        return vec![];
-    };
-    let pods = input.observed.pods.keys().filter(|name| !input.health(name).is_terminating());
-    let pods: Vec<_> = pods.map(|name| (name, fitness(input, power, name))).collect();
-    let ready = pods.iter().filter(|(name, _)| input.health(name).pod_is_ready());
-    let best = ready.map(|(_, fitness)| *fitness).max().unwrap_or(Fitness::NoMember);
-    let (included, excluded): (Vec<_>, Vec<_>) = pods.into_iter().partition(|(name, fitness)| {
-        // A member that restarts comes back by its readiness alone.
-        *fitness >= best || (*fitness != Fitness::NoMember && !input.health(name).pod_is_ready())
-    });
-    let included = included.into_iter().map(|(name, _)| (name, COMPONENT_VALIDATOR));
-    let excluded = excluded.into_iter().map(|(name, _)| (name, COMPONENT_READER));
-    included
-        .chain(excluded)
-        .filter(|(name, value)| component(input, name) != Some(value))
-        .map(|(name, value)| PlanStep::LabelPod {
-            pod: input.checked.name.pod(name),
-            label: LABEL_COMPONENT,
-            value,
-        })
-        .collect()
+/// A pod that the Service could select.
+struct Candidate<'a> {
+    validator: &'a str,
+    fitness: Fitness,
+    is_ready: bool,
+}
+
+/// Puts pods into the Service and takes others out, in this order, so that the Service is never empty.
+pub(super) fn label_pods(input: &PlanInput<'_>) -> Vec<PlanStep> {
+    let Some(power) = input.checked.power_once_founded() else { return vec![] };
+    let mut candidates = Vec::new();
+    for validator in input.observed.pods.keys() {
+        let health = input.health(validator);
+        if !health.is_terminating() {
+            let fitness = fitness(input, power, validator);
+            candidates.push(Candidate { validator, fitness, is_ready: health.is_pod_ready() });
+        }
+    }
+    let ready = candidates.iter().filter(|candidate| candidate.is_ready);
+    let best = ready.map(|candidate| candidate.fitness).max().unwrap_or(Fitness::NoMember);
+    let mut additions = Vec::new();
+    let mut removals = Vec::new();
+    for Candidate { validator, fitness, is_ready } in candidates {
+        // A member that restarts keeps the label, so that its readiness alone brings it back.
+        let is_restarting_member = fitness != Fitness::NoMember && !is_ready;
+        if fitness >= best || is_restarting_member {
+            additions.extend(set_component(input, validator, COMPONENT_VALIDATOR));
+        } else {
+            removals.extend(set_component(input, validator, COMPONENT_READER));
+        }
+    }
+    additions.into_iter().chain(removals).collect()
 }
 
 fn fitness(input: &PlanInput<'_>, power: &Power, validator: &str) -> Fitness {
-    let is_included = component(input, validator) == Some(COMPONENT_VALIDATOR);
-    let votes = Votes::of(input.observed);
-    let writes = match input.health(validator).report() {
-        // Being a few blocks behind excludes no validator, but one that was cut off catches up first.
-        Some(it) => it.quorum && it.reads_only_because.is_none() && (it.ready || is_included),
-        // Only the operator may have lost its connection.
-        None => is_included && votes.see_quorum() && votes.vote(validator, true) != Vote::Missing,
-    };
-    let leaves = input.checked.members_can_change()
-        && input.checked.membership.removing.iter().any(|name| name == validator);
-    match (writes, leaves) {
-        _ if power.held_by(validator) == 0 => Fitness::NoMember,
-        _ if input.checked.membership.new_keys.contains_key(validator) => Fitness::NoMember,
-        (false, _) => Fitness::ReadsOnly,
-        (true, true) => Fitness::Leaving,
-        (true, false) => Fitness::Writes,
+    let membership = &input.checked.membership;
+    if !power.has_vote(validator) || membership.new_keys.contains_key(validator) {
+        return Fitness::NoMember;
     }
+    if !can_commit(input, validator) {
+        return Fitness::ReadsOnly;
+    }
+    let is_leaving = input.checked.members_can_change()
+        && membership.removing.iter().any(|name| name == validator);
+    if is_leaving { Fitness::Leaving } else { Fitness::Writes }
 }
 
+fn can_commit(input: &PlanInput<'_>, validator: &str) -> bool {
+    let is_in_service = component(input, validator) == Some(COMPONENT_VALIDATOR);
+    if let Some(report) = input.observed.report(validator) {
+        // A lag of a few blocks takes no validator out of the Service, but one that is out catches up first.
+        let may_serve = report.ready || is_in_service;
+        return report.quorum && report.reads_only_because.is_none() && may_serve;
+    }
+    // Perhaps only the operator has lost its connection to the validator.
+    let votes = Votes::from_reports(input.observed);
+    is_in_service && votes.has_quorum() && votes.vote(validator, Location::Local) != Vote::Missing
+}
+
+/// The value of the label that the Service selects.
 fn component<'a>(input: &PlanInput<'a>, validator: &str) -> Option<&'a str> {
     let labels = input.health(validator).pod?.metadata.labels.as_ref()?;
     labels.get(LABEL_COMPONENT).map(String::as_str)
+}
+
+/// Returns `None` if the pod has this label already.
+fn set_component(input: &PlanInput<'_>, validator: &str, value: &'static str) -> Option<PlanStep> {
+    if component(input, validator) == Some(value) {
+        return None;
+    }
+    Some(PlanStep::LabelPod {
+        pod: input.checked.name.pod(validator),
+        label: LABEL_COMPONENT,
+        value,
+    })
 }

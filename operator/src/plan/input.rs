@@ -1,29 +1,30 @@
-//! The input of a plan, and functions that all parts of the plan use.
+//! The input of a plan, and the questions about validators that all parts of the plan ask.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use serde_json::Value;
 
-use super::turns::Turns;
+use super::budget::missing_votes;
 use crate::{
-    check::Checked,
+    check::{Checked, find_founder},
+    condition::Reason,
     crd::{BlockchainCluster, OperationStatus, ValidatorSpec},
     health::Health,
     manifest::{Kind, Manifest},
-    objects::{self, MissingVotes},
+    objects,
     observe::Observed,
-    votes::{Vote, Votes},
+    votes::Location,
 };
 
-/// The cluster, its checked spec, the observation, and the manifests.
+/// The cluster, its checked spec, the observation, and the manifests. Each manifest is made once,
+/// because that takes most of the time of a plan.
 pub(super) struct PlanInput<'a> {
     pub(super) cluster: &'a BlockchainCluster,
     pub(super) checked: &'a Checked,
     pub(super) observed: &'a Observed,
-    /// The objects around the validators, without optional kinds that are not installed. Made once,
-    /// because making manifests takes most of the time of a plan.
-    pub(super) surroundings: Vec<Manifest>,
-    /// The StatefulSets by validator, for the same reason.
+    /// Services, policies and the like, without the optional kinds that are not installed.
+    pub(super) supporting_objects: Vec<Manifest>,
+    /// The desired StatefulSets, by the name of their validator.
     stateful_sets: BTreeMap<&'a str, Manifest>,
 }
 
@@ -33,53 +34,54 @@ impl<'a> PlanInput<'a> {
         checked: &'a Checked,
         observed: &'a Observed,
     ) -> Self {
-        let is_known = |kind: Kind| !kind.is_optional() || observed.installed.contains(&kind);
-        let mut surroundings = objects::surroundings(checked, &missing_votes(checked, observed));
-        surroundings.retain(|manifest| is_known(manifest.kind));
-        let stateful_sets = (checked.spec.validators.iter())
-            .map(|v| (v.name.as_str(), objects::stateful_set(checked, v)))
-            .collect();
-        Self { cluster, checked, observed, surroundings, stateful_sets }
+        let is_served = |kind: Kind| !kind.is_optional() || observed.installed.contains(&kind);
+        let missing_votes = missing_votes(checked, observed);
+        let mut supporting_objects = objects::supporting_objects(checked, &missing_votes);
+        supporting_objects.retain(|manifest| is_served(manifest.kind));
+        let mut stateful_sets = BTreeMap::new();
+        for validator in &checked.spec.validators {
+            let manifest = objects::stateful_set(checked, validator);
+            stateful_sets.insert(validator.name.as_str(), manifest);
+        }
+        Self { cluster, checked, observed, supporting_objects, stateful_sets }
     }
 
-    /// The change that is recorded in the status.
-    pub(super) fn operation(&self) -> Option<&'a OperationStatus> {
+    /// The change that an earlier pass recorded in the status.
+    pub(super) fn recorded_operation(&self) -> Option<&'a OperationStatus> {
         self.cluster.status.as_ref()?.operation.as_ref()
     }
 
-    /// An existing object.
-    pub(super) fn live(&self, kind: Kind, name: &str) -> Option<&'a Value> {
-        self.observed.objects.get(&(kind, name.to_owned()))
-    }
-
-    /// The state of a validator.
     pub(super) fn health(&self, validator: &str) -> Health<'a> {
-        Health::of(self.observed, validator)
+        Health::of_validator(self.observed, validator)
     }
 
     /// Whether this Kubernetes cluster runs a validator.
-    pub(super) fn runs_here(&self, validator: &str) -> bool {
-        runs_here(self.checked, self.observed, validator)
+    pub(super) fn is_local(&self, validator: &str) -> bool {
+        locate(self.checked, self.observed, validator) == Location::Local
     }
 
-    /// Whether the spec stops a validator.
     pub(super) fn is_fenced(&self, validator: &str) -> bool {
-        self.checked.spec.fenced_validators.iter().any(|fenced| fenced == validator)
+        self.checked.spec.is_fenced(validator)
     }
 
-    /// Whether a validator cannot vote until a person acts, because its volume is lost: it has none,
-    /// or another key than a chain without elections knows.
+    /// Whether a validator cannot vote until a person acts, because its volume is lost. It then has no
+    /// volume, or a new key that a chain without elections cannot accept.
     pub(super) fn has_lost_its_key(&self, validator: &str) -> bool {
-        let checked = self.checked;
-        let health = self.health(validator);
-        let has_no_volume =
-            checked.barred.get(validator).is_some_and(|it| it.reason == "VolumeLost");
-        let genesis = checked.genesis.as_ref().filter(|_| checked.has_fixed_validators());
-        let founder = genesis.and_then(|it| it.validators().iter().find(|it| it.name == validator));
-        let has_another_key = founder.zip(health.report()).is_some_and(|(founder, report)| {
-            founder.consensus_key.to_string() != report.consensus_key
-        });
-        health.certainly_does_not_vote() && (has_no_volume || has_another_key)
+        let refusal = self.checked.barred.get(validator);
+        let has_no_volume = refusal.is_some_and(|refusal| refusal.reason == Reason::VolumeLost);
+        self.health(validator).is_certainly_not_voting()
+            && (has_no_volume || self.has_key_outside_genesis(validator))
+    }
+
+    fn has_key_outside_genesis(&self, validator: &str) -> bool {
+        if self.checked.has_fixed_validators()
+            && let Some(genesis) = &self.checked.genesis
+            && let Some(founder) = find_founder(genesis, validator)
+            && let Some(report) = self.observed.report(validator)
+        {
+            return founder.consensus_key.to_string() != report.consensus_key;
+        }
+        false
     }
 
     /// Whether a validator is ready, and has the member key that the chain knows.
@@ -89,66 +91,29 @@ impl<'a> PlanInput<'a> {
     }
 
     /// The validators whose volume and pod may be changed.
-    pub(super) fn changeable(&self) -> impl Iterator<Item = &'a ValidatorSpec> {
+    pub(super) fn changeable_validators(&self) -> impl Iterator<Item = &'a ValidatorSpec> {
         let checked = self.checked;
         let validators = checked.spec.validators.iter();
         validators.filter(|validator| !checked.barred.contains_key(&validator.name))
     }
 
-    /// A validator's StatefulSet: the manifest, and the existing object.
-    pub(super) fn stateful_set(&self, validator: &ValidatorSpec) -> (&Manifest, Option<&'a Value>) {
-        let desired = &self.stateful_sets[validator.name.as_str()];
-        let live = self.live(Kind::StatefulSet, &desired.name);
-        (desired, live)
+    pub(super) fn desired_stateful_set(&self, validator: &ValidatorSpec) -> &Manifest {
+        &self.stateful_sets[validator.name.as_str()]
+    }
+
+    pub(super) fn live_stateful_set(&self, validator: &ValidatorSpec) -> Option<&'a Value> {
+        self.observed.object(Kind::StatefulSet, &self.desired_stateful_set(validator).name)
     }
 }
 
-/// Whether this Kubernetes cluster runs a validator: it is in the spec, or was removed from it and
-/// still has its StatefulSet.
-pub(super) fn runs_here(checked: &Checked, observed: &Observed, validator: &str) -> bool {
-    let stateful_set = (Kind::StatefulSet, checked.name.validator(validator));
-    checked.spec.validators.iter().any(|spec| spec.name == validator)
-        || observed.objects.contains_key(&stateful_set)
-}
-
-/// The votes that a disruption budget cannot count on. While no validator votes, because there is no genesis yet or
-/// the cluster is suspended, the budget is that of a cluster in which all vote.
-fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVotes {
-    let Some(power) = checked.power.as_ref().filter(|_| checked.founded && !checked.spec.suspend)
-    else {
-        return MissingVotes::default();
-    };
-    let votes = Votes::of(observed);
-    let mut followers = BTreeSet::new();
-    let mut absent = BTreeSet::new();
-    // A validator that joins has a pod before it has a vote.
-    let joining = checked.membership.pending.iter().map(String::as_str);
-    // The pod of a removed validator runs until the operator deletes it.
-    let leaving = observed.pods.keys().map(String::as_str).filter(|name| power.held_by(name) == 0);
-    for name in power.iter().map(|(name, _)| name).chain(joining).chain(leaving) {
-        let runs_here = runs_here(checked, observed, name);
-        let health = Health::of(observed, name);
-        let is_fenced = checked.spec.fenced_validators.iter().any(|fenced| fenced == name);
-        match votes.vote(name, runs_here) {
-            Vote::Cast if !is_fenced && power.held_by(name) > 0 => {}
-            // It cannot be asked: its readiness is all that is known.
-            Vote::Unknown if !is_fenced && (!runs_here || health.is_unknown()) => {}
-            _ if runs_here && health.runs() && !health.is_terminating() => {
-                followers.insert(name.to_owned());
-            }
-            _ => {
-                absent.insert(name.to_owned());
-            }
-        }
+/// A validator is local if the spec lists it, or if it was removed from the spec and still has its
+/// StatefulSet.
+pub(super) fn locate(checked: &Checked, observed: &Observed, validator: &str) -> Location {
+    if checked.spec.has_validator(validator)
+        || observed.has_object(Kind::StatefulSet, checked.name.validator(validator))
+    {
+        Location::Local
+    } else {
+        Location::Remote
     }
-    let schedule = Turns::of(checked, observed);
-    let turns = schedule.and_then(|it| it.of_evictions(checked, observed));
-    let awaits_turn = turns.is_some() && schedule.is_some_and(|it| !it.is_open);
-    let margin = if awaits_turn { Some(0) } else { votes.margin() };
-    MissingVotes { followers, absent, margin, turns }
-}
-
-/// Whether an object is being deleted. It is created again afterwards.
-pub(super) fn is_going(live: &Value) -> bool {
-    live.pointer("/metadata/deletionTimestamp").is_some()
 }

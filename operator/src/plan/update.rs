@@ -1,129 +1,147 @@
 //! Changes one validator at a time: record it in the status, apply its template, replace its pod,
-//! wait until it votes again. The next action is derived from the observed objects each time. The
+//! wait until it votes again. Each pass derives the next action from the observed objects. The
 //! status only records the validator and the time, so the operator can stop and continue at any
-//! point.
+//! point. The *target* is the validator that is being changed.
 
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
 use super::{
     PlanStep, Progress,
     changes::{NextAction, PendingChange, pending_changes},
-    founding::restart,
-    guard::{is_back, may_stop, pauses_writes, why_not_settled},
+    guard::{check_stop, has_returned, pauses_writes, why_not_in_step},
     input::PlanInput,
     turns::Turns,
-    writes::apply,
+    writes::{apply_if_needed, restart_pod},
 };
 use crate::{
-    check::Membership,
+    check::Refusal,
+    condition::{ConditionType, Explanation, Reason},
     crd::{OperationStatus, UpdateStrategy},
     health::leader,
+    names::ANNOTATION_APPROVE,
 };
 
-type ChangePlan = (Vec<PlanStep>, Option<OperationStatus>, Progress);
+/// The part of a plan that may stop a validator.
+pub(super) struct UpdatePlan {
+    pub(super) steps: Vec<PlanStep>,
+    /// The change to record in the status.
+    pub(super) operation: Option<OperationStatus>,
+    pub(super) progress: Progress,
+}
 
-/// The next action for the validators that change a change.
-pub(super) fn next(input: &PlanInput<'_>) -> ChangePlan {
-    let changes = pending_changes(input);
-    if input.checked.spec.update.strategy == UpdateStrategy::OnDelete {
-        return (vec![], None, await_deletion(input, &changes));
+impl UpdatePlan {
+    /// A plan that writes nothing, and records no change.
+    pub(super) fn idle(progress: Progress) -> Self {
+        Self { steps: vec![], operation: None, progress }
     }
-    let changeable = |operation: &&OperationStatus| {
-        !input.is_fenced(&operation.target)
-            && input.changeable().any(|validator| validator.name == operation.target)
-    };
-    if let Some(operation) = input.operation().filter(changeable) {
-        let target = &operation.target;
-        let is_ready = input.is_working(target);
-        match changes.iter().find(|change| change.validator == *target) {
-            None if is_back(input, target) => {}
-            None => {
-                return match needed_repair(input, target, &changes) {
-                    Some(change) => begin(input, change, &changes),
-                    None => await_return(input, operation, changes.len()),
-                };
-            }
-            // The recorded validator still serves, and another one that needs a change is not
-            // ready. That one is changed first: otherwise each would wait for the other.
-            Some(_)
-                if is_ready
-                    && next_target(input, &changes).is_some_and(|change| {
-                        change.validator != *target && !input.is_working(&change.validator)
-                    }) => {}
-            Some(change) if change.to == operation.to => {
-                return advance(input, operation, change, &changes);
-            }
-            // The spec has changed since. If the recorded validator is not ready, it stays the
-            // first.
-            Some(change) if !is_ready => return begin(input, change, &changes),
-            Some(_) => {}
-        }
-    }
-    match next_target(input, &changes) {
-        Some(change) => begin(input, change, &changes),
-        None => (vec![], None, without_changes(input)),
+
+    /// A plan that writes nothing, and records a change.
+    fn record(operation: OperationStatus, progress: Progress) -> Self {
+        Self { steps: vec![], operation: Some(operation), progress }
     }
 }
 
-/// The change of a validator that is out of order, if the recorded one cannot be back before an election or a
-/// quorum. Either may need the vote of the other one, and stopping that one costs none.
-fn needed_repair<'a>(
+/// Continues the recorded change, or else begins the next one.
+pub(super) fn plan_update(input: &PlanInput<'_>) -> UpdatePlan {
+    let changes = pending_changes(input);
+    if input.checked.spec.update.strategy == UpdateStrategy::OnDelete {
+        return UpdatePlan::idle(progress_on_delete(input, &changes));
+    }
+    if let Some(operation) = input.recorded_operation()
+        && let Some(plan) = resume(input, operation, &changes)
+    {
+        return plan;
+    }
+    match choose_next_change(input, &changes) {
+        Some(change) => begin(input, change, &changes),
+        None => UpdatePlan::idle(progress_without_changes(input)),
+    }
+}
+
+/// Plans the next action for the recorded change. Returns `None` if that change is over, or is given up
+/// so that the next target is chosen anew.
+fn resume(
+    input: &PlanInput<'_>,
+    operation: &OperationStatus,
+    changes: &[PendingChange],
+) -> Option<UpdatePlan> {
+    let target = &operation.target;
+    let is_changeable = input.changeable_validators().any(|validator| validator.name == *target);
+    if !is_changeable || input.is_fenced(target) {
+        return None;
+    }
+    let Some(change) = changes.iter().find(|change| change.validator == *target) else {
+        if has_returned(input, target) {
+            return None;
+        }
+        return Some(match find_needed_repair(input, target, changes) {
+            Some(repair) => begin(input, repair, changes),
+            None => await_return(input, operation, changes),
+        });
+    };
+    let is_target_working = input.is_working(target);
+    let is_another_broken = choose_next_change(input, changes)
+        .is_some_and(|next| next.validator != *target && !input.is_working(&next.validator));
+    if is_target_working && is_another_broken {
+        // The broken validator is changed first. Otherwise each would wait for the other.
+        return None;
+    }
+    if change.to == operation.to {
+        return Some(advance(input, operation, change, changes));
+    }
+    // The spec has changed since the change was recorded. A target that does not work stays the first.
+    if is_target_working { None } else { Some(begin(input, change, changes)) }
+}
+
+/// Finds the change of a broken validator, if the target cannot return before an election or a quorum.
+/// Either may need the vote of the broken validator, and stopping that validator costs no vote.
+fn find_needed_repair<'a>(
     input: &PlanInput<'_>,
     target: &str,
     changes: &'a [PendingChange],
 ) -> Option<&'a PendingChange> {
-    let Membership { pending, new_keys, .. } = &input.checked.membership;
-    let needs_others = pending.iter().any(|it| it == target)
-        || new_keys.contains_key(target)
-        || input.health(target).report().is_some_and(|report| !report.quorum);
-    changes.iter().find(|PendingChange { validator, .. }| {
-        needs_others
-            && !input.is_working(validator)
-            && input.health(validator).certainly_does_not_vote()
+    let membership = &input.checked.membership;
+    let awaits_election = membership.is_pending(target) || membership.new_keys.contains_key(target);
+    let awaits_quorum = input.observed.report(target).is_some_and(|report| !report.quorum);
+    if !awaits_election && !awaits_quorum {
+        return None;
+    }
+    changes.iter().find(|change| {
+        !input.is_working(&change.validator)
+            && input.health(&change.validator).is_certainly_not_voting()
     })
 }
 
-/// The validator to change next: first those that are not ready, last the leader, because stopping
-/// it causes an election.
-fn next_target<'a>(
+/// Validators that do not work come first. The leader comes last, because stopping it causes an election.
+fn choose_next_change<'a>(
     input: &PlanInput<'_>,
     changes: &'a [PendingChange],
 ) -> Option<&'a PendingChange> {
-    let due = changes.iter().filter(|change| !matches!(change.next, NextAction::Await));
     // During an election, the previous leader is likely to be elected again.
-    let before = || input.cluster.status.as_ref()?.leader.as_deref();
-    let leader = leader(input.observed).or_else(before);
+    let previous_leader = input.cluster.status.as_ref().and_then(|status| status.leader.as_deref());
+    let leader = leader(input.observed).or(previous_leader);
+    let due = changes.iter().filter(|change| !matches!(change.next, NextAction::Await));
     due.min_by_key(|change| {
-        let health = input.health(&change.validator);
-        (
-            input.is_working(&change.validator) || health.is_unknown(),
-            leader == Some(change.validator.as_str()),
-        )
+        let validator = change.validator.as_str();
+        let may_be_working =
+            input.is_working(validator) || input.health(validator).is_ready_but_unreachable();
+        let is_leader = leader == Some(validator);
+        (may_be_working, is_leader)
     })
 }
 
-/// Records the validator in the status. The next pass begins the change.
-fn begin(input: &PlanInput<'_>, change: &PendingChange, changes: &[PendingChange]) -> ChangePlan {
+/// Records a change in the status. The next pass makes its first write.
+fn begin(input: &PlanInput<'_>, change: &PendingChange, changes: &[PendingChange]) -> UpdatePlan {
     let target = &change.validator;
-    let awaits = |reason, message| {
+    if let Err(obstacle) = check_approval(input, changes).and_then(|()| check_stop(input, target)) {
         // A change that has begun stays recorded until its validator is ready again.
-        let operation = input.operation().filter(|operation| operation.target == *target).cloned();
-        (vec![], operation, Progress::Waiting { reason, message })
-    };
-    if input.checked.spec.update.strategy == UpdateStrategy::Supervised && !input.checked.approved {
-        let generation = input.checked.generation;
-        let names: Vec<_> = changes.iter().map(|change| change.validator.as_str()).collect();
-        let pauses = names.iter().any(|name| pauses_writes(input, name));
-        let cost = if pauses { ", and pause writes while a validator restarts" } else { "" };
-        let message = format!(
-            "changes of {} wait for approval{cost}: set the annotation cairndb.io/approve-update=\"{generation}\"",
-            names.join(", ")
-        );
-        return awaits("AwaitingApproval", message);
-    }
-    if let Err(wait) = may_stop(input, target) {
-        return awaits(wait.reason, wait.message);
+        let begun = input.recorded_operation().filter(|operation| operation.target == *target);
+        return UpdatePlan {
+            steps: vec![],
+            operation: begun.cloned(),
+            progress: waiting(obstacle),
+        };
     }
     let operation = OperationStatus {
         kind: change.kind,
@@ -131,142 +149,172 @@ fn begin(input: &PlanInput<'_>, change: &PendingChange, changes: &[PendingChange
         to: change.to.clone(),
         started_at: Time(input.observed.now),
         replaces: input.health(target).pod_uid().map(str::to_owned),
-        approved: approval(input),
+        approved: approved_generation(input),
     };
-    (vec![], Some(operation), updating(input, target, after(target, changes)))
+    UpdatePlan::record(operation, updating(input, target, changes))
 }
 
-/// The next action of the recorded change.
+/// With the strategy `Supervised`, a person has to approve the changes of each generation.
+fn check_approval(input: &PlanInput<'_>, changes: &[PendingChange]) -> Result<(), Explanation> {
+    if input.checked.spec.update.strategy != UpdateStrategy::Supervised || input.checked.approved {
+        return Ok(());
+    }
+    let generation = input.checked.generation;
+    let names: Vec<_> = changes.iter().map(|change| change.validator.as_str()).collect();
+    let any_pauses_writes = names.iter().any(|name| pauses_writes(input, name));
+    let cost = if any_pauses_writes { ", and pause writes while a validator restarts" } else { "" };
+    let message = format!(
+        "changes of {} wait for approval{cost}: set the annotation {ANNOTATION_APPROVE}=\"{generation}\"",
+        names.join(", ")
+    );
+    Err(Explanation::new(Reason::AwaitingApproval, message))
+}
+
+/// Takes the next action of the recorded change, if its target may be stopped.
 fn advance(
     input: &PlanInput<'_>,
     operation: &OperationStatus,
     change: &PendingChange,
     changes: &[PendingChange],
-) -> ChangePlan {
+) -> UpdatePlan {
     let target = &operation.target;
     let mut operation = operation.clone();
-    if let Err(wait) = may_stop(input, target) {
-        let progress = Progress::Waiting { reason: wait.reason, message: wait.message };
-        return (vec![], Some(operation), progress);
+    if let Err(obstacle) = check_stop(input, target) {
+        return UpdatePlan::record(operation, waiting(obstacle));
     }
-    // The wait for other members does not count towards the timeout.
-    if matches!(change.next, NextAction::Restart)
-        && Turns::of(input.checked, input.observed).is_some()
-    {
-        operation.started_at = Time(input.observed.now);
-    }
-    let steps = match &change.next {
+    let mut steps = Vec::new();
+    match &change.next {
         NextAction::Apply { config, stateful_set } => {
-            let both = [config, stateful_set].map(|manifest| apply(input, manifest));
-            both.into_iter().flatten().collect()
+            steps.extend(apply_if_needed(input, config));
+            steps.extend(apply_if_needed(input, stateful_set));
         }
-        NextAction::Await => vec![],
-        NextAction::Restart => restart(input, target).into_iter().collect(),
-    };
-    (steps, Some(operation), updating(input, target, after(target, changes)))
+        NextAction::Await => {}
+        NextAction::Restart => {
+            // The wait for this cluster's turn does not count towards the timeout.
+            if Turns::current(input.checked, input.observed).is_some() {
+                operation.started_at = Time(input.observed.now);
+            }
+            steps.extend(restart_pod(input, target));
+        }
+    }
+    UpdatePlan { steps, operation: Some(operation), progress: updating(input, target, changes) }
 }
 
-/// The recorded validator has its new template and is not ready yet.
-fn await_return(input: &PlanInput<'_>, operation: &OperationStatus, waiting: usize) -> ChangePlan {
-    let target = operation.target.clone();
-    let health = input.health(&target);
-    let same_pod = health.pod_uid().is_some() && health.pod_uid() == operation.replaces.as_deref();
-    // The pod was to be replaced, but is still the old one.
-    if same_pod
-        && !health.is_ready()
-        && !health.is_terminating()
-        && may_stop(input, &target).is_ok()
-    {
-        let steps = restart(input, &target).into_iter().collect();
-        let progress = updating(input, &target, waiting);
-        return (steps, Some(operation.clone()), progress);
+/// Waits for a target that has its new template and is not ready yet. Halts the update after the timeout.
+fn await_return(
+    input: &PlanInput<'_>,
+    operation: &OperationStatus,
+    changes: &[PendingChange],
+) -> UpdatePlan {
+    let target = &operation.target;
+    let health = input.health(target);
+    let has_old_pod =
+        health.pod_uid().is_some_and(|uid| operation.replaces.as_deref() == Some(uid));
+    let needs_restart = has_old_pod && !health.is_ready() && !health.is_terminating();
+    if needs_restart && check_stop(input, target).is_ok() {
+        return UpdatePlan {
+            steps: Vec::from_iter(restart_pod(input, target)),
+            operation: Some(operation.clone()),
+            progress: updating(input, target, changes),
+        };
     }
     if !is_overdue(input, operation) {
-        let progress = updating(input, &target, waiting);
-        return (vec![], Some(operation.clone()), progress);
+        return UpdatePlan::record(operation.clone(), updating(input, target, changes));
     }
-    // An approval from before the change began does not count again: otherwise a halt would have no
-    // effect.
-    if input.checked.approved && operation.approved != approval(input) {
-        let again = OperationStatus {
+    // Only a new approval starts the timeout again. If the approval that began the change counted, the
+    // update would never halt.
+    if input.checked.approved && operation.approved != approved_generation(input) {
+        let retry = OperationStatus {
             started_at: Time(input.observed.now),
             replaces: health.pod_uid().map(str::to_owned),
-            approved: approval(input),
+            approved: approved_generation(input),
             ..operation.clone()
         };
-        let progress = updating(input, &target, waiting);
-        return (vec![], Some(again), progress);
+        return UpdatePlan::record(retry, updating(input, target, changes));
     }
     let message = format!(
         "{target} did not become ready within {} s: {}",
         input.checked.spec.update.timeout_seconds,
-        why_not_settled(input, &target).unwrap_or_else(|| health.why_not_ready())
+        why_not_in_step(input, target).unwrap_or_else(|| health.why_not_ready())
     );
-    (vec![], Some(operation.clone()), Progress::Halted { target, message })
+    UpdatePlan::record(operation.clone(), Progress::Halted { target: target.clone(), message })
 }
 
 /// Whether the timeout has passed since the change began, or since the pod was created if that is
 /// later.
 fn is_overdue(input: &PlanInput<'_>, operation: &OperationStatus) -> bool {
-    let since: Timestamp = operation.started_at.0;
-    let since = input.health(&operation.target).pod_since().map_or(since, |pod| pod.max(since));
-    let limit = SignedDuration::from_secs(input.checked.spec.update.timeout_seconds.into());
-    input.observed.now.duration_since(since) >= limit
+    let mut since = operation.started_at.0;
+    if let Some(created) = input.health(&operation.target).pod_created_at() {
+        since = since.max(created);
+    }
+    let timeout = SignedDuration::from_secs(input.checked.spec.update.timeout_seconds.into());
+    input.observed.now.duration_since(since) >= timeout
 }
 
-/// The generation whose approval a change uses.
-fn approval(input: &PlanInput<'_>) -> Option<i64> {
+/// The present generation, if a person has approved it.
+fn approved_generation(input: &PlanInput<'_>) -> Option<i64> {
     input.checked.approved.then_some(input.checked.generation)
 }
 
-fn updating(input: &PlanInput<'_>, target: &str, remaining: usize) -> Progress {
-    let pauses_writes = pauses_writes(input, target);
-    Progress::Updating { target: target.to_owned(), remaining, pauses_writes }
+fn updating(input: &PlanInput<'_>, target: &str, changes: &[PendingChange]) -> Progress {
+    Progress::Updating {
+        target: target.to_owned(),
+        remaining: changes.iter().filter(|change| change.validator != target).count(),
+        pauses_writes: pauses_writes(input, target),
+    }
 }
 
-/// The number of validators that are changed after this one.
-fn after(target: &str, changes: &[PendingChange]) -> usize {
-    changes.iter().filter(|change| change.validator != target).count()
+fn waiting(obstacle: Explanation) -> Progress {
+    Progress::Waiting { reason: obstacle.reason, message: obstacle.message }
 }
 
-/// `OnDelete`: the templates are applied, and users delete the pods.
-fn await_deletion(input: &PlanInput<'_>, changes: &[PendingChange]) -> Progress {
-    let old = changes.iter().filter(|change| matches!(change.next, NextAction::Restart));
-    let pods: Vec<_> = old.map(|change| input.checked.name.pod(&change.validator)).collect();
+/// With the strategy `OnDelete`, the operator applies the templates, and users delete the pods.
+fn progress_on_delete(input: &PlanInput<'_>, changes: &[PendingChange]) -> Progress {
+    let outdated = changes.iter().filter(|change| matches!(change.next, NextAction::Restart));
+    let pods: Vec<_> = outdated.map(|change| input.checked.name.pod(&change.validator)).collect();
     if pods.is_empty() {
-        return without_changes(input);
+        return progress_without_changes(input);
     }
     let message = format!("these pods are updated when you delete them: {}", pods.join(", "));
-    Progress::Waiting { reason: "AwaitingDeletion", message }
+    Progress::Waiting { reason: Reason::AwaitingDeletion, message }
 }
 
-/// No validator needs a change. At the first start, some may not be ready yet.
-fn without_changes(input: &PlanInput<'_>) -> Progress {
-    let conditions = input.cluster.status.iter().flat_map(|status| &status.conditions);
-    let before = conditions.into_iter().find(|condition| condition.type_ == "Progressing");
-    let first_time = before.is_none_or(|condition| {
-        ["Founding", "Starting", "Suspended"].contains(&condition.reason.as_str())
-    });
-    let validators = input.checked.spec.validators.iter().map(|validator| &validator.name);
-    let waiting_for: Vec<_> = validators
-        .filter(|name| !input.is_fenced(name) && !input.checked.barred.contains_key(*name))
-        .filter(|name| !is_back(input, name))
-        .cloned()
-        .collect();
-    if let Some(refusal) = input.checked.barred.values().next() {
-        return Progress::Waiting { reason: refusal.reason, message: refusal.to_string() };
+/// The progress of a cluster in which no validator needs a change.
+fn progress_without_changes(input: &PlanInput<'_>) -> Progress {
+    let checked = input.checked;
+    if let Some(refusal) = checked.barred.values().next() {
+        return waiting(refusal.explanation());
     }
-    if first_time && !waiting_for.is_empty() {
-        return Progress::Starting { waiting_for };
+    if is_first_start(input) {
+        let waiting_for: Vec<_> = input
+            .changeable_validators()
+            .map(|validator| &validator.name)
+            .filter(|name| !input.is_fenced(name) && !has_returned(input, name))
+            .cloned()
+            .collect();
+        if !waiting_for.is_empty() {
+            return Progress::Starting { waiting_for };
+        }
     }
-    if let Some(refusal) = input.checked.skipped.first() {
-        return Progress::Waiting { reason: refusal.reason, message: refusal.to_string() };
+    if let Some(explanation) = checked.skipped.first().map(Refusal::explanation) {
+        return waiting(explanation);
     }
-    if input.checked.order_change.interim.keys().any(|name| !input.is_fenced(name)) {
-        let order = input.checked.spec.order.kind;
+    if checked.order_change.interim.keys().any(|name| !input.is_fenced(name)) {
+        let order = checked.spec.order.kind;
         let message =
             format!("the order {order:?} follows when all validators are ready with Direct");
-        return Progress::Waiting { reason: "NotCaughtUp", message };
+        return Progress::Waiting { reason: Reason::NotCaughtUp, message };
     }
     Progress::Settled
+}
+
+/// Whether the validators have not all been ready since the founding, or since a suspension.
+fn is_first_start(input: &PlanInput<'_>) -> bool {
+    let Some(previous) = ConditionType::Progressing.find_in(input.cluster.conditions()) else {
+        return true;
+    };
+    matches!(
+        Reason::parse(&previous.reason),
+        Reason::Founding | Reason::Starting | Reason::Suspended
+    )
 }

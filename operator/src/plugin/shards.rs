@@ -10,6 +10,7 @@ use super::{
     status::needs_attention,
 };
 use crate::{
+    condition::{ConditionStatus, ConditionType, Reason},
     crd::{BlockchainCluster, ShardedLedger},
     names::{LABEL_SHARDED_LEDGER, shard_list},
     shards::ShardList,
@@ -30,9 +31,10 @@ pub(super) fn parent(cluster: &BlockchainCluster) -> Option<&String> {
 }
 
 pub(super) fn is_ready(ledger: &ShardedLedger) -> bool {
-    let current =
-        ledger.status.iter().filter(|it| it.observed_generation == ledger.metadata.generation);
-    current.flat_map(|it| &it.conditions).any(|it| it.type_ == "Ready" && it.status == "True")
+    ledger.status.as_ref().is_some_and(|status| {
+        status.observed_generation == ledger.metadata.generation
+            && ConditionType::Ready.is_true_in(&status.conditions)
+    })
 }
 
 /// A line for each shard, and the next step.
@@ -40,7 +42,7 @@ pub(super) fn screen(ledger: &ShardedLedger) -> String {
     let place =
         format!("{} in namespace {}", ledger.name_any(), ledger.namespace().unwrap_or_default());
     let status = ledger.status.clone().unwrap_or_default();
-    let Some(ready) = status.conditions.iter().find(|it| it.type_ == "Ready") else {
+    let Some(ready) = ConditionType::Ready.find_in(&status.conditions) else {
         return format!(
             "{place}: no status\n  The operator has not seen it. Does it run, in a version with shards?\n"
         );
@@ -55,16 +57,17 @@ pub(super) fn screen(ledger: &ShardedLedger) -> String {
             shard.name, shard.cluster, shard.reason
         );
     }
-    if ready.status != "True" {
-        let shard = status.shards.iter().find(|it| it.reason == ready.reason);
-        let step = match &*ready.reason {
-            "LinkFrozen" => {
-                Some(format!("after a restore: kubectl cairn reopen {}", ledger.name_any()))
-            }
-            _ => shard.map(|it| format!("kubectl cairn status {}", it.cluster)),
+    if !ConditionStatus::parse(&ready.status).is_true() {
+        let reason = Reason::parse(&ready.reason);
+        let shard_at_fault =
+            status.shards.iter().find(|shard| Reason::parse(&shard.reason) == reason);
+        let step = if reason == Reason::LinkFrozen {
+            Some(format!("after a restore: kubectl cairn reopen {}", ledger.name_any()))
+        } else if let Some(shard) = shard_at_fault {
+            Some(format!("kubectl cairn status {}", shard.cluster))
+        } else {
+            next_step(&reason).map(|step| step.replace("LEDGER", &ledger.name_any()))
         };
-        let step =
-            step.or_else(|| Some(next_step(&ready.reason)?.replace("LEDGER", &ledger.name_any())));
         text += &format!("\n  {}\n    -> {}\n", ready.message, step.unwrap_or_default());
     }
     for it in status.conditions.iter().filter(|it| needs_attention(it)) {
@@ -83,7 +86,7 @@ pub(super) fn run(kubectl: &Kubectl, ledger: &str, command: &[OsString]) -> Resu
         "--output=json",
     ])?;
     let config_map: Value = serde_json::from_slice(&text).unwrap_or_default();
-    let mut list = ShardList::of_config_map(&config_map).ok_or_else(|| {
+    let mut list = ShardList::from_config_map(&config_map).ok_or_else(|| {
         format!("{ledger} has published no shard yet: kubectl cairn status {ledger}")
     })?;
     let mut forwards = Vec::new();

@@ -5,41 +5,45 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 use kube::ResourceExt;
 
 use super::{advice::next_step, details::Details};
-use crate::crd::{BackupPhase, BlockchainCluster, Lag, MemberStatus};
+use crate::{
+    condition::{ConditionStatus, ConditionType, Reason},
+    crd::{BackupPhase, BlockchainCluster, Lag, MemberStatus},
+};
 
 /// Conditions that are fine when they are false. All others are fine when they are true.
-const FINE_IF_FALSE: &[&str] = &[
-    "Progressing",
-    "Degraded",
-    "QuorumAtRisk",
-    "ReconciliationPaused",
-    "Suspended",
-    "MembershipChangePending",
+const FINE_IF_FALSE: &[ConditionType] = &[
+    ConditionType::Progressing,
+    ConditionType::Degraded,
+    ConditionType::QuorumAtRisk,
+    ConditionType::ReconciliationPaused,
+    ConditionType::Suspended,
+    ConditionType::MembershipChangePending,
 ];
 
 /// Reasons that are worth a line although their condition is fine.
-const NOTABLE: &[&str] = &[
-    "ElectionProposed",
-    "SpecOutdated",
-    "SharedNode",
-    "ExpiresSoon",
-    "AwaitingApproval",
-    "AwaitingDeletion",
-    "AwaitingTurn",
-    "NotCaughtUp",
-    "SomeKeysOnVolumes",
+const NOTABLE: &[Reason] = &[
+    Reason::ElectionProposed,
+    Reason::SpecOutdated,
+    Reason::SharedNode,
+    Reason::ExpiresSoon,
+    Reason::AwaitingApproval,
+    Reason::AwaitingDeletion,
+    Reason::AwaitingTurn,
+    Reason::NotCaughtUp,
+    Reason::SomeKeysOnVolumes,
 ];
 
-/// Conditions about choices that a person made once.
-const CHOICES: &[&str] = &["FederationTrust"];
+/// Conditions that repeat others, or that are about a choice that a person made once.
+const NEVER_SHOWN: &[ConditionType] = &[
+    ConditionType::Ready,
+    ConditionType::Reconciling,
+    ConditionType::Stalled,
+    ConditionType::FederationTrust,
+];
 
 /// Whether the ledger is ready.
 pub fn is_ready(cluster: &BlockchainCluster) -> bool {
-    conditions(cluster).any(|it| it.type_ == "Ready" && it.status == "True")
-}
-
-fn conditions(cluster: &BlockchainCluster) -> impl Iterator<Item = &Condition> {
-    cluster.status.iter().flat_map(|status| &status.conditions)
+    ConditionType::Ready.is_true_in(cluster.conditions())
 }
 
 /// Lays out the state of a ledger: its validators, and each condition that needs attention with the next
@@ -54,7 +58,7 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
              kubectl get pods --all-namespaces --selector app.kubernetes.io/name=cairn-operator\n"
         );
     };
-    let ready = conditions(cluster).find(|it| it.type_ == "Ready");
+    let ready = ConditionType::Ready.find_in(cluster.conditions());
     let word = ready.map_or("unknown", |it| it.reason.as_str());
     let mut text = format!("{place}: {word}\n");
     let mut line = |what: &str, value: &str| {
@@ -94,7 +98,9 @@ pub fn screen(cluster: &BlockchainCluster, details: &Details, now: Timestamp) ->
     line("backup", &last_backup(cluster, details, now));
     line("rehearsal", &last_rehearsal(details, now).unwrap_or_default());
     // A condition that needs attention repeats what is wrong with a validator.
-    let said: String = conditions(cluster)
+    let said: String = cluster
+        .conditions()
+        .iter()
         .filter(|it| needs_attention(it))
         .map(|it| it.message.as_str())
         .collect();
@@ -183,17 +189,22 @@ fn attention(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> 
     let name = &cluster.name_any();
     let mut shown: Vec<&str> = Vec::new();
     let mut text = String::new();
-    let of_ledger = conditions(cluster).filter(|it| needs_attention(it));
+    let of_ledger = cluster.conditions().iter().filter(|it| needs_attention(it));
     let of_schedules = details.schedules.iter().flatten().filter_map(|schedule| {
         let ready = schedule.status.as_ref()?.conditions.first()?;
         let subject = format!("Backups of {}", schedule.name_any());
-        (ready.status != "True" && ready.reason != "Suspended").then_some((subject, ready))
+        let is_fine = ConditionStatus::parse(&ready.status).is_true()
+            || Reason::parse(&ready.reason) == Reason::Suspended;
+        (!is_fine).then_some((subject, ready))
     });
     let of_rehearsals = details.rehearsals.iter().filter_map(|rehearsal| {
         let ready = rehearsal.status.as_ref()?.conditions.first()?;
-        let is_fine = ["Suspended", "Pending", "Starting", "Running"].contains(&&*ready.reason);
-        (ready.status != "True" && !is_fine)
-            .then(|| (format!("Rehearsal {}", rehearsal.name_any()), ready))
+        let is_fine = ConditionStatus::parse(&ready.status).is_true()
+            || matches!(
+                Reason::parse(&ready.reason),
+                Reason::Suspended | Reason::Pending | Reason::Starting | Reason::Running
+            );
+        (!is_fine).then(|| (format!("Rehearsal {}", rehearsal.name_any()), ready))
     });
     for (subject, condition) in
         of_ledger.map(|it| (it.type_.clone(), it)).chain(of_schedules).chain(of_rehearsals)
@@ -205,7 +216,7 @@ fn attention(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> 
         let Condition { reason, message, last_transition_time, .. } = condition;
         let since = age(now.duration_since(last_transition_time.0));
         text.push_str(&format!("\n  {subject}: {reason}, for {since}\n    {message}\n"));
-        if let Some(step) = next_step(reason) {
+        if let Some(step) = next_step(&Reason::parse(reason)) {
             text.push_str(&format!("    -> {}\n", step.replace("LEDGER", name)));
         }
     }
@@ -213,11 +224,15 @@ fn attention(cluster: &BlockchainCluster, details: &Details, now: Timestamp) -> 
 }
 
 pub(super) fn needs_attention(condition: &Condition) -> bool {
-    let Condition { type_, status, reason, .. } = condition;
-    let fine = if FINE_IF_FALSE.contains(&type_.as_str()) { "False" } else { "True" };
-    let is_asked = reason != "NotRequested" && !CHOICES.contains(&type_.as_str());
-    let repeats_another = ["Ready", "Reconciling", "Stalled"].contains(&type_.as_str());
-    !repeats_another && is_asked && (status != fine || NOTABLE.contains(&reason.as_str()))
+    // A type that only another version of the operator writes counts as fine when it is true.
+    let type_ = ConditionType::parse(&condition.type_);
+    let reason = Reason::parse(&condition.reason);
+    if type_.is_some_and(|type_| NEVER_SHOWN.contains(&type_)) || reason == Reason::NotRequested {
+        return false;
+    }
+    let is_fine_if_false = type_.is_some_and(|type_| FINE_IF_FALSE.contains(&type_));
+    let fine = if is_fine_if_false { ConditionStatus::False } else { ConditionStatus::True };
+    ConditionStatus::parse(&condition.status) != fine || NOTABLE.contains(&reason)
 }
 
 /// A duration in its largest unit.

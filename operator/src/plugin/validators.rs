@@ -11,6 +11,7 @@ use super::{
     Addition, Member, Stop, entry::check_current, is_confirmed, kubectl::Kubectl, writer::Writer,
 };
 use crate::{
+    condition::Reason,
     crd::{BlockchainCluster, MemberRole, MemberSpec, MemberStatus},
     names::ANNOTATION_REMOVED,
 };
@@ -93,9 +94,9 @@ pub(super) fn remove(kubectl: &Kubectl, member: &Member, writer: Writer) -> Resu
 /// Whether a name that the spec lacks was deleted from it, and has not been elected again since.
 fn is_removed(cluster: &BlockchainCluster, name: &str) -> bool {
     let role = reported(cluster).iter().find(|it| it.name == name).map(|it| it.role);
-    let mut conditions = cluster.status.iter().flat_map(|status| &status.conditions);
+    let mut reasons = cluster.conditions().iter().map(|condition| Reason::parse(&condition.reason));
     let is_outdated =
-        check_current(cluster).is_ok() && conditions.any(|it| it.reason == "SpecOutdated");
+        check_current(cluster).is_ok() && reasons.any(|reason| reason == Reason::SpecOutdated);
     let is_elected_again = role.is_some() && is_outdated;
     role == Some(MemberRole::Removing)
         || (noted_removals(cluster).contains(name) && !is_elected_again)

@@ -1,4 +1,4 @@
-//! Whether the federation decides blocks, and whether each validator takes part.
+//! The condition `Available`: whether the federation decides blocks. Also finds the validators that take no part.
 //!
 //! After a block that changes validators, keys or the protocol, all validators connect again, and see no quorum for
 //! a moment. A state that may be this moment is `Unknown` with the reason `Connecting`, until it has lasted.
@@ -7,142 +7,167 @@ use jiff::SignedDuration;
 
 use super::{
     Outcome, ReportInput,
-    conditions::{ConditionStatus, Finding, running, unasked},
-    federation::is_local,
+    input::{Node, describe_unanswered, join_sentences},
 };
 use crate::{
+    condition::{
+        ConditionStatus::{self, False, True, Unknown},
+        ConditionType, Finding, Reason,
+    },
     health::{Health, one_line},
     observe::NodeReport,
     plan::Progress,
     power::Power,
 };
 
-/// The reason of a condition while validators may only be connecting again.
-pub(super) const CONNECTING: &str = "Connecting";
+const TYPE: ConditionType = ConditionType::Available;
 
-/// How long that may take. Transition times have whole seconds, so it is up to a second less.
+/// How long validators may take to connect again. Transition times have whole seconds, so the wait is up to a
+/// second shorter.
 const CONNECTED_WITHIN: SignedDuration = SignedDuration::from_secs(4);
 
-/// The condition `Available`: a validator that is ready receives the votes of a quorum.
-pub(super) fn available(input: &ReportInput<'_>) -> Finding {
-    use ConditionStatus::{False, True, Unknown};
-    let says = |status, reason, message: &str| Finding::new("Available", status, reason, message);
+/// The cluster is available if a validator that is ready receives the votes of a quorum. Validators that the spec
+/// has dropped count too, because they vote until an election removes them.
+pub(super) fn finding(input: &ReportInput<'_>) -> Finding {
     if input.is_stopped() {
-        return says(False, "Suspended", "no validator runs");
+        return Finding::new(TYPE, False, Reason::Suspended, "no validator runs");
     }
     if !input.is_founded() {
-        return says(False, "Founding", "there is no chain yet");
+        return Finding::new(TYPE, False, Reason::Founding, "there is no chain yet");
     }
-    // While all local validators wait for their election, the voting power that is known may be old.
-    let power = input.power.filter(|it| it.iter().any(|(name, _)| is_local(input, name)));
-    let has_quorum = |report: &NodeReport| {
-        report.quorum && power.is_none_or(|it| it.is_quorum(received(input, it, report)))
-    };
-    let serving = || reports(input).filter(|(_, report)| report.ready && has_quorum(report));
-    if serving().any(|(health, _)| health.is_ready()) {
-        return says(True, "QuorumAnswers", "the federation commits blocks");
+    let mut serving = Vec::new();
+    for name in input.observed.nodes.keys() {
+        let health = input.health(name);
+        if health.report().is_some_and(|report| report.ready && receives_quorum(input, report)) {
+            serving.push(health);
+        }
     }
-    if may_decide_unasked(input) {
-        let why = unasked(&running(input));
-        return says(Unknown, "NotAsked", why.as_deref().unwrap_or("too few validators answer"));
+    if serving.iter().any(Health::is_pod_ready) {
+        return Finding::new(TYPE, True, Reason::QuorumAnswers, "the federation commits blocks");
+    }
+    if may_decide_unobserved(input) {
+        let why = describe_unanswered(&input.active_validators());
+        let message = why.as_deref().unwrap_or("too few validators answer");
+        return Finding::new(TYPE, Unknown, Reason::NotAsked, message);
     }
     if input.is_starting() {
-        return says(False, "Starting", "the validators are starting");
+        return Finding::new(TYPE, False, Reason::Starting, "the validators are starting");
     }
-    if serving().next().is_some() {
-        return says(False, "ValidatorsNotReady", "blocks are decided, but no pod is ready");
+    if !serving.is_empty() {
+        let message = "blocks are decided, but no pod is ready";
+        return Finding::new(TYPE, False, Reason::ValidatorsNotReady, message);
     }
-    let why = why_no_quorum(input);
+    no_quorum(input)
+}
+
+/// The condition `Degraded`, if one of these validators does not vote, or is cut off from a quorum that others see.
+pub(super) fn degraded_by_missing_votes(
+    input: &ReportInput<'_>,
+    validators: &[Node<'_>],
+) -> Option<Finding> {
+    let message = join_sentences(validators.iter().filter_map(|validator| {
+        let why = why_no_vote(input, validator.health.report()?)?;
+        Some(format!("{}: {why}", validator.name))
+    }))?;
+    let finding = Finding::new(ConditionType::Degraded, True, Reason::NotVoting, message);
+    Some(debounce(input, finding))
+}
+
+/// Why the vote of a validator that answers is missing. `None` if it is not missing.
+pub(super) fn why_no_vote(input: &ReportInput<'_>, report: &NodeReport) -> Option<String> {
+    let describe = |state: &str, cause: Option<&str>| match cause {
+        Some(cause) => format!("{state}: {}", one_line(cause)),
+        None => state.to_owned(),
+    };
+    if !report.voting {
+        Some(describe("it does not vote", report.not_voting_because.as_deref()))
+    } else if !report.quorum && input.observed.reports().any(|other| other.quorum) {
+        Some(describe("it is cut off from the quorum", report.no_quorum_because.as_deref()))
+    } else {
+        None
+    }
+}
+
+/// The most voting power whose votes reach one validator that sees a quorum; 0 if none does.
+pub(super) fn most_received_power(input: &ReportInput<'_>, power: &Power) -> u64 {
+    let with_quorum = input.observed.reports().filter(|report| report.quorum);
+    with_quorum.map(|report| received_power(input, power, report)).max().unwrap_or(0)
+}
+
+fn receives_quorum(input: &ReportInput<'_>, report: &NodeReport) -> bool {
+    // While all local validators wait for their election, the voting power that is known may be old.
+    let power = input.power.filter(|power| power.names().any(|name| input.is_local(name)));
+    report.quorum && power.is_none_or(|power| power.is_quorum(received_power(input, power, report)))
+}
+
+/// The voting power whose votes reach a validator that sees a quorum. A validator notices only after some seconds
+/// that a peer has stopped, so such peers are left out.
+fn received_power(input: &ReportInput<'_>, power: &Power, report: &NodeReport) -> u64 {
+    match &report.voting_validators {
+        Some(voting) => sum_power(power, |name| voting.contains(name) && may_vote(input, name)),
+        // Older versions report only that the votes suffice.
+        None => sum_power(power, |name| may_vote(input, name)).min(power.least_quorum()),
+    }
+}
+
+/// The finding for a federation that decides no blocks, with the next step for a person.
+fn no_quorum(input: &ReportInput<'_>) -> Finding {
+    let mut message = why_no_quorum(input);
+    let remedy = advise_on_local_votes(input);
     // A validator that only connects again still answers the operator.
     let may_return = |name: &str| {
         (may_vote(input, name) && !is_silent(input, name)) || has_registered_keys(input, name)
     };
-    if !is_quorum_of(input, may_return) {
-        return says(False, "NoQuorum", &(why + &remedy(input).unwrap_or_default()));
+    if !would_be_quorum(input, may_return) {
+        message.extend(remedy);
+        return Finding::new(TYPE, False, Reason::NoQuorum, message);
     }
-    // The quorum may lack the lost keys of several organisations, of which each knows only its own.
-    let has_lost_key = reports(input).any(|(_, report)| {
-        let registered = report.members.get(&report.validator);
-        registered.is_some_and(|it| it.consensus_key.to_string() != report.consensus_key)
-    });
-    let step = remedy(input).map(|step| if has_lost_key { step } else { where_to_look(input) });
-    let finding = says(False, "NoQuorum", &(why + &step.unwrap_or_default()));
-    let may_connect = reports(input).any(|(_, report)| !report.quorum || !report.voting);
-    if may_connect { once_it_lasts(input, finding) } else { finding }
-}
-
-/// `Degraded`, if one of these validators does not vote, or is cut off from a quorum that others see.
-pub(super) fn not_voting(
-    input: &ReportInput<'_>,
-    validators: &[(&str, Health<'_>)],
-) -> Option<Finding> {
-    let sentence = |(name, health): &(&str, Health<'_>)| {
-        Some(format!("{name}: {}", why_no_vote(input, health.report()?)?))
-    };
-    let sentences: Vec<_> = validators.iter().filter_map(sentence).collect();
-    let finding =
-        Finding::new("Degraded", ConditionStatus::True, "NotVoting", sentences.join("; "));
-    (!sentences.is_empty()).then(|| once_it_lasts(input, finding))
-}
-
-/// Why the vote of a validator that answers is missing.
-pub(super) fn why_no_vote(input: &ReportInput<'_>, report: &NodeReport) -> Option<String> {
-    let (what, why) = if !report.voting {
-        ("it does not vote", &report.not_voting_because)
-    } else if !report.quorum && reports(input).any(|(_, other)| other.quorum) {
-        ("it is cut off from the quorum", &report.no_quorum_because)
-    } else {
-        return None;
-    };
-    Some(why.as_deref().map_or_else(|| what.to_owned(), |why| format!("{what}: {}", one_line(why))))
-}
-
-/// The most voting power whose votes reach one validator that sees a quorum; 0 if none does.
-pub(super) fn most_received(input: &ReportInput<'_>, power: &Power) -> u64 {
-    let with_quorum = reports(input).filter(|(_, report)| report.quorum);
-    with_quorum.map(|(_, report)| received(input, power, report)).max().unwrap_or(0)
-}
-
-/// The voting power whose votes reach a validator that sees a quorum. It notices only after some seconds that a
-/// peer has stopped, so such peers are left out.
-fn received(input: &ReportInput<'_>, power: &Power, report: &NodeReport) -> u64 {
-    match &report.voting_validators {
-        Some(voting) => sum(power, |name| voting.contains(name) && may_vote(input, name)),
-        None => sum(power, |name| may_vote(input, name)).min(power.needed()),
+    if let Some(remedy) = remedy {
+        // The quorum may lack the lost keys of several organisations, of which each knows only its own.
+        let has_lost_key = input.observed.reports().any(|report| {
+            let entry = report.members.get(&report.validator);
+            entry.is_some_and(|entry| entry.consensus_key.to_string() != report.consensus_key)
+        });
+        let advice = if has_lost_key { remedy } else { advise_reading_logs(input) };
+        message += &advice;
     }
+    let finding = Finding::new(TYPE, False, Reason::NoQuorum, message);
+    let may_be_connecting = input.observed.reports().any(|report| !report.quorum || !report.voting);
+    if may_be_connecting { debounce(input, finding) } else { finding }
 }
 
-/// All reports, also of validators that the spec has dropped: they vote until an election removes them.
-fn reports<'a>(input: &ReportInput<'a>) -> impl Iterator<Item = (Health<'a>, &'a NodeReport)> {
-    let observed = input.observed;
-    let all = observed.nodes.keys().map(move |name| Health::of(observed, name));
-    all.filter_map(|health| Some((health, health.report()?)))
-}
-
-/// False for a local validator that is stopped, or reports that it does not vote.
+/// False only for a local validator that is stopped, or reports that it does not vote.
 fn may_vote(input: &ReportInput<'_>, validator: &str) -> bool {
-    let health = Health::of(input.observed, validator);
-    let votes = health.report().map_or_else(|| health.runs(), |report| report.voting);
-    !is_local(input, validator) || (votes && !health.is_terminating())
+    if !input.is_local(validator) {
+        return true;
+    }
+    let health = input.health(validator);
+    if health.is_terminating() {
+        return false;
+    }
+    match health.report() {
+        Some(report) => report.voting,
+        None => health.is_running(),
+    }
 }
 
 /// Whether a validator runs with the keys that the chain knows. In each new epoch it reports that it does not
-/// vote, until a quorum has said what it signed last.
+/// vote, until a quorum has confirmed what it signed last.
 fn has_registered_keys(input: &ReportInput<'_>, validator: &str) -> bool {
-    let health = Health::of(input.observed, validator);
-    health.report().filter(|_| !health.is_terminating()).is_some_and(|report| {
-        report.members.get(validator).is_some_and(|it| {
-            it.consensus_key.to_string() == report.consensus_key
-                && it.member_key.to_string() == report.member_key
-        })
-    })
+    let health = input.health(validator);
+    let Some(report) = health.report() else { return false };
+    let Some(entry) = report.members.get(validator) else { return false };
+    !health.is_terminating()
+        && entry.consensus_key.to_string() == report.consensus_key
+        && entry.member_key.to_string() == report.member_key
 }
 
-/// Whether no validator answers, or those that run and do not answer are a quorum.
-fn may_decide_unasked(input: &ReportInput<'_>) -> bool {
+/// Whether blocks may be decided without the operator seeing it: no validator answers, or those that run and do
+/// not answer are a quorum.
+fn may_decide_unobserved(input: &ReportInput<'_>) -> bool {
     let nodes = &input.observed.nodes;
-    (!nodes.is_empty() && reports(input).next().is_none())
-        || is_quorum_of(input, |name| is_silent(input, name))
+    let none_answers = !nodes.is_empty() && nodes.values().all(Result::is_err);
+    none_answers || would_be_quorum(input, |name| is_silent(input, name))
 }
 
 /// Whether a validator seems to run, and does not answer the operator.
@@ -150,73 +175,81 @@ fn is_silent(input: &ReportInput<'_>, validator: &str) -> bool {
     matches!(input.observed.nodes.get(validator), Some(Err(_))) && may_vote(input, validator)
 }
 
-fn sum(power: &Power, counts: impl Fn(&str) -> bool) -> u64 {
-    power.iter().filter(|(name, _)| counts(name)).map(|(_, held)| held).sum()
+fn sum_power(power: &Power, is_counted: impl Fn(&str) -> bool) -> u64 {
+    power.iter().filter(|(name, _)| is_counted(name)).map(|(_, held)| held).sum()
 }
 
-fn is_quorum_of(input: &ReportInput<'_>, counts: impl Fn(&str) -> bool) -> bool {
-    input.power.is_some_and(|power| power.is_quorum(sum(power, counts)))
+fn would_be_quorum(input: &ReportInput<'_>, is_counted: impl Fn(&str) -> bool) -> bool {
+    input.power.is_some_and(|power| power.is_quorum(sum_power(power, is_counted)))
 }
 
-/// The reason that a member gives. A validator that joins or has left sees no votes at all.
+/// The cause that a validator with a vote reports, preferably one that votes. A validator that joins or has left
+/// sees no votes at all.
 fn why_no_quorum(input: &ReportInput<'_>) -> String {
-    let reports = reports(input).map(|(_, report)| report);
-    let members = reports.filter(|it| input.power.is_none() || input.has_vote(&it.validator));
-    let best = members.filter(|it| !it.quorum).min_by_key(|it| !it.voting);
-    let why = best.and_then(|it| it.no_quorum_because.as_deref());
+    let witness = input
+        .observed
+        .reports()
+        .filter(|report| input.power.is_none() || input.has_vote(&report.validator))
+        .filter(|report| !report.quorum)
+        .min_by_key(|report| !report.voting);
+    let why = witness.and_then(|report| report.no_quorum_because.as_deref());
     one_line(why.unwrap_or("too few validators are ready and vote"))
 }
 
-/// The way back for a quorum that lacks local votes, as the end of a message.
-fn remedy(input: &ReportInput<'_>) -> Option<String> {
+/// The end of a message that says how to get local votes back. `None` if the quorum is missing on purpose.
+fn advise_on_local_votes(input: &ReportInput<'_>) -> Option<String> {
     let Outcome::Planned { checked, plan, .. } = input.outcome else { return None };
-    let name = &checked.name.name;
+    let is_paused_on_purpose = matches!(
+        plan.progress,
+        Progress::Updating { pauses_writes: true, .. } | Progress::Suspended
+    );
+    if is_paused_on_purpose || checked.restore.is_some() {
+        return None;
+    }
     let fenced = &checked.spec.fenced_validators;
+    if !fenced.is_empty() {
+        return Some(format!("; spec.fencedValidators stops {}", fenced.join(", ")));
+    }
     let new_keys = &checked.membership.new_keys;
-    let rotating = new_keys.iter().find(|(name, _)| is_local(input, name)).filter(|_| {
-        is_quorum_of(input, |it| {
-            may_vote(input, it) || has_registered_keys(input, it) || new_keys.contains_key(it)
-        })
-    });
-    if matches!(plan.progress, Progress::Updating { pauses_writes: true, .. } | Progress::Suspended)
-        || checked.restore.is_some()
+    let would_vote_with_old_keys = |name: &str| {
+        may_vote(input, name) || has_registered_keys(input, name) || new_keys.contains_key(name)
+    };
+    if let Some((validator, keys)) = new_keys.iter().find(|(name, _)| input.is_local(name))
+        && would_be_quorum(input, would_vote_with_old_keys)
     {
-        None
-    } else if !fenced.is_empty() {
-        Some(format!("; spec.fencedValidators stops {}", fenced.join(", ")))
-    } else if let Some((validator, keys)) = rotating {
-        Some(format!(
+        return Some(format!(
             "; give {validator} the member key {} again: the others have no quorum to elect its new one",
             keys.replaces
-        ))
-    } else if checked.has_fixed_validators() {
-        Some("; a chain of protocol 1 has no recovery, and needs their volumes".into())
-    } else {
-        Some(format!(
-            "; if their volumes are lost, only a recovery continues the chain: kubectl cairn recover {name}"
-        ))
+        ));
     }
+    if checked.has_fixed_validators() {
+        return Some("; a chain of protocol 1 has no recovery, and needs their volumes".into());
+    }
+    Some(format!(
+        "; if their volumes are lost, only a recovery continues the chain: kubectl cairn recover {}",
+        checked.name.name
+    ))
 }
 
-/// The step for a quorum that no local pod or key is missing for, as the end of a message.
-fn where_to_look(input: &ReportInput<'_>) -> String {
+/// The end of a message for a quorum that is missing although no local pod or key is.
+fn advise_reading_logs(input: &ReportInput<'_>) -> String {
     let name = input.cluster.metadata.name.as_deref().unwrap_or_default();
     format!("; check that all validators run and reach each other: kubectl cairn logs {name}")
 }
 
-/// The finding if its condition has that status already, or has been `Connecting` for long enough.
-fn once_it_lasts(input: &ReportInput<'_>, finding: Finding) -> Finding {
-    let mut conditions = input.cluster.status.iter().flat_map(|status| &status.conditions);
-    let has_lasted = conditions.find(|it| it.type_ == finding.name).is_some_and(|was| {
+/// Replaces a new finding by `Connecting` until it has lasted for [`CONNECTED_WITHIN`].
+fn debounce(input: &ReportInput<'_>, finding: Finding) -> Finding {
+    if let Some(previous) = finding.type_.find_in(input.cluster.conditions()) {
         // Another leader's clock may have been ahead.
-        let waited = input.observed.now.duration_since(was.last_transition_time.0).abs();
-        was.status == finding.status.as_str()
-            || (was.reason == CONNECTING && waited >= CONNECTED_WITHIN)
-    });
-    if has_lasted {
-        return finding;
+        let waited = input.observed.now.duration_since(previous.last_transition_time.0).abs();
+        let is_reported = ConditionStatus::parse(&previous.status) == finding.status;
+        let has_lasted =
+            Reason::parse(&previous.reason) == Reason::Connecting && waited >= CONNECTED_WITHIN;
+        if is_reported || has_lasted {
+            return finding;
+        }
     }
     let message =
         "votes are missing, as they are for a moment after a change of validators or keys";
-    Finding::new(finding.name, ConditionStatus::Unknown, CONNECTING, message)
+    Finding::new(finding.type_, Unknown, Reason::Connecting, message)
 }

@@ -1,87 +1,84 @@
-//! The API's certificate, as the validators have loaded it. They may not have loaded what the
-//! Secret contains now.
+//! The condition `CertificatesValid`, about the API's certificate as the nodes have loaded it. They may not have
+//! loaded what the Secret contains now.
 
 use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
 
-use super::{
-    ReportInput,
-    conditions::{ConditionStatus, Finding, running, unasked},
-    observers,
+use super::{ReportInput, input::describe_unanswered};
+use crate::condition::{
+    ConditionStatus::{False, True, Unknown},
+    ConditionType, Finding, Reason,
 };
-use crate::names::ClusterName;
+
+const TYPE: ConditionType = ConditionType::CertificatesValid;
 
 /// Certificates that expire within this time are reported.
-const SOON: SignedDuration = SignedDuration::from_hours(14 * 24);
+const WARNING_PERIOD: SignedDuration = SignedDuration::from_hours(14 * 24);
 
-/// The Secret with the API's certificate, if the API uses TLS.
-fn secret(input: &ReportInput<'_>) -> Option<String> {
-    let tls = input.cluster.spec.api.tls.as_ref()?;
-    let name = input.cluster.metadata.name.clone().unwrap_or_default();
-    let made = || ClusterName { namespace: String::new(), name }.api_certificate();
-    Some(tls.secret_name.clone().unwrap_or_else(made))
-}
-
-/// The earliest expiry among the certificates that validators and observers have loaded.
-fn earliest(input: &ReportInput<'_>) -> Option<Timestamp> {
-    let running = running(input);
-    let reports = running.iter().filter_map(|(_, health)| health.report());
-    let reports = reports.chain(input.observed.observers.nodes.values().flatten());
-    let ends = reports.map(|report| report.certificate_expiry).filter(|seconds| *seconds > 0);
-    Timestamp::from_second(ends.min()?).ok()
-}
-
-/// The expiry of the certificate, by the name of its Secret.
-pub(super) fn certificates(input: &ReportInput<'_>) -> BTreeMap<String, Time> {
-    secret(input).into_iter().zip(earliest(input).map(Time)).collect()
+/// `status.certificates`: the expiry of the certificate, by the name of its Secret.
+pub(super) fn expiries(input: &ReportInput<'_>) -> BTreeMap<String, Time> {
+    match (secret_name(input), earliest_expiry(input)) {
+        (Some(secret), Some(expiry)) => BTreeMap::from([(secret, Time(expiry))]),
+        _ => BTreeMap::new(),
+    }
 }
 
 /// The message contains a date instead of the remaining days, so that it does not change every day.
-pub(super) fn valid(input: &ReportInput<'_>) -> Finding {
-    let name = "CertificatesValid";
-    let Some(secret) = secret(input) else {
-        return Finding::new(name, ConditionStatus::True, "NoTLS", "the API uses plain HTTP");
+pub(super) fn finding(input: &ReportInput<'_>) -> Finding {
+    let Some(secret) = secret_name(input) else {
+        return Finding::new(TYPE, True, Reason::NoTLS, "the API uses plain HTTP");
     };
-    let mut running = running(input);
-    let replicas = observers::replicas(input);
-    let node = input.kind_of_node();
-    if input.cluster.spec.has_only_observers() {
-        running.extend(replicas.iter().map(|(pod, health)| (pod.as_str(), *health)));
-    }
-    let without: Vec<_> = running
+    let noun = input.node_noun();
+    let nodes = if input.cluster.spec.has_only_observers() {
+        input.active_observers()
+    } else {
+        input.active_validators()
+    };
+    let without_certificate: Vec<_> = nodes
         .iter()
-        .filter(|(_, health)| health.is_ready())
-        .filter(|(_, health)| health.report().is_some_and(|report| report.certificate_expiry == 0))
-        .map(|(validator, _)| *validator)
+        .filter(|node| node.health.is_ready())
+        .filter(|node| node.health.report().is_some_and(|report| report.certificate_expiry == 0))
+        .map(|node| node.name.as_str())
         .collect();
-    if !without.is_empty() {
+    if !without_certificate.is_empty() {
         let message = format!(
-            "these {node}s have not loaded the certificate of the Secret {secret}: {}",
-            without.join(", ")
+            "these {noun}s have not loaded the certificate of the Secret {secret}: {}",
+            without_certificate.join(", ")
         );
-        return Finding::new(name, ConditionStatus::False, "CertificateMissing", message);
+        return Finding::new(TYPE, False, Reason::CertificateMissing, message);
     }
-    let Some(ends) = earliest(input) else {
-        let why = unasked(&running).unwrap_or_else(|| format!("no {node} runs"));
+    let Some(expiry) = earliest_expiry(input) else {
+        let why = describe_unanswered(&nodes).unwrap_or_else(|| format!("no {noun} runs"));
         let message = format!(
-            "no {node} has loaded the certificate of the Secret {secret}; pods do not start without that \
+            "no {noun} has loaded the certificate of the Secret {secret}; pods do not start without that \
              Secret: {why}"
         );
-        return Finding::new(name, ConditionStatus::Unknown, "NotAsked", message);
+        return Finding::new(TYPE, Unknown, Reason::NotAsked, message);
     };
-    let message = |word: &str| format!("the certificate of the Secret {secret} {word} {ends}");
-    if ends <= input.observed.now {
-        return Finding::new(name, ConditionStatus::False, "Expired", message("expired at"));
+    let certificate = format!("the certificate of the Secret {secret}");
+    if expiry <= input.observed.now {
+        Finding::new(TYPE, False, Reason::Expired, format!("{certificate} expired at {expiry}"))
+    } else if expiry.duration_since(input.observed.now) < WARNING_PERIOD {
+        Finding::new(TYPE, True, Reason::ExpiresSoon, format!("{certificate} expires at {expiry}"))
+    } else {
+        Finding::new(TYPE, True, Reason::Valid, format!("{certificate} is valid"))
     }
-    if ends.duration_since(input.observed.now) < SOON {
-        return Finding::new(name, ConditionStatus::True, "ExpiresSoon", message("expires at"));
-    }
-    Finding::new(
-        name,
-        ConditionStatus::True,
-        "Valid",
-        format!("the certificate of the Secret {secret} is valid"),
-    )
+}
+
+/// The Secret with the API's certificate, if the API uses TLS.
+fn secret_name(input: &ReportInput<'_>) -> Option<String> {
+    let tls = input.cluster.spec.api.tls.as_ref()?;
+    Some(tls.secret_name.clone().unwrap_or_else(|| input.cluster.cluster_name().api_certificate()))
+}
+
+/// The earliest expiry among the certificates that validators and observers have loaded.
+fn earliest_expiry(input: &ReportInput<'_>) -> Option<Timestamp> {
+    let of_validators =
+        input.active_validators().into_iter().filter_map(|node| node.health.report());
+    let of_observers = input.observed.observers.nodes.values().flatten();
+    let expiries = of_validators.chain(of_observers).map(|report| report.certificate_expiry);
+    // A node without a certificate reports 0.
+    Timestamp::from_second(expiries.filter(|seconds| *seconds > 0).min()?).ok()
 }

@@ -1,5 +1,6 @@
 //! Compares the open elections with the spec.
 
+use super::input::join_sentences;
 use crate::{
     check::{Checked, Outdated, newest_report},
     observe::{MemberEntry, NodeReport, Observed, OpenElection},
@@ -8,111 +9,149 @@ use crate::{
 /// How many elections a message describes. `cairn federation elections` lists all.
 const DESCRIBED_MAX: usize = 3;
 
-/// The fields of an entry of `spec.federation.members` that an election decides, beside the power.
-const FIELDS: [&str; 3] = ["consensusKey", "memberKey", "endpoint"];
+/// What an election should give a validator besides its power, in the notation of the spec.
+struct WantedEntry {
+    consensus_key: String,
+    member_key: String,
+    endpoint: String,
+}
 
-/// The open election with the most votes among those that the validators here vote for.
-pub(super) fn supported<'a>(checked: &Checked, observed: &'a Observed) -> Option<&'a OpenElection> {
+/// Finds the open election with the most votes among those that the local validators vote for.
+pub(super) fn find_supported<'a>(
+    checked: &Checked,
+    observed: &'a Observed,
+) -> Option<&'a OpenElection> {
     let report = newest_report(observed)?;
-    let agreeing = report.elections.iter().filter(|it| disagreement(checked, report, it).is_none());
-    let is_due = |it: &&OpenElection| it.power > 0 || checked.membership.awaited.is_empty();
-    agreeing.filter(is_due).max_by_key(|it| it.votes)
+    let may_remove = checked.membership.awaited.is_empty();
+    report
+        .elections
+        .iter()
+        .filter(|election| describe_disagreement(checked, report, election).is_none())
+        .filter(|election| election.power > 0 || may_remove)
+        .max_by_key(|election| election.votes)
 }
 
 /// Describes the elections of other organisations that the spec does not agree with.
-pub(super) fn opposed(checked: &Checked, observed: &Observed) -> Option<String> {
+pub(super) fn describe_opposed(checked: &Checked, observed: &Observed) -> Option<String> {
     let report = newest_report(observed)?;
-    let needed = checked.power.as_ref()?.needed();
-    let mut described: Vec<(String, String)> = Vec::new();
+    let needed = checked.power.as_ref()?.least_quorum();
+    let mut described_changes: Vec<String> = Vec::new();
+    let mut sentences = Vec::new();
     for election in &report.elections {
-        if let Some(proposer) = proposer_elsewhere(checked, report, election)
-            && let Some(change) = disagreement(checked, report, election)
-            && described.iter().all(|(earlier, _)| *earlier != change)
+        if let Some(proposer) = remote_proposer(checked, report, election)
+            && let Some(change) = describe_disagreement(checked, report, election)
+            && !described_changes.contains(&change)
         {
-            let sentence = format!(
+            sentences.push(format!(
                 "{proposer} proposes to {change}: {} voting power is for it, {needed} is needed",
                 election.votes
-            );
-            described.push((change, sentence));
+            ));
+            described_changes.push(change);
         }
     }
-    let sentences: Vec<_> = described.into_iter().take(DESCRIBED_MAX).map(|it| it.1).collect();
-    (!sentences.is_empty()).then(|| sentences.join("; "))
+    sentences.truncate(DESCRIBED_MAX);
+    join_sentences(sentences)
 }
 
-/// `None` for a validator here: its election stays open after an edit was taken back.
-fn proposer_elsewhere<'a>(
+/// Returns `None` for a local proposer: its election stays open after an edit was taken back, and is no news.
+fn remote_proposer<'a>(
     checked: &Checked,
     report: &'a NodeReport,
     election: &OpenElection,
 ) -> Option<&'a str> {
     let Some(key) = election.proposer else {
         // Older versions name no proposer.
-        let has_others = checked.spec.federation.iter().any(|it| !it.members.is_empty());
-        return has_others.then_some("a member");
+        return if checked.spec.remote_members().is_empty() { None } else { Some("a member") };
     };
-    let (name, _) = report.members.iter().find(|(_, it)| it.member_key == key)?;
-    let mut here =
-        checked.spec.validators.iter().map(|it| &it.name).chain(&checked.membership.left_out);
-    here.all(|it| it != name).then_some(name)
+    let (name, _) = report.members.iter().find(|(_, entry)| entry.member_key == key)?;
+    let is_local = checked.spec.has_validator(name) || checked.membership.left_out.contains(name);
+    if is_local { None } else { Some(name.as_str()) }
 }
 
-/// What an election would do against the spec. `None` if they agree.
-fn disagreement(checked: &Checked, report: &NodeReport, election: &OpenElection) -> Option<String> {
-    let OpenElection { validator: name, power, entry, .. } = election;
-    let wanted = wanted_power(checked, name);
-    if *power == 0 && checked.membership.is_outdated(name, Outdated::Unlisted) {
-        return Some(format!("remove {name}, which no edit of this spec has deleted"));
-    }
-    if *power == 0 {
-        return wanted.map(|_| format!("remove {name}, which this spec lists"));
-    }
-    let own = wanted.and_then(|_| wanted_values(checked, report, name));
-    let values = FIELDS.into_iter().zip(entry.iter().flat_map(values)).enumerate();
-    let values =
-        values.map(|(at, (field, value))| (field, value, own.as_ref().map(|it| it[at].clone())));
-    let fields =
-        [("power", power.to_string(), wanted.map(|it| it.to_string()))].into_iter().chain(values);
-    let differing = fields.filter_map(|(field, value, own)| match own {
-        Some(own) if own == value => None,
-        Some(own) if !own.is_empty() => Some(format!("{field} {value} (this spec: {own})")),
-        _ => Some(format!("{field} {value}")),
-    });
-    let differing = differing.collect::<Vec<_>>().join(", ");
-    let has_vote = checked.power.as_ref().is_some_and(|power| power.held_by(name) > 0);
-    let lacks = if wanted.is_none() { ", which this spec does not list," } else { "" };
-    (!differing.is_empty()).then(|| {
-        if has_vote {
-            format!("give {name}{lacks} the {differing}")
+/// Describes what an election would do against the spec, as words that follow "proposes to". Returns `None` if
+/// the election and the spec agree.
+fn describe_disagreement(
+    checked: &Checked,
+    report: &NodeReport,
+    election: &OpenElection,
+) -> Option<String> {
+    let name = &election.validator;
+    let wanted_power = wanted_power(checked, name);
+    if election.power == 0 {
+        return if checked.membership.is_outdated(name, Outdated::Unlisted) {
+            Some(format!("remove {name}, which no edit of this spec has deleted"))
+        } else if wanted_power.is_some() {
+            Some(format!("remove {name}, which this spec lists"))
         } else {
-            format!("admit {name}{lacks} with {differing}")
+            None
+        };
+    }
+    let mut differences = Vec::new();
+    let mut compare = |field: &str, proposed: &str, wanted: Option<&str>| match wanted {
+        Some(wanted) if wanted == proposed => {}
+        Some(wanted) if !wanted.is_empty() => {
+            differences.push(format!("{field} {proposed} (this spec: {wanted})"));
         }
+        _ => differences.push(format!("{field} {proposed}")),
+    };
+    let wanted_power_text = wanted_power.map(|power| power.to_string());
+    compare("power", &election.power.to_string(), wanted_power_text.as_deref());
+    if let Some(MemberEntry { consensus_key, member_key, address, .. }) = &election.entry {
+        let wanted =
+            if wanted_power.is_some() { wanted_entry(checked, report, name) } else { None };
+        let wanted = wanted.as_ref();
+        let wanted_consensus_key = wanted.map(|entry| entry.consensus_key.as_str());
+        let wanted_member_key = wanted.map(|entry| entry.member_key.as_str());
+        compare("consensusKey", &consensus_key.to_string(), wanted_consensus_key);
+        compare("memberKey", &member_key.to_string(), wanted_member_key);
+        compare("endpoint", address, wanted.map(|entry| entry.endpoint.as_str()));
+    }
+    if differences.is_empty() {
+        return None;
+    }
+    let differences = differences.join(", ");
+    let unlisted = if wanted_power.is_none() { ", which this spec does not list," } else { "" };
+    let has_vote = checked.power.as_ref().is_some_and(|power| power.has_vote(name));
+    Some(if has_vote {
+        format!("give {name}{unlisted} the {differences}")
+    } else {
+        format!("admit {name}{unlisted} with {differences}")
     })
 }
 
 /// The power that the next election of a validator should give it. `None` if the spec does not list it.
 fn wanted_power(checked: &Checked, name: &str) -> Option<u64> {
+    // An election of new keys leaves the power as it is.
     if checked.membership.new_keys.contains_key(name) {
         return Some(checked.power.as_ref()?.held_by(name));
     }
-    let own = checked.spec.validators.iter().map(|it| (&it.name, it.power));
-    let others = checked.spec.federation.iter().flat_map(|it| &it.members);
-    let mut all = own.chain(others.map(|it| (&it.name, it.power)));
-    all.find(|(listed, _)| *listed == name).map(|(_, power)| power.into())
+    match checked.spec.validator(name) {
+        Some(local) => Some(u64::from(local.power)),
+        None => Some(u64::from(checked.spec.remote_member(name)?.power)),
+    }
 }
 
-/// The same for the [`FIELDS`], if they are known.
-fn wanted_values(checked: &Checked, report: &NodeReport, name: &str) -> Option<[String; 3]> {
-    if let Some(it) = checked.membership.joining.get(name).cloned() {
-        return Some([it.consensus_key, it.member_key, it.address]);
+/// The keys and the address that the next election of a validator should give it, if they are known.
+fn wanted_entry(checked: &Checked, report: &NodeReport, name: &str) -> Option<WantedEntry> {
+    if let Some(joining) = checked.membership.joining.get(name) {
+        return Some(WantedEntry {
+            consensus_key: joining.consensus_key.clone(),
+            member_key: joining.member_key.clone(),
+            endpoint: joining.address.clone(),
+        });
     }
     let elected = report.members.get(name)?;
-    Some(match checked.membership.new_keys.get(name).cloned() {
-        Some(it) => [it.consensus_key, it.member_key, elected.address.clone()],
-        None => values(elected),
+    let endpoint = elected.address.clone();
+    Some(match checked.membership.new_keys.get(name) {
+        Some(keys) => WantedEntry {
+            consensus_key: keys.consensus_key.clone(),
+            member_key: keys.member_key.clone(),
+            endpoint,
+        },
+        None => WantedEntry {
+            consensus_key: elected.consensus_key.to_string(),
+            member_key: elected.member_key.to_string(),
+            endpoint,
+        },
     })
-}
-
-fn values(entry: &MemberEntry) -> [String; 3] {
-    [entry.consensus_key.to_string(), entry.member_key.to_string(), entry.address.clone()]
 }

@@ -3,58 +3,47 @@
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
 use super::observers::UNDER_WAY;
-use crate::crd::BlockchainClusterStatus;
+use crate::{
+    condition::{ConditionStatus, ConditionType, Reason},
+    crd::BlockchainClusterStatus,
+};
 
 /// An Event about a changed condition.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConditionEvent {
-    /// Whether it is of type Warning.
+    /// Whether its type is Warning, and not Normal.
     pub warning: bool,
-    /// CamelCase.
-    pub reason: String,
-    /// The condition's type.
+    /// The new reason of the condition.
+    pub reason: Reason,
+    /// The condition's type for a cluster, `Backup` or `Shards` for the other resources.
     pub action: String,
-    /// One sentence.
+    /// The condition's message.
     pub note: String,
 }
 
-/// Conditions that report a problem when they are True.
-pub(super) const PROBLEMS: &[&str] = &["Degraded", "QuorumAtRisk", "MembershipChangePending"];
-
 /// Conditions without Events: they follow from the others, or only from an edit of the spec.
-const WITHOUT_EVENTS: &[&str] =
-    &["Ready", "Reconciling", "Stalled", "FederationTrust", "MonitoringConfigured", "Restorable"];
+const WITHOUT_EVENTS: &[ConditionType] = &[
+    ConditionType::Ready,
+    ConditionType::Reconciling,
+    ConditionType::Stalled,
+    ConditionType::FederationTrust,
+    ConditionType::MonitoringConfigured,
+    ConditionType::Restorable,
+];
 
-/// The Events for the differences between two statuses. Pure. A new condition has an Event only if
-/// it reports a problem, or is `Progressing`. Conditions with the same reason have one cause, and one
-/// Event: a warning if any of them is one.
+/// Makes the Events for the differences between two statuses. Pure. Conditions with the same reason have one
+/// cause, and share one Event, which is a warning if any of them reports a problem.
 #[must_use]
 pub fn condition_events(
     before: Option<&BlockchainClusterStatus>,
     after: &BlockchainClusterStatus,
 ) -> Vec<ConditionEvent> {
-    let was = |condition: &Condition| {
-        let mut conditions = before?.conditions.iter();
-        conditions.find(|was| was.type_ == condition.type_)
-    };
-    let is_reported = |condition: &Condition| match was(condition) {
-        Some(was) => was.status != condition.status || was.reason != condition.reason,
-        None => is_problem(condition) || condition.type_ == "Progressing",
-    };
-    let candidates =
-        after.conditions.iter().filter(|c| !WITHOUT_EVENTS.contains(&c.type_.as_str()));
-    let all = candidates
-        .filter(|condition| condition.status != "Unknown" && is_reported(condition))
-        .map(|condition| ConditionEvent {
-            warning: is_problem(condition),
-            reason: condition.reason.clone(),
-            action: condition.type_.clone(),
-            note: condition.message.clone(),
-        });
+    let previous = before.map(|status| status.conditions.as_slice()).unwrap_or_default();
     let mut events: Vec<ConditionEvent> = Vec::new();
-    for event in all {
-        match events.iter_mut().find(|other| other.reason == event.reason) {
-            Some(other) if event.warning && !other.warning => *other = event,
+    for condition in &after.conditions {
+        let Some(event) = event_if_changed(previous, condition) else { continue };
+        match events.iter_mut().find(|earlier| earlier.reason == event.reason) {
+            Some(earlier) if event.warning && !earlier.warning => *earlier = event,
             Some(_) => {}
             None => events.push(event),
         }
@@ -62,28 +51,52 @@ pub fn condition_events(
     events
 }
 
-/// Whether a condition reports a problem. Waiting for an approval is not one.
-fn is_problem(condition: &Condition) -> bool {
-    match condition.type_.as_str() {
-        "Progressing" => ["UpdateHalted", "ApplyRefused"].contains(&condition.reason.as_str()),
-        "ReconciliationPaused" | "Suspended" => false,
-        "ObserversReady" | "SinksHealthy" | "Available"
-            if UNDER_WAY.contains(&condition.reason.as_str()) =>
+/// A new condition has an Event only if it reports a problem, or is `Progressing`.
+fn event_if_changed(previous: &[Condition], condition: &Condition) -> Option<ConditionEvent> {
+    let type_ = ConditionType::parse(&condition.type_)?;
+    let status = ConditionStatus::parse(&condition.status);
+    let reason = Reason::parse(&condition.reason);
+    if WITHOUT_EVENTS.contains(&type_) || status == ConditionStatus::Unknown {
+        return None;
+    }
+    let warning = is_problem(type_, status.is_true(), &reason);
+    let is_news = match type_.find_in(previous) {
+        Some(stored) => {
+            ConditionStatus::parse(&stored.status) != status
+                || Reason::parse(&stored.reason) != reason
+        }
+        None => warning || type_ == ConditionType::Progressing,
+    };
+    is_news.then(|| ConditionEvent {
+        warning,
+        reason,
+        action: condition.type_.clone(),
+        note: condition.message.clone(),
+    })
+}
+
+/// Whether a condition that is true or false reports a problem. Waiting for an approval is not one.
+fn is_problem(type_: ConditionType, is_true: bool, reason: &Reason) -> bool {
+    match type_ {
+        ConditionType::Progressing => matches!(reason, Reason::UpdateHalted | Reason::ApplyRefused),
+        ConditionType::ReconciliationPaused | ConditionType::Suspended => false,
+        ConditionType::ObserversReady | ConditionType::SinksHealthy | ConditionType::Available
+            if UNDER_WAY.contains(reason) =>
         {
             false
         }
-        "LinksOpen" if condition.reason == "Linking" => false,
-        // An election takes its time.
-        "MembershipChangePending" => ["ElectionMissing", "ElectionRefused", "KeyRetired"]
-            .contains(&condition.reason.as_str()),
-        // It stays True until the certificate expires; the warning comes before.
-        "CertificatesValid" => condition.status == "False" || condition.reason == "ExpiresSoon",
-        // Before the first start is complete, these are expected to be False.
-        "Initialized" | "Available" | "KeysAvailable" => {
-            condition.status == "False"
-                && !["Founding", "Starting", "Suspended"].contains(&condition.reason.as_str())
+        ConditionType::LinksOpen if *reason == Reason::Linking => false,
+        // An election takes time, so only one that cannot succeed is a problem.
+        ConditionType::MembershipChangePending => {
+            matches!(reason, Reason::ElectionMissing | Reason::ElectionRefused | Reason::KeyRetired)
         }
-        negative if PROBLEMS.contains(&negative) => condition.status == "True",
-        _ => condition.status == "False",
+        // The condition stays true until the certificate expires; the warning comes before.
+        ConditionType::CertificatesValid => !is_true || *reason == Reason::ExpiresSoon,
+        // These are expected to be false until the first start is complete.
+        ConditionType::Initialized | ConditionType::Available | ConditionType::KeysAvailable => {
+            !is_true && !matches!(reason, Reason::Founding | Reason::Starting | Reason::Suspended)
+        }
+        ConditionType::Degraded | ConditionType::QuorumAtRisk => is_true,
+        _ => !is_true,
     }
 }

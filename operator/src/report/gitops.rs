@@ -1,58 +1,61 @@
 //! `Reconciling` and `Stalled`, as the kstatus library of Flux and other tools reads them. A ledger that is neither
 //! ready nor stopped on purpose has exactly one of them.
 
-use super::{
-    ReportInput,
-    conditions::{ConditionStatus, Finding},
+use super::ReportInput;
+use crate::condition::{
+    ConditionStatus::{False, True},
+    ConditionType::{Reconciling, Stalled},
+    Finding, Reason,
 };
 
 /// Reasons that waiting does not end, besides those of refusals. Flux gives up at `Stalled`, so a missing node,
 /// Secret or vote is not among them, nor a refused election, which the next block may allow.
-const NEEDS_A_PERSON: &[&str] = &[
-    "ApplyRefused",
-    "ConfigRejected",
-    "ElectionMissing",
-    "FormatTooNew",
-    "GenesisMismatch",
-    "KeyMismatch",
-    "NameConflict",
-    "SafetyViolated",
-    "SinkStopped",
-    "StoreCorrupt",
-    "UpdateHalted",
-    "VolumeForeignChain",
-    "VolumeLost",
+const NEEDS_A_PERSON: &[Reason] = &[
+    Reason::ApplyRefused,
+    Reason::ConfigRejected,
+    Reason::ElectionMissing,
+    Reason::FormatTooNew,
+    Reason::GenesisMismatch,
+    Reason::KeyMismatch,
+    Reason::NameConflict,
+    Reason::SafetyViolated,
+    Reason::SinkStopped,
+    Reason::StoreCorrupt,
+    Reason::UpdateHalted,
+    Reason::VolumeForeignChain,
+    Reason::VolumeLost,
 ];
 
 /// Derives both conditions from `Ready` and the conditions that it depends on.
-pub(super) fn conditions(
+pub(super) fn findings(
     input: &ReportInput<'_>,
     ready: &Finding,
     others: &[Finding],
 ) -> [Finding; 2] {
-    use ConditionStatus::{False, True};
-    let idle = Finding::new("Reconciling", False, "Idle", "nothing is under way");
-    let not_stalled = Finding::new("Stalled", False, "NotStalled", "nothing blocks the operator");
+    let idle = Finding::new(Reconciling, False, Reason::Idle, "nothing is under way");
+    let not_stalled =
+        Finding::new(Stalled, False, Reason::NotStalled, "nothing blocks the operator");
     if ready.status == True {
         return [idle, not_stalled];
     }
-    match obstacle(input, others) {
+    match find_stall(input, others) {
         Some(stalled) => [idle, stalled],
         None if input.is_stopped() || input.cluster.spec.paused => [idle, not_stalled],
-        None => [ready.renamed("Reconciling", True), not_stalled],
+        None => [ready.copy_as(Reconciling, True), not_stalled],
     }
 }
 
-fn obstacle(input: &ReportInput<'_>, findings: &[Finding]) -> Option<Finding> {
-    let partial = input.checked().into_iter().flat_map(|it| it.barred.values().chain(&it.skipped));
-    if let Some(refusal) = input.refusals().iter().chain(partial).next() {
-        let message = refusal.to_string();
-        return Some(Finding::new("Stalled", ConditionStatus::True, refusal.reason, message));
+fn find_stall(input: &ReportInput<'_>, findings: &[Finding]) -> Option<Finding> {
+    if let Some(refusal) = input.refusals().first() {
+        return Some(Finding::from_explanation(Stalled, True, refusal.explanation()));
     }
-    // A corrected spec is being rolled out while the pod still has its fault.
-    if findings.iter().any(|it| ["Updating", "ObserversUpdating"].contains(&it.reason)) {
+    // A pod still has its fault while a corrected spec is being rolled out.
+    let is_updating = findings
+        .iter()
+        .any(|finding| matches!(finding.reason, Reason::Updating | Reason::ObserversUpdating));
+    if is_updating {
         return None;
     }
-    let found = findings.iter().find(|it| NEEDS_A_PERSON.contains(&it.reason))?;
-    Some(found.renamed("Stalled", ConditionStatus::True))
+    let problem = findings.iter().find(|finding| NEEDS_A_PERSON.contains(&finding.reason))?;
+    Some(problem.copy_as(Stalled, True))
 }

@@ -2,101 +2,133 @@
 
 use cairn_ledger::{link::LinkState, quorum};
 
-use super::{
-    ReportInput,
-    conditions::{ConditionStatus, Finding},
+use super::ReportInput;
+use crate::{
+    condition::{
+        ConditionStatus::{False, True, Unknown},
+        ConditionType, Explanation, Finding, Reason,
+    },
+    crd::LinkSpec,
+    health::one_line,
+    observe::NodeReport,
 };
-use crate::{crd::LinkSpec, health::one_line, observe::NodeReport};
 
-const NAME: &str = "LinksOpen";
+const TYPE: ConditionType = ConditionType::LinksOpen;
 
-/// `None` if the spec has no links.
-pub(super) fn condition(input: &ReportInput<'_>) -> Option<Finding> {
-    let wanted = Some(input.cluster.spec.linked_ledgers()).filter(|it| !it.is_empty())?;
-    let obstacles = wanted.iter().filter_map(|link| obstacle(input, link));
+/// A local validator that is ready and votes.
+struct Voter<'a> {
+    report: &'a NodeReport,
+    /// Its power in the spec, which a false report cannot raise.
+    power: u64,
+}
+
+/// Returns `None` if the spec has no links.
+pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {
+    let links = input.cluster.spec.linked_ledgers();
+    if links.is_empty() {
+        return None;
+    }
+    let obstacles = links.iter().filter_map(|link| find_obstacle(input, link));
     // A link that is only being made must not hide one that needs a person.
-    let worst = obstacles.min_by_key(|it| it.reason == "Linking");
-    Some(worst.unwrap_or_else(|| {
-        Finding::new(NAME, ConditionStatus::True, "Linked", "all links are open")
-    }))
+    let worst = obstacles.min_by_key(|obstacle| obstacle.reason == Reason::Linking);
+    Some(worst.unwrap_or_else(|| Finding::new(TYPE, True, Reason::Linked, "all links are open")))
 }
 
 /// The names of the spec's links that can be used.
-pub(super) fn open(input: &ReportInput<'_>) -> Vec<String> {
-    let wanted = input.cluster.spec.linked_ledgers().iter();
-    wanted.filter(|link| obstacle(input, link).is_none()).map(|link| link.name.clone()).collect()
-}
-
-/// The chain's recoveries, which a new link to it has to name, if most of the object's power reports the same.
-pub(super) fn recoveries(input: &ReportInput<'_>) -> Option<Vec<u64>> {
-    let spec = &input.cluster.spec;
-    spec.links.as_ref()?;
-    let total: u64 = spec.validators.iter().map(|it| u64::from(it.power)).sum();
-    let voters = ready_voters(input);
-    let has_majority = |heights: &&Vec<u64>| {
-        let same = voters.iter().filter(|(report, _)| report.recoveries == **heights);
-        2 * same.map(|(_, power)| power).sum::<u64>() > total
-    };
-    voters.iter().map(|(report, _)| &report.recoveries).find(has_majority).cloned()
-}
-
-/// The worst obstacle that remains without the reports of less than a third of the ready power, which may be lies.
-fn obstacle(input: &ReportInput<'_>, link: &LinkSpec) -> Option<Finding> {
-    let voters = ready_voters(input);
-    if voters.is_empty() {
-        return Some(Finding::new(
-            NAME,
-            ConditionStatus::Unknown,
-            "Linking",
-            "no validator is ready",
-        ));
-    }
-    let tolerated = quorum::tolerated(voters.iter().map(|(_, power)| power).sum());
-    let mut obstacles: Vec<_> = voters
-        .iter()
-        .filter_map(|(report, power)| Some((obstacle_at(report, link)?, *power)))
-        .collect();
-    obstacles.sort_by_key(|((reason, _), _)| (*reason == "Linking", *reason == "LinkFailing"));
-    let mut reporting = 0;
-    let ((reason, why), _) = obstacles.into_iter().find(|(_, power)| {
-        reporting += *power;
-        reporting > tolerated
-    })?;
-    let message = format!("the link {} {}", link.name, one_line(&why));
-    Some(Finding::new(NAME, ConditionStatus::False, reason, message))
-}
-
-/// The reports of the validators that are ready and vote. Each has its power in the spec, which no report changes.
-fn ready_voters<'a>(input: &ReportInput<'a>) -> Vec<(&'a NodeReport, u64)> {
-    let nodes = &input.observed.nodes;
-    let validators = input.cluster.spec.validators.iter();
-    validators
-        .filter_map(|it| Some((nodes.get(&it.name)?.as_ref().ok()?, u64::from(it.power))))
-        .filter(|(report, _)| report.ready && report.voting)
+pub(super) fn open_links(input: &ReportInput<'_>) -> Vec<String> {
+    let links = input.cluster.spec.linked_ledgers().iter();
+    links
+        .filter(|link| find_obstacle(input, link).is_none())
+        .map(|link| link.name.clone())
         .collect()
 }
 
-fn obstacle_at(report: &NodeReport, wanted: &LinkSpec) -> Option<(&'static str, String)> {
-    let Some(link) = report.links.iter().find(|it| it.name == wanted.name) else {
+/// The heights of the chain's recoveries, which a new link to this chain has to name. Returns `None` unless more
+/// than half of the local voting power reports the same heights.
+pub(super) fn recoveries(input: &ReportInput<'_>) -> Option<Vec<u64>> {
+    let spec = &input.cluster.spec;
+    spec.links.as_ref()?;
+    let total: u64 = spec.validators.iter().map(|validator| u64::from(validator.power)).sum();
+    let voters = ready_voters(input);
+    for candidate in &voters {
+        let heights = &candidate.report.recoveries;
+        let agreeing = voters.iter().filter(|voter| voter.report.recoveries == *heights);
+        if 2 * agreeing.map(|voter| voter.power).sum::<u64>() > total {
+            return Some(heights.clone());
+        }
+    }
+    None
+}
+
+/// Finds the worst obstacle to a link. Less than a third of the ready power may be faulty, so the worst reports
+/// are ignored up to that power.
+fn find_obstacle(input: &ReportInput<'_>, link: &LinkSpec) -> Option<Finding> {
+    let voters = ready_voters(input);
+    if voters.is_empty() {
+        return Some(Finding::new(TYPE, Unknown, Reason::Linking, "no validator is ready"));
+    }
+    let tolerated = quorum::tolerated(voters.iter().map(|voter| voter.power).sum());
+    let mut obstacles: Vec<(Explanation, &Voter<'_>)> = voters
+        .iter()
+        .filter_map(|voter| Some((reported_obstacle(voter.report, link)?, voter)))
+        .collect();
+    obstacles.sort_by_key(|(obstacle, _)| mildness(&obstacle.reason));
+    let mut reporting_power = 0;
+    for (obstacle, voter) in obstacles {
+        reporting_power += voter.power;
+        if reporting_power > tolerated {
+            let message = format!("the link {} {}", link.name, one_line(&obstacle.message));
+            return Some(Finding::new(TYPE, False, obstacle.reason, message));
+        }
+    }
+    None
+}
+
+/// The key that sorts the obstacles that need a person first.
+fn mildness(reason: &Reason) -> u8 {
+    match reason {
+        Reason::Linking => 2,
+        Reason::LinkFailing => 1,
+        _ => 0,
+    }
+}
+
+fn ready_voters<'a>(input: &ReportInput<'a>) -> Vec<Voter<'a>> {
+    let mut voters = Vec::new();
+    for validator in &input.cluster.spec.validators {
+        if let Some(report) = input.observed.report(&validator.name)
+            && report.ready
+            && report.voting
+        {
+            voters.push(Voter { report, power: u64::from(validator.power) });
+        }
+    }
+    voters
+}
+
+/// Why one validator cannot use a link. The message continues "the link NAME".
+fn reported_obstacle(report: &NodeReport, wanted: &LinkSpec) -> Option<Explanation> {
+    let Some(link) = report.links.iter().find(|link| link.name == wanted.name) else {
         let usual = "it needs protocol 3, and the votes of more than two thirds of the power";
-        return Some((
-            "Linking",
-            format!("is not elected yet: {}", report.links_problem.as_deref().unwrap_or(usual)),
-        ));
+        let why = report.links_problem.as_deref().unwrap_or(usual);
+        return Some(Explanation::new(Reason::Linking, format!("is not elected yet: {why}")));
     };
     if link.chain.to_string() != wanted.chain_id {
-        return Some(("LinkMismatch", format!("leads to the chain {}", link.chain)));
+        let message = format!("leads to the chain {}", link.chain);
+        return Some(Explanation::new(Reason::LinkMismatch, message));
     }
     match (link.state, &link.problem) {
         (LinkState::Frozen, _) => {
-            Some(("LinkFrozen", "is frozen after a recovery or a fork".into()))
+            Some(Explanation::new(Reason::LinkFrozen, "is frozen after a recovery or a fork"))
         }
-        (LinkState::Closed, _) => Some(("LinkClosed", "is closed".into())),
+        (LinkState::Closed, _) => Some(Explanation::new(Reason::LinkClosed, "is closed")),
         (LinkState::Open, Some(problem)) => {
-            Some(("LinkFailing", format!("fails at {}: {problem}", report.validator)))
+            let message = format!("fails at {}: {problem}", report.validator);
+            Some(Explanation::new(Reason::LinkFailing, message))
         }
-        (LinkState::Open, None) => {
-            link.awaits_classes.then(|| ("Linking", "has not brought all classes yet".into()))
+        (LinkState::Open, None) if link.awaits_classes => {
+            Some(Explanation::new(Reason::Linking, "has not brought all classes yet"))
         }
+        (LinkState::Open, None) => None,
     }
 }

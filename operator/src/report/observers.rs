@@ -1,48 +1,50 @@
-//! `status.observers`, and the conditions about observers and their sinks.
+//! `status.observers`, and the conditions `ObserversReady` and `SinksHealthy`.
 
 use cairn_api_types::{ObserverState, SinkState, SinkStatus, attention::Cause};
 
-use super::{
-    Outcome, ReportInput,
-    conditions::{
-        ConditionStatus::{False, True, Unknown},
-        Finding,
-    },
-    count,
-};
+use super::{Outcome, ReportInput, saturating_u32};
 use crate::{
     check::observer_key,
+    condition::{
+        ConditionStatus::{False, True, Unknown},
+        ConditionType, Explanation, Finding, Reason,
+    },
     crd::{ObserversStatus, SinksSpec, UpdateStrategy},
     health::{Health, one_line},
     manifest::Kind,
-    names::{ClusterName, selector_text},
-    plan::{PlanStep, is_outdated},
+    names::selector_text,
+    plan::{PlanStep, PodRevision, pod_revision},
 };
 
 /// A sink is behind when the oldest block that it lacks has this age.
 const SINK_BEHIND_SECONDS: u64 = 60;
 
 /// Reasons that end without a person's help, or that a person has chosen.
-pub(super) const UNDER_WAY: &[&str] = &[
-    "AdmissionPending",
-    "AwaitingApproval",
-    "AwaitingDeletion",
-    "ObserverBehind",
-    "ObserversStarting",
-    "ObserversUpdating",
-    "SinkStarting",
-    "Suspended",
+pub(super) const UNDER_WAY: &[Reason] = &[
+    Reason::AdmissionPending,
+    Reason::AwaitingApproval,
+    Reason::AwaitingDeletion,
+    Reason::ObserverBehind,
+    Reason::ObserversStarting,
+    Reason::ObserversUpdating,
+    Reason::SinkStarting,
+    Reason::Suspended,
 ];
 
-/// A reason, and what it means for one pod or sink.
-type Problem = (&'static str, String);
+/// Why one observer or sink is not current.
+struct Problem {
+    /// The name of the pod or the sink.
+    subject: String,
+    explanation: Explanation,
+}
 
+/// Returns `None` if the spec has no observers.
 pub(super) fn status(input: &ReportInput<'_>) -> Option<ObserversStatus> {
     input.cluster.spec.observers.as_ref()?;
     Some(ObserversStatus {
-        replicas: count(input.observed.observers.pods.len()),
-        ready_replicas: count(serving(input)),
-        selector: selector_text(&name(input).observer_selector()),
+        replicas: saturating_u32(input.observed.observers.pods.len()),
+        ready_replicas: saturating_u32(count_serving(input)),
+        selector: selector_text(&input.cluster.cluster_name().observer_selector()),
         public_key: observer_key(input.cluster, input.observed),
     })
 }
@@ -52,81 +54,89 @@ pub(super) fn version(input: &ReportInput<'_>) -> Option<String> {
     input.observed.observers.nodes.values().flatten().next().map(|report| report.version.clone())
 }
 
-/// The conditions for what the spec has.
-pub(super) fn conditions(input: &ReportInput<'_>) -> Vec<Finding> {
-    let spec = &input.cluster.spec;
-    let sinks = spec.observers.as_ref().map(|it| it.sinks.names()).filter(|it| !it.is_empty());
-    let all = [
-        spec.observers.as_ref().map(|_| observers_ready(input)),
-        sinks.map(|names| sinks_healthy(input, &names)),
-    ];
-    all.into_iter().flatten().collect()
+/// `ObserversReady` if the spec has observers, and `SinksHealthy` if they have sinks.
+pub(super) fn findings(input: &ReportInput<'_>) -> Vec<Finding> {
+    let Some(observers) = &input.cluster.spec.observers else { return vec![] };
+    let mut findings = vec![observers_ready(input)];
+    let sinks = observers.sinks.names();
+    if !sinks.is_empty() {
+        findings.push(sinks_healthy(input, &sinks));
+    }
+    findings
 }
 
 /// `Available` of a cluster without validators.
 pub(super) fn available(input: &ReportInput<'_>) -> Finding {
-    match serving(input) {
-        0 => observers_ready(input).renamed("Available", False),
-        _ => Finding::new("Available", True, "ObserverAnswers", "a current observer serves reads"),
+    let type_ = ConditionType::Available;
+    if count_serving(input) == 0 {
+        return observers_ready(input).copy_as(type_, False);
     }
+    Finding::new(type_, True, Reason::ObserverAnswers, "a current observer serves reads")
 }
 
-/// `Degraded` of a cluster without validators, if an observer or a sink needs a person.
-pub(super) fn degraded(input: &ReportInput<'_>) -> Option<Finding> {
-    let needs_a_person = |it: &Finding| it.status == False && !UNDER_WAY.contains(&it.reason);
-    Some(conditions(input).into_iter().find(needs_a_person)?.renamed("Degraded", True))
-}
-
-/// The pods that should run, and their state.
-pub(super) fn replicas<'a>(input: &ReportInput<'a>) -> Vec<(String, Health<'a>)> {
-    let replica = |at| (name(input).observer_pod(at), Health::of_observer(input.observed, at));
-    (0..input.cluster.spec.observer_replicas()).map(replica).collect()
+/// `Degraded` of a cluster without validators.
+pub(super) fn degraded(input: &ReportInput<'_>) -> Finding {
+    let type_ = ConditionType::Degraded;
+    let needs_a_person =
+        |finding: &Finding| finding.status == False && !UNDER_WAY.contains(&finding.reason);
+    match findings(input).into_iter().find(needs_a_person) {
+        Some(problem) => problem.copy_as(type_, True),
+        None => Finding::new(type_, False, Reason::AsExpected, "no observer reports a problem"),
+    }
 }
 
 fn observers_ready(input: &ReportInput<'_>) -> Finding {
-    let condition = "ObserversReady";
+    let type_ = ConditionType::ObserversReady;
     if input.cluster.spec.suspend {
-        return Finding::new(condition, False, "Suspended", "spec.suspend: no observer runs");
+        return Finding::new(type_, False, Reason::Suspended, "spec.suspend: no observer runs");
     }
-    let replicas = replicas(input);
-    if replicas.is_empty() {
-        return Finding::new(condition, True, "NoReplicas", "spec.observers.replicas is 0");
+    let observers = input.active_observers();
+    if observers.is_empty() {
+        return Finding::new(type_, True, Reason::NoReplicas, "spec.observers.replicas is 0");
     }
-    let problems = replicas.into_iter().filter_map(|(pod, health)| {
-        Some((pod, pending_update(input, &health).or_else(|| problem(input, &health))?))
-    });
-    worst(condition, problems.collect())
-        .unwrap_or_else(|| Finding::new(condition, True, "Current", "every observer is current"))
+    let mut problems = Vec::new();
+    for observer in observers {
+        let health = observer.health;
+        let explanation =
+            explain_pending_update(input, health).or_else(|| explain_not_ready(input, health));
+        if let Some(explanation) = explanation {
+            problems.push(Problem { subject: observer.name, explanation });
+        }
+    }
+    summarize(type_, problems)
+        .unwrap_or_else(|| Finding::new(type_, True, Reason::Current, "every observer is current"))
 }
 
-fn problem(input: &ReportInput<'_>, health: &Health<'_>) -> Option<Problem> {
+/// Returns `None` for an observer that is ready.
+fn explain_not_ready(input: &ReportInput<'_>, health: Health<'_>) -> Option<Explanation> {
     if health.is_ready() {
         return None;
     }
     if let Some(fault) = health.fault() {
-        return Some((fault.reason, fault.message));
+        return Some(fault);
     }
-    let mut attention = health.report().into_iter().flat_map(|report| &report.attention);
-    if let Some(found) = attention.find(|it| it.cause == Cause::HistoryAtRisk) {
-        return Some((found.cause.name(), one_line(&found.message)));
+    let Some(report) = health.report() else {
+        let is_unreachable = health.is_ready_but_unreachable();
+        let reason = if is_unreachable { Reason::NotAsked } else { Reason::ObserversStarting };
+        return Some(Explanation::new(reason, health.why_not_ready()));
+    };
+    if let Some(risk) = report.attention.iter().find(|state| state.cause == Cause::HistoryAtRisk) {
+        return Some(Explanation::new(Reason::HistoryAtRisk, one_line(&risk.message)));
     }
-    let reason =
-        match health.report().and_then(|report| Some((report.observer?, &report.member_key))) {
-            Some((ObserverState::NotAdmitted, key)) => return Some(not_admitted(input, key)),
-            Some((ObserverState::Behind, _)) => {
-                return Some((
-                    "ObserverBehind",
-                    "it fetches blocks, and is out of the Service until it has all".into(),
-                ));
-            }
-            Some((ObserverState::Unreachable, key)) => return Some(unreachable(input, key)),
-            None if health.is_unknown() => "NotAsked",
-            Some((ObserverState::Current | ObserverState::Other, _)) | None => "ObserversStarting",
-        };
-    Some((reason, health.why_not_ready()))
+    Some(match report.observer {
+        Some(ObserverState::NotAdmitted) => explain_not_admitted(input, &report.member_key),
+        Some(ObserverState::Unreachable) => explain_unreachable(input, &report.member_key),
+        Some(ObserverState::Behind) => Explanation::new(
+            Reason::ObserverBehind,
+            "it fetches blocks, and is out of the Service until it has all",
+        ),
+        Some(ObserverState::Current | ObserverState::Other) | None => {
+            Explanation::new(Reason::ObserversStarting, health.why_not_ready())
+        }
+    })
 }
 
-fn unreachable(input: &ReportInput<'_>, key: &str) -> Problem {
+fn explain_unreachable(input: &ReportInput<'_>, key: &str) -> Explanation {
     let remedy = if input.cluster.spec.has_only_observers() {
         format!(
             "check spec.observers.peers; a member's mesh port may be closed until it lists the key {key} in spec.admittedObservers"
@@ -134,120 +144,141 @@ fn unreachable(input: &ReportInput<'_>, key: &str) -> Problem {
     } else {
         "bring back the validators that are missing, or the network to them".into()
     };
-    ("ValidatorsUnreachable", format!("no quorum of validators answers: {remedy}"))
+    let message = format!("no quorum of validators answers: {remedy}");
+    Explanation::new(Reason::ValidatorsUnreachable, message)
 }
 
-fn not_admitted(input: &ReportInput<'_>, key: &str) -> Problem {
+fn explain_not_admitted(input: &ReportInput<'_>, key: &str) -> Explanation {
+    let problem = input.observed.reports().find_map(|report| report.observers_problem.as_deref());
     let remedy = if input.cluster.spec.has_only_observers() {
         format!(
             "a member has to list it in spec.admittedObservers, or run: cairn observer admit {} {key}",
-            name(input).name
+            input.cluster.cluster_name().name
         )
     } else if observer_key(input.cluster, input.observed).as_deref() != Some(key) {
         "the last replica has another; delete the pods that started before the Secret changed"
             .into()
-    } else if let Some(why) = admission_problem(input) {
-        why
+    } else if let Some(problem) = problem {
+        one_line(problem)
     } else {
-        return ("AdmissionPending", format!("the validators are to admit the key {key}"));
+        let message = format!("the validators are to admit the key {key}");
+        return Explanation::new(Reason::AdmissionPending, message);
     };
-    ("NotAdmitted", format!("the key {key} is not admitted: {remedy}"))
+    Explanation::new(Reason::NotAdmitted, format!("the key {key} is not admitted: {remedy}"))
 }
 
-fn admission_problem(input: &ReportInput<'_>) -> Option<String> {
-    let mut reports = input.observed.nodes.values().flatten();
-    reports.find_map(|report| report.observers_problem.as_deref()).map(one_line)
-}
-
-fn pending_update(input: &ReportInput<'_>, health: &Health<'_>) -> Option<Problem> {
-    let set = input.observed.objects.get(&(Kind::StatefulSet, name(input).observers()))?;
-    let is_outdated = is_outdated(health.pod?, set).filter(|_| !is_set_written(input));
+/// Returns `None` for an observer that has no pod, or whose pod has the current template.
+fn explain_pending_update(input: &ReportInput<'_>, health: Health<'_>) -> Option<Explanation> {
+    let name = input.cluster.cluster_name().observers();
+    let stateful_set = input.observed.object(Kind::StatefulSet, &name)?;
+    let pod = health.pod?;
+    // The observed StatefulSet is out of date if this pass writes it.
+    let revision = if is_stateful_set_written(input, &name) {
+        PodRevision::Unknown
+    } else {
+        pod_revision(pod, stateful_set)
+    };
     let is_approved = input.checked().is_some_and(|checked| checked.approved);
-    let (reason, message) = match (is_outdated, input.cluster.spec.update.strategy) {
-        (Some(false), _) => return None,
-        (Some(true), UpdateStrategy::OnDelete) => {
-            ("AwaitingDeletion", "it is updated when you delete it")
+    Some(match (revision, input.cluster.spec.update.strategy) {
+        (PodRevision::Current, _) => return None,
+        (PodRevision::Outdated, UpdateStrategy::OnDelete) => {
+            Explanation::new(Reason::AwaitingDeletion, "it is updated when you delete it")
         }
-        (Some(true), UpdateStrategy::Supervised) if !is_approved => {
-            ("AwaitingApproval", "it is updated when you approve this generation")
+        (PodRevision::Outdated, UpdateStrategy::Supervised) if !is_approved => {
+            let message = "it is updated when you approve this generation";
+            Explanation::new(Reason::AwaitingApproval, message)
         }
-        _ => ("ObserversUpdating", "its StatefulSet is carrying out a change"),
-    };
-    Some((reason, message.into()))
+        _ => {
+            Explanation::new(Reason::ObserversUpdating, "its StatefulSet is carrying out a change")
+        }
+    })
 }
 
-/// Whether this pass changes the StatefulSet, so that the observed one is out of date.
-fn is_set_written(input: &ReportInput<'_>) -> bool {
+fn is_stateful_set_written(input: &ReportInput<'_>, name: &str) -> bool {
     let Outcome::Planned { plan, .. } = input.outcome else { return false };
-    let set = name(input).observers();
-    let mut steps = plan.steps.iter();
-    steps.any(|step| matches!(step, PlanStep::Apply(it) if it.kind == Kind::StatefulSet && it.name == set))
+    plan.steps.iter().any(|step| match step {
+        PlanStep::Apply(manifest) => manifest.kind == Kind::StatefulSet && manifest.name == name,
+        _ => false,
+    })
 }
 
-fn sinks_healthy(input: &ReportInput<'_>, names: &[String]) -> Finding {
-    let condition = "SinksHealthy";
+fn sinks_healthy(input: &ReportInput<'_>, sinks: &[String]) -> Finding {
+    let type_ = ConditionType::SinksHealthy;
     if input.cluster.spec.suspend {
-        return Finding::new(condition, False, "Suspended", "spec.suspend: no sink runs");
+        return Finding::new(type_, False, Reason::Suspended, "spec.suspend: no sink runs");
     }
-    let Some((pod, health)) = replicas(input).into_iter().next() else {
-        return Finding::new(
-            condition,
-            False,
-            "NoReplicas",
-            "no sink runs, because spec.observers.replicas is 0",
-        );
+    // Only the first replica runs sinks.
+    let Some(observer) = input.active_observers().into_iter().next() else {
+        let message = "no sink runs, because spec.observers.replicas is 0";
+        return Finding::new(type_, False, Reason::NoReplicas, message);
     };
-    // A sink that has all blocks of an observer that is not current lacks blocks all the same.
-    let of_observer = problem(input, &health).map(|problem| (pod, problem));
-    let of_sinks = health.report().into_iter().flat_map(|report| {
-        let status = |name: &String| report.sinks.iter().find(|sink| sink.name == *name);
-        names.iter().filter_map(move |name| Some((name.clone(), sink_problem(status(name))?)))
-    });
-    worst(condition, of_observer.into_iter().chain(of_sinks).collect())
-        .unwrap_or_else(|| Finding::new(condition, True, "Delivering", "every sink is current"))
+    let mut problems = Vec::new();
+    // A sink lacks blocks if its observer lacks them, even if the sink reports no lag.
+    if let Some(explanation) = explain_not_ready(input, observer.health) {
+        problems.push(Problem { subject: observer.name, explanation });
+    }
+    if let Some(report) = observer.health.report() {
+        for name in sinks {
+            let sink = report.sinks.iter().find(|sink| sink.name == *name);
+            if let Some(explanation) = explain_sink(sink) {
+                problems.push(Problem { subject: name.clone(), explanation });
+            }
+        }
+    }
+    summarize(type_, problems)
+        .unwrap_or_else(|| Finding::new(type_, True, Reason::Delivering, "every sink is current"))
 }
 
-fn sink_problem(sink: Option<&SinkStatus>) -> Option<Problem> {
+/// Returns `None` for a sink that is current.
+fn explain_sink(sink: Option<&SinkStatus>) -> Option<Explanation> {
     let Some(sink) = sink else {
-        return Some(("SinkStarting", "the pod does not run it yet".into()));
+        return Some(Explanation::new(Reason::SinkStarting, "the pod does not run it yet"));
     };
-    // A node names settings as its `cairn.toml` has them.
-    let error = || {
-        let error = one_line(sink.error.as_deref().unwrap_or("it reports no reason"));
-        let field = SinksSpec::field_of(&sink.name);
-        format!(
-            "{error} (its settings are in spec.observers.sinks.{field}, and further ones in spec.observers.config.sinks)"
-        )
-    };
-    match sink.state {
-        SinkState::Stopped => Some(("SinkStopped", error())),
-        SinkState::Failing | SinkState::Other => Some(("SinkFailing", error())),
-        SinkState::Starting => Some(("SinkStarting", "it has not reached its target yet".into())),
-        SinkState::Running => (sink.behind_seconds > SINK_BEHIND_SECONDS)
-            .then(|| ("SinkBehind", format!("it is more than {SINK_BEHIND_SECONDS} s behind"))),
-    }
+    Some(match sink.state {
+        SinkState::Stopped => Explanation::new(Reason::SinkStopped, describe_sink_error(sink)),
+        SinkState::Failing | SinkState::Other => {
+            Explanation::new(Reason::SinkFailing, describe_sink_error(sink))
+        }
+        SinkState::Starting => {
+            Explanation::new(Reason::SinkStarting, "it has not reached its target yet")
+        }
+        SinkState::Running if sink.behind_seconds > SINK_BEHIND_SECONDS => {
+            let message = format!("it is more than {SINK_BEHIND_SECONDS} s behind");
+            Explanation::new(Reason::SinkBehind, message)
+        }
+        SinkState::Running => return None,
+    })
 }
 
-/// The condition for these problems by subject, those that need a person first. Subjects with the same
-/// problem share a sentence.
-fn worst(condition: &'static str, mut problems: Vec<(String, Problem)>) -> Option<Finding> {
-    problems.sort_by_key(|(_, (reason, _))| (*reason == "NotAsked", UNDER_WAY.contains(reason)));
-    let (_, (reason, _)) = problems.first()?;
-    let sentences = problems.chunk_by(|a, b| a.1 == b.1).map(|same| {
-        let subjects: Vec<_> = same.iter().map(|(subject, _)| subject.as_str()).collect();
-        let (_, (_, message)) = &same[0];
-        format!("{}: {message}", subjects.join(", "))
+/// A node's error names settings as its `cairn.toml` has them, so the message adds their place in the spec.
+fn describe_sink_error(sink: &SinkStatus) -> String {
+    let error = one_line(sink.error.as_deref().unwrap_or("it reports no reason"));
+    let field = SinksSpec::field_of(&sink.name);
+    format!(
+        "{error} (its settings are in spec.observers.sinks.{field}, and further ones in spec.observers.config.sinks)"
+    )
+}
+
+/// Makes one finding of several problems, or `None` of none. The problems that need a person come first, and the
+/// first problem gives the reason.
+fn summarize(type_: ConditionType, mut problems: Vec<Problem>) -> Option<Finding> {
+    problems.sort_by_key(|problem| {
+        let reason = &problem.explanation.reason;
+        (*reason == Reason::NotAsked, UNDER_WAY.contains(reason))
     });
-    let status = if *reason == "NotAsked" { Unknown } else { False };
-    Some(Finding::new(condition, status, reason, sentences.collect::<Vec<_>>().join("; ")))
+    let reason = problems.first()?.explanation.reason.clone();
+    // Subjects with the same problem share a sentence.
+    let mut sentences = Vec::new();
+    for group in problems.chunk_by(|a, b| a.explanation == b.explanation) {
+        let subjects: Vec<_> = group.iter().map(|problem| problem.subject.as_str()).collect();
+        sentences.push(format!("{}: {}", subjects.join(", "), group[0].explanation.message));
+    }
+    let status = if reason == Reason::NotAsked { Unknown } else { False };
+    Some(Finding::new(type_, status, reason, sentences.join("; ")))
 }
 
-/// The number of pods in the Service.
-fn serving(input: &ReportInput<'_>) -> usize {
+/// Counts the pods in the Service.
+fn count_serving(input: &ReportInput<'_>) -> usize {
     let ordinals = input.observed.observers.pods.keys();
-    ordinals.filter(|at| Health::of_observer(input.observed, **at).pod_is_ready()).count()
-}
-
-fn name(input: &ReportInput<'_>) -> ClusterName {
-    input.cluster.cluster_name()
+    ordinals.filter(|ordinal| Health::of_observer(input.observed, **ordinal).is_pod_ready()).count()
 }

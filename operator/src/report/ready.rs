@@ -1,68 +1,69 @@
 //! `Ready`: the validators serve with a quorum, as the spec describes, and nothing is left to do.
 //! It is derived from the other conditions alone, so that it never contradicts them.
 
-use super::conditions::{ConditionStatus, Finding};
+use crate::condition::{
+    ConditionStatus::{self, False, True, Unknown},
+    ConditionType::{
+        self, Available, CertificatesValid, Degraded, Initialized, KeysAvailable,
+        MembershipChangePending, ObserversReady, Progressing, Ready, SinksHealthy, SpecValid,
+        StorageHealthy, Suspended,
+    },
+    Finding, Reason,
+};
 
-/// The conditions that `Ready` depends on, and their required status. The first other one gives
-/// `Ready` its reason.
-const NEEDED: &[(&str, ConditionStatus)] = &[
-    ("SpecValid", ConditionStatus::True),
-    ("Suspended", ConditionStatus::False),
-    ("Initialized", ConditionStatus::True),
-    ("Available", ConditionStatus::True),
-    ("Degraded", ConditionStatus::False),
-    ("KeysAvailable", ConditionStatus::True),
-    ("StorageHealthy", ConditionStatus::True),
-    ("CertificatesValid", ConditionStatus::True),
-    ("Progressing", ConditionStatus::False),
-    ("MembershipChangePending", ConditionStatus::False),
-    ("ObserversReady", ConditionStatus::True),
-    ("SinksHealthy", ConditionStatus::True),
+/// The conditions that `Ready` depends on, and their required status. The first condition with another status
+/// gives `Ready` its reason.
+const REQUIRED: &[(ConditionType, ConditionStatus)] = &[
+    (SpecValid, True),
+    (Suspended, False),
+    (Initialized, True),
+    (Available, True),
+    (Degraded, False),
+    (KeysAvailable, True),
+    (StorageHealthy, True),
+    (CertificatesValid, True),
+    (Progressing, False),
+    (MembershipChangePending, False),
+    (ObserversReady, True),
+    (SinksHealthy, True),
 ];
 
-/// Reasons of `Progressing=False` with which nothing is left to do.
-const AT_REST: &[&str] = &["Settled", "Paused"];
-
 /// Derives `Ready`. A known problem takes precedence over an unknown status.
-pub(super) fn ready(input: &[Finding]) -> Finding {
-    let wrong = |status: fn(ConditionStatus, ConditionStatus) -> bool| {
-        NEEDED.iter().find_map(|(name, needed)| {
-            input.iter().find(|finding| finding.name == *name && status(finding.status, *needed))
+pub(super) fn finding(findings: &[Finding]) -> Finding {
+    let unmet: Vec<&Finding> = REQUIRED
+        .iter()
+        .filter_map(|(type_, required)| {
+            findings.iter().find(|finding| finding.type_ == *type_ && finding.status != *required)
         })
-    };
-    if let Some(finding) = wrong(|is, needed| is != needed && is != ConditionStatus::Unknown) {
-        return worse(input, finding).unwrap_or(finding).renamed("Ready", ConditionStatus::False);
+        .collect();
+    if let Some(problem) = unmet.iter().copied().find(|finding| finding.status != Unknown) {
+        let graver = findings.iter().find(|other| is_graver(other, problem));
+        return graver.unwrap_or(problem).copy_as(Ready, False);
     }
-    if let Some(finding) = wrong(|is, _| is == ConditionStatus::Unknown) {
-        return finding.renamed("Ready", ConditionStatus::Unknown);
+    if let Some(unknown) = unmet.first() {
+        return unknown.copy_as(Ready, Unknown);
     }
-    let waits =
-        |finding: &&Finding| finding.name == "Progressing" && !AT_REST.contains(&finding.reason);
-    if let Some(finding) = input.iter().find(waits) {
-        return finding.renamed("Ready", ConditionStatus::False);
+    // `Progressing` is also false while a change waits.
+    if let Some(progressing) = findings.iter().find(|finding| finding.type_ == Progressing)
+        && !matches!(progressing.reason, Reason::Settled | Reason::Paused)
+    {
+        return progressing.copy_as(Ready, False);
     }
-    Finding::new(
-        "Ready",
-        ConditionStatus::True,
-        "Ready",
-        "the validators serve with a quorum, as the spec describes",
-    )
+    let message = "the validators serve with a quorum, as the spec describes";
+    Finding::new(Ready, True, Reason::Ready, message)
 }
 
-/// A cause that matters more than the first one: a lost quorum more than a field of the spec, and a fault
-/// more than the start or the vote that it prevents.
-fn worse<'a>(input: &'a [Finding], first: &Finding) -> Option<&'a Finding> {
-    input.iter().find(|other| match (first.name, first.reason) {
-        ("SpecValid", _) => other.name == "Available" && other.reason == "NoQuorum",
-        (_, "Founding" | "Starting") => {
-            other.name == "Degraded" && other.status == ConditionStatus::True
-        }
-        (_, "NotVoting") => {
-            ["KeysAvailable", "StorageHealthy"].contains(&other.name)
-                && other.status == ConditionStatus::False
+/// Whether another finding matters more than the first problem. A lost quorum matters more than a field of the
+/// spec, and a fault more than the start or the vote that it prevents.
+fn is_graver(other: &Finding, problem: &Finding) -> bool {
+    match (problem.type_, &problem.reason) {
+        (SpecValid, _) => other.type_ == Available && other.reason == Reason::NoQuorum,
+        (_, Reason::Founding | Reason::Starting) => other.type_ == Degraded && other.status == True,
+        (_, Reason::NotVoting) => {
+            matches!(other.type_, KeysAvailable | StorageHealthy) && other.status == False
         }
         _ => false,
-    })
+    }
 }
 
 #[cfg(test)]
@@ -71,63 +72,58 @@ mod tests {
 
     /// A second copy, so that a row that is missing above fails the test.
     #[rustfmt::skip]
-    const HOLDS: &[(&str, ConditionStatus)] = &[
-        ("SpecValid", ConditionStatus::True), ("Suspended", ConditionStatus::False), ("Initialized", ConditionStatus::True),
-        ("Available", ConditionStatus::True), ("Degraded", ConditionStatus::False), ("KeysAvailable", ConditionStatus::True),
-        ("StorageHealthy", ConditionStatus::True), ("CertificatesValid", ConditionStatus::True),
-        ("Progressing", ConditionStatus::False), ("MembershipChangePending", ConditionStatus::False),
-        ("ObserversReady", ConditionStatus::True), ("SinksHealthy", ConditionStatus::True),
+    const HOLDS: &[(ConditionType, ConditionStatus)] = &[
+        (SpecValid, True), (Suspended, False), (Initialized, True), (Available, True), (Degraded, False),
+        (KeysAvailable, True), (StorageHealthy, True), (CertificatesValid, True), (Progressing, False),
+        (MembershipChangePending, False), (ObserversReady, True), (SinksHealthy, True),
     ];
 
     /// Each condition alone, with both wrong values, and the pairs whose order matters.
     #[test]
     fn ready_follows_from_the_other_conditions() {
         let good = || {
-            let finding = |(name, status): &(&'static str, ConditionStatus)| {
-                Finding::new(name, *status, "Fine", "")
+            let fine = |(type_, status): &(ConditionType, ConditionStatus)| {
+                Finding::new(*type_, *status, Reason::parse("Fine"), "")
             };
-            let mut input: Vec<Finding> = HOLDS.iter().map(finding).collect();
-            set(&mut input, "Progressing", ConditionStatus::False, "Settled");
-            input
+            let mut findings: Vec<Finding> = HOLDS.iter().map(fine).collect();
+            set(&mut findings, Progressing, False, "Settled");
+            findings
         };
-        assert_eq!(ready(&good()).status, ConditionStatus::True);
-        for (name, needed) in HOLDS {
-            let opposite = if *needed == ConditionStatus::True {
-                ConditionStatus::False
-            } else {
-                ConditionStatus::True
-            };
-            for (status, expected) in [
-                (opposite, ConditionStatus::False),
-                (ConditionStatus::Unknown, ConditionStatus::Unknown),
-            ] {
-                let mut input = good();
-                set(&mut input, name, status, "Why");
-                let ready = ready(&input);
-                assert_eq!((ready.status, ready.reason), (expected, "Why"), "{name} {status:?}");
+        assert_eq!(finding(&good()).status, True);
+        for (type_, required) in HOLDS {
+            let opposite = if *required == True { False } else { True };
+            for (status, expected) in [(opposite, False), (Unknown, Unknown)] {
+                let mut findings = good();
+                set(&mut findings, *type_, status, "Why");
+                let ready = finding(&findings);
+                assert_eq!(
+                    (ready.status, ready.reason.as_str()),
+                    (expected, "Why"),
+                    "{type_:?} {status:?}"
+                );
             }
         }
         #[rustfmt::skip]
         let table = [ // changed conditions, expected status and reason, why
-            (&[("Progressing", ConditionStatus::False, "AwaitingApproval")][..], ConditionStatus::False, "AwaitingApproval", "the spec is not reached"),
-            (&[("Progressing", ConditionStatus::False, "Paused")], ConditionStatus::True, "Ready", "a paused cluster can be ready"),
-            (&[("Available", ConditionStatus::Unknown, "A"), ("Degraded", ConditionStatus::True, "B")], ConditionStatus::False, "B", "a known problem first"),
-            (&[("Available", ConditionStatus::False, "A"), ("Degraded", ConditionStatus::True, "B")], ConditionStatus::False, "A", "the more severe first"),
-            (&[("QuorumAtRisk", ConditionStatus::True, "A")], ConditionStatus::True, "Ready", "a federation of three is always at risk"),
+            (&[(Progressing, False, "AwaitingApproval")][..], False, "AwaitingApproval", "the spec is not reached"),
+            (&[(Progressing, False, "Paused")], True, "Ready", "a paused cluster can be ready"),
+            (&[(Available, Unknown, "A"), (Degraded, True, "B")], False, "B", "a known problem first"),
+            (&[(Available, False, "A"), (Degraded, True, "B")], False, "A", "the more severe first"),
+            (&[(ConditionType::QuorumAtRisk, True, "A")], True, "Ready", "a federation of three is always at risk"),
         ];
         for (changes, status, reason, why) in table {
-            let mut input = good();
-            input.push(Finding::new("QuorumAtRisk", ConditionStatus::False, "Fine", ""));
-            for (name, status, reason) in changes {
-                set(&mut input, name, *status, reason);
+            let mut findings = good();
+            findings.push(Finding::new(ConditionType::QuorumAtRisk, False, Reason::Spare, ""));
+            for (type_, status, reason) in changes {
+                set(&mut findings, *type_, *status, reason);
             }
-            let ready = ready(&input);
-            assert_eq!((ready.status, ready.reason), (status, reason), "{why}");
+            let ready = finding(&findings);
+            assert_eq!((ready.status, ready.reason.as_str()), (status, reason), "{why}");
         }
     }
 
-    fn set(input: &mut [Finding], name: &str, status: ConditionStatus, reason: &'static str) {
-        let finding = input.iter_mut().find(|finding| finding.name == name).expect("it is there");
-        *finding = Finding::new(finding.name, status, reason, "");
+    fn set(findings: &mut [Finding], type_: ConditionType, status: ConditionStatus, reason: &str) {
+        let old = findings.iter_mut().find(|finding| finding.type_ == type_).expect("it is there");
+        *old = Finding::new(type_, status, Reason::parse(reason), "");
     }
 }

@@ -11,7 +11,7 @@ use k8s_openapi::{api::core::v1::ObjectReference, apimachinery::pkg::apis::meta:
 use kube::{
     Api, Client, Resource, ResourceExt,
     api::{DeleteParams, DynamicObject, ListParams, Patch, PatchParams, PostParams},
-    core::{ApiResource, GroupVersionKind, Status},
+    core::{ApiResource, Status},
 };
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -27,6 +27,7 @@ use crate::{
         backup_status, plan, rehearsal_status, schedule_status,
     },
     clock,
+    condition::Reason,
     events::EventPublisher,
     metrics::Metrics,
     names::{BACKUP_APPLICATION, FIELD_MANAGER},
@@ -34,9 +35,12 @@ use crate::{
     report::ConditionEvent,
 };
 
-/// Reasons of conditions that have no Event, and those whose Event is no warning.
-const WITHOUT_EVENTS: &[&str] = &["Pending", "Starting", "Running", "Scheduled"];
-const NORMAL: &[&str] = &["Completed", "Current", "Restored", "Suspended"];
+/// The reasons that get no Event.
+const WITHOUT_EVENTS: &[Reason] =
+    &[Reason::Pending, Reason::Starting, Reason::Running, Reason::Scheduled];
+/// The reasons whose Event is no warning.
+const NORMAL: &[Reason] =
+    &[Reason::Completed, Reason::Current, Reason::Restored, Reason::Suspended];
 
 /// Reconciles backups and schedules while this process leads.
 pub(super) struct BackupController {
@@ -46,14 +50,14 @@ pub(super) struct BackupController {
     settings: Settings,
     events: EventPublisher,
     /// The namespaces that have backups, with the reason of each condition Ready.
-    namespaces: BTreeMap<String, Reasons>,
+    namespaces: BTreeMap<String, ReadyReasons>,
 }
 
 /// The reasons of the condition Ready in one namespace.
 #[derive(Default)]
-struct Reasons {
-    schedules: Vec<String>,
-    rehearsals: Vec<String>,
+struct ReadyReasons {
+    schedules: Vec<Reason>,
+    rehearsals: Vec<Reason>,
 }
 
 impl Drop for BackupController {
@@ -80,11 +84,15 @@ impl BackupController {
         use BackupKind::{Backup, Job, NetworkPolicy, Rehearsal, Schedule};
         // Backups are first: in a namespace that is being deleted, only they can still be listed.
         let kinds = [Backup, Schedule, Rehearsal, Job, NetworkPolicy]
-            .map(|it| (resource(it), selector(it)));
+            .map(|kind| (resource(kind), selector(kind)));
         let mut changes = NamespaceChanges::watch(&self.client, &self.settings, &kinds).await;
         // A binding may have its finalizer still, and no backup whose change starts a pass.
-        self.namespaces
-            .extend(self.settings.namespaces.iter().map(|it| (it.clone(), Reasons::default())));
+        self.namespaces.extend(
+            self.settings
+                .namespaces
+                .iter()
+                .map(|namespace| (namespace.clone(), ReadyReasons::default())),
+        );
         loop {
             for namespace in changes.due(self.namespaces.keys().cloned().collect()).await {
                 self.reconcile(namespace).await;
@@ -105,18 +113,18 @@ impl BackupController {
         }
         self.metrics.backup_schedules.reset();
         self.metrics.restore_rehearsals.reset();
-        for Reasons { schedules, rehearsals } in self.namespaces.values() {
+        for ReadyReasons { schedules, rehearsals } in self.namespaces.values() {
             for reason in schedules {
-                self.metrics.backup_schedules.with_label_values(&[reason]).inc();
+                self.metrics.backup_schedules.with_label_values(&[reason.as_str()]).inc();
             }
             for reason in rehearsals {
-                self.metrics.restore_rehearsals.with_label_values(&[reason]).inc();
+                self.metrics.restore_rehearsals.with_label_values(&[reason.as_str()]).inc();
             }
         }
     }
 
     /// Returns `None` if the namespace has nothing to reconcile.
-    async fn pass(&self, namespace: &str) -> Result<Option<Reasons>, kube::Error> {
+    async fn pass(&self, namespace: &str) -> Result<Option<ReadyReasons>, kube::Error> {
         if self.hold_binding(namespace).await? {
             return Ok(None);
         }
@@ -130,45 +138,43 @@ impl BackupController {
     }
 
     /// Publishes the statuses that have changed.
-    async fn report(&self, state: &NamespaceBackups, refused: &RefusedWrites) -> Reasons {
+    async fn report(&self, state: &NamespaceBackups, refused: &RefusedWrites) -> ReadyReasons {
         let refusal = |kind, name| refused.get(&(kind, name)).map(WriteRefusal::message);
         for backup in &state.backups {
             let status = backup_status(state, backup, refusal(BackupKind::Job, backup.name_any()));
             let before = backup.status.clone().unwrap_or_default();
             if status != before {
-                let conditions = (&*before.conditions, &*status.conditions);
-                self.publish(BackupKind::Backup, backup.object_ref(&()), json!(status), conditions)
+                let events = new_events(&before.conditions, &status.conditions);
+                self.publish(BackupKind::Backup, backup.object_ref(&()), json!(status), events)
                     .await;
             }
         }
-        let mut reasons = Reasons::default();
+        let mut reasons = ReadyReasons::default();
         for schedule in &state.schedules {
             let why = refusal(BackupKind::CronJob, schedule.name_any());
             let status = schedule_status(state, schedule, why);
             let before = schedule.status.clone().unwrap_or_default();
             if status != before {
                 let about = schedule.object_ref(&());
-                let conditions = (&*before.conditions, &*status.conditions);
-                self.publish(BackupKind::Schedule, about, json!(status), conditions).await;
+                let events = new_events(&before.conditions, &status.conditions);
+                self.publish(BackupKind::Schedule, about, json!(status), events).await;
             }
-            reasons
-                .schedules
-                .extend(status.conditions.into_iter().map(|condition| condition.reason));
+            reasons.schedules.extend(parse_reasons(&status.conditions));
         }
         for rehearsal in &state.rehearsals {
             let status = rehearsal_status(state, rehearsal, refused);
             let before = rehearsal.status.clone().unwrap_or_default();
             if status != before {
-                let conditions = (&*before.conditions, &*status.conditions);
+                let events = new_events(&before.conditions, &status.conditions);
                 self.publish(
                     BackupKind::Rehearsal,
                     rehearsal.object_ref(&()),
                     json!(status),
-                    conditions,
+                    events,
                 )
                 .await;
             }
-            reasons.rehearsals.extend(status.conditions.into_iter().map(|it| it.reason));
+            reasons.rehearsals.extend(parse_reasons(&status.conditions));
         }
         reasons
     }
@@ -192,9 +198,9 @@ impl BackupController {
         Ok(Some(NamespaceBackups {
             now: clock::now(),
             clusters,
-            backups: decoded(backups),
-            schedules: decoded(schedules),
-            rehearsals: decoded(rehearsals),
+            backups: decode_all(backups),
+            schedules: decode_all(schedules),
+            rehearsals: decode_all(rehearsals),
             policies,
             results,
             cron_jobs: self.list(BackupKind::CronJob, namespace).await?,
@@ -214,7 +220,7 @@ impl BackupController {
     async fn carry_out(&self, namespace: &str, writes: Vec<BackupWrite>) -> RefusedWrites {
         let mut refused = BTreeMap::new();
         for write in writes {
-            let kind = write.kind.names().2;
+            let kind = write.kind.names().kind;
             let name = write.name.clone();
             let key = (write.kind, name.clone());
             match self.write(namespace, write).await {
@@ -235,8 +241,8 @@ impl BackupController {
         let api = self.api(kind, Some(namespace));
         match change {
             Change::Create(value) => {
-                let object =
-                    serde_json::from_value(typed(kind, value)).map_err(kube::Error::SerdeError)?;
+                let object = serde_json::from_value(with_kind(kind, value))
+                    .map_err(kube::Error::SerdeError)?;
                 api.create(&PostParams::default(), &object).await.map(drop)
             }
             Change::Patch(patch) => {
@@ -246,16 +252,16 @@ impl BackupController {
         }
     }
 
-    /// Writes a status, and an Event if the reason of its condition has changed.
+    /// Writes a status, and if that succeeds its Events.
     async fn publish(
         &self,
         kind: BackupKind,
         about: ObjectReference,
         status: Value,
-        (before, after): (&[Condition], &[Condition]),
+        events: Vec<ConditionEvent>,
     ) {
         let name = about.name.clone().unwrap_or_default();
-        let patch = Patch::Apply(typed(
+        let patch = Patch::Apply(with_kind(
             kind,
             json!({ "metadata": { "uid": about.uid }, "status": status }),
         ));
@@ -264,20 +270,34 @@ impl BackupController {
         if let Err(error) = api.patch_status(&name, &parameters, &patch).await {
             return warn!(name, %error, "could not publish the status of a backup");
         }
-        let is_new = |it: &&Condition| before.iter().all(|was| was.reason != it.reason);
-        let news = after.iter().filter(is_new).filter(|it| !WITHOUT_EVENTS.contains(&&*it.reason));
-        let events = news.map(|condition| ConditionEvent {
-            warning: !NORMAL.contains(&&*condition.reason),
-            reason: condition.reason.clone(),
-            action: "Backup".into(),
-            note: condition.message.clone(),
-        });
-        self.events.publish_about(&about, events.collect()).await;
+        self.events.publish_about(&about, events).await;
     }
 
     fn api(&self, kind: BackupKind, namespace: Option<&str>) -> Api<DynamicObject> {
         api(&self.client, &resource(kind), namespace)
     }
+}
+
+fn parse_reasons(conditions: &[Condition]) -> Vec<Reason> {
+    conditions.iter().map(|condition| Reason::parse(&condition.reason)).collect()
+}
+
+/// Makes an Event for each condition whose reason has changed.
+fn new_events(before: &[Condition], after: &[Condition]) -> Vec<ConditionEvent> {
+    let previous_reasons = parse_reasons(before);
+    let mut events = Vec::new();
+    for condition in after {
+        let reason = Reason::parse(&condition.reason);
+        if !previous_reasons.contains(&reason) && !WITHOUT_EVENTS.contains(&reason) {
+            events.push(ConditionEvent {
+                warning: !NORMAL.contains(&reason),
+                reason,
+                action: "Backup".into(),
+                note: condition.message.clone(),
+            });
+        }
+    }
+    events
 }
 
 /// `None` for what does not exist, or may not be read.
@@ -289,8 +309,7 @@ fn if_available<T>(result: Result<T, kube::Error>) -> Result<Option<T>, kube::Er
 }
 
 fn resource(kind: BackupKind) -> ApiResource {
-    let (group, version, kind) = kind.names();
-    ApiResource::from_gvk(&GroupVersionKind::gvk(group, version, kind))
+    kind.names().api_resource()
 }
 
 /// Selects Cairn's objects among those of Kubernetes' own kinds.
@@ -299,9 +318,10 @@ fn selector(kind: BackupKind) -> Option<String> {
     (!is_ours).then(|| format!("app.kubernetes.io/name={BACKUP_APPLICATION}"))
 }
 
-fn typed(kind: BackupKind, mut value: Value) -> Value {
+fn with_kind(kind: BackupKind, mut value: Value) -> Value {
     let ApiResource { api_version, kind, .. } = resource(kind);
-    (value["apiVersion"], value["kind"]) = (api_version.into(), kind.into());
+    value["apiVersion"] = api_version.into();
+    value["kind"] = kind.into();
     value
 }
 
@@ -315,7 +335,7 @@ fn classify(status: Status) -> WriteRefusal {
 }
 
 /// An object that cannot be read is left out, so that it does not hold up the others.
-fn decoded<T: DeserializeOwned>(objects: Vec<Value>) -> Vec<T> {
+fn decode_all<T: DeserializeOwned>(objects: Vec<Value>) -> Vec<T> {
     let decode = |object: Value| {
         let name = object["metadata"]["name"].to_string();
         let warn = |error: &serde_json::Error| warn!(name, %error, "a backup cannot be read: left as it is");

@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    sync::{Arc, Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
@@ -18,16 +18,17 @@ use super::{
 use crate::{
     api_client::NotLeading,
     apply::{self, Applied, ApplyError},
+    condition::ConditionType,
     crd::{BlockchainCluster, BlockchainClusterStatus},
     events::EventPublisher,
     manifest::{Kind, Mutations},
     names::{ANNOTATION_TURNS, ClusterName},
     observe::{
-        Observed, PodDefaults, cache::WrittenObject, observer::Observer, probe::Prober,
+        Observed, PodDefaults, cache::WrittenObject, probe::Prober, reader::ClusterReader,
         watch::Watches,
     },
     plan::{Plan, PlanStep, Progress, audit::Violation},
-    report::condition_events,
+    report::{ConditionEvent, condition_events},
 };
 
 /// How long the watches may take to show what the previous pass wrote. After that, the API server
@@ -59,15 +60,15 @@ pub enum ReconcileError {
     /// The API server did not answer, or answered with an error.
     #[error("cannot {doing}: {source}")]
     Kubernetes {
-        /// What was being done.
+        /// What was being done, as words that follow "cannot".
         doing: &'static str,
-        /// The error.
+        /// The answer of the API server, or the error of the connection.
         source: Box<kube::Error>,
     },
     /// A step of the plan failed.
     #[error("{error}")]
     Apply {
-        /// Why.
+        /// The error of the first step that failed.
         error: ApplyError,
         /// Whether other steps succeeded, or a validator is being changed.
         progress: bool,
@@ -78,28 +79,41 @@ pub enum ReconcileError {
     Audit(#[from] Violation),
 }
 
+/// How a failed pass is counted and retried.
+pub(super) struct RetryPolicy {
+    /// The kind of error, in the metric and the log.
+    pub(super) kind: &'static str,
+    /// The wait before the first retry.
+    pub(super) first: Duration,
+    /// The longest wait between retries.
+    pub(super) most: Duration,
+}
+
 impl ReconcileError {
-    /// The kind of error for the metric, the first backoff, and the longest.
-    pub(super) fn backoff(&self) -> (&'static str, Duration, Duration) {
+    pub(super) fn retry_policy(&self) -> RetryPolicy {
         let seconds = Duration::from_secs;
         match self {
             Self::Kubernetes { source, .. } if is_not_leading(source) => {
-                ("lost", seconds(1), seconds(1))
+                RetryPolicy { kind: "lost", first: seconds(1), most: seconds(1) }
             }
             Self::Kubernetes { .. }
             | Self::Apply {
                 error: ApplyError::Transient { .. } | ApplyError::Unanswered { .. },
                 ..
-            } => ("trouble", Duration::from_millis(250), seconds(30)),
+            } => RetryPolicy {
+                kind: "trouble",
+                first: Duration::from_millis(250),
+                most: seconds(30),
+            },
             // An edit of the spec starts a pass at once. Quotas and policies may change without
             // one, and the disruption budget has to follow the votes meanwhile.
             Self::Apply { error: ApplyError::Refused { .. }, .. } => {
-                ("refused", seconds(5), seconds(30))
+                RetryPolicy { kind: "refused", first: seconds(5), most: seconds(30) }
             }
             Self::Apply { error: ApplyError::NameConflict { .. }, .. } => {
-                ("conflict", seconds(10), seconds(30))
+                RetryPolicy { kind: "conflict", first: seconds(10), most: seconds(30) }
             }
-            Self::Audit(_) => ("bug", seconds(60), seconds(600)),
+            Self::Audit(_) => RetryPolicy { kind: "bug", first: seconds(60), most: seconds(600) },
         }
     }
 }
@@ -115,23 +129,17 @@ impl Context {
         prober: Prober,
         settings: &Settings,
     ) -> Self {
-        let event_publisher = EventPublisher::new(client.clone(), &settings.identity);
-        let default_image = settings.default_image.clone();
-        let pod_defaults = settings.pod_defaults.clone();
-        let written = Mutex::default();
-        let interval = settings.interval;
-        let unchanged = UnchangedCache::default();
         Self {
+            event_publisher: EventPublisher::new(client.clone(), &settings.identity),
             client,
             watches,
             prober,
-            event_publisher,
-            default_image,
-            pod_defaults,
-            interval,
-            written,
+            default_image: settings.default_image.clone(),
+            pod_defaults: settings.pod_defaults.clone(),
+            interval: settings.interval,
+            written: Mutex::default(),
             mutations: Mutex::default(),
-            unchanged,
+            unchanged: UnchangedCache::default(),
         }
     }
 
@@ -140,35 +148,35 @@ impl Context {
     }
 
     fn polling(&self) -> Polling {
-        Polling::of(self.watches.cache.count(), self.interval)
+        Polling::new(self.watches.cache.cluster_count(), self.interval)
     }
 
     /// When to reconcile a cluster again in which the operator has nothing to do.
-    pub(crate) fn at_rest(&self) -> PassResult {
+    pub(crate) fn requeue_at_rest(&self) -> PassResult {
         PassResult::Settled(self.polling().at_rest)
     }
 
     /// Ends a pass that had nothing to write. Returns when to reconcile again.
-    pub(crate) fn nothing_to_write(
+    pub(crate) fn finish_without_writes(
         &self,
         name: &ClusterName,
         cluster: &BlockchainCluster,
         observed: &Observed,
         progress: &Progress,
     ) -> PassResult {
-        // Such a budget opens and closes with the time alone.
-        let budget = observed.objects.get(&(Kind::PodDisruptionBudget, name.name.clone()));
-        if budget.is_some_and(|it| it["metadata"]["annotations"][ANNOTATION_TURNS].is_string()) {
+        // A budget that takes turns opens and closes with the time alone, so no pass may be skipped.
+        if let Some(budget) = observed.object(Kind::PodDisruptionBudget, &name.name)
+            && budget["metadata"]["annotations"][ANNOTATION_TURNS].is_string()
+        {
             return PassResult::Settled(self.polling().busy);
         }
-        let conditions = cluster.status.iter().flat_map(|status| &status.conditions);
-        let is_ready = conditions.into_iter().any(|it| it.type_ == "Ready" && it.status == "True");
+        let is_ready = ConditionType::Ready.is_true_in(cluster.conditions());
         if *progress == Progress::Settled && is_ready {
             self.unchanged.remember(name, health_summary(observed.nodes.clone(), max_lag(cluster)));
         }
         match progress {
-            Progress::Settled | Progress::Paused if is_ready => self.at_rest(),
-            Progress::Suspended => self.at_rest(),
+            Progress::Settled | Progress::Paused if is_ready => self.requeue_at_rest(),
+            Progress::Suspended => self.requeue_at_rest(),
             _ => PassResult::Settled(self.polling().busy),
         }
     }
@@ -176,18 +184,18 @@ impl Context {
     /// Ends the pass early if nothing has changed since a pass that had nothing to write. Returns
     /// when to reconcile again.
     pub(crate) async fn skip_if_unchanged(&self, name: &ClusterName) -> Option<PassResult> {
-        let observer = self.observer(name);
+        let reader = self.reader(name);
         let Some(cluster) = self.watches.cache.cluster(name) else {
             self.unchanged.forget(name);
             self.mutations().remove(name);
             return None;
         };
-        // Computed before the validators are asked, so that no change in between is missed.
-        let fingerprint = observer.fingerprint(&cluster)?;
+        // The fingerprint is computed before the validators are asked, so that no change in between is missed.
+        let fingerprint = reader.fingerprint(&cluster)?;
         if !self.unchanged.has_same_objects(name, fingerprint) {
             return None;
         }
-        let reports = health_summary(observer.reports(&cluster).await, max_lag(&cluster));
+        let reports = health_summary(reader.probe_cached_pods(&cluster).await, max_lag(&cluster));
         self.unchanged
             .has_same_reports(name, &reports)
             .then_some(PassResult::Unchanged(self.polling().at_rest))
@@ -200,7 +208,7 @@ impl Context {
         name: &ClusterName,
     ) -> Result<Option<ObservedCluster>, ReconcileError> {
         let written = self.written().get(name).cloned().unwrap_or_default();
-        let caught_up = self.watches.cache.has_seen(name, &written);
+        let caught_up = self.watches.cache.wait_for_writes(name, &written);
         if tokio::time::timeout(CATCH_UP_TIMEOUT, caught_up).await.is_err() {
             debug!(cluster = %name, objects = written.len(), "the watches lag: asks the API server");
             return self.observe_fresh(name).await;
@@ -210,17 +218,18 @@ impl Context {
         if cluster.metadata.deletion_timestamp.is_some() {
             return Ok(None);
         }
-        let observed = self.observer(name).cached(&cluster).await.map_err(reading)?;
+        let observed = self.reader(name).observe_cached(&cluster).await.map_err(read_error)?;
         Ok(Some((cluster, observed)))
     }
 
-    /// The same, read from the API server instead of the watches.
+    /// Reads the cluster and its objects from the API server instead of the watches. Returns `None` if the cluster
+    /// is deleted or being deleted.
     pub(crate) async fn observe_fresh(
         &self,
         name: &ClusterName,
     ) -> Result<Option<ObservedCluster>, ReconcileError> {
-        let seen = self.observer(name).fresh(name).await.map_err(reading)?;
-        Ok(seen.filter(|(cluster, _)| cluster.metadata.deletion_timestamp.is_none()))
+        let fresh = self.reader(name).observe_fresh(name).await.map_err(read_error)?;
+        Ok(fresh.filter(|(cluster, _)| cluster.metadata.deletion_timestamp.is_none()))
     }
 
     /// Carries out a plan.
@@ -231,9 +240,9 @@ impl Context {
         plan: &Plan,
     ) -> Applied {
         let (applied, written) = apply::apply(&self.client, name, observed, plan).await;
-        self.wrote(name, written);
-        let mut all = self.mutations();
-        let mutations = all.entry(name.clone()).or_default();
+        self.remember_writes(name, written);
+        let mut mutations_by_cluster = self.mutations();
+        let mutations = mutations_by_cluster.entry(name.clone()).or_default();
         for step in &applied.done {
             if let PlanStep::Apply(manifest) = step {
                 mutations.remove(&(manifest.kind, manifest.name.clone()));
@@ -250,7 +259,7 @@ impl Context {
         cluster: &BlockchainCluster,
         status: BlockchainClusterStatus,
     ) -> Result<bool, ReconcileError> {
-        let status = self.watches.storable(status);
+        let status = self.watches.fit_to_installed_crd(status);
         if cluster.status.as_ref() == Some(&status) {
             return Ok(false);
         }
@@ -259,21 +268,21 @@ impl Context {
             doing: "publish the status",
             source: Box::new(error),
         })?;
-        self.wrote(name, vec![written]);
+        self.remember_writes(name, vec![written]);
         let events = condition_events(cluster.status.as_ref(), &status);
-        for a in &events {
-            if a.warning {
-                warn!(reason = a.reason, action = a.action, note = a.note, "tells")
+        for ConditionEvent { warning, reason, action, note } in &events {
+            if *warning {
+                warn!(reason = reason.as_str(), action, note, "tells");
             } else {
-                info!(reason = a.reason, action = a.action, note = a.note, "tells")
+                info!(reason = reason.as_str(), action, note, "tells");
             }
         }
         self.event_publisher.publish(cluster, events).await;
         Ok(true)
     }
 
-    fn observer(&self, name: &ClusterName) -> Observer<'_> {
-        Observer {
+    fn reader(&self, name: &ClusterName) -> ClusterReader<'_> {
+        ClusterReader {
             client: &self.client,
             cache: &self.watches.cache,
             prober: &self.prober,
@@ -284,15 +293,15 @@ impl Context {
         }
     }
 
-    fn mutations(&self) -> std::sync::MutexGuard<'_, HashMap<ClusterName, Mutations>> {
+    fn mutations(&self) -> MutexGuard<'_, HashMap<ClusterName, Mutations>> {
         self.mutations.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn written(&self) -> std::sync::MutexGuard<'_, HashMap<ClusterName, Vec<WrittenObject>>> {
+    fn written(&self) -> MutexGuard<'_, HashMap<ClusterName, Vec<WrittenObject>>> {
         self.written.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn wrote(&self, name: &ClusterName, written: Vec<WrittenObject>) {
+    fn remember_writes(&self, name: &ClusterName, written: Vec<WrittenObject>) {
         if !written.is_empty() {
             self.written().entry(name.clone()).or_default().extend(written);
         }
@@ -304,6 +313,6 @@ fn max_lag(cluster: &BlockchainCluster) -> u64 {
     u64::from(cluster.spec.update.max_lag_blocks)
 }
 
-fn reading(error: kube::Error) -> ReconcileError {
+fn read_error(error: kube::Error) -> ReconcileError {
     ReconcileError::Kubernetes { doing: "read the cluster", source: Box::new(error) }
 }

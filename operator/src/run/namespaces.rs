@@ -91,7 +91,8 @@ async fn wait_for_crd(client: &Client, resource: &ApiResource, scopes: &[Option<
     for scope in scopes.iter().cycle() {
         let api = api(client, resource, scope.as_deref());
         let Err(error) = api.list(&ListParams::default().limit(1)).await else { return };
-        if !std::mem::replace(&mut is_logged, true) {
+        if !is_logged {
+            is_logged = true;
             warn!(kind = resource.kind, %error, "this kind is not managed: upgrade the charts cairn-crds and cairn-operator");
         }
         tokio::time::sleep(CRD_INTERVAL).await;

@@ -21,8 +21,8 @@ pub(super) struct Polling {
 }
 
 impl Polling {
-    /// The intervals for an operator with so many clusters. Neither exceeds `longest`.
-    pub(super) fn of(clusters: usize, longest: Duration) -> Self {
+    /// The intervals for an operator with this many clusters. Neither exceeds `longest`.
+    pub(super) fn new(clusters: usize, longest: Duration) -> Self {
         let shared = PER_CLUSTER * u32::try_from(clusters).unwrap_or(u32::MAX);
         Self {
             at_rest: shared.max(AT_REST_MIN).max(longest / LOOK_INTERVAL_PER_MIN).min(longest),
@@ -41,7 +41,7 @@ mod tests {
         let table =
             [(1, 30, 2, 1), (50, 30, 3, 3), (900, 30, 30, 4), (900, 5, 5, 4), (1, 600, 40, 1)];
         for (clusters, flag, at_rest, busy) in table {
-            let polling = Polling::of(clusters, Duration::from_secs(flag));
+            let polling = Polling::new(clusters, Duration::from_secs(flag));
             assert_eq!([polling.at_rest, polling.busy], [at_rest, busy].map(Duration::from_secs));
         }
     }

@@ -80,7 +80,7 @@ impl Queue {
         if entry.running.is_some() {
             entry.again = true;
         } else {
-            state.plan(name, Duration::ZERO);
+            state.schedule(name, Duration::ZERO);
         }
         drop(state);
         self.notify.notify_one();
@@ -137,10 +137,10 @@ impl Queue {
         entry.earliest = wait.filter(|_| slowed).map(|wait| Instant::now() + wait);
         match (wait, again) {
             (Some(_), true) if !matches!(pass, PassResult::Failed { .. } | PassResult::Written) => {
-                state.plan(name, Duration::ZERO);
+                state.schedule(name, Duration::ZERO);
             }
-            (None, true) => state.plan(name, Duration::ZERO),
-            (Some(wait), _) => state.plan(name, wait),
+            (None, true) => state.schedule(name, Duration::ZERO),
+            (Some(wait), _) => state.schedule(name, wait),
             (None, false) => {
                 state.entries.remove(&name);
             }
@@ -151,7 +151,8 @@ impl Queue {
 
     /// The number of due clusters, and the duration so far of the oldest running pass.
     pub(crate) fn load(&self) -> (usize, Duration) {
-        let (state, now) = (self.lock(), Instant::now());
+        let state = self.lock();
+        let now = Instant::now();
         let due = state.due.iter().take_while(|(due, _)| *due <= now).count();
         let oldest = state.entries.values().filter_map(|entry| entry.running).min();
         (due, oldest.map_or(Duration::ZERO, |since| now.saturating_duration_since(since)))
@@ -164,7 +165,7 @@ impl Queue {
 }
 
 impl QueueState {
-    fn plan(&mut self, name: ClusterName, wait: Duration) {
+    fn schedule(&mut self, name: ClusterName, wait: Duration) {
         let entry = self.entries.entry(name.clone()).or_default();
         let due = Instant::now() + wait;
         let due = entry.earliest.map_or(due, |earliest| due.max(earliest));

@@ -19,6 +19,7 @@ use super::{
 };
 use crate::{
     clock,
+    condition::{ConditionStatus, ConditionType, Reason},
     crd::{BlockchainCluster, LedgerBackupSchedule, ShardedLedger, ShardedLedgerStatus},
     events::EventPublisher,
     metrics::Metrics,
@@ -27,7 +28,7 @@ use crate::{
     shards::{ObservedShards, Obstacle, ShardPlan, plan, status},
 };
 
-/// Not the manager of the clusters' statuses, whose fields are apart from these.
+/// The field manager of the objects that a ledger owns. Their statuses have other managers.
 const SPEC_MANAGER: &str = "cairn-operator-shards";
 
 /// Reconciles ShardedLedgers until it is dropped. It only waits while their CRD is missing.
@@ -49,8 +50,11 @@ pub(super) async fn run(client: Client, metrics: Arc<Metrics>, settings: Setting
                 metrics.errors.with_label_values(&["trouble"]).inc();
                 true
             });
-            in_use.remove(&namespace);
-            in_use.extend(is_due_again.then_some(namespace));
+            if is_due_again {
+                in_use.insert(namespace);
+            } else {
+                in_use.remove(&namespace);
+            }
         }
     }
 }
@@ -65,7 +69,7 @@ impl ShardPass<'_> {
     /// Returns whether the namespace has a ledger.
     async fn run(&self) -> Result<bool, kube::Error> {
         let mut ledgers = self.list::<ShardedLedger>().await?;
-        ledgers.retain(|it| it["metadata"]["deletionTimestamp"].is_null());
+        ledgers.retain(|ledger| ledger["metadata"]["deletionTimestamp"].is_null());
         if ledgers.is_empty() {
             return Ok(false);
         }
@@ -91,7 +95,7 @@ impl ShardPass<'_> {
             .api::<ConfigMap>()
             .get_opt(&shard_list(&ledger.name_any()))
             .await?
-            .map(|it| json!(it));
+            .map(|object| json!(object));
         let observed =
             ObservedShards { now: clock::now(), ledger, clusters, schedules, list: list.as_ref() };
         let status = match plan(&observed) {
@@ -105,8 +109,8 @@ impl ShardPass<'_> {
     async fn carry_out(&self, plan: &ShardPlan) -> Result<Option<Obstacle>, kube::Error> {
         let mut refused = None;
         for object in &plan.applies {
-            let [kind, name] = [&object["kind"], &object["metadata"]["name"]]
-                .map(|it| it.as_str().unwrap_or_default());
+            let kind = object["kind"].as_str().unwrap_or_default();
+            let name = object["metadata"]["name"].as_str().unwrap_or_default();
             let api = match kind {
                 "ConfigMap" => self.api::<ConfigMap>(),
                 "LedgerBackupSchedule" => self.api::<LedgerBackupSchedule>(),
@@ -124,7 +128,7 @@ impl ShardPass<'_> {
                     let message = format!("the {kind} {name} is refused: {:.1000}", answer.message);
                     let is_stalled = [400, 403, 422].contains(&answer.code);
                     refused.get_or_insert(Obstacle {
-                        reason: "ApplyRefused".into(),
+                        reason: Reason::ApplyRefused,
                         message,
                         is_stalled,
                     });
@@ -154,12 +158,18 @@ impl ShardPass<'_> {
         }));
         let parameters = PatchParams::apply(FIELD_MANAGER).force();
         self.api::<ShardedLedger>().patch_status(&ledger.name_any(), &parameters, &patch).await?;
-        self.events.publish_about(&ledger.object_ref(&()), events(&before, &status)).await;
+        self.events.publish_about(&ledger.object_ref(&()), new_events(&before, &status)).await;
         Ok(())
     }
 
     async fn list<K: Resource<DynamicType = ()>>(&self) -> Result<Vec<Value>, kube::Error> {
-        Ok(self.api::<K>().list(&ListParams::default()).await?.iter().map(|it| json!(it)).collect())
+        Ok(self
+            .api::<K>()
+            .list(&ListParams::default())
+            .await?
+            .iter()
+            .map(|object| json!(object))
+            .collect())
     }
 
     fn api<K: Resource<DynamicType = ()>>(&self) -> Api<DynamicObject> {
@@ -167,25 +177,25 @@ impl ShardPass<'_> {
     }
 }
 
-fn events(before: &ShardedLedgerStatus, after: &ShardedLedgerStatus) -> Vec<ConditionEvent> {
-    let event = |warning, reason: &str, note| ConditionEvent {
-        warning,
-        reason: reason.into(),
-        action: "Shards".into(),
-        note,
-    };
-    let published = after
-        .shards
-        .iter()
-        .take(after.published_shards as usize)
-        .skip(before.published_shards as usize);
-    let stalled = after.conditions.iter().filter(|it| {
-        it.type_ == "Stalled"
-            && it.status == "True"
-            && before.conditions.iter().all(|was| was.reason != it.reason)
-    });
-    published
-        .map(|it| event(false, "ShardPublished", format!("{} is in the list for clients", it.name)))
-        .chain(stalled.map(|it| event(true, &it.reason, it.message.clone())))
-        .collect()
+fn new_events(before: &ShardedLedgerStatus, after: &ShardedLedgerStatus) -> Vec<ConditionEvent> {
+    let mut events = Vec::new();
+    let published = after.shards.iter().take(after.published_shards as usize);
+    for shard in published.skip(before.published_shards as usize) {
+        events.push(ConditionEvent {
+            warning: false,
+            reason: Reason::ShardPublished,
+            action: "Shards".into(),
+            note: format!("{} is in the list for clients", shard.name),
+        });
+    }
+    if let Some(stalled) = ConditionType::Stalled.find_in(&after.conditions)
+        && ConditionStatus::parse(&stalled.status).is_true()
+    {
+        let reason = Reason::parse(&stalled.reason);
+        if before.conditions.iter().all(|previous| Reason::parse(&previous.reason) != reason) {
+            let note = stalled.message.clone();
+            events.push(ConditionEvent { warning: true, reason, action: "Shards".into(), note });
+        }
+    }
+    events
 }

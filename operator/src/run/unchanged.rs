@@ -53,15 +53,16 @@ impl UnchangedCache {
     /// Whether the cluster's objects are unchanged. If not, remembers them, and a full pass must
     /// follow.
     pub(super) fn has_same_objects(&self, name: &ClusterName, fingerprint: u64) -> bool {
-        let mut all = self.lock();
-        let same = |known: &UnchangedCluster| {
-            known.fingerprint == fingerprint
-                && known.reports.is_some()
-                && known.passes < FULL_PASS_EVERY
+        let mut clusters = self.lock();
+        let same = |cluster: &UnchangedCluster| {
+            cluster.fingerprint == fingerprint
+                && cluster.reports.is_some()
+                && cluster.passes < FULL_PASS_EVERY
         };
-        let is_same = all.get(name).is_some_and(same);
+        let is_same = clusters.get(name).is_some_and(same);
         if !is_same {
-            all.insert(name.clone(), UnchangedCluster { fingerprint, reports: None, passes: 1 });
+            clusters
+                .insert(name.clone(), UnchangedCluster { fingerprint, reports: None, passes: 1 });
         }
         is_same
     }
@@ -72,19 +73,20 @@ impl UnchangedCache {
         name: &ClusterName,
         reports: &BTreeMap<String, ProbeResult>,
     ) -> bool {
-        let mut all = self.lock();
-        let Some(known) = all.get_mut(name) else { return false };
-        known.passes += 1;
-        if known.reports.as_ref() != Some(reports) {
-            (known.reports, known.passes) = (None, 1);
+        let mut clusters = self.lock();
+        let Some(cluster) = clusters.get_mut(name) else { return false };
+        cluster.passes += 1;
+        if cluster.reports.as_ref() != Some(reports) {
+            cluster.reports = None;
+            cluster.passes = 1;
         }
-        known.reports.is_some()
+        cluster.reports.is_some()
     }
 
     /// Remembers the reports of a full pass that had nothing to write.
     pub(super) fn remember(&self, name: &ClusterName, reports: BTreeMap<String, ProbeResult>) {
-        if let Some(known) = self.lock().get_mut(name) {
-            known.reports = Some(reports);
+        if let Some(cluster) = self.lock().get_mut(name) {
+            cluster.reports = Some(reports);
         }
     }
 

@@ -6,11 +6,12 @@ use serde_json::Value;
 
 use super::{Shard, initial_shards, metadata};
 use crate::{
+    condition::ConditionType,
     crd::{Retention, ShardedLedger},
     names::{SHARDS_KEY, shard_list},
     objects::{
         parts::{self, to_json},
-        pruned,
+        remove_nulls,
     },
 };
 
@@ -26,18 +27,18 @@ pub struct ShardList {
 /// A shard in the list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShardEntry {
-    /// Its name.
+    /// Its name for clients and links, such as `shard-0`.
     pub name: String,
     /// The URLs of its API.
     pub urls: Vec<String>,
-    /// Its chain id.
+    /// The id of its chain, in hexadecimal.
     pub chain_id: String,
 }
 
 impl ShardList {
     /// The list in a ConfigMap; `None` if it is damaged.
     #[must_use]
-    pub fn of_config_map(config_map: &Value) -> Option<Self> {
+    pub fn from_config_map(config_map: &Value) -> Option<Self> {
         serde_json::from_str(config_map["data"][SHARDS_KEY].as_str()?).ok()
     }
 
@@ -50,22 +51,23 @@ impl ShardList {
 
 /// The published shards, followed by the shards that have become usable. Both the status and the list record
 /// the number of published shards, so either may be lost.
-pub(super) fn next(
+pub(super) fn next_list(
     ledger: &ShardedLedger,
     shards: &[Shard],
     published: Option<&ShardList>,
 ) -> Option<ShardList> {
     let status = ledger.status.clone().unwrap_or_default();
-    let mut count = published.map_or(0, |it| it.shards.len()).max(status.published_shards as usize);
-    let is_first = count == 0;
+    let mut count =
+        published.map_or(0, |list| list.shards.len()).max(status.published_shards as usize);
+    let is_first_list = count == 0;
     while shards.get(count).is_some_and(|shard| is_usable(shard, &shards[..count])) {
         count += 1;
     }
-    // Restored shards hold assets from the beginning.
-    if is_first && count < initial_shards(ledger) as usize {
+    // The first list needs all initial shards, because restored shards hold assets from the beginning.
+    if is_first_list && count < initial_shards(ledger) as usize {
         return None;
     }
-    let before = status.keyed_shards.or(published.map(|it| it.keyed_shards));
+    let before = status.keyed_shards.or(published.map(|list| list.keyed_shards));
     let wanted = ledger.spec.keyed_shards.filter(|wanted| *wanted as usize <= count);
     let keyed_shards = before.max(wanted).unwrap_or_else(|| initial_shards(ledger));
     let entry = |shard: &Shard| {
@@ -81,10 +83,11 @@ pub(super) fn next(
     })
 }
 
-/// An open link to the first shard has also brought the classes and the policy.
+/// A shard is usable when it serves, and is linked with all earlier shards in both directions. An open link to
+/// the first shard has also brought the classes and the policy.
 fn is_usable(shard: &Shard, earlier: &[Shard]) -> bool {
     let reaches = |from: &Shard, to: &Shard| from.status.open_links.contains(&to.name);
-    shard.status.conditions.iter().any(|it| it.type_ == "Available" && it.status == "True")
+    ConditionType::Available.is_true_in(&shard.status.conditions)
         && earlier.iter().all(|other| reaches(shard, other) && reaches(other, shard))
 }
 
@@ -104,6 +107,6 @@ pub(super) fn config_map(ledger: &ShardedLedger, list: &ShardList, shards: &[Sha
     if template.storage.retention.when_deleted == Retention::Retain {
         object["metadata"]["ownerReferences"].take();
     }
-    pruned(&mut object);
+    remove_nulls(&mut object);
     object
 }

@@ -9,25 +9,32 @@ use crate::{
     objects::{client_url, merge},
 };
 
-/// The spec of a shard's cluster, and the URL of its API. The spec stays JSON, so that the API server refuses an
-/// unknown field of an override.
+/// What the template and the overrides give for one shard.
+pub(super) struct ShardSpec {
+    /// The spec of its cluster. It stays JSON, so that the API server refuses an unknown field of an override.
+    pub(super) spec: Value,
+    /// The URL of its API.
+    pub(super) url: String,
+}
+
+/// Derives the spec of a shard's cluster, or says why it is invalid.
 pub(super) fn cluster_spec(
     ledger: &ShardedLedger,
     number: u32,
     cluster: &ClusterName,
-) -> Result<(Value, String), String> {
-    let mut spec = json!(numbered(ledger, number));
-    // Unless the template sets them, a person may set them for one shard.
+) -> Result<ShardSpec, String> {
+    let mut spec = json!(numbered_template(ledger, number));
+    // The operator does not write these two fields while they are false, so a person may set them for one shard.
     let is_unset =
         |field: &str, value: &Value| ["paused", "suspend"].contains(&field) && *value == false;
     spec.as_object_mut()
         .expect("a spec is an object")
         .retain(|field, value| !is_unset(field, value));
-    for own in ledger.spec.overrides.iter().filter(|it| it.shard == number) {
-        merge(&mut spec, &own.spec);
+    for entry in ledger.spec.overrides.iter().filter(|entry| entry.shard == number) {
+        merge(&mut spec, &entry.spec);
     }
     // The plan adds fields to these, and serde would also read a struct from a list.
-    if let Some(field) = ["chain", "links"].into_iter().find(|it| spec[*it].is_array()) {
+    if let Some(field) = ["chain", "links"].into_iter().find(|field| spec[*field].is_array()) {
         return Err(format!("its override is invalid: {field} has fields, and is no list"));
     }
     let typed: BlockchainClusterSpec = serde_json::from_value(spec.clone())
@@ -47,7 +54,7 @@ pub(super) fn cluster_spec(
             return Err("the clients of all organisations have to send a creation to the same shard: set keyedShards, to keyed_shards of their list if one exists".into());
         }
     }
-    Ok((spec, client_url(cluster, &typed.api)))
+    Ok(ShardSpec { spec, url: client_url(cluster, &typed.api) })
 }
 
 /// The spec of a shard's LedgerBackupSchedule, if the ledger has one.
@@ -55,17 +62,20 @@ pub(super) fn backup_schedule(ledger: &ShardedLedger, number: u32, cluster: &str
     let mut spec = ledger.spec.backup_schedule.clone()?;
     let mut place = serde_json::from_value(spec["backup"]["to"].take()).unwrap_or_default();
     number_place(&mut place, number);
-    (spec["backup"]["to"], spec["backup"]["cluster"]) = (json!(place), cluster.into());
+    spec["backup"]["to"] = json!(place);
+    spec["backup"]["cluster"] = cluster.into();
     Some(spec)
 }
 
-fn numbered(ledger: &ShardedLedger, number: u32) -> BlockchainClusterSpec {
+fn numbered_template(ledger: &ShardedLedger, number: u32) -> BlockchainClusterSpec {
     let mut spec = ledger.spec.template.clone();
     append_number(spec.chain.name.as_mut(), number);
-    append_number(spec.tikv.as_mut().map(|it| &mut it.key_prefix), number);
-    append_number(spec.bootstrap.genesis_ref.as_mut().map(|it| &mut it.name), number);
+    append_number(spec.tikv.as_mut().map(|tikv| &mut tikv.key_prefix), number);
+    append_number(spec.bootstrap.genesis_ref.as_mut().map(|reference| &mut reference.name), number);
     // A shard that is added after a restore has no backup.
-    spec.bootstrap.restore.take_if(|_| number >= initial_shards(ledger));
+    if number >= initial_shards(ledger) {
+        spec.bootstrap.restore = None;
+    }
     if let Some(restore) = &mut spec.bootstrap.restore {
         number_place(&mut restore.from, number);
     }
@@ -73,13 +83,19 @@ fn numbered(ledger: &ShardedLedger, number: u32) -> BlockchainClusterSpec {
     number_hosts(&mut spec.api, number);
     if let Some(observers) = &mut spec.observers {
         number_sinks(&mut observers.sinks, number);
-        observers.restore.iter_mut().for_each(|it| number_place(&mut it.from, number));
+        if let Some(restore) = &mut observers.restore {
+            number_place(&mut restore.from, number);
+        }
         number_history(observers.retention.as_mut(), number);
     }
+    // The links between shards trust the authority of the ledger's own API, too.
     let links = spec.links.get_or_insert_default();
-    let own = spec.api.tls.as_ref().and_then(|tls| tls.ca_bundle.clone());
-    links.ca_bundle =
-        own.into_iter().chain(links.ca_bundle.take()).reduce(|own, more| format!("{own}\n{more}"));
+    if let Some(own) = spec.api.tls.as_ref().and_then(|tls| tls.ca_bundle.as_ref()) {
+        links.ca_bundle = Some(match &links.ca_bundle {
+            Some(others) => format!("{own}\n{others}"),
+            None => own.clone(),
+        });
+    }
     spec
 }
 
@@ -97,7 +113,7 @@ fn number_place(place: &mut BackupPlace, number: u32) {
 }
 
 fn number_history(retention: Option<&mut BlockRetention>, number: u32) {
-    if let Some(place) = retention.and_then(|it| it.backup.as_mut()) {
+    if let Some(place) = retention.and_then(|retention| retention.backup.as_mut()) {
         number_place(place, number);
     }
 }
@@ -105,9 +121,11 @@ fn number_history(retention: Option<&mut BlockRetention>, number: u32) {
 fn number_hosts(api: &mut ApiSpec, number: u32) {
     // A wildcard in a certificate covers all shards as it is.
     let certified =
-        api.tls.iter_mut().flat_map(|it| &mut it.dns_names).filter(|it| !it.starts_with('*'));
-    let of_gateway = api.gateway.iter_mut().flat_map(|it| &mut it.hostnames);
-    for host in api.ingress.iter_mut().map(|it| &mut it.host).chain(of_gateway).chain(certified) {
+        api.tls.iter_mut().flat_map(|tls| &mut tls.dns_names).filter(|name| !name.starts_with('*'));
+    let of_gateway = api.gateway.iter_mut().flat_map(|gateway| &mut gateway.hostnames);
+    for host in
+        api.ingress.iter_mut().map(|ingress| &mut ingress.host).chain(of_gateway).chain(certified)
+    {
         *host = format!("{}.{}", shard_name(number), host.trim_start_matches("*."));
     }
     // cert-manager would write the certificates of all shards into one Secret.
@@ -115,7 +133,7 @@ fn number_hosts(api: &mut ApiSpec, number: u32) {
         && ingress
             .annotations
             .keys()
-            .any(|it| it.starts_with("cert-manager.io/") || it == "kubernetes.io/tls-acme")
+            .any(|key| key.starts_with("cert-manager.io/") || key == "kubernetes.io/tls-acme")
     {
         append_number(ingress.tls_secret_name.as_mut(), number);
     }
@@ -127,7 +145,7 @@ fn number_sinks(sinks: &mut SinksSpec, number: u32) {
         postgres.schema = Some(format!("{schema}_{number}"));
         postgres.merge_into.get_or_insert(schema);
     }
-    // The last message of a stream is the position of its sink.
+    // A sink finds its position in the last message of its stream, so shards cannot share a stream.
     for nats in &mut sinks.nats {
         nats.stream = Some(format!("{}_{number}", nats.stream.as_deref().unwrap_or("CAIRN")));
         nats.subject =

@@ -31,7 +31,7 @@ pub(crate) async fn exercise(objects: &Objects<'_>) {
     objects.wait(KIND, "market", |it| it["status"]["publishedShards"] == 2).await;
     objects.reason(KIND, "market", "Ready").await;
     objects.wait("LedgerBackupSchedule", "market-0", Value::is_null).await;
-    let list = ShardList::of_config_map(
+    let list = ShardList::from_config_map(
         &objects.wait("ConfigMap", "market-shards", Value::is_object).await,
     )
     .unwrap();

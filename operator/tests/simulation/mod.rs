@@ -12,6 +12,7 @@ use cairn_ledger::genesis::Genesis;
 use cairn_operator::{
     apply::Applied,
     check::{Checked, check},
+    condition::Reason,
     crd::BlockchainCluster,
     manifest::{Kind, Manifest},
     names::LABEL_VALIDATOR,
@@ -82,7 +83,7 @@ impl Pass {
 
     fn awaits_turn(&self) -> bool {
         let progress = self.plan.as_ref().map(|plan| &plan.progress);
-        matches!(progress, Some(Progress::Waiting { reason: "AwaitingTurn", .. }))
+        matches!(progress, Some(Progress::Waiting { reason: Reason::AwaitingTurn, .. }))
     }
 }
 

@@ -5,6 +5,7 @@ use cairn_api_types::{
     attention::{Attention, Cause},
 };
 use cairn_operator::{
+    condition::Reason,
     manifest::Kind,
     observe::{NodeReport, ProbeError::NoAddress},
     plugin::advice::next_step,
@@ -69,7 +70,10 @@ fn with_observers(mut simulation: Simulation) -> Simulation {
 fn condition(simulation: &Simulation, name: &str) -> (String, String) {
     let mut all = simulation.cluster.status.iter().flat_map(|status| &status.conditions);
     let found = all.find(|it| it.type_ == name).expect(name);
-    assert!(found.status == "True" || next_step(&found.reason).is_some(), "{found:?}");
+    assert!(
+        found.status == "True" || next_step(&Reason::parse(&found.reason)).is_some(),
+        "{found:?}"
+    );
     (format!("{} {}", found.status, found.reason), found.message.clone())
 }
 

@@ -1,6 +1,6 @@
 //! Tests changes of `spec.order`: the orders that validators restart with, and what holds a change.
 
-use cairn_operator::{crd::OrderKind, manifest::Kind, plan::PlanStep};
+use cairn_operator::{condition::Reason, crd::OrderKind, manifest::Kind, plan::PlanStep};
 use serde_json::{Value, json};
 
 use super::{set, simulation::Simulation};
@@ -127,7 +127,10 @@ fn an_earlier_protocol_keeps_its_order_until_all_have_the_upgrade() {
         let before = simulation.objects.clone();
         set_order(&mut simulation, to);
         let events = simulation.pass(usize::MAX).events;
-        assert!(events.iter().any(|it| it.warning && it.reason == "OrderChangeHeld"), "{events:?}");
+        assert!(
+            events.iter().any(|it| it.warning && it.reason == Reason::OrderChangeHeld),
+            "{events:?}"
+        );
         assert_eq!(restarts(&mut simulation), "");
         assert!(simulation.objects == before, "pods, files and policies stay as they are");
         assert!(ready(&simulation).contains("spec.chain.protocol: 3"), "{}", ready(&simulation));

@@ -81,7 +81,7 @@ impl Namespace {
             json!({ "chainId": chain(shard), "openLinks": links, "conditions": [available] });
         self.pass();
         assert_eq!(self.pass(), 0);
-        ShardList::of_config_map(self.lists.first()?).map(|it| (it.shards.len(), it.keyed_shards))
+        ShardList::from_config_map(self.lists.first()?).map(|it| (it.shards.len(), it.keyed_shards))
     }
 
     fn reason(&self) -> &str {

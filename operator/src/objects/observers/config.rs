@@ -9,10 +9,10 @@ use crate::{
     check::Checked,
     crd::ObserversSpec,
     objects::{
-        config::{common_fields, text_of},
+        config::{common_fields, to_toml_text},
         history,
         members::mesh_addresses,
-        merge, pruned,
+        merge, remove_nulls,
     },
 };
 
@@ -33,18 +33,18 @@ pub(super) fn cairn_toml(checked: &Checked, observers: &ObserversSpec, sinks: &V
         "sinks": sinks,
     });
     // A null would remove what the user has set in the section of a sink.
-    pruned(&mut fields);
+    remove_nulls(&mut fields);
     if let Some(retention) = observers.retention.as_ref().and_then(history::settings) {
         fields["retention"] = retention;
     }
-    let mut config = of_user(checked, observers);
+    let mut config = user_settings(checked, observers);
     merge(&mut config, &common_fields(&checked.spec));
     merge(&mut config, &fields);
-    text_of(config)
+    to_toml_text(config)
 }
 
-/// The fields that the spec sets as they are.
-pub(super) fn of_user(checked: &Checked, observers: &ObserversSpec) -> Value {
+/// The fields that the user sets: the inherited ones of `spec.config`, and over them `spec.observers.config`.
+pub(super) fn user_settings(checked: &Checked, observers: &ObserversSpec) -> Value {
     let inherited =
         |field: &str| Some((field.to_owned(), checked.spec.config.as_ref()?.get(field)?.clone()));
     let mut config = Value::Object(INHERITED.into_iter().filter_map(inherited).collect());
@@ -57,7 +57,7 @@ pub(super) fn of_user(checked: &Checked, observers: &ObserversSpec) -> Value {
 /// The mesh addresses of validators by name. They are in a file of their own, so that an election restarts
 /// no observer.
 pub(super) fn peers(checked: &Checked, observers: &ObserversSpec) -> BTreeMap<String, String> {
-    let listed = observers.peers.iter().map(|it| (&it.name, it.endpoint.clone()));
+    let listed = observers.peers.iter().map(|peer| (&peer.name, peer.endpoint.clone()));
     let all = mesh_addresses(checked).chain(listed);
     all.map(|(name, address)| (name.clone(), address)).collect()
 }

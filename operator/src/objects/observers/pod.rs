@@ -26,7 +26,7 @@ use crate::{
 pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
     let spec = &checked.spec;
     let name = &checked.name;
-    let sinks = SinkSetup::of(&observers.sinks);
+    let sinks = SinkSetup::new(&observers.sinks);
     // These fields default to those of the spec in the same way as a validator's.
     let settings = ValidatorSpec {
         resources: observers.resources.clone(),
@@ -37,17 +37,17 @@ pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
     let config = cairn_toml(checked, observers, &sinks.sections);
     let mut metadata = pod::metadata(checked, name.observer_labels(), &config);
     // An autoscaler may ask for more replicas than there are nodes.
-    let apart = match spec.availability.anti_affinity {
+    let anti_affinity = match spec.availability.anti_affinity {
         AntiAffinity::None => AntiAffinity::None,
         AntiAffinity::Preferred | AntiAffinity::Required => AntiAffinity::Preferred,
     };
     let mut pod = PodSpec {
         service_account_name: Some(name.observers()),
-        affinity: pod::affinity(checked, apart, name.observer_selector()),
+        affinity: pod::affinity(checked, anti_affinity, name.observer_selector()),
         topology_spread_constraints: pod::spread(checked, &name.observer_selector()),
-        ..pod::common(checked, &settings, volumes(checked, observers, &sinks))
+        ..pod::common_spec(checked, &settings, volumes(checked, observers, &sinks))
     };
-    adapt(&mut pod.containers[0], &sinks);
+    adapt_to_observer(&mut pod.containers[0], &sinks);
     let overrides = observers.pod_overrides.as_ref().or(spec.pod_overrides.as_ref());
     // An autoscaler measures the use of the processor against the request.
     if !pod::sets_resources(checked, &settings, overrides) {
@@ -58,11 +58,11 @@ pub(super) fn template(checked: &Checked, observers: &ObserversSpec) -> Value {
     }
     history::add(observers.retention.as_ref(), &mut metadata, &mut pod);
     let base = PodTemplateSpec { metadata: Some(metadata), spec: Some(pod) };
-    pod::customized(checked, base, overrides, name.observer_labels())
+    pod::customize(checked, base, overrides, name.observer_labels())
 }
 
 /// Turns the container of a validator into the container of an observer.
-fn adapt(container: &mut Container, sinks: &SinkSetup) {
+fn adapt_to_observer(container: &mut Container, sinks: &SinkSetup) {
     container.ports.get_or_insert_default().retain(|port| port.name.as_deref() != Some("mesh"));
     // Only replica 0 runs the sinks.
     let ordinal = pod_field("metadata.labels['apps.kubernetes.io/pod-index']");

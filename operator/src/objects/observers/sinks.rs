@@ -14,7 +14,7 @@ use crate::{
     },
     objects::{
         network::port_of_url,
-        parts::{SECRET_MODE, default, only_key, variable},
+        parts::{SECRET_MODE, default, only_key, unless_empty, variable},
     },
 };
 
@@ -36,11 +36,17 @@ pub(super) struct SinkSetup {
 }
 
 impl SinkSetup {
-    pub(super) fn of(sinks: &SinksSpec) -> Self {
+    pub(super) fn new(sinks: &SinksSpec) -> Self {
         let mut setup = Self::default();
-        sinks.postgres.iter().for_each(|sink| setup.add_postgres(sink));
-        sinks.webhooks.iter().for_each(|sink| setup.add_webhook(sink));
-        sinks.nats.iter().for_each(|sink| setup.add_nats(sink));
+        if let Some(sink) = &sinks.postgres {
+            setup.add_postgres(sink);
+        }
+        for sink in &sinks.webhooks {
+            setup.add_webhook(sink);
+        }
+        for sink in &sinks.nats {
+            setup.add_nats(sink);
+        }
         setup
     }
 
@@ -58,17 +64,17 @@ impl SinkSetup {
 
     fn add_postgres(&mut self, sink: &PostgresSink) {
         let section = json!({
-            "database_file": self.file(Some(&sink.url_secret)),
-            "reader_key": self.file(sink.reader_key_secret.as_ref()),
+            "database_file": self.mount_file(Some(&sink.url_secret)),
+            "reader_key": self.mount_file(sink.reader_key_secret.as_ref()),
             "schema": sink.schema,
             "merge_into": sink.merge_into,
         });
         self.sections["no_resolve"] = (!sink.resolve).into();
         self.sections["postgres"] = section;
-        let [certificate, key] = self.client_certificate(sink.tls_secret_name.as_deref());
+        let [certificate, key] = self.mount_client_certificate(sink.tls_secret_name.as_deref());
         let variables = [
             ("PGSSLMODE", sink.ca_secret.as_ref().map(|_| "verify-full".to_owned())),
-            ("PGSSLROOTCERT", self.file(sink.ca_secret.as_ref())),
+            ("PGSSLROOTCERT", self.mount_file(sink.ca_secret.as_ref())),
             ("PGSSLCERT", certificate),
             ("PGSSLKEY", key),
         ];
@@ -77,40 +83,41 @@ impl SinkSetup {
     }
 
     fn add_webhook(&mut self, sink: &WebhookSink) {
-        let mut texts = Vec::new();
-        let mut files = Vec::new();
+        let mut texts: Vec<String> = Vec::new();
+        let mut files: Vec<String> = Vec::new();
         for WebhookHeader { name, value, value_secret } in &sink.headers {
             texts.extend(value.as_ref().map(|value| format!("{name}={value}")));
-            files.extend(self.file(value_secret.as_ref()).map(|path| format!("{name}={path}")));
+            files.extend(
+                self.mount_file(value_secret.as_ref()).map(|path| format!("{name}={path}")),
+            );
         }
-        let [texts, files] = [texts, files].map(|it: Vec<String>| (!it.is_empty()).then_some(it));
         self.sections["webhook"][&sink.name] = json!({
             "endpoint": sink.url,
-            "secret_file": self.file(Some(&sink.signing_secret)),
-            "token_file": self.file(sink.token_secret.as_ref()),
+            "secret_file": self.mount_file(Some(&sink.signing_secret)),
+            "token_file": self.mount_file(sink.token_secret.as_ref()),
             "content_type": sink.content_type,
-            "header": texts,
-            "header_file": files,
-            "endpoint_ca": self.file(sink.ca_secret.as_ref()),
+            "header": unless_empty(&texts),
+            "header_file": unless_empty(&files),
+            "endpoint_ca": self.mount_file(sink.ca_secret.as_ref()),
             "from": sink.from,
             "filter": sink.filter.as_ref().map(filter),
         });
     }
 
     fn add_nats(&mut self, sink: &NatsSink) {
-        let [certificate, key] = self.client_certificate(sink.tls_secret_name.as_deref());
+        let [certificate, key] = self.mount_client_certificate(sink.tls_secret_name.as_deref());
         self.sections["nats"][&sink.name] = json!({
             "server": sink.servers.join(","),
             "stream": sink.stream,
             "subject": sink.subject,
             "user": sink.user,
-            "password_file": self.file(sink.password_secret.as_ref()),
-            "token_file": self.file(sink.token_secret.as_ref()),
-            "nkey_file": self.file(sink.nkey_secret.as_ref()),
-            "creds_file": self.file(sink.creds_secret.as_ref()),
+            "password_file": self.mount_file(sink.password_secret.as_ref()),
+            "token_file": self.mount_file(sink.token_secret.as_ref()),
+            "nkey_file": self.mount_file(sink.nkey_secret.as_ref()),
+            "creds_file": self.mount_file(sink.creds_secret.as_ref()),
             "handshake_first": sink.handshake_first,
             "max_bytes": sink.max_bytes,
-            "server_ca": self.file(sink.ca_secret.as_ref()),
+            "server_ca": self.mount_file(sink.ca_secret.as_ref()),
             "cert_file": certificate,
             "key_file": key,
             "from": sink.from,
@@ -119,15 +126,17 @@ impl SinkSetup {
     }
 
     /// Adds a key of a Secret to the volume, and returns its path.
-    fn file(&mut self, secret: Option<&SecretKeyRef>) -> Option<String> {
+    fn mount_file(&mut self, secret: Option<&SecretKeyRef>) -> Option<String> {
         let SecretKeyRef { name, key } = secret?;
         self.files.insert((name.clone(), key.clone()));
         Some(format!("{FOLDER}/{name}/{key}"))
     }
 
-    fn client_certificate(&mut self, secret: Option<&str>) -> [Option<String>; 2] {
-        ["tls.crt", "tls.key"]
-            .map(|key| self.file(Some(&SecretKeyRef { name: secret?.into(), key: key.into() })))
+    /// Returns the paths of the certificate and of its key.
+    fn mount_client_certificate(&mut self, secret: Option<&str>) -> [Option<String>; 2] {
+        ["tls.crt", "tls.key"].map(|key| {
+            self.mount_file(Some(&SecretKeyRef { name: secret?.into(), key: key.into() }))
+        })
     }
 }
 

@@ -4,11 +4,11 @@
 //! together with the backups. So the chart has a binding for this right alone, and that has the finalizer
 //! as long as a backup has it.
 
-use kube::{ResourceExt, api::DynamicObject};
+use kube::api::DynamicObject;
 
-use super::{BackupController, decoded};
+use super::{BackupController, decode_all};
 use crate::{
-    backup::{BackupKind, FINALIZER, set_finalizer},
+    backup::{BackupKind, has_finalizer, remove_finalizer, set_finalizer},
     crd::{LedgerBackup, Retention},
 };
 
@@ -17,16 +17,16 @@ impl BackupController {
     /// backups have then lost their finalizers, and their files stay.
     pub(super) async fn hold_binding(&self, namespace: &str) -> Result<bool, kube::Error> {
         let Some(binding) = self.binding(namespace).await? else { return Ok(false) };
-        let backups: Vec<LedgerBackup> = decoded(self.list(BackupKind::Backup, namespace).await?);
+        let backups: Vec<LedgerBackup> =
+            decode_all(self.list(BackupKind::Backup, namespace).await?);
         let is_ending = binding.metadata.deletion_timestamp.is_some();
         let is_needed = backups.iter().any(|backup| {
-            backup.spec.deletion_policy == Retention::Delete
-                || backup.finalizers().iter().any(|it| it == FINALIZER)
+            backup.spec.deletion_policy == Retention::Delete || has_finalizer(&backup.metadata)
         });
-        let released = backups.iter().filter(|_| is_ending);
-        let mut writes: Vec<_> = released
-            .filter_map(|it| set_finalizer(BackupKind::Backup, &it.metadata, false))
-            .collect();
+        let mut writes = Vec::new();
+        if is_ending {
+            writes.extend(backups.iter().filter_map(remove_finalizer));
+        }
         writes.extend(set_finalizer(
             BackupKind::RoleBinding,
             &binding.metadata,

@@ -1,0 +1,51 @@
+//! Finds the votes that the disruption budget cannot count on, so that a drain keeps the quorum.
+
+use super::{input::locate, turns::Turns};
+use crate::{
+    check::Checked,
+    health::Health,
+    objects::MissingVotes,
+    observe::Observed,
+    votes::{Location, Vote, Votes},
+};
+
+/// No validator votes before the genesis or in a suspended cluster. Such a cluster gets the budget of a
+/// cluster in which all vote.
+pub(super) fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVotes {
+    let mut missing = MissingVotes::default();
+    let Some(power) = checked.power_once_founded() else { return missing };
+    if checked.spec.suspend {
+        return missing;
+    }
+    let votes = Votes::from_reports(observed);
+    // A validator that joins has a pod before it has a vote.
+    let joining = checked.membership.pending.iter().map(String::as_str);
+    // The pod of a removed validator runs until the operator deletes it.
+    let leaving = observed.pods.keys().map(String::as_str).filter(|name| !power.has_vote(name));
+    for name in power.names().chain(joining).chain(leaving) {
+        let location = locate(checked, observed, name);
+        let health = Health::of_validator(observed, name);
+        let is_counted = match votes.vote(name, location) {
+            Vote::Cast => power.has_vote(name),
+            // Without a report, the readiness of a local pod stands in for its vote.
+            Vote::Unknown => location == Location::Remote || health.is_ready_but_unreachable(),
+            Vote::Missing => false,
+        };
+        if is_counted && !checked.spec.is_fenced(name) {
+            continue;
+        }
+        if location == Location::Local && health.is_running() && !health.is_terminating() {
+            missing.followers.insert(name.to_owned());
+        } else {
+            missing.absent.insert(name.to_owned());
+        }
+    }
+    missing.margin = votes.margin();
+    if let Some(turns) = Turns::current(checked, observed) {
+        missing.turns = turns.eviction_period(checked, observed);
+        if missing.turns.is_some() && !turns.is_open {
+            missing.margin = Some(0);
+        }
+    }
+    missing
+}
