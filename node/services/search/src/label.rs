@@ -8,7 +8,7 @@ use cairn_ledger::{
     terms::{Declares, Subject},
 };
 
-use crate::document::Transaction;
+use crate::transaction::Transaction;
 
 /// A property of the transaction of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,7 +23,7 @@ pub enum Label {
     Creation,
     /// It is a statement about this subject.
     About(Subject),
-    /// It creates an asset from this one.
+    /// It creates an asset that has this asset as a parent.
     Parent(TransactionId),
     /// It attaches the file with this SHA-256.
     File(Hash),
@@ -33,9 +33,9 @@ pub enum Label {
     NewClass,
     /// It is a vote for a policy with this number.
     Vote(u32),
-    /// It is the lock or the arrival of a move between this ledger and that one.
+    /// It is the lock or the arrival of a move between this ledger and the ledger with this id.
     Move(ChainId),
-    /// Its id begins so.
+    /// Its id begins with these digits.
     Id(IdPrefix),
 }
 
@@ -45,56 +45,67 @@ pub struct IdPrefix(String);
 
 impl IdPrefix {
     /// The number of digits that the index has of each id.
-    const INDEXED: usize = 8;
+    const INDEXED_DIGITS: usize = 8;
 
     /// Reads digits in any case, with or without an ellipsis behind them.
     pub fn parse(text: &str) -> Option<Self> {
         let digits = bare(text).trim_end_matches(['…', '.']);
-        let is_valid = (Self::INDEXED..=64).contains(&digits.len())
+        let is_valid = (Self::INDEXED_DIGITS..=64).contains(&digits.len())
             && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
         is_valid.then(|| Self(digits.to_ascii_lowercase()))
     }
 
-    /// The [`short_id`] of all ids that begin so.
-    pub(super) fn short(&self) -> u64 {
-        u64::from_str_radix(&self.0[..Self::INDEXED], 16).expect("the digits are hexadecimal")
+    /// The [`short_id`] of all ids with this prefix.
+    pub(super) fn short_id(&self) -> u64 {
+        u64::from_str_radix(&self.0[..Self::INDEXED_DIGITS], 16)
+            .expect("the digits are hexadecimal")
     }
 }
 
 /// The part of an id that the index has.
-pub(super) fn short_id(TransactionId([a, b, c, d, ..]): TransactionId) -> u64 {
+pub(super) fn short_id(id: TransactionId) -> u64 {
+    let [a, b, c, d, ..] = id.0;
     u32::from_be_bytes([a, b, c, d]).into()
 }
 
 impl Transaction<'_> {
-    /// Its labels, except those of its id. `earlier` is the origin of its asset, unless it creates that.
+    /// Its labels, except those of its id. `earlier` is the origin of its asset, unless it creates the asset.
     pub(super) fn labels(&self, earlier: Option<AssetOrigin>) -> Vec<Label> {
         let AssetOrigin { kind, class, issuers, .. } = self.origin(earlier);
         let terms = self.terms();
         let mut labels = vec![Label::Kind(kind)];
-        labels.extend(self.makes().then_some(Label::Creation));
+        if self.creates_asset() {
+            labels.push(Label::Creation);
+        }
         labels.extend(class.map(|class| Label::Class(class.name)));
         labels.extend(issuers.into_iter().map(Label::Issuer));
         labels.extend(terms.about.map(Label::About));
         labels.extend(terms.parents.iter().copied().map(Label::Parent));
         labels.extend(terms.files.iter().map(|file| Label::File(file.sha256)));
         labels.extend(terms.group.map(|group| Label::Group(group.hash)));
-        labels.extend(terms.lock.as_ref().map(|it| Label::Move(it.to)));
-        labels.extend(terms.arrival.as_ref().map(|it| Label::Move(it.record.from)));
-        labels.extend((self.new_classes() > 0).then_some(Label::NewClass));
+        labels.extend(terms.lock.as_ref().map(|lock| Label::Move(lock.to)));
+        labels.extend(terms.arrival.as_ref().map(|arrival| Label::Move(arrival.record.from)));
+        if self.new_class_count() > 0 {
+            labels.push(Label::NewClass);
+        }
         if terms.declares == Some(Declares::PolicyVote) {
-            labels.extend(self.number("number").map(Label::Vote));
+            labels.extend(self.policy_number().map(Label::Vote));
         }
         labels
     }
 
-    /// Whether it has all these labels. `made` has created its asset; see [`Self::needs_origin`].
-    pub(super) fn has_labels(&self, wanted: &[Label], made: Option<&Transaction<'_>>) -> bool {
+    /// Whether it has all these labels. `creation` is the transaction that created its asset, which the caller
+    /// may leave out unless [`Self::needs_origin`] holds.
+    pub(super) fn has_labels(&self, wanted: &[Label], creation: Option<&Transaction<'_>>) -> bool {
         if wanted.is_empty() {
             return true;
         }
-        let earlier = || made.map(|made| made.origin(None)).unwrap_or_default();
-        let labels = self.labels((!self.makes()).then(earlier));
+        let earlier = match creation {
+            _ if self.creates_asset() => None,
+            Some(creation) => Some(creation.origin(None)),
+            None => Some(AssetOrigin::default()),
+        };
+        let labels = self.labels(earlier);
         wanted.iter().all(|label| match label {
             Label::Id(prefix) => self.id().to_string().starts_with(&prefix.0),
             label => labels.contains(label),
@@ -110,8 +121,9 @@ impl Transaction<'_> {
         })
     }
 
-    fn number(&self, field: &str) -> Option<u32> {
-        let Value::Number(digits) = self.data()?.get(field)? else { return None };
+    /// The number of the policy for which it votes.
+    fn policy_number(&self) -> Option<u32> {
+        let Value::Number(digits) = self.created_data()?.get("number")? else { return None };
         digits.parse().ok()
     }
 }

@@ -4,40 +4,49 @@
 //! The search index is separate from the commit path. It follows the stored blocks, and is rebuilt
 //! from them when it is lost or damaged. Every answer contains the height up to which it is
 //! complete.
+//!
+//! Read in this order:
+//!
+//! * `selection`: a query for rows. `filter` and `label` are its conditions, and `order` has its page tokens.
+//! * `transaction`: the searchable parts of a transaction; `records`: the revisions of records.
+//! * `text`: the rules of text search; `words`: splitting and stemming; `ranking`: the order of its results.
+//! * `naive`: answers by reading all blocks, and so defines the results.
+//! * `select`: gives the same pages faster. It checks the candidates that `index` proposes, and those in the `newest`
+//!   blocks.
 
-use std::{ops::RangeInclusive, path::Path as FilePath, sync::Arc, time::Duration};
+use std::{path::Path as FilePath, sync::Arc, time::Duration};
 
 use cairn_api_types::SearchOff;
-use cairn_ledger::{
-    block::Place,
-    ids::{Height, PublicKey, TransactionId},
-};
-
+use cairn_ledger::{block::Place, ids::Height};
+use cairn_query::At;
+use cairn_store::{Findings, StoreError, StoreReader};
+use cairn_telemetry::metrics::Metrics;
 use tokio::sync::watch;
 
-use cairn_query::At;
-use cairn_store::{Findings, OutputPlace, StoreError, StoreReader, UnspentList};
-use cairn_telemetry::metrics::Metrics;
-
-mod document;
 mod filter;
 mod index;
 mod label;
 mod naive;
 mod newest;
 mod order;
+mod ranking;
 mod records;
 mod select;
+mod selection;
 mod skim;
 mod text;
-mod walk;
+mod transaction;
 mod words;
 
+use filter::Condition;
 pub use filter::{
     COMPARISONS_MAX, FILTER_BYTES_MAX, Filter, FilterError, NESTING_MAX, ORDER_BYTES_MAX, Path,
 };
 pub use index::remove_index;
+use index::{Index, Options};
 pub use label::{IdPrefix, Label};
+use newest::NewestBlocks;
+pub use selection::{Explanation, Page, PageToken, Row, Rows, Selection, SortBy};
 
 /// What a text search covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,188 +57,22 @@ pub enum Collection {
     Metadata,
 }
 
-/// The kind of rows that a selection returns.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Rows {
-    /// Assets: `asset.…` is the asset's data, `metadata.…` the metadata of the transaction that
-    /// created it. The row of a record is its last revision, and a deleted one has none.
-    Assets,
-    /// Only the records among those.
-    Records,
-    /// All revisions of records, the deletions too.
-    Revisions,
-    /// Outputs: `asset.…` is the data of the asset of which they hold a share, `metadata.…` the
-    /// metadata of the transaction that created the output.
-    Outputs,
-    /// Classes, with [`Label::NewClass`]. A delivery can have several, which [`Row::output`] numbers.
-    Classes,
-    /// Committed transactions: `asset.…` is the data of their asset, `metadata.…` their own metadata.
-    Transactions,
-}
-
-/// The order of the rows.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum SortBy {
-    /// The order of the chain.
-    #[default]
-    Chain,
-    /// By a field: numbers first, then strings by their first 256 bytes. In both directions, rows
-    /// without a number or a string there come last. Of several values at one path, the first
-    /// counts.
-    Field(Path),
-}
-
-/// A query for rows: conditions, order and start.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Selection {
-    /// The kind of rows.
-    pub rows: Rows,
-    /// Only rows that match this filter.
-    pub filter: Option<Filter>,
-    /// Only rows whose transaction has all of these labels.
-    pub labels: Vec<Label>,
-    /// Only rows whose transaction is in one of these blocks.
-    pub heights: RangeInclusive<Height>,
-    /// Only outputs that have this key among their owners.
-    pub owner: Option<PublicKey>,
-    /// Only outputs of this asset.
-    pub asset: Option<TransactionId>,
-    /// Only outputs that were spent (`true`) or unspent (`false`) at the height `as_of`.
-    pub spent: Option<bool>,
-    /// The order.
-    pub sort: SortBy,
-    /// Reverses the order. Rows with the same value in a field stay in the order of the chain.
-    pub descending: bool,
-    /// Starts after this row.
-    pub after: Option<PageToken>,
-    /// The state at this height. The index must have reached it, unless [`Search::can_select_at`] holds.
-    pub as_of: Height,
-    /// Maximum number of rows.
-    pub most: usize,
-}
-
-impl Selection {
-    /// The first 100 rows of a kind, in the order of the chain.
-    pub fn all(rows: Rows, as_of: Height) -> Self {
-        Self {
-            rows,
-            filter: None,
-            labels: Vec::new(),
-            heights: Height(0)..=Height(u64::MAX),
-            owner: None,
-            asset: None,
-            spent: None,
-            sort: SortBy::Chain,
-            descending: false,
-            after: None,
-            as_of,
-            most: 100,
-        }
-    }
-
-    /// Whether the row of a record is its last revision. With a label of one transaction it is its CREATE.
-    fn follows_records(&self) -> bool {
-        let is_of_asset =
-            |it: &Label| matches!(it, Label::Kind(_) | Label::Class(_) | Label::Issuer(_));
-        self.rows == Rows::Records
-            || self.rows == Rows::Assets && self.labels.iter().all(is_of_asset)
-    }
-
-    /// Makes filter and order compare the strings of a field as numbers, if the data has `"format": "decimal"` there.
-    pub fn compare_decimals(&mut self, class: &cairn_ledger::class::Class) {
-        self.filter.iter_mut().for_each(|it| it.0.compare_decimals(class));
-        if let SortBy::Field(path) = &mut self.sort {
-            path.mark_if_decimal(class);
-        }
-    }
-
-    /// The list of the store that has all rows, if they are the unspent outputs of an owner or an asset.
-    pub fn unspent_list(&self) -> Option<UnspentList> {
-        let is_unspent = self.rows == Rows::Outputs && self.spent == Some(false);
-        UnspentList::new(self.owner, self.asset).filter(|_| is_unspent)
-    }
-
-    /// Whether the rows are found with the search index, and not by their owner or asset.
-    pub fn needs_index(&self) -> bool {
-        self.rows != Rows::Outputs || (self.owner.is_none() && self.asset.is_none())
-    }
-}
-
-/// The end of a page, as opaque bytes. They have the same meaning on every validator of the chain.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct PageToken(pub Vec<u8>);
-
-impl PageToken {
-    /// The end of a page of outputs in the order of the chain.
-    pub fn after_output(place: OutputPlace) -> Self {
-        order::Position::of_output(place).page_token()
-    }
-
-    /// The output with which such a page has ended.
-    ///
-    /// # Errors
-    /// When it is the token of another order.
-    pub fn output_place(&self) -> Result<OutputPlace, SearchError> {
-        let order = order::Order { sort: &SortBy::Chain, descending: false };
-        Ok(order::Position::read(self, &order)?.output_place())
-    }
-}
-
-/// One row.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Row {
-    /// The position of the transaction that created the asset or the output.
-    pub place: Place,
-    /// The id of that transaction.
-    pub transaction: TransactionId,
-    /// The index of the output; `None` for an asset or a transaction.
-    pub output: Option<u32>,
-    /// The transaction that had spent the output at the height `as_of`.
-    pub spent_by: Option<TransactionId>,
-    /// The bytes of the transaction, if the search has read them and kept them, so that they need
-    /// not be read again.
-    pub body: Option<Arc<[u8]>>,
-}
-
-/// A page of rows.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Page {
-    /// The rows.
-    pub rows: Vec<Row>,
-    /// The start of the next page, if there may be one.
-    pub next: Option<PageToken>,
-    /// How the page was found.
-    pub explanation: Explanation,
-}
-
 /// The transactions that a text search found, the best first.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Matches {
-    /// Their positions.
+    /// Their positions in the chain.
     pub places: Vec<Place>,
     /// Whether there are certainly no others.
     pub is_complete: bool,
 }
 
 impl Matches {
-    /// The first `most` of `places`. `is_complete` says whether those are all that match.
+    /// The first `most` of `places`. `is_complete` says whether `places` has all transactions that match.
     fn first(most: usize, mut places: Vec<Place>, is_complete: bool) -> Self {
         let is_complete = is_complete && places.len() <= most;
         places.truncate(most);
         Self { places, is_complete }
     }
-}
-
-/// How a page was found.
-#[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
-pub struct Explanation {
-    /// The index that was used: `fields`, `owners`, `assets` (the transactions of one asset), or
-    /// `chain`.
-    pub index: &'static str,
-    /// One line for each part of the selection, with its cost.
-    pub steps: Vec<String>,
-    /// Number of transactions that were read.
-    pub examined: u64,
 }
 
 /// Why a search failed.
@@ -261,7 +104,7 @@ pub enum IndexProblem {
 pub struct Search {
     store: Arc<dyn StoreReader>,
     /// Without an index, a search reads all blocks, unless searches are off.
-    index: Option<index::Index>,
+    index: Option<Index>,
     off: Option<SearchOff>,
 }
 
@@ -312,9 +155,8 @@ impl Search {
         metrics: Arc<Metrics>,
         findings: &Findings<IndexProblem>,
     ) -> Result<Self, StoreError> {
-        let options = index::Options::default();
-        let index =
-            index::Index::open(directory, Arc::clone(&store), metrics, options, findings.clone())?;
+        let options = Options::default();
+        let index = Index::open(directory, Arc::clone(&store), metrics, options, findings.clone())?;
         Ok(Self { store, index: Some(index), off: None })
     }
 
@@ -333,7 +175,7 @@ impl Search {
     /// `None` while the index is checked at the start, and if searches are off.
     pub fn read_height(&self) -> Option<Height> {
         match &self.index {
-            Some(index) => index.has_read(),
+            Some(index) => index.read_height(),
             None => self.height().ok(),
         }
     }
@@ -341,10 +183,11 @@ impl Search {
     /// Whether [`Search::select`] answers at a stored height now. It reads a few blocks itself that the index lacks.
     /// Blocks the thread.
     pub fn can_select_at(&self, height: Height) -> bool {
-        let is_near = |indexed| {
-            matches!(newest::NewestBlocks::read(&*self.store, indexed, height), Ok(Some(_)))
-        };
-        self.stalled_because().is_none() && self.height().is_ok_and(is_near)
+        if self.stalled_because().is_some() {
+            return false;
+        }
+        let Ok(indexed) = self.height() else { return false };
+        matches!(NewestBlocks::read(&*self.store, indexed, height), Ok(Some(_)))
     }
 
     /// Why the index takes no blocks, while the store or the backup that has an old asset is unreachable.
@@ -362,7 +205,7 @@ impl Search {
 
     /// While the returned value exists, the index makes new blocks searchable sooner.
     pub fn register_waiter(&self) -> Option<impl Send + use<>> {
-        self.index.as_ref().map(index::Index::wait)
+        self.index.as_ref().map(Index::register_waiter)
     }
 
     /// Waits until answers are complete up to a height. Returns false if that takes longer than
@@ -372,7 +215,7 @@ impl Search {
         if *heights.borrow() >= height {
             return true;
         }
-        let _waiting = self.register_waiter();
+        let _waiter = self.register_waiter();
         let reached = heights.wait_for(|complete| *complete >= height);
         matches!(tokio::time::timeout(timeout, reached).await, Ok(Ok(_)))
     }
@@ -390,11 +233,12 @@ impl Search {
         most: usize,
     ) -> Result<At<Matches>, StoreError> {
         if let Some(index) = self.index()? {
-            return index.text(collection, words, most);
+            return index.search_text(collection, words, most);
         }
         let height = self.store.tip().height;
-        let found = naive::text(&*self.store, height, collection, words, most.saturating_add(1))?;
-        Ok(At { height, found: Matches::first(most, found, true) })
+        let places =
+            naive::search_text(&*self.store, height, collection, words, most.saturating_add(1))?;
+        Ok(At { height, found: Matches::first(most, places, true) })
     }
 
     /// Finds a page of rows. Blocks the thread.
@@ -402,42 +246,34 @@ impl Search {
         let reads_all_blocks = self.index.is_none() && self.off.is_none();
         if !reads_all_blocks {
             let index = if selection.needs_index() { self.index()? } else { None };
-            return select::page(&*self.store, index, selection);
+            return select::find_page(&*self.store, index, selection);
         }
         let height = self.store.tip().height;
-        let found = naive::select(&*self.store, height, selection)?;
-        Ok(At { height, found })
+        let page = naive::find_page(&*self.store, height, selection)?;
+        Ok(At { height, found: page })
     }
 
-    /// Advice for a selection with a path such as `asset.data.colour`, as refusals name a field, if only
-    /// `asset.colour` exists. Data may have a member `data`, so the text alone does not tell. Blocks the thread.
+    /// Advice for a selection with a path such as `asset.data.colour`, if only `asset.colour` exists. Users copy the
+    /// longer form from refusals. Data may have a member `data`, so only a search can show the mistake. Blocks the
+    /// thread.
     pub fn advise_on_paths(&self, selection: &Selection) -> Result<Option<String>, SearchError> {
-        let mut paths = Vec::new();
-        selection.filter.iter().for_each(|it| it.0.add_paths(&mut paths));
+        let mut paths = selection.filter.as_ref().map(Filter::paths).unwrap_or_default();
         if let SortBy::Field(path) = &selection.sort {
             paths.push(path);
         }
-        let first_with = |path: &Path| {
-            let filter = Some(Filter(filter::Condition::Exists(path.clone())));
-            let first = Selection {
-                filter,
-                sort: SortBy::Chain,
-                after: None,
-                most: 1,
-                ..selection.clone()
-            };
-            self.select(&first).map(|it| it.found)
-        };
-        let Some((path, meant)) = paths.into_iter().find_map(|it| Some((it, it.without_data()?)))
-        else {
-            return Ok(None);
-        };
-        let found = first_with(path)?;
-        let is_absent = found.rows.is_empty() && found.next.is_none();
-        let is_misspelled = is_absent && !first_with(&meant)?.rows.is_empty();
-        Ok(is_misspelled.then(|| {
-            format!("nothing has {path}: a path names a field without `data`, so write {meant}")
-        }))
+        // Only the first path with `data` is examined, because each costs two searches.
+        for path in paths {
+            let Some(shorter) = path.without_data() else { continue };
+            let page = self.find_first_row_with(path, selection)?;
+            let is_absent = page.rows.is_empty() && page.next.is_none();
+            if !is_absent || self.find_first_row_with(&shorter, selection)?.rows.is_empty() {
+                return Ok(None);
+            }
+            return Ok(Some(format!(
+                "nothing has {path}: a path names a field without `data`, so write {shorter}"
+            )));
+        }
+        Ok(None)
     }
 
     /// The exact number of assets or transactions in all pages of a selection. Blocks the thread.
@@ -449,7 +285,7 @@ impl Search {
         let all =
             Selection { sort: SortBy::Chain, after: None, most: usize::MAX, ..selection.clone() };
         match &self.index {
-            Some(index) => select::count(&*self.store, index, &all),
+            Some(index) => select::count_rows(&*self.store, index, &all),
             None => Ok(self.select(&all)?.found.rows.len() as u64),
         }
     }
@@ -460,7 +296,10 @@ impl Search {
     /// # Errors
     /// When the thread cannot be started.
     pub fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
-        self.index.as_ref().map_or(Ok(()), |index| index.scrub_every(period))
+        match &self.index {
+            Some(index) => index.scrub_every(period),
+            None => Ok(()),
+        }
     }
 
     /// Indexes these transactions again if the store has erased them, or has got their data back. Returns true when
@@ -475,12 +314,15 @@ impl Search {
         self.index.as_ref().map_or(0, |index| index.effective_purges())
     }
 
-    /// Those of these transactions that the index does not have as erased. It reads no block.
+    /// Keeps the places of the transactions that the index does not have as erased. It reads no block.
     ///
     /// # Errors
     /// While the index cannot be searched.
     pub fn filter_unerased(&self, places: Vec<Place>) -> Result<Vec<Place>, StoreError> {
-        self.index.as_ref().map_or(Ok(Vec::new()), |index| index.unerased(places))
+        match &self.index {
+            Some(index) => index.filter_unerased(places),
+            None => Ok(Vec::new()),
+        }
     }
 
     /// Ends background work.
@@ -490,7 +332,20 @@ impl Search {
         }
     }
 
-    fn index(&self) -> Result<Option<&index::Index>, StoreError> {
+    /// A page of at most one row that has a value at `path`. It ignores the filter, order and start of `selection`.
+    fn find_first_row_with(&self, path: &Path, selection: &Selection) -> Result<Page, SearchError> {
+        let first_row = Selection {
+            filter: Some(Filter { condition: Condition::Exists(path.clone()) }),
+            sort: SortBy::Chain,
+            after: None,
+            most: 1,
+            ..selection.clone()
+        };
+        Ok(self.select(&first_row)?.found)
+    }
+
+    /// The index, if there is one. Fails if searches are off.
+    fn index(&self) -> Result<Option<&Index>, StoreError> {
         match &self.off {
             Some(off) => Err(StoreError::Unreachable(off.to_string())),
             None => Ok(self.index.as_ref()),

@@ -11,165 +11,180 @@ use cairn_ledger::{
     execution::Outcome,
     ids::{Height, OutputReference, TransactionId},
     json::Strictness,
-    transaction,
-};
-
-use super::{
-    Collection, Explanation, Page, Row, Rows, SearchError, Selection,
-    document::{Document, Transaction},
-    order::{Order, Position},
-    records,
-    text::Wanted,
+    transaction::parse,
 };
 use cairn_store::{StoreError, StoreReader};
 
-/// Calls a function for every committed transaction up to a height, in the order of the chain.
-fn each(
-    store: &dyn StoreReader,
-    to: Height,
-    mut call: impl FnMut(Place, &Arc<[u8]>),
-) -> Result<(), StoreError> {
-    for height in (1..=to.0).map(Height) {
-        let Some(block) = store.block(height)? else { break };
-        for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
-            if *outcome == Outcome::Committed {
-                call(Place { height, index }, bytes);
-            }
-        }
-    }
-    Ok(())
-}
+use crate::{
+    Collection, Explanation, Page, Row, Rows, SearchError, Selection,
+    filter::RowContent,
+    order::{Position, PositionedRow},
+    ranking::Ranking,
+    text::TextQuery,
+    transaction::Transaction,
+};
 
 /// Finds transactions that contain the words, the best first.
-pub(super) fn text(
+pub(super) fn search_text(
     store: &dyn StoreReader,
     to: Height,
     collection: Collection,
     words: &str,
     most: usize,
 ) -> Result<Vec<Place>, StoreError> {
-    let wanted = Wanted::read(words);
-    let mut found = Vec::new();
-    each(store, to, |place, bytes| {
-        let Some(transaction) = Transaction::read(bytes) else { return };
-        if let Some(score) = transaction.score(collection, &wanted) {
-            let is_outdated = records::is_outdated(store, &transaction, collection, to);
-            found.push(is_outdated.map(|it| (!it).then_some((score, place))));
-        }
-    })?;
-    let mut found: Vec<_> =
-        found.into_iter().filter_map(Result::transpose).collect::<Result<_, _>>()?;
-    // The sort is stable: transactions with the same score stay in the order of the chain.
-    found.sort_by(|(a, _), (b, _)| b.total_cmp(a));
-    Ok(found.into_iter().take(most).map(|(_, place)| place).collect())
+    let query = TextQuery::parse(words);
+    let mut ranking = Ranking::new(store, collection, &query, to);
+    for_each_committed(store, to, |place, bytes| ranking.add(place, bytes))?;
+    let mut places = ranking.into_best_first();
+    places.truncate(most);
+    Ok(places)
 }
 
-/// A page of rows.
-pub(super) fn select(
+/// Finds a page of rows in the blocks up to `to`.
+pub(super) fn find_page(
     store: &dyn StoreReader,
     to: Height,
     selection: &Selection,
 ) -> Result<Page, SearchError> {
-    let order = Order { sort: &selection.sort, descending: selection.descending };
-    let after = selection
-        .after
-        .as_ref()
-        .map(|page_token| Position::read(page_token, &order))
-        .transpose()?;
-    let mut scan = Scan::new(selection, order);
-    each(store, to.min(selection.as_of), |place, bytes| scan.take(place, bytes))?;
-    let Scan { mut rows, spent, examined, .. } = scan;
-    for (_, row) in &mut rows {
-        let output =
-            row.output.map(|index| OutputReference { transaction: row.transaction, index });
-        row.spent_by = output.and_then(|output| spent.get(&output).copied());
+    let order = selection.order();
+    let after = selection.start_after()?;
+    let mut scan = Scan::new(selection);
+    for_each_committed(store, to.min(selection.as_of), |place, bytes| {
+        scan.add(place, bytes);
+        Ok(())
+    })?;
+    let Scan { mut rows, spenders, examined, .. } = scan;
+    for PositionedRow { row, .. } in &mut rows {
+        row.spent_by = row.output_reference().and_then(|output| spenders.get(&output).copied());
     }
-    rows.retain(|(_, row)| selection.spent.is_none_or(|spent| spent == row.spent_by.is_some()));
-    rows.sort_by(|(a, _), (b, _)| order.compare(a, b));
+    if let Some(spent) = selection.spent {
+        rows.retain(|entry| entry.row.spent_by.is_some() == spent);
+    }
+    order.sort_rows(&mut rows);
     if let Some(after) = &after {
-        rows.retain(|(position, _)| order.compare(position, after).is_gt());
+        rows.retain(|entry| order.compare(&entry.position, after).is_gt());
     }
-    let more = rows.len() > selection.most;
+    let has_more = rows.len() > selection.most;
     rows.truncate(selection.most);
-    let next = rows.last().filter(|_| more).map(|(position, _)| position.page_token());
+    let next = if has_more { rows.last().map(|last| last.position.page_token()) } else { None };
     let steps = vec!["every transaction of the chain is read".to_owned()];
     let explanation = Explanation { index: "chain", steps, examined };
-    Ok(Page { rows: rows.into_iter().map(|(_, row)| row).collect(), next, explanation })
+    Ok(Page { rows: rows.into_iter().map(|entry| entry.row).collect(), next, explanation })
 }
 
+/// Visits every committed transaction up to a height, in the order of the chain.
+fn for_each_committed(
+    store: &dyn StoreReader,
+    to: Height,
+    mut visit: impl FnMut(Place, &Arc<[u8]>) -> Result<(), StoreError>,
+) -> Result<(), StoreError> {
+    for height in (1..=to.0).map(Height) {
+        let Some(block) = store.block(height)? else { break };
+        for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
+            if *outcome == Outcome::Committed {
+                visit(Place { height, index }, bytes)?;
+            }
+        }
+    }
+    Ok(())
+}
+
+/// The state of the ledger after the transactions that were read so far, and their matching rows.
 struct Scan<'s> {
     selection: &'s Selection,
-    order: Order<'s>,
-    /// The transactions that created assets.
-    assets: HashMap<TransactionId, Arc<[u8]>>,
+    /// The first transaction of each asset.
+    creations: HashMap<TransactionId, Arc<[u8]>>,
     /// The last revision of each record.
     revisions: HashMap<TransactionId, Arc<[u8]>>,
-    spent: BTreeMap<OutputReference, TransactionId>,
-    rows: Vec<(Position, Row)>,
+    spenders: BTreeMap<OutputReference, TransactionId>,
+    rows: Vec<PositionedRow>,
     examined: u64,
 }
 
 impl<'s> Scan<'s> {
-    fn new(selection: &'s Selection, order: Order<'s>) -> Self {
-        let assets = HashMap::new();
-        let spent = BTreeMap::new();
-        let rows = Vec::new();
-        Self { selection, order, assets, revisions: HashMap::new(), spent, rows, examined: 0 }
+    fn new(selection: &'s Selection) -> Self {
+        Self {
+            selection,
+            creations: HashMap::new(),
+            revisions: HashMap::new(),
+            spenders: BTreeMap::new(),
+            rows: Vec::new(),
+            examined: 0,
+        }
     }
 
-    fn take(&mut self, place: Place, bytes: &Arc<[u8]>) {
-        let Some(read) = Transaction::read(bytes) else { return };
-        let (id, Some(asset)) = (read.id(), read.asset()) else { return };
-        self.assets.entry(asset).or_insert_with(|| Arc::clone(bytes));
-        if let Ok(parsed) = transaction::parse(Arc::clone(bytes), Strictness::Lenient) {
-            let spends = parsed.inputs().iter().filter_map(|input| input.spends);
-            self.spent.extend(spends.chain(parsed.withdrawn()).map(|spent| (spent, id)));
-        }
-        let Selection { rows, filter, labels, heights, owner, asset: wanted_asset, .. } =
-            self.selection;
-        let is_revision = read.revision().is_some();
-        let is_followed = is_revision && self.selection.follows_records();
-        if is_revision
-            && let Some(former) = self.revisions.insert(asset, Arc::clone(bytes))
-            && is_followed
-        {
-            let former = Transaction::read(&former).map(|it| it.id());
-            self.rows.retain(|(_, row)| Some(row.transaction) != former);
-        }
-        let outputs = match rows {
-            Rows::Assets | Rows::Records if is_followed && read.terms().retire.is_some() => return,
-            Rows::Assets if !read.makes() && !is_followed => return,
-            Rows::Records | Rows::Revisions if !is_revision => return,
-            Rows::Assets | Rows::Records | Rows::Revisions | Rows::Transactions => vec![None],
-            Rows::Classes => (0..read.new_classes()).map(Some).collect(),
-            Rows::Outputs => (0..read.outputs()).map(Some).collect(),
-        };
-        if *rows == Rows::Outputs && wanted_asset.is_some_and(|wanted| wanted != asset) {
-            return;
-        }
-        let made = self.assets.get(&asset).cloned();
-        let made = made.as_ref().and_then(|bytes| Transaction::read(bytes));
-        let revision = self.revisions.get(&asset).cloned();
-        let revision = revision.as_ref().and_then(|bytes| Transaction::read(bytes));
-        let data = revision.as_ref().or(made.as_ref()).and_then(Transaction::own_data);
-        let document = Document { asset: data, metadata: read.metadata() };
-        self.examined += 1;
-        if filter.as_ref().is_some_and(|filter| !filter.holds(&document))
-            || !read.has_labels(labels, made.as_ref())
-            || !heights.contains(&place.height)
-        {
-            return;
-        }
-        let key = self.order.key(&document);
-        for output in outputs {
-            let owned = |owner| output.is_none_or(|output| read.is_owner(output, owner));
-            if owner.as_ref().is_none_or(owned) {
-                let position = Position { key: key.clone(), place, output: output.unwrap_or(0) };
-                self.rows.push((
-                    position,
-                    Row { place, transaction: id, output, spent_by: None, body: None },
-                ));
+    /// Applies the next transaction of the chain.
+    fn add(&mut self, place: Place, bytes: &Arc<[u8]>) {
+        let Some(transaction) = Transaction::parse(bytes) else { return };
+        let Some(asset) = transaction.asset() else { return };
+        self.creations.entry(asset).or_insert_with(|| Arc::clone(bytes));
+        if let Ok(parsed) = parse(Arc::clone(bytes), Strictness::Lenient) {
+            let inputs = parsed.inputs().iter().filter_map(|input| input.spends);
+            for output in inputs.chain(parsed.withdrawn()) {
+                self.spenders.insert(output, transaction.id());
             }
+        }
+        if transaction.is_revision() {
+            let replaced = self.revisions.insert(asset, Arc::clone(bytes));
+            if self.selection.follows_records()
+                && let Some(replaced) = replaced.as_deref().and_then(Transaction::parse)
+            {
+                self.rows.retain(|entry| entry.row.transaction != replaced.id());
+            }
+        }
+        if self.has_rows(&transaction, asset) {
+            self.add_matching_rows(place, &transaction, asset);
+        }
+    }
+
+    /// Whether a transaction has rows of the selected kind and asset.
+    fn has_rows(&self, transaction: &Transaction<'_>, asset: TransactionId) -> bool {
+        if transaction.is_revision() && self.selection.follows_records() {
+            // A deleted record has no row.
+            return transaction.terms().retire.is_none();
+        }
+        match self.selection.rows {
+            Rows::Assets => transaction.creates_asset(),
+            Rows::Records | Rows::Revisions => transaction.is_revision(),
+            Rows::Outputs => self.selection.asset.is_none_or(|selected| selected == asset),
+            Rows::Classes | Rows::Transactions => true,
+        }
+    }
+
+    fn add_matching_rows(
+        &mut self,
+        place: Place,
+        transaction: &Transaction<'_>,
+        asset: TransactionId,
+    ) {
+        let selection = self.selection;
+        let creation = self.creations.get(&asset).and_then(|bytes| Transaction::parse(bytes));
+        let revision = self.revisions.get(&asset).and_then(|bytes| Transaction::parse(bytes));
+        let data = revision.as_ref().or(creation.as_ref()).and_then(Transaction::own_data);
+        let content = RowContent { asset: data, metadata: transaction.metadata() };
+        self.examined += 1;
+        let matches = selection.filter.as_ref().is_none_or(|filter| filter.holds(&content))
+            && transaction.has_labels(&selection.labels, creation.as_ref())
+            && selection.heights.contains(&place.height);
+        if !matches {
+            return;
+        }
+        let outputs = match selection.rows {
+            Rows::Assets | Rows::Records | Rows::Revisions | Rows::Transactions => vec![None],
+            Rows::Classes => (0..transaction.new_class_count()).map(Some).collect(),
+            Rows::Outputs => (0..transaction.output_count()).map(Some).collect(),
+        };
+        let key = selection.order().key(&content);
+        for output in outputs {
+            if let (Some(output), Some(owner)) = (output, &selection.owner)
+                && !transaction.is_owner(output, owner)
+            {
+                continue;
+            }
+            let position = Position { key: key.clone(), place, output: output.unwrap_or(0) };
+            let row =
+                Row { place, transaction: transaction.id(), output, spent_by: None, body: None };
+            self.rows.push(PositionedRow { position, row });
         }
     }
 }

@@ -8,13 +8,16 @@ use cairn_store::{StoreError, StoreReader};
 
 use crate::Rows;
 
-/// The most blocks, and the most transactions in them. Reading so many takes about a tenth as long as the wait.
+/// The most blocks that a search reads itself, and the most transactions in them. Reading so many takes about a tenth
+/// as long as waiting for the index.
 const BLOCKS_MAX: u64 = 256;
 const TRANSACTIONS_MAX: usize = 1024;
 /// With more transactions, the index should commit them before further searches read them too.
 const UNCOMMITTED_MAX: usize = 32;
 
-pub(super) struct NewestBlocks(Vec<cairn_store::Rows>);
+pub(super) struct NewestBlocks {
+    blocks: Vec<cairn_store::Rows>,
+}
 
 impl NewestBlocks {
     /// The blocks after `indexed`, up to `to`. `None` if they are too many, or not stored.
@@ -36,24 +39,28 @@ impl NewestBlocks {
             }
             blocks.push(block);
         }
-        Ok(Some(Self(blocks)))
+        Ok(Some(Self { blocks }))
     }
 
-    pub(super) fn deserve_commit(&self) -> bool {
-        self.0.iter().map(|it| it.committed.len().max(1)).sum::<usize>() > UNCOMMITTED_MAX
+    /// Whether the index should commit these blocks soon. An empty block counts as one transaction.
+    pub(super) fn needs_commit(&self) -> bool {
+        let transactions = self.blocks.iter().map(|block| block.committed.len().max(1));
+        transactions.sum::<usize>() > UNCOMMITTED_MAX
     }
 
-    /// The transactions that may have rows of a kind. An asset has one in its CREATE, or in a revision, which the
-    /// registry names.
-    pub(super) fn places(&self, rows: Rows) -> Vec<Place> {
-        let is_of_assets = matches!(rows, Rows::Assets | Rows::Records | Rows::Revisions);
+    /// The transactions that may have rows of a kind. The row of an asset is in its CREATE or in a revision, and every
+    /// revision writes an entry of the registry.
+    pub(super) fn candidates(&self, rows: Rows) -> Vec<Place> {
+        let selects_assets = matches!(rows, Rows::Assets | Rows::Records | Rows::Revisions);
         let mut places = Vec::new();
-        for block in &self.0 {
+        for block in &self.blocks {
             let registered: HashSet<_> = block.entries.iter().map(|(_, id)| id).collect();
-            let committed = block.committed.iter();
-            let candidates = committed
-                .filter(|it| !is_of_assets || it.id == it.asset || registered.contains(&it.id));
-            places.extend(candidates.map(|it| Place { height: block.height, index: it.index }));
+            for transaction in &block.committed {
+                let creates_asset = transaction.id == transaction.asset;
+                if !selects_assets || creates_asset || registered.contains(&transaction.id) {
+                    places.push(Place { height: block.height, index: transaction.index });
+                }
+            }
         }
         places
     }

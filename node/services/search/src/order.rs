@@ -10,10 +10,9 @@ use cairn_ledger::{
 };
 use cairn_store::OutputPlace;
 
-use super::{
-    PageToken, SearchError, SortBy,
-    document::Document,
-    filter::{self, Path},
+use crate::{
+    PageToken, Row, SearchError, SortBy,
+    filter::{Path, RowContent, decimal_as_double, number_as_double},
 };
 
 /// Only this many bytes of a string are used for sorting.
@@ -21,7 +20,7 @@ pub(super) const KEY_BYTES_MAX: usize = 256;
 
 /// The sort key of a row.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Key {
+pub(super) enum SortKey {
     /// Never NaN or negative zero.
     Number(f64),
     Text(String),
@@ -30,48 +29,54 @@ pub(super) enum Key {
     None,
 }
 
-impl Key {
-    /// The key of a document: the first value at the path.
-    pub(super) fn of(path: &Path, document: &Document<'_>) -> Self {
-        let values = path.values(document);
+impl SortKey {
+    /// The key of the first value at the path.
+    fn at_path(path: &Path, content: &RowContent<'_>) -> Self {
+        let values = path.values(content);
         let Some(first) = values.first() else { return Self::None };
-        let decimal = first.as_str().filter(|_| path.is_decimal).and_then(filter::decimal);
-        decimal.map_or_else(|| Self::of_value(first), Self::Number)
-    }
-
-    pub(super) fn of_value(value: &Value<'_>) -> Self {
-        match value {
-            Value::String(text) => Self::Text(cut(text).to_owned()),
-            value => filter::number(value).map_or(Self::None, Self::Number),
+        let Value::String(text) = first else {
+            return number_as_double(first).map_or(Self::None, Self::Number);
+        };
+        if path.is_decimal
+            && let Some(number) = decimal_as_double(text)
+        {
+            return Self::Number(number);
         }
+        Self::Text(sort_prefix(text).to_owned())
     }
 
     fn compare(&self, other: &Self, descending: bool) -> Ordering {
-        let turn = |order: Ordering| if descending { order.reverse() } else { order };
+        let directed = |order: Ordering| if descending { order.reverse() } else { order };
         match (self, other) {
             (Self::None, Self::None) => Ordering::Equal,
             (Self::None, _) => Ordering::Greater,
             (_, Self::None) => Ordering::Less,
-            (Self::Number(a), Self::Number(b)) => turn(a.total_cmp(b)),
-            (Self::Text(a), Self::Text(b)) => turn(a.cmp(b)),
-            (Self::Number(_), Self::Text(_)) => turn(Ordering::Less),
-            (Self::Text(_), Self::Number(_)) => turn(Ordering::Greater),
+            (Self::Number(a), Self::Number(b)) => directed(a.total_cmp(b)),
+            (Self::Text(a), Self::Text(b)) => directed(a.cmp(b)),
+            (Self::Number(_), Self::Text(_)) => directed(Ordering::Less),
+            (Self::Text(_), Self::Number(_)) => directed(Ordering::Greater),
         }
     }
 }
 
 /// The part of a string that is used for sorting.
-pub(super) fn cut(text: &str) -> &str {
+pub(super) fn sort_prefix(text: &str) -> &str {
     &text[..text.floor_char_boundary(KEY_BYTES_MAX)]
 }
 
 /// The position of a row in the order.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Position {
-    pub(super) key: Key,
+    pub(super) key: SortKey,
     pub(super) place: Place,
     /// 0 for assets.
     pub(super) output: u32,
+}
+
+/// A row with its position in the order.
+pub(super) struct PositionedRow {
+    pub(super) position: Position,
+    pub(super) row: Row,
 }
 
 /// The requested order.
@@ -85,32 +90,45 @@ impl Order<'_> {
     /// Compares two rows. Rows with equal keys are in the order of the chain in both directions;
     /// only a selection without a sort field reverses that order.
     pub(super) fn compare(&self, a: &Position, b: &Position) -> Ordering {
-        let chain = |row: &Position| (row.place.height, row.place.index, row.output);
         match self.sort {
-            SortBy::Chain if self.descending => chain(b).cmp(&chain(a)),
-            SortBy::Chain => chain(a).cmp(&chain(b)),
-            SortBy::Field(_) => {
-                a.key.compare(&b.key, self.descending).then_with(|| chain(a).cmp(&chain(b)))
-            }
+            SortBy::Chain => a.compare_in_chain(b, self.descending),
+            SortBy::Field(_) => a.compare_by_key(b, self.descending),
         }
     }
 
+    pub(super) fn sort_rows(&self, rows: &mut [PositionedRow]) {
+        rows.sort_by(|a, b| self.compare(&a.position, &b.position));
+    }
+
     /// The key of a row in this order.
-    pub(super) fn key(&self, document: &Document<'_>) -> Key {
+    pub(super) fn key(&self, content: &RowContent<'_>) -> SortKey {
         match self.sort {
-            SortBy::Chain => Key::None,
-            SortBy::Field(path) => Key::of(path, document),
+            SortBy::Chain => SortKey::None,
+            SortBy::Field(path) => SortKey::at_path(path, content),
         }
     }
 }
 
-const NONE: u8 = 0;
-const NUMBER: u8 = 1;
-const TEXT: u8 = 2;
+// The tags of the sort key in a page token.
+const TAG_NONE: u8 = 0;
+const TAG_NUMBER: u8 = 1;
+const TAG_TEXT: u8 = 2;
 
 impl Position {
-    pub(super) fn of_output(OutputPlace { transaction, index }: OutputPlace) -> Self {
-        Self { key: Key::None, place: transaction, output: index }
+    /// The position of an output in the order of the chain.
+    pub(super) fn from_output(output: OutputPlace) -> Self {
+        Self { key: SortKey::None, place: output.transaction, output: output.index }
+    }
+
+    pub(super) fn compare_in_chain(&self, other: &Self, descending: bool) -> Ordering {
+        let in_chain = |row: &Self| (row.place.height, row.place.index, row.output);
+        let order = in_chain(self).cmp(&in_chain(other));
+        if descending { order.reverse() } else { order }
+    }
+
+    /// Rows with equal keys are in the ascending order of the chain.
+    pub(super) fn compare_by_key(&self, other: &Self, descending: bool) -> Ordering {
+        self.key.compare(&other.key, descending).then_with(|| self.compare_in_chain(other, false))
     }
 
     pub(super) fn output_place(&self) -> OutputPlace {
@@ -122,19 +140,22 @@ impl Position {
         let mut writer = Writer::default();
         writer.u64(self.place.height.0).u32(self.place.index).u32(self.output);
         match &self.key {
-            Key::None => writer.u8(NONE),
-            Key::Number(number) => writer.u8(NUMBER).u64(number.to_bits()),
-            Key::Text(text) => writer.u8(TEXT).bytes(text.as_bytes()),
+            SortKey::None => writer.u8(TAG_NONE),
+            SortKey::Number(number) => writer.u8(TAG_NUMBER).u64(number.to_bits()),
+            SortKey::Text(text) => writer.u8(TAG_TEXT).bytes(text.as_bytes()),
         };
         PageToken(writer.finish())
     }
 
     /// Parses a page token, and checks that it belongs to this order.
-    pub(super) fn read(page_token: &PageToken, order: &Order<'_>) -> Result<Self, SearchError> {
-        let read = Self::decode(&page_token.0).map_err(|_| SearchError::PageToken)?;
-        match (order.sort, &read.key) {
-            (SortBy::Chain, Key::Number(_) | Key::Text(_)) => Err(SearchError::PageToken),
-            (SortBy::Chain, Key::None) | (SortBy::Field(_), _) => Ok(read),
+    pub(super) fn from_token(
+        page_token: &PageToken,
+        order: &Order<'_>,
+    ) -> Result<Self, SearchError> {
+        let position = Self::decode(&page_token.0).map_err(|_| SearchError::PageToken)?;
+        match (order.sort, &position.key) {
+            (SortBy::Chain, SortKey::Number(_) | SortKey::Text(_)) => Err(SearchError::PageToken),
+            (SortBy::Chain, SortKey::None) | (SortBy::Field(_), _) => Ok(position),
         }
     }
 
@@ -144,17 +165,17 @@ impl Position {
         let place = Place { height: Height(reader.u64()?), index: reader.u32()? };
         let output = reader.u32()?;
         let key = match reader.u8()? {
-            NONE => Key::None,
-            NUMBER => {
+            TAG_NONE => SortKey::None,
+            TAG_NUMBER => {
                 let number = f64::from_bits(reader.u64()?);
                 if number.is_nan() || number.to_bits() == (-0.0_f64).to_bits() {
                     return Err(malformed);
                 }
-                Key::Number(number)
+                SortKey::Number(number)
             }
-            TEXT => {
+            TAG_TEXT => {
                 let text = std::str::from_utf8(reader.bytes(KEY_BYTES_MAX)?);
-                Key::Text(text.map_err(|_| malformed)?.to_owned())
+                SortKey::Text(text.map_err(|_| malformed)?.to_owned())
             }
             _ => return Err(malformed),
         };
@@ -169,19 +190,19 @@ mod tests {
 
     fn rows() -> Vec<Position> {
         let place = |height, index| Place { height: Height(height), index };
-        let text = |text: &str| Key::Text(text.to_owned());
+        let text = |text: &str| SortKey::Text(text.to_owned());
         [
-            (Key::Number(f64::NEG_INFINITY), place(9, 0), 0),
-            (Key::Number(-1.5), place(8, 0), 0),
-            (Key::Number(0.0), place(1, 70_000), 3),
-            (Key::Number(2.0), place(1, 1), 0),
-            (Key::Number(2.0), place(1, 1), 1),
+            (SortKey::Number(f64::NEG_INFINITY), place(9, 0), 0),
+            (SortKey::Number(-1.5), place(8, 0), 0),
+            (SortKey::Number(0.0), place(1, 70_000), 3),
+            (SortKey::Number(2.0), place(1, 1), 0),
+            (SortKey::Number(2.0), place(1, 1), 1),
             (text(""), place(3, 0), 0),
             (text("Z"), place(2, 0), 0),
             (text("a"), place(1, 0), 0),
             (text(&"é".repeat(128)), place(1, 0), 0),
-            (Key::None, place(1, 0), 0),
-            (Key::None, place(u64::MAX, u32::MAX), u32::MAX),
+            (SortKey::None, place(1, 0), 0),
+            (SortKey::None, place(u64::MAX, u32::MAX), u32::MAX),
         ]
         .map(|(key, place, output)| Position { key, place, output })
         .to_vec()
@@ -205,24 +226,24 @@ mod tests {
         let order = Order { sort: &sort, descending: false };
         for row in rows() {
             let page_token = row.page_token();
-            assert_eq!(Position::read(&page_token, &order).unwrap(), row);
+            assert_eq!(Position::from_token(&page_token, &order).unwrap(), row);
             let chain = Order { sort: &SortBy::Chain, descending: false };
-            assert_eq!(Position::read(&page_token, &chain).is_ok(), row.key == Key::None);
+            assert_eq!(Position::from_token(&page_token, &chain).is_ok(), row.key == SortKey::None);
             for cut in 0..page_token.0.len() {
                 let cut = PageToken(page_token.0[..cut].to_vec());
-                assert!(matches!(Position::read(&cut, &order), Err(SearchError::PageToken)));
+                assert!(matches!(Position::from_token(&cut, &order), Err(SearchError::PageToken)));
             }
             let longer = PageToken([&page_token.0[..], &[0]].concat());
-            assert!(matches!(Position::read(&longer, &order), Err(SearchError::PageToken)));
+            assert!(matches!(Position::from_token(&longer, &order), Err(SearchError::PageToken)));
         }
-        let nan = Position { key: Key::Number(f64::NAN), ..rows().remove(0) };
-        assert!(Position::read(&nan.page_token(), &order).is_err());
+        let nan = Position { key: SortKey::Number(f64::NAN), ..rows().remove(0) };
+        assert!(Position::from_token(&nan.page_token(), &order).is_err());
     }
 
     #[test]
     fn long_strings_are_cut_between_characters() {
-        assert_eq!(cut("short"), "short");
-        assert_eq!(cut(&"a".repeat(300)).len(), KEY_BYTES_MAX);
-        assert_eq!(cut(&format!("a{}", "é".repeat(300))).len(), KEY_BYTES_MAX - 1);
+        assert_eq!(sort_prefix("short"), "short");
+        assert_eq!(sort_prefix(&"a".repeat(300)).len(), KEY_BYTES_MAX);
+        assert_eq!(sort_prefix(&format!("a{}", "é".repeat(300))).len(), KEY_BYTES_MAX - 1);
     }
 }

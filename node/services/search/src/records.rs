@@ -1,4 +1,4 @@
-//! The revisions of records. Each has a document of its own, so a selection at any height finds the one of that height.
+//! The revisions of records. Each has a document of its own, so a selection at any height finds the revision of that height.
 
 use std::sync::Arc;
 
@@ -10,7 +10,7 @@ use cairn_ledger::{
 use cairn_query::registers::{read_entry, read_last_entry};
 use cairn_store::{StoreError, StoreReader};
 
-use crate::{Collection, document::Transaction};
+use crate::{Collection, transaction::Transaction};
 
 /// Whether a revision is the last of its record at a height, and does not delete it.
 pub(super) fn is_present(
@@ -21,8 +21,10 @@ pub(super) fn is_present(
     let (Some(record), Some(number)) = (revision.asset(), revision.revision()) else {
         return Ok(false);
     };
-    let next = place_of(store, record, number + 1)?;
-    Ok(revision.terms().retire.is_none() && next.is_none_or(|it| it.height > as_of))
+    let next = revision_place(store, record, number + 1)?;
+    let is_replaced = next.is_some_and(|next| next.height <= as_of);
+    let is_deletion = revision.terms().retire.is_some();
+    Ok(!is_replaced && !is_deletion)
 }
 
 /// Whether a text search leaves a transaction out, because its record has other data at that height.
@@ -32,35 +34,39 @@ pub(super) fn is_outdated(
     collection: Collection,
     as_of: Height,
 ) -> Result<bool, StoreError> {
-    let is_revision = collection == Collection::Assets && transaction.revision().is_some();
-    Ok(is_revision && !is_present(store, transaction, as_of)?)
+    if collection != Collection::Assets || !transaction.is_revision() {
+        return Ok(false);
+    }
+    Ok(!is_present(store, transaction, as_of)?)
 }
 
 /// The place of a record's last revision at a height.
-pub(super) fn last_place(
+pub(super) fn last_revision_place(
     store: &dyn StoreReader,
     record: TransactionId,
     as_of: Height,
 ) -> Result<Option<Place>, StoreError> {
     let end = Place { height: as_of, index: u32::MAX };
-    Ok(read_last_entry(store, Series::Revisions(record), end)?.map(|it| it.place))
+    Ok(read_last_entry(store, Series::Revisions(record), end)?.map(|entry| entry.place))
 }
 
 /// The place of a revision.
-pub(super) fn place_of(
+pub(super) fn revision_place(
     store: &dyn StoreReader,
     record: TransactionId,
     number: u32,
 ) -> Result<Option<Place>, StoreError> {
-    Ok(read_entry(store, Series::Revisions(record), number)?.map(|it| it.place))
+    Ok(read_entry(store, Series::Revisions(record), number)?.map(|entry| entry.place))
 }
 
-/// The revision whose data a record has at a place, where its owner changes.
+/// The bytes of a record's last revision at a place. A transfer of the record has the data of that revision.
 pub(super) fn revision_at(
     store: &dyn StoreReader,
     record: TransactionId,
     place: Place,
 ) -> Result<Option<Arc<[u8]>>, StoreError> {
-    read_last_entry(store, Series::Revisions(record), place)?
-        .map_or(Ok(None), |it| store.transaction(it.place))
+    match read_last_entry(store, Series::Revisions(record), place)? {
+        Some(entry) => store.transaction(entry.place),
+        None => Ok(None),
+    }
 }

@@ -1,4 +1,4 @@
-//! Parses only the members of a committed transaction that its document needs. The others are most of its text.
+//! Parses only the members of a committed transaction that the index needs. The other members are most of its text.
 
 use cairn_ledger::json::{self, JSON_DEPTH_MAX, Text, Value, plain_bytes};
 
@@ -13,7 +13,7 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
         rest = rest.strip_prefix('"')?;
         let (name, after) = rest.split_at_checked(plain_bytes(rest.as_bytes()))?;
         rest = after.strip_prefix("\":")?;
-        // So no name occurs twice.
+        // Ascending names also show that no name occurs twice.
         if name <= previous {
             return None;
         }
@@ -22,8 +22,9 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
             array_length(rest.as_bytes())?
         } else {
             let (value, length) = json::parse_prefix(rest, JSON_DEPTH_MAX - 1)?;
-            is_transfer |=
-                name == "asset" && value.get("id").is_some() && value.get("data").is_none();
+            if name == "asset" {
+                is_transfer = value.get("id").is_some() && value.get("data").is_none();
+            }
             members.push((name.into(), value));
             length
         };
@@ -36,28 +37,30 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
 
 /// The length of the array with which valid JSON begins.
 fn array_length(text: &[u8]) -> Option<usize> {
-    let mut at = 1;
+    if text.first() != Some(&b'[') {
+        return None;
+    }
+    let mut offset = 1;
     let mut depth = 1_usize;
-    text.first().filter(|it| **it == b'[')?;
     while depth > 0 {
-        match *text.get(at)? {
+        match *text.get(offset)? {
             b'[' => depth += 1,
             b']' => depth -= 1,
-            b'"' => at = closing_quote(text, at + 1)?,
+            b'"' => offset = find_closing_quote(text, offset + 1)?,
             _ => {}
         }
-        at += 1;
+        offset += 1;
     }
-    Some(at)
+    Some(offset)
 }
 
-/// The position of the quote that ends the string whose content begins at `at`.
-fn closing_quote(text: &[u8], mut at: usize) -> Option<usize> {
+/// The position of the quote that ends the string whose content begins at `offset`.
+fn find_closing_quote(text: &[u8], mut offset: usize) -> Option<usize> {
     loop {
-        at += plain_bytes(text.get(at..)?);
-        match *text.get(at)? {
-            b'"' => return Some(at),
-            b'\\' => at += 2,
+        offset += plain_bytes(text.get(offset..)?);
+        match *text.get(offset)? {
+            b'"' => return Some(offset),
+            b'\\' => offset += 2,
             _ => return None,
         }
     }

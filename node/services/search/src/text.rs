@@ -13,189 +13,223 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use cairn_ledger::json::Value;
 
-use super::words::{Language, fold, is_run, words};
+use crate::words::{Language, fold, is_run, words};
 
 /// Maximum number of different words in a search; further words are ignored.
 const WORDS_MAX: usize = 256;
 
-/// The factor for a word that is the whole string.
-const WHOLE: f64 = 1.1;
+/// The factor of the score for a word that is the whole string.
+const WHOLE_STRING_FACTOR: f64 = 1.1;
 
 /// A parsed search text.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(super) struct Wanted {
+pub(super) struct TextQuery {
     /// At least one of these words must occur.
     pub(super) words: BTreeSet<String>,
     /// Each of these must occur within one string.
-    pub(super) phrases: Vec<String>,
+    phrases: Vec<String>,
     /// None of these words may occur.
-    pub(super) not_words: BTreeSet<String>,
+    pub(super) excluded_words: BTreeSet<String>,
     /// None of these phrases may occur.
-    pub(super) not_phrases: Vec<String>,
+    excluded_phrases: Vec<String>,
+}
+
+/// A string of a document, and the language by which its words are split and stemmed.
+pub(super) struct LocalizedText<'v> {
+    pub(super) text: &'v str,
+    pub(super) language: Language,
 }
 
 /// A token of the search text.
-enum Piece<'t> {
+struct Token<'t> {
+    kind: TokenKind<'t>,
+    /// Its position in the search text, in bytes.
+    offset: usize,
+    /// Whether white space precedes it, or it is the first token.
+    is_after_space: bool,
+}
+
+enum TokenKind<'t> {
     Text(&'t str),
     Quote,
     Minus,
 }
 
-/// White space between tokens. A tab separates words, but does not end the effect of a minus.
-fn is_space(c: char) -> bool {
-    matches!(c, '\n' | '\u{b}' | '\u{c}' | '\r' | ' ')
-}
-
-/// Splits the search text into tokens, each with its position and whether white space precedes it.
-fn pieces(text: &str) -> Vec<(usize, bool, Piece<'_>)> {
-    let mut found = Vec::new();
-    let mut at = 0;
-    let mut after_space = true;
-    while let Some(next) = text[at..].chars().next() {
-        if is_space(next) {
-            at += next.len_utf8();
-            after_space = true;
-            continue;
-        }
-        let rest = &text[at..];
-        let (piece, length) = match next {
-            '"' => (Piece::Quote, 1),
-            '-' => (Piece::Minus, 1),
-            _ => {
-                let ends = |c: char| is_space(c) || matches!(c, '"' | '-');
-                let length = rest.find(ends).unwrap_or(rest.len());
-                (Piece::Text(&rest[..length]), length)
-            }
-        };
-        found.push((at, after_space, piece));
-        after_space = false;
-        at += length;
-    }
-    found
-}
-
-impl Wanted {
+impl TextQuery {
     /// Parses a search text. No text is invalid; some match nothing.
-    pub(super) fn read(text: &str) -> Self {
+    pub(super) fn parse(text: &str) -> Self {
         // Phones and word processors replace the quotes of a phrase.
         let text = &text.replace(['“', '”', '„', '«', '»'], "\"");
-        let mut wanted = Self::default();
-        // The start of the current phrase.
-        let mut phrase: Option<usize> = None;
-        let mut minus = false;
-        for (at, after_space, piece) in pieces(text) {
-            match (piece, phrase) {
-                // A minus applies until the next space: `-a-b` excludes both.
-                (Piece::Minus, None) => minus = minus || after_space,
-                (Piece::Minus, Some(_)) => {}
-                (Piece::Quote, None) => {
-                    minus = minus && !after_space;
-                    phrase = Some(at + 1);
+        let mut query = Self::default();
+        let mut phrase_start: Option<usize> = None;
+        // A minus applies until the next space: `-a-b` excludes both.
+        let mut is_excluded = false;
+        for Token { kind, offset, is_after_space } in tokenize(text) {
+            match (kind, phrase_start) {
+                (TokenKind::Minus, None) => is_excluded = is_excluded || is_after_space,
+                (TokenKind::Minus, Some(_)) => {}
+                (TokenKind::Quote, None) => {
+                    is_excluded = is_excluded && !is_after_space;
+                    phrase_start = Some(offset + 1);
                 }
-                (Piece::Quote, Some(begin)) => {
-                    let folded = fold(&text[begin..at], Language::English);
-                    let phrases = if minus { &mut wanted.not_phrases } else { &mut wanted.phrases };
-                    phrases.push(folded);
-                    phrase = None;
+                (TokenKind::Quote, Some(start)) => {
+                    let phrases =
+                        if is_excluded { &mut query.excluded_phrases } else { &mut query.phrases };
+                    phrases.push(fold(&text[start..offset], Language::English));
+                    phrase_start = None;
                 }
-                (Piece::Text(_), Some(_)) if minus => {}
-                (Piece::Text(piece), _) => {
-                    minus = minus && !after_space;
-                    let list = if minus { &mut wanted.not_words } else { &mut wanted.words };
-                    let room = WORDS_MAX.saturating_sub(list.len());
-                    list.extend(words(piece, Language::English).take(room));
+                // The words of an excluded phrase may occur alone.
+                (TokenKind::Text(_), Some(_)) if is_excluded => {}
+                (TokenKind::Text(piece), _) => {
+                    is_excluded = is_excluded && !is_after_space;
+                    let set =
+                        if is_excluded { &mut query.excluded_words } else { &mut query.words };
+                    let free = WORDS_MAX.saturating_sub(set.len());
+                    set.extend(words(piece, Language::English).take(free));
                 }
             }
         }
-        wanted
+        query
+    }
+
+    /// Whether it requires or excludes a phrase.
+    pub(super) fn has_phrases(&self) -> bool {
+        !self.phrases.is_empty() || !self.excluded_phrases.is_empty()
     }
 
     /// The score of a document; `None` if it does not match. The id is searched as well.
     pub(super) fn score(&self, value: &Value<'_>, id: &str) -> Option<f64> {
-        let mut strings = Vec::new();
-        collect(value, Language::English, &mut strings);
-        strings.push((id, Language::English));
-        let mut scores: BTreeMap<&str, f64> = BTreeMap::new();
-        for (text, language) in &strings {
-            if !self.score_string(text, *language, &mut scores) {
+        let mut strings = strings_in(value);
+        strings.push(LocalizedText { text: id, language: Language::English });
+        let mut word_scores: BTreeMap<&str, f64> = BTreeMap::new();
+        for string in &strings {
+            if !self.score_string(string, &mut word_scores) {
                 return None;
             }
         }
-        if scores.is_empty() {
+        if word_scores.is_empty() || (self.has_phrases() && !self.matches_phrases(&strings)) {
             return None;
         }
-        if !self.phrases.is_empty() || !self.not_phrases.is_empty() {
-            let folded: Vec<_> =
-                strings.iter().map(|(text, language)| fold(text, *language)).collect();
-            let has = |phrase: &String| folded.iter().any(|text| text.contains(&**phrase));
-            if !self.phrases.iter().all(has) || self.not_phrases.iter().any(has) {
-                return None;
-            }
-        }
-        Some(scores.values().sum())
+        Some(word_scores.values().sum())
+    }
+
+    /// Whether the strings have all required phrases, and no excluded one.
+    fn matches_phrases(&self, strings: &[LocalizedText<'_>]) -> bool {
+        let folded: Vec<_> =
+            strings.iter().map(|string| fold(string.text, string.language)).collect();
+        let occurs = |phrase: &String| folded.iter().any(|text| text.contains(phrase.as_str()));
+        self.phrases.iter().all(occurs) && !self.excluded_phrases.iter().any(occurs)
     }
 
     /// Adds the scores of one string. Returns false if it contains an excluded word.
-    fn score_string<'w>(
-        &'w self,
-        text: &str,
-        language: Language,
-        scores: &mut BTreeMap<&'w str, f64>,
+    fn score_string<'q>(
+        &'q self,
+        string: &LocalizedText<'_>,
+        word_scores: &mut BTreeMap<&'q str, f64>,
     ) -> bool {
         let mut counts: BTreeMap<&str, u32> = BTreeMap::new();
         let mut total = 0_u32;
-        for word in words(text, language) {
-            let is_run = is_run(&word);
-            let within = |part: &&String| is_run && word.contains(&**part);
-            if self.not_words.contains(&word) || self.not_words.iter().any(|not| within(&not)) {
-                return false;
-            }
+        for word in words(string.text, string.language) {
             total += 1;
-            let found = self.words.get(&word).filter(|_| !is_run);
-            for word in found.into_iter().chain(self.words.iter().filter(within)) {
+            if is_run(&word) {
+                // Any part of a run matches.
+                let is_part = |part: &String| word.contains(part.as_str());
+                if self.excluded_words.iter().any(is_part) {
+                    return false;
+                }
+                for part in self.words.iter().filter(|part| is_part(part)) {
+                    *counts.entry(part).or_default() += 1;
+                }
+            } else if self.excluded_words.contains(&word) {
+                return false;
+            } else if let Some(word) = self.words.get(&word) {
                 *counts.entry(word).or_default() += 1;
             }
         }
         for (word, count) in counts {
             // The second occurrence counts half, the third a quarter, and so on.
             let frequency = 2.0 - 0.5_f64.powi(i32::try_from(count - 1).unwrap_or(i32::MAX));
-            let share = 0.5 * f64::from(count) / f64::from(total) + 0.5;
-            let whole = if text.eq_ignore_ascii_case(word) { WHOLE } else { 1.0 };
-            *scores.entry(word).or_default() += frequency * share * whole;
+            let density = 0.5 * f64::from(count) / f64::from(total) + 0.5;
+            let factor =
+                if string.text.eq_ignore_ascii_case(word) { WHOLE_STRING_FACTOR } else { 1.0 };
+            *word_scores.entry(word).or_default() += frequency * density * factor;
         }
         true
     }
 }
 
-/// Collects all strings of a value, each with its language.
-pub(super) fn collect<'v>(
+/// All searchable strings of a value.
+pub(super) fn strings_in<'v>(value: &'v Value<'_>) -> Vec<LocalizedText<'v>> {
+    let mut strings = Vec::new();
+    collect_strings(value, Language::English, &mut strings);
+    strings
+}
+
+/// `language` applies unless an object names another.
+fn collect_strings<'v>(
     value: &'v Value<'_>,
     language: Language,
-    found: &mut Vec<(&'v str, Language)>,
+    strings: &mut Vec<LocalizedText<'v>>,
 ) {
     match value {
-        Value::String(text) => found.push((text, language)),
+        Value::String(text) => strings.push(LocalizedText { text, language }),
         Value::Array(elements) => {
-            elements.iter().for_each(|element| collect(element, language, found));
+            for element in elements {
+                collect_strings(element, language, strings);
+            }
         }
         Value::Object(members) => {
-            let named = value.get("language").and_then(Value::as_str).and_then(Language::named);
-            let language = named.unwrap_or(language);
-            // The name of the language is not searched.
-            let members = members.iter().filter(|(key, _)| named.is_none() || key != "language");
+            let own_language =
+                value.get("language").and_then(Value::as_str).and_then(Language::from_name);
+            let language = own_language.unwrap_or(language);
             for (key, member) in members {
-                match member.as_object().filter(|_| key == "$cairn") {
-                    // An idempotency key is random, and each payment of a library has one.
-                    Some(terms) => {
-                        let others = terms.iter().filter(|(name, _)| name != "idempotency");
-                        others.for_each(|(_, term)| collect(term, language, found));
+                match (&**key, member) {
+                    // The name of the language is not searched.
+                    ("language", _) if own_language.is_some() => {}
+                    ("$cairn", Value::Object(terms)) => {
+                        // An idempotency key is random, and each payment of a library has one.
+                        for (_, term) in terms.iter().filter(|(name, _)| name != "idempotency") {
+                            collect_strings(term, language, strings);
+                        }
                     }
-                    None => collect(member, language, found),
+                    _ => collect_strings(member, language, strings),
                 }
             }
         }
         Value::Null | Value::Bool(_) | Value::Number(_) => {}
     }
+}
+
+fn tokenize(text: &str) -> Vec<Token<'_>> {
+    let mut tokens = Vec::new();
+    let mut offset = 0;
+    let mut is_after_space = true;
+    while let Some(next) = text[offset..].chars().next() {
+        if is_space(next) {
+            offset += next.len_utf8();
+            is_after_space = true;
+            continue;
+        }
+        let rest = &text[offset..];
+        let (kind, length) = match next {
+            '"' => (TokenKind::Quote, 1),
+            '-' => (TokenKind::Minus, 1),
+            _ => {
+                let ends_text = |c: char| is_space(c) || matches!(c, '"' | '-');
+                let length = rest.find(ends_text).unwrap_or(rest.len());
+                (TokenKind::Text(&rest[..length]), length)
+            }
+        };
+        tokens.push(Token { kind, offset, is_after_space });
+        is_after_space = false;
+        offset += length;
+    }
+    tokens
+}
+
+/// White space between tokens. A tab separates words, but does not end the effect of a minus.
+fn is_space(c: char) -> bool {
+    matches!(c, '\n' | '\u{b}' | '\u{c}' | '\r' | ' ')
 }
 
 #[cfg(test)]
@@ -209,7 +243,7 @@ mod tests {
 
     fn score(document: &str, text: &str) -> Option<f64> {
         let value = json::parse(document.as_bytes(), Strictness::Strict).unwrap();
-        Wanted::read(text).score(&value, ID)
+        TextQuery::parse(text).score(&value, ID)
     }
 
     #[test]
@@ -302,7 +336,7 @@ mod tests {
         fn any_text_is_a_question(text in "\\PC{0,80}", near in "[a-c \t\"-]{0,40}") {
             let value = Value::String("a b c \"-".into());
             for text in [text, near] {
-                let _ = Wanted::read(&text).score(&value, ID);
+                let _ = TextQuery::parse(&text).score(&value, ID);
             }
         }
     }

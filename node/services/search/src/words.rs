@@ -24,6 +24,7 @@ pub(super) enum Language {
     German,
     Hungarian,
     Italian,
+    /// The name `none`: no stop words and no stemming.
     None,
     Norwegian,
     Portuguese,
@@ -48,7 +49,7 @@ macro_rules! stop_words {
 
 impl Language {
     /// Finds a language by its name or two-letter code.
-    pub(super) fn named(name: &str) -> Option<Self> {
+    pub(super) fn from_name(name: &str) -> Option<Self> {
         Some(match name {
             "danish" | "da" => Self::Danish,
             "dutch" | "nl" => Self::Dutch,
@@ -117,20 +118,20 @@ pub(super) fn words(text: &str, language: Language) -> impl Iterator<Item = Stri
     borrowed_words(text, language).map(Cow::into_owned)
 }
 
-/// The same as [`words`], without copies of the words that no rule changes.
+/// Like [`words`], but it borrows each word that no rule changes.
 pub(super) fn borrowed_words(text: &str, language: Language) -> impl Iterator<Item = Cow<'_, str>> {
     let stemmer = language.algorithm().map(Stemmer::create);
     let stop_words = language.stop_words();
     let mut rest = text;
     let pieces = iter::from_fn(move || {
         rest = rest.trim_start_matches(|c| is_delimiter(c, language));
-        let (piece, after) = rest.split_at(piece_bytes(rest, language));
+        let (piece, after) = rest.split_at(first_word_length(rest, language));
         rest = after;
         (!piece.is_empty()).then_some(piece)
     });
     pieces.filter_map(move |piece| {
-        let word = lower(piece, language);
-        // Not every stemmer leaves numbers as they are.
+        let word = to_lowercase(piece, language);
+        // No English rule applies to a number. Other stemmers may change one.
         let is_number = language == Language::English && word.bytes().all(|b| b.is_ascii_digit());
         if is_number || (word.len() > STEMMED_BYTES_MAX && word.is_ascii()) {
             return Some(word);
@@ -149,17 +150,18 @@ pub(super) fn borrowed_words(text: &str, language: Language) -> impl Iterator<It
 }
 
 /// The length in bytes of the word or run at the start of a text.
-fn piece_bytes(text: &str, language: Language) -> usize {
+fn first_word_length(text: &str, language: Language) -> usize {
     let is_run = is_run(text);
-    let mut at = 0;
+    let mut length = 0;
     loop {
         if !is_run {
-            at += plain_bytes(&text.as_bytes()[at..]);
+            length += alphanumeric_prefix_length(&text.as_bytes()[length..]);
         }
-        match text[at..].chars().next() {
-            Some(c) if !is_delimiter(c, language) && is_unspaced(c) == is_run => at += c.len_utf8(),
-            Some(_) | None => return at,
+        let Some(next) = text[length..].chars().next() else { return length };
+        if is_delimiter(next, language) || is_unspaced(next) != is_run {
+            return length;
         }
+        length += next.len_utf8();
     }
 }
 
@@ -169,28 +171,28 @@ pub(super) fn is_run(word: &str) -> bool {
 }
 
 /// Each two neighbouring characters of a run.
-pub(super) fn pairs(run: &str) -> impl Iterator<Item = &str> {
-    let starts = run.char_indices().map(|(at, _)| at);
-    let ends = run.char_indices().map(|(at, c)| at + c.len_utf8()).skip(1);
+pub(super) fn character_pairs(run: &str) -> impl Iterator<Item = &str> {
+    let starts = run.char_indices().map(|(start, _)| start);
+    let ends = run.char_indices().map(|(start, c)| start + c.len_utf8()).skip(1);
     starts.zip(ends).map(|(start, end)| &run[start..end])
 }
 
 /// The number of ASCII letters and digits at the start. Most text consists of them, so they are
 /// checked 16 at a time.
-fn plain_bytes(bytes: &[u8]) -> usize {
-    let (dozens, _) = bytes.as_chunks::<16>();
-    let is_plain =
-        |dozen: &&[u8; 16]| dozen.iter().fold(true, |all, b| all & b.is_ascii_alphanumeric());
-    let at = 16 * dozens.iter().take_while(is_plain).count();
-    at + bytes[at..].iter().take_while(|b| b.is_ascii_alphanumeric()).count()
+fn alphanumeric_prefix_length(bytes: &[u8]) -> usize {
+    let (chunks, _) = bytes.as_chunks::<16>();
+    let is_alphanumeric =
+        |chunk: &&[u8; 16]| chunk.iter().fold(true, |all, b| all & b.is_ascii_alphanumeric());
+    let checked = 16 * chunks.iter().take_while(is_alphanumeric).count();
+    checked + bytes[checked..].iter().take_while(|b| b.is_ascii_alphanumeric()).count()
 }
 
 /// Removes case and diacritics, for the comparison of phrases.
 pub(super) fn fold(text: &str, language: Language) -> String {
-    without_diacritics(&lower(text, language)).into_owned()
+    without_diacritics(&to_lowercase(text, language)).into_owned()
 }
 
-fn lower(text: &str, language: Language) -> Cow<'_, str> {
+fn to_lowercase(text: &str, language: Language) -> Cow<'_, str> {
     // There is no early exit, so that the compiler can use vector instructions.
     if text.bytes().fold(true, |all, b| all & b.is_ascii() & !b.is_ascii_uppercase()) {
         return Cow::Borrowed(text);
@@ -198,13 +200,13 @@ fn lower(text: &str, language: Language) -> Cow<'_, str> {
     if text.is_ascii() && language != Language::Turkish {
         return Cow::Owned(text.to_ascii_lowercase());
     }
-    let one = |c: char| match (c, language) {
+    let lower_char = |c: char| match (c, language) {
         ('I', Language::Turkish) => 'ı',
         ('İ', Language::Turkish) => 'i',
         // One character for each, so that folding never makes a word longer.
         _ => c.to_lowercase().next().unwrap_or(c),
     };
-    Cow::Owned(text.chars().map(one).collect())
+    Cow::Owned(text.chars().map(lower_char).collect())
 }
 
 fn without_diacritics(text: &str) -> Cow<'_, str> {
@@ -240,8 +242,8 @@ fn is_unspaced(c: char) -> bool {
 #[rustfmt::skip]
 fn is_delimiter(c: char, language: Language) -> bool {
     if c.is_ascii() {
-        let part = c == '_' || (c == '\'' && language == Language::English);
-        return (c.is_ascii_punctuation() && !part) || c.is_whitespace();
+        let is_part_of_word = c == '_' || (c == '\'' && language == Language::English);
+        return (c.is_ascii_punctuation() && !is_part_of_word) || c.is_whitespace();
     }
     c.is_whitespace() || matches!(c,
         // Pattern syntax.
@@ -256,7 +258,7 @@ fn is_delimiter(c: char, language: Language) -> bool {
         | '\u{30A0}' | '\u{30FB}' | '\u{FE31}' | '\u{FE32}' | '\u{FE41}'..='\u{FE44}'
         | '\u{FE58}' | '\u{FE63}' | '\u{FF02}' | '\u{FF07}' | '\u{FF0D}' | '\u{FF62}'
         | '\u{FF63}' | '\u{FF65}'
-        // What ends a sentence or a part of one.
+        // Marks that end a sentence or a part of one.
         | '\u{37E}' | '\u{387}' | '\u{589}' | '\u{5C3}' | '\u{60C}' | '\u{61B}' | '\u{61F}'
         | '\u{6D4}' | '\u{700}'..='\u{70A}' | '\u{70C}' | '\u{7F8}' | '\u{7F9}'
         | '\u{830}'..='\u{83E}' | '\u{85E}' | '\u{964}' | '\u{965}' | '\u{E5A}' | '\u{E5B}'
@@ -332,17 +334,17 @@ mod tests {
             [("赤", ""), ("東京", "東京"), ("東京都", "東京 京都"), ("สีดำ", "สี ีด ดำ")]
         {
             assert!(is_run(run));
-            assert_eq!(pairs(run).collect::<Vec<_>>().join(" "), expected, "{run}");
+            assert_eq!(character_pairs(run).collect::<Vec<_>>().join(" "), expected, "{run}");
         }
         assert!(!is_run("bicycle") && !is_run(""));
     }
 
     #[test]
     fn a_language_goes_by_its_name_and_code() {
-        assert_eq!(Language::named("german"), Language::named("de"));
-        assert_eq!(Language::named("nb"), Some(Language::Norwegian));
-        assert_eq!(Language::named("German"), None);
-        assert_eq!(Language::named("klingon"), None);
+        assert_eq!(Language::from_name("german"), Language::from_name("de"));
+        assert_eq!(Language::from_name("nb"), Some(Language::Norwegian));
+        assert_eq!(Language::from_name("German"), None);
+        assert_eq!(Language::from_name("klingon"), None);
     }
 
     proptest! {

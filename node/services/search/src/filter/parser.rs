@@ -4,232 +4,227 @@ use cairn_base::text::is_blank;
 use cairn_ledger::json::{self, Strictness};
 
 use super::{
-    COMPARISONS_MAX, Condition, Edge, FILTER_BYTES_MAX, FilterError, LongNumber, NESTING_MAX,
-    ORDER_BYTES_MAX, Path, Root, Scalar, Side, Test,
+    COMPARISONS_MAX, Comparison, Condition, FILTER_BYTES_MAX, FilterError, Inequality, Limit,
+    NESTING_MAX, ORDER_BYTES_MAX, Path, Root, Scalar, comparison::LongNumber, number_as_double,
 };
 
-pub(super) fn filter(text: &str) -> Result<Condition, FilterError> {
-    let mut parser = Parser::new(text)?;
-    let condition = parser.any(0)?;
-    parser.end("\"and\", \"or\" or the end")?;
-    Ok(condition)
+#[derive(Clone, Copy)]
+enum Operator {
+    Equal,
+    NotEqual,
+    StartsWith,
+    Range(Inequality),
 }
 
-pub(super) fn path(text: &str) -> Result<Path, FilterError> {
-    let mut parser = Parser::new(text)?;
-    let path = parser.path()?;
-    parser.end("\".\" and a key, or the end")?;
-    Ok(path)
-}
-
-/// Whether a key can be written without quotes.
-pub(super) fn is_plain(key: &str) -> bool {
-    let starts_well = key.chars().next().is_some_and(|c| !c.is_numeric() && c != '-');
-    starts_well && key.chars().all(is_of_key)
-}
-
-fn is_of_key(c: char) -> bool {
-    c.is_alphanumeric() || matches!(c, '_' | '-')
-}
-
-/// Operators as people write them, and what they mean; the longer ones first.
-const OPERATORS: [(&str, &str); 12] = [
-    ("^=", "^="),
-    ("!=", "!="),
-    ("<>", "!="),
-    ("≠", "!="),
-    ("<=", "<="),
-    ("≤", "<="),
-    (">=", ">="),
-    ("≥", ">="),
-    ("==", "="),
-    ("=", "="),
-    ("<", "<"),
-    (">", ">"),
+/// The spellings of the operators. A spelling comes before the shorter ones with which it begins.
+const OPERATORS: [(&str, Operator); 12] = [
+    ("^=", Operator::StartsWith),
+    ("!=", Operator::NotEqual),
+    ("<>", Operator::NotEqual),
+    ("≠", Operator::NotEqual),
+    ("<=", Operator::Range(Inequality::LessOrEqual)),
+    ("≤", Operator::Range(Inequality::LessOrEqual)),
+    (">=", Operator::Range(Inequality::GreaterOrEqual)),
+    ("≥", Operator::Range(Inequality::GreaterOrEqual)),
+    ("==", Operator::Equal),
+    ("=", Operator::Equal),
+    ("<", Operator::Range(Inequality::Less)),
+    (">", Operator::Range(Inequality::Greater)),
 ];
 
-/// Quotes of other languages and of word processors, each with those that close it. Between them
+/// The opening quotes of other languages and of word processors, each with the quotes that close it. Between them
 /// there are no escapes.
 const QUOTES: [(char, &[char]); 5] =
     [('\'', &['\'']), ('“', &['”', '“']), ('”', &['”']), ('„', &['“', '”']), ('‘', &['’'])];
 
+pub(super) fn parse_filter(text: &str) -> Result<Condition, FilterError> {
+    let mut parser = Parser::new(text)?;
+    let condition = parser.parse_or(0)?;
+    parser.expect_end("\"and\", \"or\" or the end")?;
+    Ok(condition)
+}
+
+pub(super) fn parse_path(text: &str) -> Result<Path, FilterError> {
+    let mut parser = Parser::new(text)?;
+    let path = parser.parse_path()?;
+    parser.expect_end("\".\" and a key, or the end")?;
+    Ok(path)
+}
+
+/// Whether a key can be written without quotes.
+pub(super) fn is_bare_key(key: &str) -> bool {
+    let has_valid_start = key.chars().next().is_some_and(|c| !c.is_numeric() && c != '-');
+    has_valid_start && key.chars().all(is_key_char)
+}
+
+/// The methods `eat…` consume their token if it is next, and return whether it was.
 struct Parser<'t> {
     text: &'t str,
-    /// The position in bytes.
-    at: usize,
+    /// The position in `text`, in bytes.
+    offset: usize,
+    /// The number of comparisons so far.
     comparisons: usize,
 }
 
 impl<'t> Parser<'t> {
     fn new(text: &'t str) -> Result<Self, FilterError> {
-        let parser = Self { text, at: 0, comparisons: 0 };
+        let parser = Self { text, offset: 0, comparisons: 0 };
         if text.len() > FILTER_BYTES_MAX {
             let size = text.len();
-            let most = FILTER_BYTES_MAX;
-            return Err(parser.wanted(format!("the text has {size} bytes, at most {most} fit")));
+            return Err(
+                parser.error(format!("the text has {size} bytes, at most {FILTER_BYTES_MAX} fit"))
+            );
         }
         Ok(parser)
     }
 
-    fn any(&mut self, depth: usize) -> Result<Condition, FilterError> {
-        let mut some = vec![self.all(depth)?];
-        while self.takes_word("or") || self.takes_sign("||") {
-            some.push(self.all(depth)?);
+    /// `depth` counts the levels of `not` and `(` around the current position.
+    fn parse_or(&mut self, depth: usize) -> Result<Condition, FilterError> {
+        let mut operands = vec![self.parse_and(depth)?];
+        while self.eat_word("or") || self.eat_after_space("||") {
+            operands.push(self.parse_and(depth)?);
         }
-        Ok(one_or(some, Condition::Any))
+        Ok(combine(operands, Condition::Any))
     }
 
-    fn all(&mut self, depth: usize) -> Result<Condition, FilterError> {
-        let mut all = vec![self.each(depth)?];
-        while self.takes_word("and") || self.takes_sign("&&") {
-            all.push(self.each(depth)?);
+    fn parse_and(&mut self, depth: usize) -> Result<Condition, FilterError> {
+        let mut operands = vec![self.parse_operand(depth)?];
+        while self.eat_word("and") || self.eat_after_space("&&") {
+            operands.push(self.parse_operand(depth)?);
         }
-        Ok(one_or(all, Condition::All))
+        Ok(combine(operands, Condition::All))
     }
 
-    fn each(&mut self, depth: usize) -> Result<Condition, FilterError> {
+    fn parse_operand(&mut self, depth: usize) -> Result<Condition, FilterError> {
         self.skip_space();
         if depth > NESTING_MAX {
-            return Err(self.wanted(format!("at most {NESTING_MAX} levels of \"not\" and \"(\"")));
+            return Err(self.error(format!("at most {NESTING_MAX} levels of \"not\" and \"(\"")));
         }
-        if self.takes("(") {
-            let condition = self.any(depth + 1)?;
+        if self.eat("(") {
+            let condition = self.parse_or(depth + 1)?;
             self.skip_space();
-            return if self.takes(")") {
-                Ok(condition)
-            } else {
-                Err(self.wanted("\"and\", \"or\" or \")\""))
-            };
+            if !self.eat(")") {
+                return Err(self.error("\"and\", \"or\" or \")\""));
+            }
+            return Ok(condition);
         }
-        if self.takes_word("not") {
-            return Ok(Condition::Not(Box::new(self.each(depth + 1)?)));
+        if self.eat_word("not") {
+            return Ok(Condition::Not(Box::new(self.parse_operand(depth + 1)?)));
         }
         self.comparisons += 1;
         if self.comparisons > COMPARISONS_MAX {
-            return Err(self.wanted(format!("at most {COMPARISONS_MAX} comparisons")));
+            return Err(self.error(format!("at most {COMPARISONS_MAX} comparisons")));
         }
-        if self.takes_word("exists") {
+        if self.eat_word("exists") {
             self.skip_space();
-            return self.path().map(Condition::Exists);
+            return self.parse_path().map(Condition::Exists);
         }
-        let path = self.path()?;
-        self.comparison(path)
+        self.parse_comparison()
     }
 
-    fn comparison(&mut self, path: Path) -> Result<Condition, FilterError> {
+    fn parse_comparison(&mut self) -> Result<Condition, FilterError> {
+        let path = self.parse_path()?;
         self.skip_space();
-        let operator = OPERATORS.into_iter().find(|(written, _)| self.takes(written));
-        let Some((_, operator)) = operator else {
-            return Err(self.wanted("one of = != < <= > >= ^="));
-        };
+        let operator = self.parse_operator()?;
         self.skip_space();
-        let at = self.at;
-        let literal = self.literal()?;
-        let long = match literal {
-            Scalar::Number(nearest) => LongNumber::of(&self.text[at..self.at], nearest),
-            _ => None,
-        };
-        let side = match operator {
-            "=" | "!=" => {
-                let test = long.map_or(Test::Equals(literal), |long| Test::Long(None, long));
-                let equal = Condition::Compare(path, test);
-                return Ok(if operator == "=" { equal } else { Condition::Not(Box::new(equal)) });
-            }
-            "<" => Some(Side::Below),
-            "<=" => Some(Side::BelowOrAt),
-            ">" => Some(Side::Above),
-            ">=" => Some(Side::AboveOrAt),
-            _ => None,
-        };
-        let test = match (side, literal) {
-            (_, Scalar::Text(text)) if text.len() > ORDER_BYTES_MAX => {
-                Err(format!("a string of at most {ORDER_BYTES_MAX} bytes, or = and a longer one"))
-            }
-            (Some(side), Scalar::Text(text)) => Ok(Test::Range(side, Edge::Text(text))),
-            (Some(side), Scalar::Number(number)) => Ok(match long {
-                Some(long) => Test::Long(Some(side), long),
-                None => Test::Range(side, Edge::Number(number)),
-            }),
-            (None, Scalar::Text(text)) => Ok(Test::Begins(text)),
-            (Some(_), _) => Err("a number or a string".to_owned()),
-            (None, _) => Err("a string".to_owned()),
-        };
-        let test = test.map_err(|wanted| self.wanted_at(at, wanted))?;
-        Ok(Condition::Compare(path, test))
+        let literal_start = self.offset;
+        let literal = self.parse_literal()?;
+        let spelling = &self.text[literal_start..self.offset];
+        let comparison = build_comparison(operator, literal, spelling)
+            .map_err(|wanted| self.error_at(literal_start, wanted))?;
+        let condition = Condition::Compare(path, comparison);
+        Ok(match operator {
+            Operator::NotEqual => Condition::Not(Box::new(condition)),
+            _ => condition,
+        })
     }
 
-    fn path(&mut self) -> Result<Path, FilterError> {
-        let roots = [Root::Asset, Root::Metadata];
-        let Some(root) = roots.into_iter().find(|root| self.takes_word(root.name())) else {
-            return Err(self.wanted("a path: asset or metadata, then \".\" and a key"));
+    fn parse_operator(&mut self) -> Result<Operator, FilterError> {
+        for (spelling, operator) in OPERATORS {
+            if self.eat(spelling) {
+                return Ok(operator);
+            }
+        }
+        Err(self.error("one of = != < <= > >= ^="))
+    }
+
+    fn parse_path(&mut self) -> Result<Path, FilterError> {
+        let root = if self.eat_word(Root::Asset.name()) {
+            Root::Asset
+        } else if self.eat_word(Root::Metadata.name()) {
+            Root::Metadata
+        } else {
+            return Err(self.error("a path: asset or metadata, then \".\" and a key"));
         };
         let mut keys = Vec::new();
-        while self.takes(".") {
-            keys.push(self.key()?);
+        while self.eat(".") {
+            keys.push(self.parse_key()?);
         }
         Ok(Path { root, keys, is_decimal: false })
     }
 
-    fn key(&mut self) -> Result<String, FilterError> {
-        if let Some(key) = self.quoted() {
-            return key;
+    fn parse_key(&mut self) -> Result<String, FilterError> {
+        if let Some(key) = self.parse_string()? {
+            return Ok(key);
         }
-        let rest = self.rest();
-        let key = &rest[..rest.find(|c| !is_of_key(c)).unwrap_or(rest.len())];
-        if !is_plain(key) {
-            return Err(self.wanted("a key: letters, digits, _ and -, or any string in \"\""));
+        let key = self.peek_while(is_key_char);
+        if !is_bare_key(key) {
+            return Err(self.error("a key: letters, digits, _ and -, or any string in \"\""));
         }
-        self.at += key.len();
+        self.offset += key.len();
         Ok(key.to_owned())
     }
 
-    fn literal(&mut self) -> Result<Scalar, FilterError> {
-        for (word, scalar) in
-            [("null", Scalar::Null), ("true", Scalar::Bool(true)), ("false", Scalar::Bool(false))]
-        {
-            if self.takes_word(word) {
-                return Ok(scalar);
-            }
+    fn parse_literal(&mut self) -> Result<Scalar, FilterError> {
+        if self.eat_word("null") {
+            return Ok(Scalar::Null);
         }
-        if let Some(text) = self.quoted() {
-            return text.map(Scalar::Text);
+        if self.eat_word("true") {
+            return Ok(Scalar::Bool(true));
         }
-        let rest = self.rest();
-        let is_of_number = |c: char| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.');
-        let digits = &rest[..rest.find(|c| !is_of_number(c)).unwrap_or(rest.len())];
-        // Only JSON's numbers are valid, and Rust's parser accepts more.
-        let value = json::parse(digits.as_bytes(), Strictness::Strict).ok();
-        let wanted = "a string in \"\", a number, true, false or null";
-        let number = value.as_ref().and_then(super::number);
-        let number = number.ok_or_else(|| self.wanted(wanted))?;
-        self.at += digits.len();
-        let mut after = self.rest().chars();
-        if after.next().is_some_and(|c| ",_'’".contains(c))
-            && after.next().is_some_and(|c| c.is_ascii_digit())
-        {
-            return Err(self.wanted("a number without separators between its digits, as in 1000.5"));
+        if self.eat_word("false") {
+            return Ok(Scalar::Bool(false));
         }
-        Ok(Scalar::Number(number))
+        if let Some(text) = self.parse_string()? {
+            return Ok(Scalar::Text(text));
+        }
+        self.parse_number().map(Scalar::Number)
     }
 
-    /// Parses a string in quotes. Returns `None` if no string begins here.
-    fn quoted(&mut self) -> Option<Result<String, FilterError>> {
-        let first = self.rest().chars().next()?;
-        if first == '"' {
-            return Some(self.string());
-        }
-        let (_, closing) = QUOTES.into_iter().find(|(opening, _)| *opening == first)?;
-        let text = &self.rest()[first.len_utf8()..];
-        let Some(end) = text.find(closing) else {
-            return Some(Err(self.wanted("a string that ends with \"")));
+    fn parse_number(&mut self) -> Result<f64, FilterError> {
+        let digits = self.peek_while(|c| c.is_ascii_alphanumeric() || matches!(c, '+' | '-' | '.'));
+        // Only JSON's numbers are valid, and Rust's parser accepts more.
+        let value = json::parse(digits.as_bytes(), Strictness::Strict).ok();
+        let Some(number) = value.as_ref().and_then(number_as_double) else {
+            return Err(self.error("a string in \"\", a number, true, false or null"));
         };
-        let closed_by = text[end..].chars().next().map_or(0, char::len_utf8);
-        self.at += first.len_utf8() + end + closed_by;
-        Some(Ok(text[..end].to_owned()))
+        self.offset += digits.len();
+        let after_separator = self.rest().strip_prefix([',', '_', '\'', '’']);
+        if after_separator.is_some_and(|rest| rest.starts_with(|c: char| c.is_ascii_digit())) {
+            return Err(self.error("a number without separators between its digits, as in 1000.5"));
+        }
+        Ok(number)
+    }
+
+    /// Parses a string in any quotes. Returns `None` if no string begins here.
+    fn parse_string(&mut self) -> Result<Option<String>, FilterError> {
+        let Some(first) = self.rest().chars().next() else { return Ok(None) };
+        if first == '"' {
+            return self.parse_json_string().map(Some);
+        }
+        let Some((_, closing)) = QUOTES.into_iter().find(|(opening, _)| *opening == first) else {
+            return Ok(None);
+        };
+        let text = &self.rest()[first.len_utf8()..];
+        let Some((end, closing_quote)) = text.match_indices(closing).next() else {
+            return Err(self.error("a string that ends with \""));
+        };
+        self.offset += first.len_utf8() + end + closing_quote.len();
+        Ok(Some(text[..end].to_owned()))
     }
 
     /// Parses a JSON string, whose first quote is next.
-    fn string(&mut self) -> Result<String, FilterError> {
+    fn parse_json_string(&mut self) -> Result<String, FilterError> {
         let bytes = self.rest().as_bytes();
         let mut end = 1;
         while let Some(byte) = bytes.get(end) {
@@ -237,73 +232,115 @@ impl<'t> Parser<'t> {
                 b'"' => {
                     let text = &self.rest()[..=end];
                     let string = serde_json::from_str(text)
-                        .map_err(|_| self.wanted("a string as JSON spells it"))?;
-                    self.at += end + 1;
+                        .map_err(|_| self.error("a string as JSON spells it"))?;
+                    self.offset += end + 1;
                     return Ok(string);
                 }
                 b'\\' => end += 2,
                 _ => end += 1,
             }
         }
-        Err(self.wanted("a string that ends with \""))
+        Err(self.error("a string that ends with \""))
     }
 
     fn rest(&self) -> &'t str {
-        &self.text[self.at..]
+        &self.text[self.offset..]
+    }
+
+    /// The next characters that `accepts` allows. They are not consumed.
+    fn peek_while(&self, accepts: impl Fn(char) -> bool) -> &'t str {
+        let rest = self.rest();
+        let length = rest.find(|c: char| !accepts(c)).unwrap_or(rest.len());
+        &rest[..length]
     }
 
     fn skip_space(&mut self) {
-        let rest = self.rest();
-        self.at += rest.len() - rest.trim_start_matches(is_blank).len();
+        self.offset += self.peek_while(is_blank).len();
     }
 
-    fn takes(&mut self, sign: &str) -> bool {
-        let takes = self.rest().starts_with(sign);
-        if takes {
-            self.at += sign.len();
+    fn eat(&mut self, token: &str) -> bool {
+        let is_next = self.rest().starts_with(token);
+        if is_next {
+            self.offset += token.len();
         }
-        takes
+        is_next
     }
 
-    /// Reads an operator if it is next. White space before it is skipped.
-    fn takes_sign(&mut self, sign: &str) -> bool {
-        let before = self.at;
+    /// White space is consumed only together with the token.
+    fn eat_after_space(&mut self, token: &str) -> bool {
+        let start = self.offset;
         self.skip_space();
-        let takes = self.takes(sign);
-        self.at = if takes { self.at } else { before };
-        takes
+        let is_next = self.eat(token);
+        if !is_next {
+            self.offset = start;
+        }
+        is_next
     }
 
-    /// Reads a word, in any case, if it is next and complete. White space before it is skipped.
-    fn takes_word(&mut self, word: &str) -> bool {
-        let before = self.at;
+    /// The word may be in any case, and must be complete. White space is consumed only together with it.
+    fn eat_word(&mut self, word: &str) -> bool {
+        let start = self.offset;
         self.skip_space();
-        let ends = |rest: &str| !rest.chars().next().is_some_and(is_of_key);
-        let rest = self.rest();
-        let length = word.len();
-        let takes = rest.get(..length).is_some_and(|start| start.eq_ignore_ascii_case(word))
-            && ends(&rest[length..]);
-        self.at = if takes { self.at + word.len() } else { before };
-        takes
+        let is_next = self.peek_while(is_key_char).eq_ignore_ascii_case(word);
+        self.offset = if is_next { self.offset + word.len() } else { start };
+        is_next
     }
 
-    fn end(&mut self, wanted: &str) -> Result<(), FilterError> {
+    fn expect_end(&mut self, wanted: &str) -> Result<(), FilterError> {
         self.skip_space();
-        if self.rest().is_empty() { Ok(()) } else { Err(self.wanted(wanted)) }
+        if self.rest().is_empty() { Ok(()) } else { Err(self.error(wanted)) }
     }
 
-    fn wanted(&self, wanted: impl Into<String>) -> FilterError {
-        self.wanted_at(self.at, wanted)
+    /// An error that says what is expected at the current position.
+    fn error(&self, wanted: impl Into<String>) -> FilterError {
+        self.error_at(self.offset, wanted)
     }
 
-    fn wanted_at(&self, at: usize, wanted: impl Into<String>) -> FilterError {
-        FilterError { at: self.text[..at].chars().count() + 1, wanted: wanted.into() }
+    fn error_at(&self, offset: usize, wanted: impl Into<String>) -> FilterError {
+        FilterError { at: self.text[..offset].chars().count() + 1, wanted: wanted.into() }
     }
 }
 
-fn one_or(mut conditions: Vec<Condition>, many: fn(Vec<Condition>) -> Condition) -> Condition {
-    match conditions.len() {
-        1 => conditions.remove(0),
-        _ => many(conditions),
+/// Combines an operator with its literal, whose text is `spelling`. The result for `!=` is that for `=`, which the
+/// caller negates. An error describes the literals that the operator accepts.
+fn build_comparison(
+    operator: Operator,
+    literal: Scalar,
+    spelling: &str,
+) -> Result<Comparison, String> {
+    let long_number = match literal {
+        Scalar::Number(nearest) => LongNumber::new(spelling, nearest),
+        _ => None,
+    };
+    match (operator, literal) {
+        (Operator::Equal | Operator::NotEqual, literal) => Ok(match long_number {
+            Some(number) => Comparison::Long { inequality: None, number },
+            None => Comparison::Equals(literal),
+        }),
+        (_, Scalar::Text(text)) if text.len() > ORDER_BYTES_MAX => {
+            Err(format!("a string of at most {ORDER_BYTES_MAX} bytes, or = and a longer one"))
+        }
+        (Operator::Range(inequality), Scalar::Text(text)) => {
+            Ok(Comparison::Range(inequality, Limit::Text(text)))
+        }
+        (Operator::Range(inequality), Scalar::Number(nearest)) => Ok(match long_number {
+            Some(number) => Comparison::Long { inequality: Some(inequality), number },
+            None => Comparison::Range(inequality, Limit::Number(nearest)),
+        }),
+        (Operator::Range(_), _) => Err("a number or a string".to_owned()),
+        (Operator::StartsWith, Scalar::Text(text)) => Ok(Comparison::StartsWith(text)),
+        (Operator::StartsWith, _) => Err("a string".to_owned()),
     }
+}
+
+/// A single operand stands for itself.
+fn combine(mut operands: Vec<Condition>, operator: fn(Vec<Condition>) -> Condition) -> Condition {
+    match operands.len() {
+        1 => operands.remove(0),
+        _ => operator(operands),
+    }
+}
+
+fn is_key_char(c: char) -> bool {
+    c.is_alphanumeric() || matches!(c, '_' | '-')
 }

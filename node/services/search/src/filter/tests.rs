@@ -12,8 +12,8 @@ const NOTE: &str = r#"{"km":"far","at":-0.0,"e":1e2}"#;
 fn holds(text: &str) -> bool {
     let asset = json::parse(CAR.as_bytes(), Strictness::Strict).unwrap();
     let metadata = json::parse(NOTE.as_bytes(), Strictness::Strict).unwrap();
-    let document = Document { asset: Some(&asset), metadata: Some(&metadata) };
-    Filter::parse(text).unwrap_or_else(|error| panic!("{text}: {error}")).holds(&document)
+    let content = RowContent { asset: Some(&asset), metadata: Some(&metadata) };
+    Filter::parse(text).unwrap_or_else(|error| panic!("{text}: {error}")).holds(&content)
 }
 
 #[test]

@@ -3,25 +3,26 @@
 //!
 //! Columns use memory whenever the index is written, and clients choose the paths. So the number of
 //! columns is limited, and a path gets one after it occurred in several documents. Documents with
-//! values that are not in a column have a special term, and are read during a search.
+//! values that are not in a column have the term of irregular documents, and are read during a search.
 
 use std::{collections::HashMap, sync::LazyLock};
 
-use super::schema::{Name, path_name};
+use super::terms::{PathHash, hash_path};
 use crate::Path;
 
 /// Maximum number of columns.
-pub(super) const COLUMNS_MAX: usize = 256;
+const COLUMNS_MAX: usize = 256;
 /// The number of documents in which a path must occur before it gets a column.
-const SEEN_MIN: u8 = 4;
-/// Maximum number of counted paths without a column.
-const WAITING_MAX: usize = 16 * 1024;
+const OCCURRENCES_MIN: u8 = 4;
+/// Maximum number of counted paths without a column. Beyond it, counting begins again.
+const COUNTED_PATHS_MAX: usize = 16 * 1024;
 
-/// The columns, and the counts of paths that may get one.
+/// Assigns columns to paths. A path keeps its column for ever.
 #[derive(Debug, Default)]
 pub(super) struct Columns {
-    numbers: HashMap<Name, usize>,
-    waiting: HashMap<Name, u8>,
+    assigned: HashMap<PathHash, Column>,
+    /// The number of documents with each path that has no column yet.
+    occurrences: HashMap<PathHash, u8>,
 }
 
 /// The number of a column.
@@ -30,81 +31,84 @@ pub(super) struct Column(usize);
 
 /// The columns at a commit, for searches.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Known(HashMap<Name, usize>);
+pub(super) struct ColumnMap(HashMap<PathHash, Column>);
 
 impl Columns {
-    /// Restores the columns from the watermark.
-    pub(super) fn read(names: &[String]) -> Option<Self> {
-        let mut numbers = HashMap::new();
-        for (number, text) in names.iter().enumerate().take(COLUMNS_MAX) {
-            let mut name = Name::default();
-            hex::decode_to_slice(text, &mut name).ok()?;
-            numbers.insert(name, number);
+    /// The inverse of [`Self::encode`]. `None` for a malformed or repeated hash, and for too many.
+    pub(super) fn decode(hashes: &[String]) -> Option<Self> {
+        let mut assigned = HashMap::new();
+        for (number, text) in hashes.iter().enumerate().take(COLUMNS_MAX) {
+            let mut path = PathHash::default();
+            hex::decode_to_slice(text, &mut path).ok()?;
+            assigned.insert(path, Column(number));
         }
-        (numbers.len() == names.len()).then_some(Self { numbers, waiting: HashMap::new() })
-    }
-
-    /// The columns for the watermark.
-    pub(super) fn write(&self) -> Vec<String> {
-        let mut names: Vec<_> = self.numbers.iter().collect();
-        names.sort_by_key(|(_, number)| **number);
-        names.into_iter().map(|(name, _)| hex::encode(name)).collect()
-    }
-
-    pub(super) fn known(&self) -> Known {
-        Known(self.numbers.clone())
-    }
-
-    /// Counts one more document with this path. Returns the path's column, if it has one.
-    pub(super) fn seen(&mut self, path: &Name) -> Option<Column> {
-        if let Some(number) = self.numbers.get(path) {
-            return Some(Column(*number));
-        }
-        if self.numbers.len() >= COLUMNS_MAX {
+        if assigned.len() != hashes.len() {
             return None;
         }
-        if self.waiting.len() >= WAITING_MAX {
-            self.waiting.clear();
+        Some(Self { assigned, occurrences: HashMap::new() })
+    }
+
+    /// The hashes of the paths in the order of their columns, for the watermark.
+    pub(super) fn encode(&self) -> Vec<String> {
+        let mut assigned: Vec<_> = self.assigned.iter().collect();
+        assigned.sort_by_key(|(_, Column(number))| *number);
+        assigned.into_iter().map(|(path, _)| hex::encode(path)).collect()
+    }
+
+    pub(super) fn to_map(&self) -> ColumnMap {
+        ColumnMap(self.assigned.clone())
+    }
+
+    /// Counts one more document with this path. Returns the path's column, if it has one now.
+    pub(super) fn count_occurrence(&mut self, path: &PathHash) -> Option<Column> {
+        if let Some(column) = self.assigned.get(path) {
+            return Some(*column);
         }
-        let seen = self.waiting.entry(*path).or_default();
-        *seen += 1;
-        if *seen < SEEN_MIN {
+        if self.assigned.len() >= COLUMNS_MAX {
             return None;
         }
-        self.waiting.remove(path);
-        let number = self.numbers.len();
-        self.numbers.insert(*path, number);
-        Some(Column(number))
+        if self.occurrences.len() >= COUNTED_PATHS_MAX {
+            self.occurrences.clear();
+        }
+        let occurrences = self.occurrences.entry(*path).or_default();
+        *occurrences += 1;
+        if *occurrences < OCCURRENCES_MIN {
+            return None;
+        }
+        self.occurrences.remove(path);
+        let column = Column(self.assigned.len());
+        self.assigned.insert(*path, column);
+        Some(column)
     }
 }
 
-impl Known {
+impl ColumnMap {
     /// The paths that have a column.
-    pub(super) fn names(&self) -> impl Iterator<Item = &Name> {
+    pub(super) fn paths(&self) -> impl Iterator<Item = &PathHash> {
         self.0.keys()
     }
 
-    /// The column of a path; that of its decimals if it is compared as such.
-    pub(super) fn column(&self, path: &Path) -> Option<String> {
-        let column = Column(*self.0.get(&path_name(path))?);
-        Some(if path.is_decimal { column.decimal_name() } else { column.name() }.to_owned())
+    /// The column in which the values of a path are compared. For a decimal path, that is its column of decimals.
+    pub(super) fn column_name(&self, path: &Path) -> Option<&'static str> {
+        let column = self.0.get(&hash_path(path))?;
+        Some(if path.is_decimal { column.decimal_name() } else { column.name() })
     }
 }
 
 impl Column {
     pub(super) fn name(self) -> &'static str {
-        static NAMES: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names('c'));
+        static NAMES: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names_with_prefix('c'));
         &NAMES[self.0]
     }
 
-    /// The name under which it has its decimal strings as numbers.
+    /// The name of a second column, which has the path's decimal strings as numbers.
     pub(super) fn decimal_name(self) -> &'static str {
-        static NAMES: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names('d'));
+        static NAMES: LazyLock<[String; COLUMNS_MAX]> = LazyLock::new(|| names_with_prefix('d'));
         &NAMES[self.0]
     }
 }
 
-fn names(letter: char) -> [String; COLUMNS_MAX] {
+fn names_with_prefix(letter: char) -> [String; COLUMNS_MAX] {
     std::array::from_fn(|number| format!("{letter}{number}"))
 }
 
@@ -116,27 +120,27 @@ mod tests {
     fn a_path_gets_a_column_when_it_was_seen_and_there_is_room() {
         let mut columns = Columns::default();
         let name = |number: usize| {
-            let mut name = Name::default();
+            let mut name = PathHash::default();
             name[..8].copy_from_slice(&number.to_be_bytes());
             name
         };
-        for _ in 1..SEEN_MIN {
-            assert_eq!(columns.seen(&name(0)), None);
+        for _ in 1..OCCURRENCES_MIN {
+            assert_eq!(columns.count_occurrence(&name(0)), None);
         }
-        assert_eq!(columns.seen(&name(0)).map(Column::name), Some("c0"));
-        for path in 1..10 * WAITING_MAX {
-            let _ = columns.seen(&name(path));
+        assert_eq!(columns.count_occurrence(&name(0)).map(Column::name), Some("c0"));
+        for path in 1..10 * COUNTED_PATHS_MAX {
+            let _ = columns.count_occurrence(&name(path));
         }
-        assert!(columns.waiting.len() <= WAITING_MAX);
+        assert!(columns.occurrences.len() <= COUNTED_PATHS_MAX);
         for path in 1..2 * COLUMNS_MAX {
-            for _ in 0..SEEN_MIN {
-                let _ = columns.seen(&name(path));
+            for _ in 0..OCCURRENCES_MIN {
+                let _ = columns.count_occurrence(&name(path));
             }
         }
-        assert_eq!(columns.numbers.len(), COLUMNS_MAX);
-        let again = Columns::read(&columns.write()).unwrap();
-        assert_eq!(again.numbers, columns.numbers);
-        assert_eq!(again.known().0.get(&name(0)), Some(&0));
-        assert!(Columns::read(&["xy".to_owned()]).is_none());
+        assert_eq!(columns.assigned.len(), COLUMNS_MAX);
+        let again = Columns::decode(&columns.encode()).unwrap();
+        assert_eq!(again.assigned, columns.assigned);
+        assert_eq!(again.to_map().0.get(&name(0)), Some(&Column(0)));
+        assert!(Columns::decode(&["xy".to_owned()]).is_none());
     }
 }

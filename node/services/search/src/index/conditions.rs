@@ -1,33 +1,35 @@
-//! Translates filters to queries of the index.
+//! Translates filters and labels to queries of the index.
 //!
-//! Some documents have values that are in no column. Whether they match a range is unknown until
-//! they are read. So there are two queries for a condition: for the documents that may match, and
+//! A document is *irregular* at a path if the path's column does not describe its values there. Whether it matches a
+//! range is unknown until it is read. So there are two queries for a condition: for the documents that may match, and
 //! for those that certainly match. `not` exchanges the two.
 
-use std::{cmp::Ordering, ops::Bound};
+use std::ops::Bound;
 
 use cairn_api_types::AssetKind;
 use tantivy::{
     Searcher, Term,
     columnar::Cardinality,
-    query::{AllQuery, BooleanQuery, EmptyQuery, Occur, Query, RangeQuery, TermQuery},
-    schema::IndexRecordOption,
+    query::{AllQuery, BooleanQuery, EmptyQuery, Occur, Query, RangeQuery},
 };
 
 use super::{
-    columns::Known,
-    schema::{
-        Fact, Fields, decimal_term, equals_term, exists_term, label_term, number_term, odd_term,
-        path_name,
+    columns::ColumnMap,
+    ranges::{PathRange, RangeCheck, ValueRange},
+    schema::{Fields, column_path},
+    terms::{
+        PathHash, TermHash, decimal_term, equals_term, exists_term, hash_path, irregular_term,
+        label_term, number_term,
     },
 };
 use crate::{
     Label,
-    filter::{Condition, Edge, Path, Scalar, Side, Test},
+    filter::{Comparison, Condition, Inequality, Limit, Path, Scalar},
 };
 
-/// Terms whose small numbers most documents have. A search for a number would read them all in vain.
-const COUNTING_TERMS: [&str; 7] = [
+/// The fields in `metadata.$cairn` whose small numbers most documents have. A search for a number would read them all
+/// in vain.
+const COUNTER_FIELDS: [&str; 7] = [
     "class.version",
     "revision.number",
     "revision.class.version",
@@ -37,78 +39,214 @@ const COUNTING_TERMS: [&str; 7] = [
     "group.size",
 ];
 
-/// The parts of the index that are needed to translate a filter.
-pub(super) struct Lookup<'s> {
+/// Builds the queries for one snapshot.
+pub(super) struct QueryBuilder<'s> {
     pub(super) fields: &'s Fields,
-    pub(super) columns: &'s Known,
+    pub(super) columns: &'s ColumnMap,
     pub(super) searcher: &'s Searcher,
 }
 
-/// The bounds of a range of numbers.
-pub(super) type NumberBounds = (Bound<f64>, Bound<f64>);
+/// A query that must or must not match, as tantivy takes it.
+pub(super) type Clause = (Occur, Box<dyn Query>);
+pub(super) type Clauses = Vec<Clause>;
 
-/// Queries that must or must not match.
-pub(super) type Clauses = Vec<(Occur, Box<dyn Query>)>;
+/// Which documents the query for a condition finds.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Certainty {
+    /// All that match, and perhaps others.
+    Possible,
+    /// Only documents that match, but perhaps not all.
+    Certain,
+}
 
-/// A range that is checked for each found document, instead of being looked up.
-#[derive(Clone, Debug)]
-pub(super) struct Within {
-    /// The column.
-    pub(super) column: String,
-    /// The bounds of the number.
-    pub(super) bounds: NumberBounds,
+/// The documents that may match a filter are those that the query finds, and that pass all checks.
+pub(super) struct FilterQuery {
+    pub(super) query: Box<dyn Query>,
+    pub(super) range_checks: Vec<RangeCheck>,
 }
 
 /// The queries for one comparison.
-struct Leaf {
-    holds: Box<dyn Query>,
+struct ComparisonQueries {
+    certain: Box<dyn Query>,
     /// The documents that must be read to decide.
     doubtful: Option<Box<dyn Query>>,
 }
 
-impl Leaf {
-    /// The query for the documents that may match, or for those that certainly match.
-    fn query(self, may: bool) -> Box<dyn Query> {
-        match self.doubtful {
-            Some(doubtful) if may => Box::new(BooleanQuery::union(vec![self.holds, doubtful])),
-            _ => self.holds,
+/// The operands of an `and`.
+struct Operands<'c> {
+    ranges: Vec<PathRange<'c>>,
+    others: Vec<&'c Condition>,
+}
+
+impl Certainty {
+    fn opposite(self) -> Self {
+        match self {
+            Self::Possible => Self::Certain,
+            Self::Certain => Self::Possible,
         }
     }
 }
 
-impl Lookup<'_> {
-    /// The documents that may match a condition: those that the query finds and that are within the
-    /// returned ranges.
-    pub(super) fn may(
-        &self,
-        condition: &Condition,
-    ) -> tantivy::Result<(Box<dyn Query>, Vec<Within>)> {
-        let Condition::All(all) = condition else {
-            return Ok((self.query(condition, true)?, Vec::new()));
-        };
-        if !self.is_selective(all)? {
-            return Ok((self.query(condition, true)?, Vec::new()));
+impl ComparisonQueries {
+    fn into_query(self, certainty: Certainty) -> Box<dyn Query> {
+        match self.doubtful {
+            Some(doubtful) if certainty == Certainty::Possible => {
+                Box::new(BooleanQuery::union(vec![self.certain, doubtful]))
+            }
+            _ => self.certain,
         }
+    }
+}
+
+impl QueryBuilder<'_> {
+    /// The query for the documents that may match the whole condition of a filter.
+    pub(super) fn filter_query(&self, condition: &Condition) -> tantivy::Result<FilterQuery> {
+        let conditions = match condition {
+            Condition::All(conditions) if self.is_selective(conditions)? => conditions,
+            _ => {
+                let query = self.condition_query(condition, Certainty::Possible)?;
+                return Ok(FilterQuery { query, range_checks: Vec::new() });
+            }
+        };
         // For a few documents, checking each is cheaper than scanning a whole column.
-        let mut within = Vec::new();
-        let mut clauses = Vec::new();
-        for (path, bounds) in self.ranges(all)? {
-            match self.look_at(path, &bounds)? {
-                Some(look) => within.push(look),
-                None => clauses.push((Occur::Must, self.within(path, bounds)?.query(true))),
+        let mut operands = self.split_operands(conditions)?;
+        let mut range_checks = Vec::new();
+        let mut scanned = Vec::new();
+        for range in operands.ranges {
+            match self.range_check(&range)? {
+                Some(check) => range_checks.push(check),
+                None => scanned.push(range),
             }
         }
-        for condition in all.iter().filter(|condition| bounds_of(condition).is_none()) {
-            clauses.push(self.clause(condition, true)?);
-        }
-        Ok((all_of(clauses), within))
+        operands.ranges = scanned;
+        Ok(FilterQuery { query: self.and_query(operands, Certainty::Possible)?, range_checks })
     }
 
-    /// Whether a condition with `=` matches less than a quarter of all documents.
-    fn is_selective(&self, all: &[Condition]) -> tantivy::Result<bool> {
-        for condition in all {
-            if let Condition::Compare(path, Test::Equals(scalar)) = condition
-                && self.count(equals_term(&path_name(path), scalar))? * 4 < self.searcher.num_docs()
+    pub(super) fn condition_query(
+        &self,
+        condition: &Condition,
+        certainty: Certainty,
+    ) -> tantivy::Result<Box<dyn Query>> {
+        match condition {
+            Condition::Any(conditions) => {
+                let mut queries = Vec::new();
+                for condition in conditions {
+                    queries.push(self.condition_query(condition, certainty)?);
+                }
+                Ok(Box::new(BooleanQuery::union(queries)))
+            }
+            Condition::All(conditions) => {
+                self.and_query(self.split_operands(conditions)?, certainty)
+            }
+            Condition::Not(_) => Ok(all_of(vec![self.clause(condition, certainty)?])),
+            Condition::Exists(path) => Ok(self.fields.term_query(exists_term(&hash_path(path)))),
+            Condition::Compare(path, comparison) => {
+                Ok(self.comparison_queries(path, comparison)?.into_query(certainty))
+            }
+            Condition::HasNumber { nearest, .. } => match certainty {
+                Certainty::Possible => Ok(self.number_query(*nearest)),
+                Certainty::Certain => Ok(Box::new(EmptyQuery)),
+            },
+        }
+    }
+
+    /// Adds the clauses for the documents with a label.
+    pub(super) fn add_label_clauses(&self, label: &Label, clauses: &mut Clauses) {
+        match label {
+            // The usual kind has no term.
+            Label::Kind(AssetKind::Asset) => {
+                for kind in AssetKind::WITHOUT_SHARES {
+                    if let Some(term) = label_term(&Label::Kind(kind)) {
+                        clauses.push((Occur::MustNot, self.fields.term_query(term)));
+                    }
+                }
+            }
+            Label::Id(prefix) => {
+                let id =
+                    Bound::Included(Term::from_field_u64(self.fields.short_id, prefix.short_id()));
+                let query: Box<dyn Query> = Box::new(RangeQuery::new(id.clone(), id));
+                clauses.push((Occur::Must, query));
+            }
+            label => {
+                if let Some(term) = label_term(label) {
+                    clauses.push((Occur::Must, self.fields.term_query(term)));
+                }
+            }
+        }
+    }
+
+    /// The documents that are irregular at a path; `None` if there are none.
+    pub(super) fn irregular_query(&self, path: &Path) -> tantivy::Result<Option<Box<dyn Query>>> {
+        if self.count_irregular(path)? == 0 {
+            return Ok(None);
+        }
+        let path_hash = hash_path(path);
+        if !path.is_decimal {
+            return Ok(Some(self.fields.term_query(irregular_term(&path_hash))));
+        }
+        Ok(Some(all_of(vec![
+            (Occur::Must, self.fields.term_query(exists_term(&path_hash))),
+            (Occur::MustNot, self.fields.term_query(decimal_term(&path_hash))),
+        ])))
+    }
+
+    /// The number of documents with a term.
+    pub(super) fn count(&self, term: TermHash) -> tantivy::Result<u64> {
+        self.searcher.doc_freq(&Term::from_field_bytes(self.fields.terms, &term))
+    }
+
+    /// Adds one line for each comparison, which says how it is looked up.
+    pub(super) fn explain(
+        &self,
+        condition: &Condition,
+        lines: &mut Vec<String>,
+    ) -> tantivy::Result<()> {
+        match condition {
+            Condition::Any(conditions) | Condition::All(conditions) => {
+                for condition in conditions {
+                    self.explain(condition, lines)?;
+                }
+            }
+            Condition::Not(condition) => self.explain(condition, lines)?,
+            Condition::HasNumber { .. } => lines.push("a number in any field: by terms".to_owned()),
+            Condition::Exists(path) => {
+                let count = self.count(exists_term(&hash_path(path)))?;
+                lines.push(format!("exists {path}: {count} documents, by terms"));
+            }
+            Condition::Compare(path, comparison) => {
+                lines.push(self.explain_comparison(path, comparison)?)
+            }
+        }
+        Ok(())
+    }
+
+    fn explain_comparison(&self, path: &Path, comparison: &Comparison) -> tantivy::Result<String> {
+        Ok(match comparison {
+            Comparison::Equals(scalar) => {
+                let count = self.count(equals_term(&hash_path(path), scalar))?;
+                format!("{path} equals: {count} documents, by terms")
+            }
+            Comparison::Long { number, .. } => {
+                let count =
+                    self.count(equals_term(&hash_path(path), &Scalar::Number(number.nearest)))?;
+                format!("{path} against a long number: {count} documents must be read")
+            }
+            Comparison::Range(..) | Comparison::StartsWith(_) | Comparison::Decimal { .. } => {
+                let count = self.count_irregular(path)?;
+                let how = match self.columns.column_name(path) {
+                    Some(_) => "by its column",
+                    None => "it has no column",
+                };
+                format!("{path} within a range: {how}, {count} documents must be read")
+            }
+        })
+    }
+
+    /// Whether one of the conditions is an `=` that matches less than a quarter of all documents.
+    fn is_selective(&self, conditions: &[Condition]) -> tantivy::Result<bool> {
+        for condition in conditions {
+            if let Condition::Compare(path, Comparison::Equals(scalar)) = condition
+                && self.count(equals_term(&hash_path(path), scalar))? * 4 < self.searcher.num_docs()
             {
                 return Ok(true);
             }
@@ -116,107 +254,52 @@ impl Lookup<'_> {
         Ok(false)
     }
 
-    /// The range, if it is one of numbers and the column has the only value of every document.
-    fn look_at(&self, path: &Path, bounds: &Bounds) -> tantivy::Result<Option<Within>> {
-        let Some(column) = self.columns.column(path) else { return Ok(None) };
-        if !is_number(bounds) || self.odd(path)?.is_some() || !self.has_one_value(path, true)? {
+    /// Separates the ranges from the other operands of an `and`. The cost of a range is that of the documents
+    /// within it, so the ranges of one path are intersected. That is possible only if no document
+    /// has several values, of which each could match one of the ranges.
+    fn split_operands<'c>(&self, conditions: &'c [Condition]) -> tantivy::Result<Operands<'c>> {
+        let mut ranges: Vec<PathRange<'c>> = Vec::new();
+        let mut others = Vec::new();
+        for condition in conditions {
+            let Some(new) = PathRange::from_condition(condition) else {
+                others.push(condition);
+                continue;
+            };
+            let earlier = ranges.iter_mut().find(|earlier| {
+                earlier.path == new.path && earlier.range.is_numeric() == new.range.is_numeric()
+            });
+            if let Some(earlier) = earlier
+                && self.is_single_valued(&new)?
+            {
+                earlier.range.intersect(new.range);
+            } else {
+                ranges.push(new);
+            }
+        }
+        Ok(Operands { ranges, others })
+    }
+
+    /// The check for a range. `None` unless it is a range of numbers, and the column has the only value of every
+    /// document.
+    fn range_check(&self, range: &PathRange<'_>) -> tantivy::Result<Option<RangeCheck>> {
+        let Some(column) = self.columns.column_name(range.path) else { return Ok(None) };
+        let Some(bounds) = range.range.number_bounds() else { return Ok(None) };
+        if self.count_irregular(range.path)? > 0 || !self.is_single_valued(range)? {
             return Ok(None);
         }
-        let number = |edge: &Bound<Edge>| {
-            edge.as_ref().map(|edge| match edge {
-                Edge::Number(number) => *number,
-                Edge::Text(_) => unreachable!("both ends are numbers"),
-            })
-        };
-        Ok(Some(Within { column, bounds: (number(&bounds.0), number(&bounds.1)) }))
+        Ok(Some(RangeCheck { column, bounds }))
     }
 
-    /// The clauses for the documents with a label.
-    pub(super) fn labelled(&self, label: &Label) -> Clauses {
-        let clause = |occur, label: &Label| label_term(label).map(|term| (occur, self.term(term)));
-        match label {
-            Label::Kind(AssetKind::Asset) => {
-                let others = AssetKind::WITHOUT_SHARES.map(Label::Kind);
-                others.iter().filter_map(|other| clause(Occur::MustNot, other)).collect()
-            }
-            Label::Id(prefix) => {
-                let id =
-                    Bound::Included(Term::from_field_u64(self.fields.short_id, prefix.short()));
-                vec![(Occur::Must, Box::new(RangeQuery::new(id.clone(), id)))]
-            }
-            label => clause(Occur::Must, label).into_iter().collect(),
-        }
-    }
-
-    /// The documents that may match a condition, or those that certainly match.
-    pub(super) fn query(
-        &self,
-        condition: &Condition,
-        may: bool,
-    ) -> tantivy::Result<Box<dyn Query>> {
-        match condition {
-            Condition::Any(some) => {
-                let some = some.iter().map(|condition| self.query(condition, may));
-                Ok(Box::new(BooleanQuery::union(some.collect::<Result<_, _>>()?)))
-            }
-            Condition::All(all) => {
-                let mut clauses: Clauses = Vec::new();
-                for (path, bounds) in self.ranges(all)? {
-                    clauses.push((Occur::Must, self.within(path, bounds)?.query(may)));
-                }
-                for condition in all.iter().filter(|condition| bounds_of(condition).is_none()) {
-                    clauses.push(self.clause(condition, may)?);
-                }
-                Ok(all_of(clauses))
-            }
-            Condition::Not(_) => Ok(all_of(vec![self.clause(condition, may)?])),
-            Condition::Exists(_) | Condition::Compare(..) => Ok(self.leaf(condition)?.query(may)),
-            Condition::HasNumber(_, _, number) if may => Ok(self.with_number(*number)),
-            Condition::HasNumber(..) => Ok(Box::new(EmptyQuery)),
-        }
-    }
-
-    /// The documents with a number at any path. The paths with a column are known, and the others share a term.
-    fn with_number(&self, number: f64) -> Box<dyn Query> {
-        let of_term = |name: &str| Path::parse(&format!("metadata.\"$cairn\".{name}")).ok();
-        let skipped =
-            Vec::from_iter(COUNTING_TERMS.into_iter().filter_map(of_term).map(|it| path_name(&it)));
-        let names = self.columns.names().filter(|it| !skipped.contains(it));
-        let terms =
-            names.map(|it| equals_term(it, &Scalar::Number(number))).chain([number_term(number)]);
-        Box::new(BooleanQuery::union(terms.map(|it| self.term(it)).collect()))
-    }
-
-    /// The ranges among conditions that all must hold. The cost of a range is that of the documents
-    /// within it, so the two bounds of one range are combined. That is possible only if no document
-    /// has several values, of which each could match one of the bounds.
-    fn ranges<'c>(&self, all: &'c [Condition]) -> tantivy::Result<Vec<(&'c Path, Bounds)>> {
-        let mut ranges: Vec<(&Path, Bounds)> = Vec::new();
-        for (path, bounds) in all.iter().filter_map(bounds_of) {
-            let same = ranges
-                .iter_mut()
-                .find(|(other, there)| *other == path && is_number(there) == is_number(&bounds));
-            match same {
-                Some((_, there)) if self.has_one_value(path, is_number(&bounds))? => {
-                    *there = intersection(std::mem::replace(there, NOTHING), bounds);
-                }
-                _ => ranges.push((path, bounds)),
-            }
-        }
-        Ok(ranges)
-    }
-
-    /// Whether no document has more than one number, or more than one string, in the column of a
-    /// path.
-    fn has_one_value(&self, path: &Path, numbers: bool) -> tantivy::Result<bool> {
-        let Some(column) = self.columns.column(path) else { return Ok(true) };
-        let column = format!("columns.{column}");
+    /// Whether no document has several values of the range's type in the column of its path.
+    fn is_single_valued(&self, range: &PathRange<'_>) -> tantivy::Result<bool> {
+        let Some(column) = self.columns.column_name(range.path) else { return Ok(true) };
+        let column = column_path(column);
         for segment in self.searcher.segment_readers() {
-            let fast = segment.fast_fields();
-            let cardinality = if numbers {
-                fast.column_opt::<f64>(&column)?.map(|numbers| numbers.get_cardinality())
+            let fast_fields = segment.fast_fields();
+            let cardinality = if range.range.is_numeric() {
+                fast_fields.column_opt::<f64>(&column)?.map(|numbers| numbers.get_cardinality())
             } else {
-                fast.str(&column)?.map(|texts| texts.ords().get_cardinality())
+                fast_fields.str(&column)?.map(|texts| texts.ords().get_cardinality())
             };
             if cardinality == Some(Cardinality::Multivalued) {
                 return Ok(false);
@@ -225,143 +308,126 @@ impl Lookup<'_> {
         Ok(true)
     }
 
-    fn clause(&self, condition: &Condition, may: bool) -> tantivy::Result<(Occur, Box<dyn Query>)> {
+    fn and_query(
+        &self,
+        operands: Operands<'_>,
+        certainty: Certainty,
+    ) -> tantivy::Result<Box<dyn Query>> {
+        let mut clauses = Clauses::new();
+        for PathRange { path, range } in operands.ranges {
+            clauses.push((Occur::Must, self.range_queries(path, range)?.into_query(certainty)));
+        }
+        for condition in operands.others {
+            clauses.push(self.clause(condition, certainty)?);
+        }
+        Ok(all_of(clauses))
+    }
+
+    fn clause(&self, condition: &Condition, certainty: Certainty) -> tantivy::Result<Clause> {
         match condition {
-            Condition::Not(inner) => Ok((Occur::MustNot, self.query(inner, !may)?)),
-            other => Ok((Occur::Must, self.query(other, may)?)),
+            Condition::Not(negated) => {
+                Ok((Occur::MustNot, self.condition_query(negated, certainty.opposite())?))
+            }
+            other => Ok((Occur::Must, self.condition_query(other, certainty)?)),
         }
     }
 
-    fn leaf(&self, condition: &Condition) -> tantivy::Result<Leaf> {
-        match condition {
-            Condition::Compare(path, Test::Equals(scalar)) => {
-                Ok(self.exact(equals_term(&path_name(path), scalar)))
-            }
-            Condition::Compare(path, Test::Long(side, long)) => {
-                let same = self.term(equals_term(&path_name(path), &Scalar::Number(long.nearest)));
-                self.rounded(path, *side, long.nearest, same)
-            }
-            Condition::Compare(path, Test::Decimal(side, _, nearest)) => {
-                let at = Bound::Included(Edge::Number(*nearest));
-                self.rounded(path, *side, *nearest, self.in_column(path, (at.clone(), at)))
-            }
-            Condition::Exists(path) => Ok(self.exact(exists_term(&path_name(path)))),
-            other => {
-                let (path, bounds) = bounds_of(other).expect("only comparisons are leaves");
-                self.within(path, bounds)
-            }
-        }
-    }
-
-    /// A comparison with a number of which the index has only the nearest double. The documents with the `same` double
-    /// must be read.
-    fn rounded(
+    fn comparison_queries(
         &self,
         path: &Path,
-        side: Option<Side>,
+        comparison: &Comparison,
+    ) -> tantivy::Result<ComparisonQueries> {
+        let equal_to =
+            |scalar: &Scalar| self.fields.term_query(equals_term(&hash_path(path), scalar));
+        match comparison {
+            Comparison::Equals(scalar) => {
+                Ok(ComparisonQueries { certain: equal_to(scalar), doubtful: None })
+            }
+            Comparison::Range(inequality, limit) => {
+                self.range_queries(path, ValueRange::new(*inequality, limit))
+            }
+            Comparison::StartsWith(prefix) => {
+                self.range_queries(path, ValueRange::with_prefix(prefix))
+            }
+            Comparison::Long { inequality, number } => {
+                let same_double = equal_to(&Scalar::Number(number.nearest));
+                self.rounded_queries(path, *inequality, number.nearest, same_double)
+            }
+            Comparison::Decimal { inequality, nearest, .. } => {
+                let same_double = self.column_query(path, ValueRange::exactly(*nearest));
+                self.rounded_queries(path, *inequality, *nearest, same_double)
+            }
+        }
+    }
+
+    /// The queries for a comparison with a number of which the index has only the nearest double. `same_double` finds
+    /// the documents with that double, which must be read.
+    fn rounded_queries(
+        &self,
+        path: &Path,
+        inequality: Option<Inequality>,
         nearest: f64,
-        same: Box<dyn Query>,
-    ) -> tantivy::Result<Leaf> {
-        let beyond = |side| self.in_column(path, range(side, &Edge::Number(nearest)));
-        let holds: Box<dyn Query> = match side {
+        same_double: Box<dyn Query>,
+    ) -> tantivy::Result<ComparisonQueries> {
+        let limit = Limit::Number(nearest);
+        let certain: Box<dyn Query> = match inequality {
             None => Box::new(EmptyQuery),
-            Some(Side::Below | Side::BelowOrAt) => beyond(Side::Below),
-            Some(Side::Above | Side::AboveOrAt) => beyond(Side::Above),
+            Some(Inequality::Less | Inequality::LessOrEqual) => {
+                self.column_query(path, ValueRange::new(Inequality::Less, &limit))
+            }
+            Some(Inequality::Greater | Inequality::GreaterOrEqual) => {
+                self.column_query(path, ValueRange::new(Inequality::Greater, &limit))
+            }
         };
+        let mut doubtful: Vec<Box<dyn Query>> = Vec::new();
         // Every number has a term, and only decimal strings need their column for `=`.
-        let odd = if side.is_some() || path.is_decimal { self.odd(path)? } else { None };
-        let doubtful = BooleanQuery::union(odd.into_iter().chain([same]).collect());
-        Ok(Leaf { holds, doubtful: Some(Box::new(doubtful)) })
+        if inequality.is_some() || path.is_decimal {
+            doubtful.extend(self.irregular_query(path)?);
+        }
+        doubtful.push(same_double);
+        Ok(ComparisonQueries { certain, doubtful: Some(Box::new(BooleanQuery::union(doubtful))) })
     }
 
-    /// The documents with a value within the bounds.
-    fn within(&self, path: &Path, bounds: Bounds) -> tantivy::Result<Leaf> {
-        Ok(Leaf { holds: self.in_column(path, bounds), doubtful: self.odd(path)? })
+    fn range_queries(&self, path: &Path, range: ValueRange) -> tantivy::Result<ComparisonQueries> {
+        Ok(ComparisonQueries {
+            certain: self.column_query(path, range),
+            doubtful: self.irregular_query(path)?,
+        })
     }
 
-    fn in_column(&self, path: &Path, bounds: Bounds) -> Box<dyn Query> {
-        let Some(column) = self.columns.column(path) else { return Box::new(EmptyQuery) };
-        let term = |edge: Edge| self.column_term(&column, &edge);
-        Box::new(RangeQuery::new(bounds.0.map(term), bounds.1.map(term)))
-    }
-
-    fn exact(&self, term: Fact) -> Leaf {
-        Leaf { holds: self.term(term), doubtful: None }
-    }
-
-    /// The documents with values at this path that are not in its column, if there are any.
-    pub(super) fn odd(&self, path: &Path) -> tantivy::Result<Option<Box<dyn Query>>> {
-        let name = path_name(path);
-        Ok((self.odd_count(path)? > 0).then(|| {
-            if path.is_decimal {
-                all_of(vec![
-                    (Occur::Must, self.term(exists_term(&name))),
-                    (Occur::MustNot, self.term(decimal_term(&name))),
-                ])
-            } else {
-                self.term(odd_term(&name))
+    /// The documents with a value within the range in the column of a path.
+    fn column_query(&self, path: &Path, range: ValueRange) -> Box<dyn Query> {
+        let Some(column) = self.columns.column_name(path) else { return Box::new(EmptyQuery) };
+        let to_term = |limit: Limit| {
+            let mut term = Term::from_field_json_path(self.fields.columns, column, false);
+            match limit {
+                Limit::Number(number) => term.append_type_and_fast_value(number),
+                Limit::Text(text) => term.append_type_and_str(&text),
             }
-        }))
+            term
+        };
+        Box::new(RangeQuery::new(range.lower.map(to_term), range.upper.map(to_term)))
     }
 
-    fn odd_count(&self, path: &Path) -> tantivy::Result<u64> {
-        let name = path_name(path);
+    /// The documents with a number at any path. The paths with a column are known, and the others share a term.
+    fn number_query(&self, number: f64) -> Box<dyn Query> {
+        let counters = counter_paths();
+        let mut queries = Vec::new();
+        for path_hash in self.columns.paths().filter(|path_hash| !counters.contains(path_hash)) {
+            queries.push(self.fields.term_query(equals_term(path_hash, &Scalar::Number(number))));
+        }
+        queries.push(self.fields.term_query(number_term(number)));
+        Box::new(BooleanQuery::union(queries))
+    }
+
+    fn count_irregular(&self, path: &Path) -> tantivy::Result<u64> {
+        let path_hash = hash_path(path);
         if !path.is_decimal {
-            return self.count(odd_term(&name));
+            return self.count(irregular_term(&path_hash));
         }
-        Ok(self.count(exists_term(&name))?.saturating_sub(self.count(decimal_term(&name))?))
-    }
-
-    /// The number of documents with a term.
-    pub(super) fn count(&self, term: Fact) -> tantivy::Result<u64> {
-        self.searcher.doc_freq(&Term::from_field_bytes(self.fields.terms, &term))
-    }
-
-    pub(super) fn term(&self, term: Fact) -> Box<dyn Query> {
-        let term = Term::from_field_bytes(self.fields.terms, &term);
-        Box::new(TermQuery::new(term, IndexRecordOption::Basic))
-    }
-
-    fn column_term(&self, column: &str, edge: &Edge) -> Term {
-        let mut term = Term::from_field_json_path(self.fields.columns, column, false);
-        match edge {
-            Edge::Number(number) => term.append_type_and_fast_value(*number),
-            Edge::Text(text) => term.append_type_and_str(text),
-        }
-        term
-    }
-
-    /// Describes in one line for each comparison how it is looked up.
-    pub(super) fn explain(&self, condition: &Condition) -> tantivy::Result<Vec<String>> {
-        match condition {
-            Condition::Any(inner) | Condition::All(inner) => {
-                let lines = inner.iter().map(|condition| self.explain(condition));
-                Ok(lines.collect::<Result<Vec<_>, _>>()?.concat())
-            }
-            Condition::Not(inner) => self.explain(inner),
-            Condition::HasNumber(..) => Ok(vec!["a number in any field: by terms".to_owned()]),
-            Condition::Exists(path) => {
-                let count = self.count(exists_term(&path_name(path)))?;
-                Ok(vec![format!("exists {path}: {count} documents, by terms")])
-            }
-            Condition::Compare(path, Test::Equals(scalar)) => {
-                let count = self.count(equals_term(&path_name(path), scalar))?;
-                Ok(vec![format!("{path} equals: {count} documents, by terms")])
-            }
-            Condition::Compare(path, Test::Long(_, long)) => {
-                let same =
-                    self.count(equals_term(&path_name(path), &Scalar::Number(long.nearest)))?;
-                Ok(vec![format!("{path} against a long number: {same} documents must be read")])
-            }
-            Condition::Compare(path, Test::Range(..) | Test::Begins(_) | Test::Decimal(..)) => {
-                let odd = self.odd_count(path)?;
-                let how = match self.columns.column(path) {
-                    Some(_) => "by its column",
-                    None => "it has no column",
-                };
-                Ok(vec![format!("{path} within a range: {how}, {odd} documents must be read")])
-            }
-        }
+        let with_value = self.count(exists_term(&path_hash))?;
+        let with_decimals = self.count(decimal_term(&path_hash))?;
+        Ok(with_value.saturating_sub(with_decimals))
     }
 }
 
@@ -373,123 +439,9 @@ pub(super) fn all_of(mut clauses: Clauses) -> Box<dyn Query> {
     Box::new(BooleanQuery::new(clauses))
 }
 
-/// At least one side is bounded.
-type Bounds = (Bound<Edge>, Bound<Edge>);
-
-const NOTHING: Bounds = (Bound::Unbounded, Bound::Unbounded);
-
-/// The bounds, if the condition is a range.
-fn bounds_of(condition: &Condition) -> Option<(&Path, Bounds)> {
-    match condition {
-        Condition::Compare(path, Test::Range(side, edge)) => Some((path, range(*side, edge))),
-        Condition::Compare(path, Test::Begins(start)) => Some((path, begins(start))),
-        _ => None,
-    }
-}
-
-fn is_number((low, _): &Bounds) -> bool {
-    matches!(low, Bound::Included(Edge::Number(_)) | Bound::Excluded(Edge::Number(_)))
-}
-
-/// The intersection of two ranges of the same type.
-fn intersection(one: Bounds, other: Bounds) -> Bounds {
-    let before = |a: &Edge, b: &Edge| match (a, b) {
-        (Edge::Number(a), Edge::Number(b)) => a.total_cmp(b),
-        (Edge::Text(a), Edge::Text(b)) => a.cmp(b),
-        _ => unreachable!("bounds of one kind"),
-    };
-    // The stricter of two bounds. Of two equal values, the excluded one.
-    let tighter = |one: Bound<Edge>, other: Bound<Edge>, wanted: Ordering| {
-        let (a, b) = match (&one, &other) {
-            (Bound::Unbounded, _) => return other,
-            (_, Bound::Unbounded) => return one,
-            (Bound::Included(a) | Bound::Excluded(a), Bound::Included(b) | Bound::Excluded(b)) => {
-                (a, b)
-            }
-        };
-        match before(a, b) {
-            Ordering::Equal if matches!(one, Bound::Excluded(_)) => one,
-            Ordering::Equal => other,
-            found if found == wanted => one,
-            _ => other,
-        }
-    };
-    (tighter(one.0, other.0, Ordering::Greater), tighter(one.1, other.1, Ordering::Less))
-}
-
-fn range(side: Side, edge: &Edge) -> Bounds {
-    // The other bound restricts the range to values of the same type.
-    let (lowest, highest) = match edge {
-        Edge::Number(_) => {
-            let [low, high] = [f64::NEG_INFINITY, f64::INFINITY].map(Edge::Number);
-            (Bound::Included(low), Bound::Included(high))
-        }
-        Edge::Text(_) => (Bound::Included(Edge::Text(String::new())), Bound::Unbounded),
-    };
-    match side {
-        Side::Below => (lowest, Bound::Excluded(edge.clone())),
-        Side::BelowOrAt => (lowest, Bound::Included(edge.clone())),
-        Side::Above => (Bound::Excluded(edge.clone()), highest),
-        Side::AboveOrAt => (Bound::Included(edge.clone()), highest),
-    }
-}
-
-/// The range of all strings that begin with `start`.
-fn begins(start: &str) -> Bounds {
-    let mut end: Vec<char> = start.chars().collect();
-    let mut after = Bound::Unbounded;
-    while let Some(last) = end.pop() {
-        // Surrogates are not characters: U+E000 follows U+D7FF.
-        let next = (u32::from(last) + 1..=u32::from(char::MAX)).find_map(char::from_u32);
-        if let Some(next) = next {
-            end.push(next);
-            after = Bound::Excluded(Edge::Text(end.into_iter().collect()));
-            break;
-        }
-    }
-    (Bound::Included(Edge::Text(start.to_owned())), after)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn two_ranges_meet_where_both_hold() {
-        let number = |number: f64| Edge::Number(number);
-        let low = f64::NEG_INFINITY;
-        let high = f64::INFINITY;
-        let below = |edge| range(Side::Below, &number(edge));
-        let from = |edge| range(Side::AboveOrAt, &number(edge));
-        let above = |edge| range(Side::Above, &number(edge));
-        let included = |edge| Bound::Included(number(edge));
-        let excluded = |edge| Bound::Excluded(number(edge));
-        for (one, other, both) in [
-            (from(1.0), below(2.0), (included(1.0), excluded(2.0))),
-            (from(1.0), above(1.0), (excluded(1.0), included(high))),
-            (above(3.0), from(1.0), (excluded(3.0), included(high))),
-            (below(5.0), below(4.0), (included(low), excluded(4.0))),
-            (from(3.0), below(2.0), (included(3.0), excluded(2.0))),
-        ] {
-            assert_eq!(intersection(one.clone(), other.clone()), both);
-            assert_eq!(intersection(other, one), both);
-        }
-        let text = |text: &str| Edge::Text(text.to_owned());
-        let both = intersection(begins("b"), range(Side::Above, &text("ba")));
-        assert_eq!(both, (Bound::Excluded(text("ba")), Bound::Excluded(text("c"))));
-    }
-
-    #[test]
-    fn what_begins_with_a_string_ends_where_nothing_does() {
-        let text = |text: &str| Edge::Text(text.to_owned());
-        for (start, end) in [
-            ("ab", Bound::Excluded(text("ac"))),
-            ("a\u{d7ff}", Bound::Excluded(text("a\u{e000}"))),
-            ("a\u{10ffff}\u{10ffff}", Bound::Excluded(text("b"))),
-            ("\u{10ffff}", Bound::Unbounded),
-            ("", Bound::Unbounded),
-        ] {
-            assert_eq!(begins(start), (Bound::Included(text(start)), end));
-        }
-    }
+fn counter_paths() -> [PathHash; COUNTER_FIELDS.len()] {
+    COUNTER_FIELDS.map(|field| {
+        let path = Path::parse(&format!("metadata.\"$cairn\".{field}"));
+        hash_path(&path.expect("the fields consist of plain keys"))
+    })
 }

@@ -10,45 +10,50 @@ use tantivy::{
 
 use super::{
     IndexState,
-    watermark::{Unopened, check, files_of},
+    files::{CheckError, check_file, segment_files},
 };
 
 /// tantivy's usual policy, for segments that are not damaged. A segment with deleted documents is rewritten at once,
 /// because it has erased words.
-pub(super) struct CheckedMerges(pub(super) Arc<IndexState>);
+pub(super) struct CheckedMergePolicy {
+    pub(super) state: Arc<IndexState>,
+}
 
-impl CheckedMerges {
-    /// Reads the files of a segment from the page cache, as the merge will. Reports damage.
-    fn is_intact(&self, segment: &SegmentMeta) -> bool {
-        let IndexState { path, fields, .. } = &*self.0;
-        let mut metas = IndexMeta::with_schema(fields.schema.clone());
+impl CheckedMergePolicy {
+    /// Reads the files of a segment from the page cache, as the merge will. Reports damage, and returns whether the
+    /// segment is intact.
+    fn check_segment(&self, segment: &SegmentMeta) -> bool {
+        let mut metas = IndexMeta::with_schema(self.state.fields.schema.clone());
         metas.segments.push(segment.clone());
-        let mut files = files_of(&metas).into_iter();
-        let checked =
-            files.try_for_each(|file| check(path.join(file), |it| File::open(it), &|| true));
-        if let Err(Unopened::Unusable { path, why }) = &checked {
-            self.0.report_damage(path, why);
+        for file in segment_files(&metas) {
+            let checked =
+                check_file(self.state.directory.join(file), |path| File::open(path), &|| true);
+            if let Err(CheckError::Damaged(defect)) = checked {
+                self.state.report_damage(&defect);
+                return false;
+            }
         }
-        checked.is_ok()
+        true
     }
 }
 
-impl MergePolicy for CheckedMerges {
+impl MergePolicy for CheckedMergePolicy {
     fn compute_merge_candidates(&self, segments: &[SegmentMeta]) -> Vec<MergeCandidate> {
-        let (stale, others): (Vec<_>, Vec<_>) =
+        let (with_deletions, others): (Vec<_>, Vec<_>) =
             segments.iter().cloned().partition(SegmentMeta::has_deletes);
-        let mut merges: Vec<_> = stale.iter().map(|it| MergeCandidate(vec![it.id()])).collect();
+        let mut merges: Vec<_> =
+            with_deletions.iter().map(|segment| MergeCandidate(vec![segment.id()])).collect();
         merges.extend(LogMergePolicy::default().compute_merge_candidates(&others));
-        merges.retain(|merge| {
-            let mut merged = segments.iter().filter(|segment| merge.0.contains(&segment.id()));
-            merged.all(|segment| self.is_intact(segment))
+        merges.retain(|MergeCandidate(ids)| {
+            let mut inputs = segments.iter().filter(|segment| ids.contains(&segment.id()));
+            inputs.all(|segment| self.check_segment(segment))
         });
         merges
     }
 }
 
-impl fmt::Debug for CheckedMerges {
+impl fmt::Debug for CheckedMergePolicy {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str("CheckedMerges")
+        formatter.write_str("CheckedMergePolicy")
     }
 }

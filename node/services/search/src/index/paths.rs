@@ -7,162 +7,179 @@ use cairn_ledger::json::Value;
 
 use super::{
     columns::{Column, Columns},
-    schema::{
-        Fact, Name, child_name, decimal_term, equals_term, equals_text_term, exists_term,
-        number_term, odd_term, root_name,
+    terms::{
+        PathHash, TermHash, decimal_term, equals_term, equals_text_term, exists_term, hash_child,
+        hash_root, irregular_term, number_term,
     },
     writer::FieldValue,
 };
 use crate::{
-    document::Root,
-    filter::{self, Scalar},
-    order::cut,
+    filter::{Root, Scalar, decimal_as_double, number_as_double},
+    order::sort_prefix,
 };
 
 /// Clients choose the paths, so a larger cache is emptied after the document.
 const CACHE_BYTES_MAX: usize = 256 * 1024;
 
+/// An index into [`PathCollector::nodes`].
+type NodeId = usize;
+
 /// The tree of known paths, and the values of the current document.
-pub(super) struct Paths {
+pub(super) struct PathCollector {
     /// The roots come first, in the order of [`Root`].
     nodes: Vec<PathNode>,
     cache_bytes: usize,
     /// The nodes at which the document has values.
-    visited: Vec<usize>,
-    /// Its numbers and strings, with their nodes.
-    values: Vec<(usize, FieldValue)>,
-    /// Those of its strings that are decimal numbers.
-    decimals: Vec<(usize, f64)>,
-    /// The path of the term `idempotency`.
-    idempotency: Name,
+    visited: Vec<NodeId>,
+    /// The numbers and strings of the document.
+    values: Vec<NodeValue>,
+    /// The strings of the document that are decimal numbers, as doubles.
+    decimals: Vec<NodeValue>,
+    /// The path `metadata.$cairn.idempotency`.
+    idempotency: PathHash,
 }
 
 struct PathNode {
-    name: Name,
-    exists: Fact,
-    odd: Fact,
-    decimal: Fact,
+    hash: PathHash,
+    exists_term: TermHash,
+    irregular_term: TermHash,
+    decimal_term: TermHash,
     /// False within the term `idempotency`, whose random values nobody sorts by.
-    takes_column: bool,
-    children: HashMap<Box<str>, usize>,
-    found: Found,
+    may_have_column: bool,
+    children: HashMap<Box<str>, NodeId>,
+    kinds: ValueKinds,
     column: Option<Column>,
 }
 
-/// The kinds of values that the current document has at a path.
-#[derive(Default, PartialEq)]
-struct Found {
-    numbers: bool,
-    texts: bool,
-    /// Whether another value precedes the first number or string.
-    other_first: bool,
-    /// Whether any value is no decimal string.
-    not_decimal: bool,
+struct NodeValue {
+    node: NodeId,
+    value: FieldValue,
 }
 
-impl Paths {
+/// The kinds of values that the current document has at a path. Each value sets at least one flag.
+#[derive(Default, PartialEq)]
+struct ValueKinds {
+    has_numbers: bool,
+    has_texts: bool,
+    /// Whether the first value is neither a number nor a string.
+    starts_with_other: bool,
+    /// Whether any value is no decimal string.
+    has_non_decimal: bool,
+}
+
+impl PathCollector {
     pub(super) fn new() -> Self {
-        let nodes = [Root::Asset, Root::Metadata].map(|root| PathNode::new(root_name(root))).into();
-        let idempotency =
-            child_name(&child_name(&root_name(Root::Metadata), "$cairn"), "idempotency");
-        let (visited, values, decimals) = Default::default();
-        Self { nodes, cache_bytes: 0, visited, values, decimals, idempotency }
+        let asset = hash_root(Root::Asset);
+        let metadata = hash_root(Root::Metadata);
+        Self {
+            nodes: vec![PathNode::new(asset), PathNode::new(metadata)],
+            cache_bytes: 0,
+            visited: Vec::new(),
+            values: Vec::new(),
+            decimals: Vec::new(),
+            idempotency: hash_child(&hash_child(&metadata, "$cairn"), "idempotency"),
+        }
     }
 
     /// Adds a part of the document. `add_term` may get a term several times.
-    pub(super) fn add(&mut self, root: Root, value: &Value<'_>, add_term: &mut impl FnMut(Fact)) {
-        self.visit(root as usize, value, add_term);
+    pub(super) fn add(
+        &mut self,
+        root: Root,
+        value: &Value<'_>,
+        add_term: &mut impl FnMut(TermHash),
+    ) {
+        self.visit(root as NodeId, value, add_term);
     }
 
     /// Ends the document, and returns the values of its columns.
     pub(super) fn finish(
         &mut self,
         columns: &mut Columns,
-        add_term: &mut impl FnMut(Fact),
+        add_term: &mut impl FnMut(TermHash),
     ) -> FieldValue {
         // The order of a document's keys does not decide which path gets the last column.
-        self.visited.sort_unstable_by_key(|at| self.nodes[*at].name);
-        for at in self.visited.drain(..) {
-            let node = &mut self.nodes[at];
-            let Found { numbers, texts, other_first, not_decimal } =
-                std::mem::take(&mut node.found);
-            if numbers || texts {
-                node.column = node.takes_column.then(|| columns.seen(&node.name)).flatten();
-                if (numbers && texts) || other_first || node.column.is_none() {
-                    add_term(node.odd);
-                } else if !not_decimal {
-                    add_term(node.decimal);
-                }
+        self.visited.sort_unstable_by_key(|node| self.nodes[*node].hash);
+        for node in self.visited.drain(..) {
+            self.nodes[node].finish(columns, add_term);
+        }
+        let mut column_values = Vec::new();
+        for NodeValue { node, value } in self.values.drain(..) {
+            if let Some(column) = self.nodes[node].column {
+                column_values.push((column.name(), value));
+            } else if let FieldValue::Number(number) = value {
+                add_term(number_term(number));
             }
         }
-        for (at, value) in &self.values {
-            if let (FieldValue::Number(number), None) = (value, self.nodes[*at].column) {
-                add_term(number_term(*number));
+        for NodeValue { node, value } in self.decimals.drain(..) {
+            if let Some(column) = self.nodes[node].column {
+                column_values.push((column.decimal_name(), value));
             }
         }
-        let values = self.values.drain(..);
-        let values = values.filter_map(|(at, value)| Some((self.nodes[at].column?.name(), value)));
-        let decimals = self.decimals.drain(..).filter_map(|(at, number)| {
-            Some((self.nodes[at].column?.decimal_name(), FieldValue::Number(number)))
-        });
-        let values = values.chain(decimals).collect();
         if self.cache_bytes > CACHE_BYTES_MAX {
             *self = Self::new();
         }
-        FieldValue::Columns(values)
+        FieldValue::Columns(column_values)
     }
 
     /// Adds a value and its members, in the order in which [`crate::Path`] finds them.
-    fn visit(&mut self, at: usize, value: &Value<'_>, add_term: &mut impl FnMut(Fact)) {
+    fn visit(&mut self, node: NodeId, value: &Value<'_>, add_term: &mut impl FnMut(TermHash)) {
         if let Value::Array(elements) = value {
-            elements.iter().for_each(|element| self.visit(at, element, add_term));
+            for element in elements {
+                self.visit(node, element, add_term);
+            }
             return;
         }
-        let PathNode { name, exists, found, takes_column, .. } = &mut self.nodes[at];
-        if *found == Found::default() {
-            self.visited.push(at);
+        let path = &mut self.nodes[node];
+        let is_first_value = path.kinds == ValueKinds::default();
+        if is_first_value {
+            self.visited.push(node);
         }
         if !value.is_null() {
-            add_term(*exists);
+            add_term(path.exists_term);
         }
         match value {
-            Value::Null => add_term(equals_term(name, &Scalar::Null)),
-            Value::Bool(value) => add_term(equals_term(name, &Scalar::Bool(*value))),
+            Value::Null => add_term(equals_term(&path.hash, &Scalar::Null)),
+            Value::Bool(value) => add_term(equals_term(&path.hash, &Scalar::Bool(*value))),
             Value::Number(_) => {
-                if let Some(number) = filter::number(value) {
-                    found.numbers = true;
-                    self.values.push((at, FieldValue::Number(number)));
-                    add_term(equals_term(name, &Scalar::Number(number)));
+                if let Some(number) = number_as_double(value) {
+                    path.kinds.has_numbers = true;
+                    self.values.push(NodeValue { node, value: FieldValue::Number(number) });
+                    add_term(equals_term(&path.hash, &Scalar::Number(number)));
                 }
             }
             Value::String(text) => {
-                found.texts = true;
-                if *takes_column {
-                    self.values.push((at, FieldValue::Text(cut(text).to_owned())));
+                path.kinds.has_texts = true;
+                if path.may_have_column {
+                    let value = FieldValue::Text(sort_prefix(text).to_owned());
+                    self.values.push(NodeValue { node, value });
                 }
-                add_term(equals_text_term(name, text));
+                add_term(equals_text_term(&path.hash, text));
             }
             Value::Array(_) | Value::Object(_) => {}
         }
-        match value.as_str().and_then(filter::decimal) {
-            Some(number) => self.decimals.push((at, number)),
-            None => found.not_decimal = true,
+        match value.as_str().and_then(decimal_as_double) {
+            Some(number) => {
+                self.decimals.push(NodeValue { node, value: FieldValue::Number(number) })
+            }
+            None => path.kinds.has_non_decimal = true,
         }
-        found.other_first |= !found.numbers && !found.texts;
+        if !path.kinds.has_sortable() {
+            path.kinds.starts_with_other = true;
+        }
         for (key, member) in value.as_object().unwrap_or_default() {
-            let child = self.child(at, key);
+            let child = self.find_or_add_child(node, key);
             self.visit(child, member, add_term);
         }
     }
 
-    fn child(&mut self, parent: usize, key: &str) -> usize {
-        if let Some(known) = self.nodes[parent].children.get(key) {
-            return *known;
+    fn find_or_add_child(&mut self, parent: NodeId, key: &str) -> NodeId {
+        if let Some(child) = self.nodes[parent].children.get(key) {
+            return *child;
         }
         let child = self.nodes.len();
-        let name = child_name(&self.nodes[parent].name, key);
-        let takes_column = self.nodes[parent].takes_column && name != self.idempotency;
-        self.nodes.push(PathNode { takes_column, ..PathNode::new(name) });
+        let hash = hash_child(&self.nodes[parent].hash, key);
+        let may_have_column = self.nodes[parent].may_have_column && hash != self.idempotency;
+        self.nodes.push(PathNode { may_have_column, ..PathNode::new(hash) });
         self.nodes[parent].children.insert(key.into(), child);
         self.cache_bytes += size_of::<PathNode>() + key.len();
         child
@@ -170,12 +187,42 @@ impl Paths {
 }
 
 impl PathNode {
-    fn new(name: Name) -> Self {
-        let (children, found, column) = Default::default();
-        let exists = exists_term(&name);
-        let odd = odd_term(&name);
-        let decimal = decimal_term(&name);
-        Self { name, exists, odd, decimal, takes_column: true, children, found, column }
+    fn new(hash: PathHash) -> Self {
+        Self {
+            hash,
+            exists_term: exists_term(&hash),
+            irregular_term: irregular_term(&hash),
+            decimal_term: decimal_term(&hash),
+            may_have_column: true,
+            children: HashMap::new(),
+            kinds: ValueKinds::default(),
+            column: None,
+        }
+    }
+
+    /// Ends the current document at this path: updates `column`, and adds the term that says whether the column
+    /// describes the document.
+    fn finish(&mut self, columns: &mut Columns, add_term: &mut impl FnMut(TermHash)) {
+        let kinds = std::mem::take(&mut self.kinds);
+        if !kinds.has_sortable() {
+            return;
+        }
+        if self.may_have_column {
+            self.column = columns.count_occurrence(&self.hash);
+        }
+        let is_mixed = kinds.has_numbers && kinds.has_texts;
+        if is_mixed || kinds.starts_with_other || self.column.is_none() {
+            add_term(self.irregular_term);
+        } else if !kinds.has_non_decimal {
+            add_term(self.decimal_term);
+        }
+    }
+}
+
+impl ValueKinds {
+    /// Whether there is a value that a column can hold.
+    fn has_sortable(&self) -> bool {
+        self.has_numbers || self.has_texts
     }
 }
 
@@ -187,17 +234,17 @@ mod tests {
 
     #[test]
     fn the_cache_is_bounded_and_changes_no_term() {
-        let mut cached = Paths::new();
+        let mut cached = PathCollector::new();
         for number in 0..600 {
             let text = format!(r#"{{"a":[null,{number},"x"],"{number:0>999}":{{"a":true}}}}"#);
             let value = json::parse(text.as_bytes(), Strictness::Lenient).unwrap();
-            let terms = |paths: &mut Paths| {
+            let terms = |paths: &mut PathCollector| {
                 let mut terms = Vec::new();
                 paths.add(Root::Metadata, &value, &mut |term| terms.push(term));
                 paths.finish(&mut Columns::default(), &mut |term| terms.push(term));
                 terms
             };
-            assert_eq!(terms(&mut cached), terms(&mut Paths::new()));
+            assert_eq!(terms(&mut cached), terms(&mut PathCollector::new()));
             assert!(cached.nodes.len() < 600);
         }
     }

@@ -1,62 +1,120 @@
-//! Finds documents by their places. A place has no term, so this reads the column.
+//! The place of a transaction identifies its document. The index has it *packed* into one number, in a column.
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use cairn_ledger::{block::Place, ids::Height, limits::BLOCK_TRANSACTIONS_MAX};
 use tantivy::{
-    DocId, DocSet, Score, Searcher, SegmentReader, TERMINATED, Term,
+    DocAddress, DocId, DocSet, Score, Searcher, SegmentReader, TERMINATED,
     collector::DocSetCollector,
-    query::{ConstScorer, EnableScoring, Explanation, Occur, Query, Scorer, TermQuery, Weight},
-    schema::IndexRecordOption,
+    columnar::Column,
+    query::{ConstScorer, EnableScoring, Explanation, Occur, Query, Scorer, Weight},
 };
 
 use super::{
     conditions::all_of,
-    schema::{ERASED, Fields},
+    schema::{Fields, PLACE_FIELD},
+    terms,
 };
 
-/// Matches the documents at these packed places.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct AtPlaces(pub(super) Arc<BTreeSet<u64>>);
+/// The low bits of a packed place are the index within the block. Heights of the other 48 bits last for millions of
+/// years.
+const INDEX_BITS: u32 = 16;
+const INDEX_MAX: u64 = (1 << INDEX_BITS) - 1;
+const _: () = assert!(BLOCK_TRANSACTIONS_MAX <= 1 << INDEX_BITS);
 
-impl AtPlaces {
-    /// The packed places among these whose documents are of erased transactions.
-    pub(super) fn erased(
+/// Encodes a place as one number, in the order of the chain. A height or an index that is too large saturates.
+pub(super) fn pack_place(place: Place) -> u64 {
+    let height = place.height.0.min(u64::MAX >> INDEX_BITS);
+    let index = u64::from(place.index).min(INDEX_MAX);
+    (height << INDEX_BITS) | index
+}
+
+/// The greatest packed place in a block.
+pub(super) fn pack_block_end(height: Height) -> u64 {
+    pack_place(Place { height, index: u32::MAX })
+}
+
+pub(super) fn unpack_place(packed: u64) -> Place {
+    let index = u32::try_from(packed & INDEX_MAX).expect("16 bits fit 32");
+    Place { height: Height(packed >> INDEX_BITS), index }
+}
+
+/// The packed places of the documents in a segment.
+pub(super) fn place_column(segment: &SegmentReader) -> tantivy::Result<Column<u64>> {
+    segment.fast_fields().u64(PLACE_FIELD)
+}
+
+/// The packed places of the documents that match.
+pub(super) fn find_places(
+    searcher: &Searcher,
+    query: &dyn Query,
+) -> tantivy::Result<BTreeSet<u64>> {
+    let columns = PlaceColumns::open(searcher)?;
+    let addresses = searcher.search(query, &DocSetCollector)?;
+    Ok(addresses.into_iter().filter_map(|address| columns.packed_place(address)).collect())
+}
+
+/// The column of places of each segment.
+pub(super) struct PlaceColumns(Vec<Column<u64>>);
+
+impl PlaceColumns {
+    pub(super) fn open(searcher: &Searcher) -> tantivy::Result<Self> {
+        let columns = searcher.segment_readers().iter().map(place_column);
+        Ok(Self(columns.collect::<tantivy::Result<_>>()?))
+    }
+
+    pub(super) fn packed_place(&self, address: DocAddress) -> Option<u64> {
+        self.0[address.segment_ord as usize].first(address.doc_id)
+    }
+}
+
+/// Places, and the query for their documents. A place has no term, so the query reads the column.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct PlaceSet {
+    pub(super) packed: Arc<BTreeSet<u64>>,
+}
+
+impl PlaceSet {
+    pub(super) fn new(places: impl Iterator<Item = Place>) -> Self {
+        Self { packed: Arc::new(places.map(pack_place).collect()) }
+    }
+
+    /// The packed places in the set whose documents are of erased transactions.
+    pub(super) fn find_erased(
         &self,
         searcher: &Searcher,
         fields: &Fields,
     ) -> tantivy::Result<BTreeSet<u64>> {
-        let term = Term::from_field_bytes(fields.terms, &ERASED);
-        let erased = all_of(vec![
+        let query = all_of(vec![
             (Occur::Must, Box::new(self.clone())),
-            (Occur::Must, Box::new(TermQuery::new(term, IndexRecordOption::Basic))),
+            (Occur::Must, fields.term_query(terms::ERASED)),
         ]);
-        places_of(searcher, &*erased)
+        find_places(searcher, &*query)
     }
 }
 
-/// The packed places of the documents that match.
-pub(super) fn places_of(searcher: &Searcher, query: &dyn Query) -> tantivy::Result<BTreeSet<u64>> {
-    let columns = searcher.segment_readers().iter().map(|it| it.fast_fields().u64("place"));
-    let columns = columns.collect::<tantivy::Result<Vec<_>>>()?;
-    let found = searcher.search(query, &DocSetCollector)?.into_iter();
-    Ok(found.filter_map(|at| columns[at.segment_ord as usize].first(at.doc_id)).collect())
-}
-
-impl Query for AtPlaces {
+impl Query for PlaceSet {
     fn weight(&self, _: EnableScoring<'_>) -> tantivy::Result<Box<dyn Weight>> {
         Ok(Box::new(self.clone()))
     }
 }
 
-impl Weight for AtPlaces {
+impl Weight for PlaceSet {
     fn scorer(&self, segment: &SegmentReader, boost: Score) -> tantivy::Result<Box<dyn Scorer>> {
-        let column = segment.fast_fields().u64("place")?;
-        let wanted: Vec<_> =
-            self.0.range(column.min_value()..=column.max_value()).copied().collect();
-        let end = if wanted.is_empty() { 0 } else { segment.max_doc() };
-        let is_wanted = |place| wanted.binary_search(&place).is_ok();
-        let found = (0..end).rev().filter(|it| column.first(*it).is_some_and(is_wanted));
-        Ok(Box::new(ConstScorer::new(Remaining(found.collect()), boost)))
+        let column = place_column(segment)?;
+        let wanted: Vec<u64> =
+            self.packed.range(column.min_value()..=column.max_value()).copied().collect();
+        let mut documents = Vec::new();
+        // The column is scanned only if the segment can have one of the places.
+        if !wanted.is_empty() {
+            for document in (0..segment.max_doc()).rev() {
+                if column.first(document).is_some_and(|place| wanted.binary_search(&place).is_ok())
+                {
+                    documents.push(document);
+                }
+            }
+        }
+        Ok(Box::new(ConstScorer::new(DocumentStack(documents), boost)))
     }
 
     fn explain(&self, _: &SegmentReader, _: DocId) -> tantivy::Result<Explanation> {
@@ -65,9 +123,9 @@ impl Weight for AtPlaces {
 }
 
 /// Documents in descending order. The last is the current one.
-struct Remaining(Vec<DocId>);
+struct DocumentStack(Vec<DocId>);
 
-impl DocSet for Remaining {
+impl DocSet for DocumentStack {
     fn advance(&mut self) -> DocId {
         self.0.pop();
         self.doc()

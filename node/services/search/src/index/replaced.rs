@@ -11,6 +11,7 @@ use std::{
     },
 };
 
+use cairn_ledger::ids::Height;
 use parking_lot::Mutex;
 use tantivy::{
     DocId, DocSet, Score, SegmentReader, TERMINATED,
@@ -19,119 +20,145 @@ use tantivy::{
 };
 
 use super::{
-    conditions::Lookup,
-    schema::{REPLACED, REVISION},
+    conditions::QueryBuilder,
+    places::{pack_block_end, place_column},
+    schema::{REPLACED_PLACE, SHORT_ID_FIELD},
+    terms,
 };
 
 /// The revisions in the segments of the last search.
 #[derive(Default)]
-pub(super) struct Revisions(Mutex<Segments>);
+pub(super) struct RevisionCache {
+    segments: Mutex<Segments>,
+}
 
 type Segments = HashMap<SegmentId, Arc<SegmentRevisions>>;
 
-/// All places are packed.
+/// The revisions in one segment. All places are packed.
 #[derive(Debug, Default)]
 struct SegmentRevisions {
-    /// In ascending order.
+    /// Their documents, in ascending order.
     documents: Vec<DocId>,
-    /// For each of them, the place of its successor; `u64::MAX` while none is known.
+    /// For each of those documents, the place of its successor; `u64::MAX` while none is known.
     successors: Vec<AtomicU64>,
-    /// The numbers of the documents in these lists, in the order of their places.
-    by_place: Vec<Located>,
-    /// The revisions that they replace, in the order of those places.
+    /// Their places, in ascending order.
+    by_place: Vec<RevisionPlace>,
+    /// The revisions that they replace, in the order of the replaced places.
     replacements: Vec<Replacement>,
 }
 
 #[derive(Debug)]
-struct Located {
+struct RevisionPlace {
     place: u64,
-    number: usize,
+    /// The index of the revision in `documents` and `successors`.
+    index: usize,
 }
 
 #[derive(Debug)]
 struct Replacement {
     replaced: u64,
-    by: u64,
+    successor: u64,
 }
 
-impl Revisions {
-    /// Matches the revisions that were replaced up to the packed place `last`.
-    pub(super) fn replaced(&self, lookup: &Lookup<'_>, last: u64) -> tantivy::Result<Replaced> {
-        let readers = lookup.searcher.segment_readers();
-        let mut segments = self.0.lock();
-        segments.retain(|id, _| readers.iter().any(|it| it.segment_id() == *id));
+impl RevisionCache {
+    /// Matches the revisions that were replaced at or before a height.
+    pub(super) fn replaced_query(
+        &self,
+        builder: &QueryBuilder<'_>,
+        as_of: Height,
+    ) -> tantivy::Result<Box<dyn Query>> {
+        let readers = builder.searcher.segment_readers();
+        let mut segments = self.segments.lock();
+        segments.retain(|id, _| readers.iter().any(|reader| reader.segment_id() == *id));
         for reader in readers {
             if segments.contains_key(&reader.segment_id()) {
                 continue;
             }
-            let new = SegmentRevisions::read(lookup, reader)?;
-            new.mark(&new);
+            let new = SegmentRevisions::read(builder, reader)?;
+            new.mark_replaced_by(&new);
             for other in segments.values() {
-                new.mark(other);
-                other.mark(&new);
+                new.mark_replaced_by(other);
+                other.mark_replaced_by(&new);
             }
             segments.insert(reader.segment_id(), Arc::new(new));
         }
-        Ok(Replaced { segments: segments.clone(), last })
+        Ok(Box::new(ReplacedQuery {
+            segments: segments.clone(),
+            last_place: pack_block_end(as_of),
+        }))
     }
 }
 
 impl SegmentRevisions {
-    fn read(lookup: &Lookup<'_>, reader: &SegmentReader) -> tantivy::Result<Self> {
-        let mut read = Self::default();
-        let all = lookup.term(REVISION);
-        let all = all.weight(EnableScoring::disabled_from_searcher(lookup.searcher))?;
-        all.for_each_no_score(reader, &mut |documents| read.documents.extend(documents))?;
-        let places = reader.fast_fields().u64("place")?;
-        let ids = reader.fast_fields().u64("short_id")?;
-        for (number, document) in read.documents.iter().enumerate() {
-            read.successors.push(AtomicU64::new(u64::MAX));
+    fn read(builder: &QueryBuilder<'_>, reader: &SegmentReader) -> tantivy::Result<Self> {
+        let mut revisions = Self::default();
+        let query = builder.fields.term_query(terms::REVISION);
+        let weight = query.weight(EnableScoring::disabled_from_searcher(builder.searcher))?;
+        weight.for_each_no_score(reader, &mut |documents| revisions.documents.extend(documents))?;
+        let places = place_column(reader)?;
+        let short_ids = reader.fast_fields().u64(SHORT_ID_FIELD)?;
+        for (index, document) in revisions.documents.iter().enumerate() {
+            revisions.successors.push(AtomicU64::new(u64::MAX));
             let Some(place) = places.first(*document) else { continue };
-            read.by_place.push(Located { place, number });
-            let replaced = ids.values_for_doc(*document).filter_map(|it| it.checked_sub(REPLACED));
-            read.replacements.extend(replaced.map(|replaced| Replacement { replaced, by: place }));
+            revisions.by_place.push(RevisionPlace { place, index });
+            for value in short_ids.values_for_doc(*document) {
+                // A smaller value is the short id itself.
+                if let Some(replaced) = value.checked_sub(REPLACED_PLACE) {
+                    revisions.replacements.push(Replacement { replaced, successor: place });
+                }
+            }
         }
-        read.by_place.sort_unstable_by_key(|it| it.place);
-        read.replacements.sort_unstable_by_key(|it| it.replaced);
-        Ok(read)
+        revisions.by_place.sort_unstable_by_key(|revision| revision.place);
+        revisions.replacements.sort_unstable_by_key(|replacement| replacement.replaced);
+        Ok(revisions)
     }
 
-    /// Marks the revisions that those of a segment replace. An erased revision may have two documents.
-    fn mark(&self, later: &Self) {
-        let (Some(first), Some(last)) = (self.by_place.first(), self.by_place.last()) else {
-            return;
-        };
-        let start = later.replacements.partition_point(|it| it.replaced < first.place);
-        let within = later.replacements[start..].iter().take_while(|it| it.replaced <= last.place);
-        for Replacement { replaced, by } in within {
-            let start = self.by_place.partition_point(|it| it.place < *replaced);
-            for found in self.by_place[start..].iter().take_while(|it| it.place == *replaced) {
-                self.successors[found.number].store(*by, Relaxed);
+    /// Sets the successor of each revision that a revision in `other` replaces.
+    fn mark_replaced_by(&self, other: &Self) {
+        let Some(first) = self.by_place.first() else { return };
+        let last = &self.by_place[self.by_place.len() - 1];
+        let start =
+            other.replacements.partition_point(|replacement| replacement.replaced < first.place);
+        for replacement in &other.replacements[start..] {
+            if replacement.replaced > last.place {
+                break;
+            }
+            for revision in self.revisions_at(replacement.replaced) {
+                self.successors[revision.index].store(replacement.successor, Relaxed);
             }
         }
     }
+
+    /// The revisions at a place. An erased revision may have two documents.
+    fn revisions_at(&self, place: u64) -> impl Iterator<Item = &RevisionPlace> {
+        let start = self.by_place.partition_point(|revision| revision.place < place);
+        self.by_place[start..].iter().take_while(move |revision| revision.place == place)
+    }
 }
 
-/// The query of [`Revisions::replaced`].
+/// Matches the revisions whose successor is at or before `last_place`.
 #[derive(Clone, Debug)]
-pub(super) struct Replaced {
+struct ReplacedQuery {
     segments: Segments,
-    last: u64,
+    last_place: u64,
 }
 
-impl Query for Replaced {
+impl Query for ReplacedQuery {
     fn weight(&self, _: EnableScoring<'_>) -> tantivy::Result<Box<dyn Weight>> {
         Ok(Box::new(self.clone()))
     }
 }
 
-impl Weight for Replaced {
+impl Weight for ReplacedQuery {
     fn scorer(&self, reader: &SegmentReader, boost: Score) -> tantivy::Result<Box<dyn Scorer>> {
         let Some(revisions) = self.segments.get(&reader.segment_id()) else {
             return Ok(Box::new(EmptyScorer));
         };
-        let mut documents =
-            ReplacedDocuments { revisions: Arc::clone(revisions), last: self.last, number: 0 };
+        let mut documents = ReplacedDocuments {
+            revisions: Arc::clone(revisions),
+            last_place: self.last_place,
+            index: 0,
+        };
         documents.continue_at(0);
         Ok(Box::new(ConstScorer::new(documents, boost)))
     }
@@ -141,36 +168,41 @@ impl Weight for Replaced {
     }
 }
 
+/// The documents of [`ReplacedQuery`] in one segment.
 struct ReplacedDocuments {
     revisions: Arc<SegmentRevisions>,
-    last: u64,
-    /// The number of the current document among the revisions.
-    number: usize,
+    last_place: u64,
+    /// The index of the current document among the revisions.
+    index: usize,
 }
 
 impl ReplacedDocuments {
-    /// Moves to the first replaced revision from a number on.
-    fn continue_at(&mut self, number: usize) -> DocId {
-        let rest = self.revisions.successors.get(number..).unwrap_or_default();
-        self.number = number + rest.iter().take_while(|it| it.load(Relaxed) > self.last).count();
+    /// Moves to the first replaced revision from an index on.
+    fn continue_at(&mut self, index: usize) -> DocId {
+        self.index = index;
+        while let Some(successor) = self.revisions.successors.get(self.index)
+            && successor.load(Relaxed) > self.last_place
+        {
+            self.index += 1;
+        }
         self.doc()
     }
 }
 
 impl DocSet for ReplacedDocuments {
     fn advance(&mut self) -> DocId {
-        self.continue_at(self.number + 1)
+        self.continue_at(self.index + 1)
     }
 
     fn seek(&mut self, target: DocId) -> DocId {
         if self.doc() >= target {
             return self.doc();
         }
-        self.continue_at(self.revisions.documents.partition_point(|it| *it < target))
+        self.continue_at(self.revisions.documents.partition_point(|document| *document < target))
     }
 
     fn doc(&self) -> DocId {
-        self.revisions.documents.get(self.number).copied().unwrap_or(TERMINATED)
+        self.revisions.documents.get(self.index).copied().unwrap_or(TERMINATED)
     }
 
     fn size_hint(&self) -> u32 {

@@ -1,5 +1,5 @@
-//! Reads the files of the index, slowly and for ever, so that damage is found before a search needs
-//! what is damaged.
+//! Reads the files of the index, slowly and for ever, so that damage is found before a search reads
+//! the damaged file.
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
@@ -8,65 +8,72 @@ use cairn_base::{
     files::open_uncached,
     pace::{Pace, pause},
 };
-
-use super::{
-    Asked, IndexState,
-    watermark::{CHECKED_BYTES, Listed, Unopened, check},
-};
 use cairn_store::StoreReader;
 
-/// The thread that reads them.
+use super::{
+    IndexState,
+    files::{CheckError, Defect, PIECE_BYTES, check_file},
+    opening::{OpenError, UncheckedIndex},
+};
+
+/// The thread that compares the files with their checksums.
 pub(super) struct Scrub {
     pub(super) state: Arc<IndexState>,
     pub(super) store: Arc<dyn StoreReader>,
+    /// The time over which one pass spreads its reads.
     pub(super) period: Duration,
 }
 
 impl Scrub {
     pub(super) fn run(self) {
         loop {
-            let watch = Stopwatch::start();
+            let pass = Stopwatch::start();
             // Without a snapshot, the index is checked or built anyway.
-            if self.state.is_shown()
-                && let Some((path, why)) = self.damaged()
+            if self.state.is_searchable()
+                && let Some(defect) = self.find_defect()
             {
-                self.state.report_damage(&path, &why);
+                self.state.report_damage(&defect);
             }
-            if !self.wait(self.period.saturating_sub(watch.elapsed())) {
+            if !self.sleep(self.period.saturating_sub(pass.elapsed())) {
                 return;
             }
         }
     }
 
-    fn wait(&self, time: Duration) -> bool {
-        pause(time, || *self.state.asked.borrow() != Asked::Stop)
+    /// Returns false, and ends early, if the index is stopped.
+    fn sleep(&self, time: Duration) -> bool {
+        pause(time, || !self.state.is_stopping())
     }
 
     /// The files that the index has now.
-    fn files(&self) -> Result<Vec<PathBuf>, Unopened> {
-        let IndexState { path, fields, .. } = &*self.state;
-        Listed::read(path, fields, &*self.store).map(|listed| listed.files())
+    fn list_files(&self) -> Result<Vec<PathBuf>, OpenError> {
+        let index = UncheckedIndex::open(&self.state.directory, &self.state.fields, &*self.store)?;
+        Ok(index.files())
     }
 
-    /// Reads all files. Returns the first that is damaged.
-    fn damaged(&self) -> Option<(PathBuf, String)> {
-        let files = match self.files() {
+    /// Reads the files until one is damaged.
+    fn find_defect(&self) -> Option<Defect> {
+        let files = match self.list_files() {
             Ok(files) => files,
-            Err(Unopened::Unusable { path, why }) => return Some((path, why)),
-            Err(Unopened::Store(_) | Unopened::Interrupted) => return None,
+            Err(OpenError::Unusable(defect)) => return Some(defect),
+            Err(OpenError::Store(_) | OpenError::Interrupted) => return None,
         };
-        let directory = &self.state.path;
-        let size = |file: &PathBuf| directory.join(file).metadata().map_or(0, |file| file.len());
-        let wait = |time| self.wait(time);
-        let pace = Pace::over(self.period, files.iter().map(size).sum(), &wait);
-        files.iter().find_map(|file| {
+        let directory = &self.state.directory;
+        let size =
+            |file: &PathBuf| directory.join(file).metadata().map_or(0, |metadata| metadata.len());
+        let sleep = |time| self.sleep(time);
+        let pace = Pace::over(self.period, files.iter().map(size).sum(), &sleep);
+        for file in &files {
             // A small file is one short piece.
-            let piece = size(file).min(CHECKED_BYTES as u64);
-            let checked = check(directory.join(file), open_uncached, &|| pace.has_read(piece));
-            let Err(Unopened::Unusable { path, why }) = checked else { return None };
-            // Files that were merged into others are removed.
-            let is_used = self.files().map_or(true, |now| now.contains(file));
-            is_used.then_some((path, why))
-        })
+            let piece = size(file).min(PIECE_BYTES as u64);
+            let checked = check_file(directory.join(file), open_uncached, &|| pace.has_read(piece));
+            let Err(CheckError::Damaged(defect)) = checked else { continue };
+            // A merge may have removed the file since it was listed.
+            let is_obsolete = self.list_files().is_ok_and(|current| !current.contains(file));
+            if !is_obsolete {
+                return Some(defect);
+            }
+        }
+        None
     }
 }

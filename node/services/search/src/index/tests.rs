@@ -9,7 +9,7 @@ mod labels;
 use std::{collections::BTreeSet, fs, os::unix::fs::PermissionsExt, path::PathBuf, time::Duration};
 
 use cairn_ledger::{
-    ids::OutputReference,
+    ids::{OutputReference, TransactionId},
     json::Strictness,
     transaction::{
         self,
@@ -20,7 +20,7 @@ use cairn_testing::Scratch;
 use proptest::{collection::vec, prelude::*};
 
 use super::*;
-use crate::{Filter, PageToken, Path, Search, SearchError};
+use crate::{Collection, Filter, PageToken, Path, Rows, Search, SearchError, Selection, SortBy};
 use cairn_store::testing::{Federation, key};
 use cairn_store::{
     DamagedBlocks, Maintenance, Snapshots, Store, embedded::Embedded, memory::MemoryStore,
@@ -128,10 +128,10 @@ impl Ledger {
 const SWIFT: Options = Options {
     batch_documents: 3,
     batch_bytes: 1 << 20,
-    pause: Duration::ZERO,
-    pause_max: Duration::ZERO,
-    unasked: Duration::ZERO,
-    retry: Duration::from_millis(10),
+    awaited_interval: Duration::ZERO,
+    awaited_interval_max: Duration::ZERO,
+    idle_interval: Duration::ZERO,
+    retry_pause: Duration::from_millis(10),
     finish_merges: true,
     // On a busy machine the index would hardly get any time.
     nice: 0,
@@ -711,7 +711,7 @@ fn the_index_waits_at_a_damaged_block_until_it_is_repaired() {
     ledger.store = open();
 
     // It waits there, and does not fail and start again.
-    let options = Options { retry: Duration::from_secs(3600), ..SWIFT };
+    let options = Options { retry_pause: Duration::from_secs(3600), ..SWIFT };
     let search = ledger.search_with(&scratch, options);
     eventually("it reads the blocks before", || search.read_height() == Some(Height(3)));
     eventually("it has noticed", || ledger.store.damaged() == [Height(4)]);
@@ -775,7 +775,7 @@ fn commits_do_not_wait_for_the_index() {
     let scratch = Scratch::absent();
     // An index that would make nothing searchable for an hour.
     let hour = Duration::from_secs(3600);
-    let options = Options { pause: hour, unasked: hour, ..Options::default() };
+    let options = Options { awaited_interval: hour, idle_interval: hour, ..Options::default() };
     let search = ledger.search_with(&scratch, options);
     wait(&search, Height(0));
     for number in 0..10 {
@@ -792,7 +792,7 @@ fn commits_do_not_wait_for_the_index() {
 fn what_was_read_is_shown_when_somebody_waits_for_it() {
     let mut ledger = Ledger::new();
     let scratch = Scratch::absent();
-    let options = Options { unasked: Duration::from_secs(3600), ..Options::default() };
+    let options = Options { idle_interval: Duration::from_secs(3600), ..Options::default() };
     let search = ledger.search_with(&scratch, options);
     wait(&search, Height(0));
     (0..3).for_each(|number| ledger.commit(&[numbered(number)]));

@@ -15,52 +15,70 @@ use tantivy::{
     },
 };
 
-use super::{IndexState, merges::CheckedMerges, schema::Fact};
+use super::{IndexState, merges::CheckedMergePolicy, terms::TermHash};
 
 /// Memory for documents that are not written yet. Creating and merging files has a cost, so this is
 /// enough for what a busy ledger produces between two commits.
 const BUFFER_BYTES: usize = 40_000_000;
 /// A third of this is the first size of a segment's hash table, which grows with its terms.
-const FIRST_BYTES: usize = 1 << 20;
+const INITIAL_BUDGET_BYTES: usize = 1 << 20;
 
 /// A document. Unlike `TantivyDocument`, it is neither encoded nor decoded on its way into a segment.
-pub(super) struct FieldValues(pub(super) Vec<(Field, FieldValue)>);
+pub(super) struct IndexDocument {
+    /// A field may occur several times.
+    values: Vec<(Field, FieldValue)>,
+}
 
 #[derive(Debug)]
 pub(super) enum FieldValue {
     Integer(u64),
     Number(f64),
-    Term(Fact),
+    Term(TermHash),
     Text(String),
     /// Values by the name of their column, which may occur several times.
     Columns(Vec<(&'static str, FieldValue)>),
 }
 
+impl IndexDocument {
+    pub(super) fn with_capacity(values: usize) -> Self {
+        Self { values: Vec::with_capacity(values) }
+    }
+
+    pub(super) fn push(&mut self, field: Field, value: FieldValue) {
+        self.values.push((field, value));
+    }
+}
+
 pub(super) struct Writer {
     index: Index,
-    segments: IndexWriter<FieldValues>,
+    segments: IndexWriter<IndexDocument>,
     /// The segment that takes documents. An idle index has none, and so no buffers.
-    open: Option<(Segment, SegmentWriter)>,
+    open: Option<OpenSegment>,
+}
+
+struct OpenSegment {
+    segment: Segment,
+    writer: SegmentWriter,
 }
 
 impl Writer {
     pub(super) fn new(index: &Index, state: Arc<IndexState>) -> tantivy::Result<Self> {
         let options = IndexWriterOptions::builder().num_worker_threads(1).num_merge_threads(1);
         let segments = index.writer_with_options(options.build())?;
-        segments.set_merge_policy(Box::new(CheckedMerges(state)));
+        segments.set_merge_policy(Box::new(CheckedMergePolicy { state }));
         let mut index = index.clone();
-        // No field is stored.
+        // No field is stored, so a thread would have nothing to compress.
         index.settings_mut().docstore_compress_dedicated_thread = false;
         Ok(Self { index, segments, open: None })
     }
 
-    pub(super) fn add(&mut self, document: FieldValues) -> tantivy::Result<()> {
-        let (_, writer) = match &mut self.open {
+    pub(super) fn add(&mut self, document: IndexDocument) -> tantivy::Result<()> {
+        let OpenSegment { writer, .. } = match &mut self.open {
             Some(open) => open,
             None => {
                 let segment = self.index.new_segment();
-                let writer = SegmentWriter::for_segment(FIRST_BYTES, segment.clone())?;
-                self.open.insert((segment, writer))
+                let writer = SegmentWriter::for_segment(INITIAL_BUDGET_BYTES, segment.clone())?;
+                self.open.insert(OpenSegment { segment, writer })
             }
         };
         // Deletions ignore the stamps in a segment that is added as a whole.
@@ -80,7 +98,7 @@ impl Writer {
         self.segments.garbage_collect_files().wait().map(drop)
     }
 
-    /// Makes all added documents durable, together with a text.
+    /// Makes all added documents durable, together with `payload`.
     pub(super) fn commit(&mut self, payload: &str) -> tantivy::Result<()> {
         self.finish_segment()?;
         let mut prepared = self.segments.prepare_commit()?;
@@ -93,7 +111,7 @@ impl Writer {
     }
 
     fn finish_segment(&mut self) -> tantivy::Result<()> {
-        let Some((segment, writer)) = self.open.take() else { return Ok(()) };
+        let Some(OpenSegment { segment, writer }) = self.open.take() else { return Ok(()) };
         let documents = writer.max_doc();
         writer.finalize()?;
         let finished = segment.with_max_doc(documents).meta().clone();
@@ -102,16 +120,18 @@ impl Writer {
     }
 }
 
-/// Iterates over pairs with keys of the type `K`, and yields these as `Y`.
-type Pairs<'a, K, Y> =
-    iter::Map<slice::Iter<'a, (K, FieldValue)>, fn(&'a (K, FieldValue)) -> (Y, &'a FieldValue)>;
+/// Iterates over stored pairs, and yields each key as `Yielded`. tantivy's traits need a name for this iterator.
+type Pairs<'a, Stored, Yielded> = iter::Map<
+    slice::Iter<'a, (Stored, FieldValue)>,
+    fn(&'a (Stored, FieldValue)) -> (Yielded, &'a FieldValue),
+>;
 
-impl Document for FieldValues {
+impl Document for IndexDocument {
     type Value<'a> = &'a FieldValue;
     type FieldsValuesIter<'a> = Pairs<'a, Field, Field>;
 
     fn iter_fields_and_values(&self) -> Self::FieldsValuesIter<'_> {
-        self.0.iter().map(|(field, value)| (*field, value))
+        self.values.iter().map(|(field, value)| (*field, value))
     }
 }
 

@@ -8,7 +8,7 @@ use cairn_ledger::ids::{Height, PublicKey, TransactionId};
 use cairn_query::origin::first_transaction;
 use cairn_store::{StoreError, StoreReader};
 
-use crate::document::Transaction;
+use crate::transaction::Transaction;
 
 /// A larger cache is emptied.
 const BYTES_MAX: usize = 8 << 20;
@@ -16,9 +16,9 @@ const BYTES_MAX: usize = 8 << 20;
 /// The memory of an asset besides its data and its issuers.
 const ASSET_BYTES: usize = 400;
 
-/// What the later transactions of an asset need of its CREATE. The whole CREATE may have hundreds of outputs.
+/// The parts of an asset's CREATE that its later transactions need. The whole CREATE may have hundreds of outputs.
 #[derive(Clone)]
-pub(super) struct KeptAsset {
+pub(super) struct CachedAsset {
     /// The data as JSON text. A voucher has none.
     pub(super) data: Option<Arc<[u8]>>,
     pub(super) origin: AssetOrigin,
@@ -27,32 +27,32 @@ pub(super) struct KeptAsset {
 }
 
 #[derive(Default)]
-pub(super) struct KeptAssets {
-    assets: HashMap<TransactionId, KeptAsset>,
+pub(super) struct AssetCache {
+    assets: HashMap<TransactionId, CachedAsset>,
+    /// An estimate of the memory of `assets`.
     bytes: usize,
 }
 
-impl KeptAssets {
-    /// The asset of a transfer or a further issue.
-    pub(super) fn of(
+impl AssetCache {
+    /// `None` if the store has no transaction that created the asset.
+    pub(super) fn get_or_read(
         &mut self,
-        transfer: &Transaction<'_>,
+        id: TransactionId,
         store: &dyn StoreReader,
-    ) -> Result<Option<KeptAsset>, StoreError> {
-        let Some(asset) = transfer.asset() else { return Ok(None) };
-        if let Some(kept) = self.assets.get(&asset) {
-            return Ok(Some(kept.clone()));
+    ) -> Result<Option<CachedAsset>, StoreError> {
+        if let Some(asset) = self.assets.get(&id) {
+            return Ok(Some(asset.clone()));
         }
-        let Some(place) = first_transaction(store, &asset)? else { return Ok(None) };
+        let Some(place) = first_transaction(store, &id)? else { return Ok(None) };
         let Some(bytes) = store.transaction(place)? else { return Ok(None) };
-        let Some(made) = Transaction::read_to_index(&bytes) else { return Ok(None) };
-        let kept = KeptAsset {
-            data: made.data_text(),
-            origin: made.origin(None),
-            is_record: made.revision().is_some(),
+        let Some(creation) = Transaction::parse_for_index(&bytes) else { return Ok(None) };
+        let asset = CachedAsset {
+            data: creation.own_data_text(),
+            origin: creation.origin(None),
+            is_record: creation.is_revision(),
         };
-        self.keep(asset, kept.clone());
-        Ok(Some(kept))
+        self.insert(id, asset.clone());
+        Ok(Some(asset))
     }
 
     /// Announces the reads for the transfers of a block, so that a backup's file is downloaded once for all of them.
@@ -60,12 +60,19 @@ impl KeptAssets {
         if store.dropped_to() == Height(0) {
             return;
         }
-        // The reads themselves report errors.
+        // Errors are ignored here, because the later read reports them.
         let Ok(rows) = store.rows(height) else { return };
-        let transfers = rows.committed.iter().filter(|it| it.asset != it.id);
-        let unknown = transfers.filter(|it| !self.assets.contains_key(&it.asset));
-        let made = unknown.filter_map(|it| first_transaction(store, &it.asset).ok()?);
-        store.prefetch(&Vec::from_iter(made));
+        let mut creations = Vec::new();
+        for transaction in &rows.committed {
+            let creates_asset = transaction.asset == transaction.id;
+            if !creates_asset
+                && !self.assets.contains_key(&transaction.asset)
+                && let Ok(Some(place)) = first_transaction(store, &transaction.asset)
+            {
+                creations.push(place);
+            }
+        }
+        store.prefetch(&creations);
     }
 
     pub(super) fn clear(&mut self) {
@@ -73,14 +80,14 @@ impl KeptAssets {
         self.bytes = 0;
     }
 
-    fn keep(&mut self, asset: TransactionId, kept: KeptAsset) {
+    fn insert(&mut self, id: TransactionId, asset: CachedAsset) {
         if self.bytes >= BYTES_MAX {
             self.clear();
         }
-        self.bytes += ASSET_BYTES
-            + kept.data.as_ref().map_or(0, |it| it.len())
-            + kept.origin.issuers.len() * size_of::<PublicKey>();
-        self.assets.insert(asset, kept);
+        let data_bytes = asset.data.as_ref().map_or(0, |data| data.len());
+        let issuer_bytes = asset.origin.issuers.len() * size_of::<PublicKey>();
+        self.bytes += ASSET_BYTES + data_bytes + issuer_bytes;
+        self.assets.insert(id, asset);
     }
 }
 
@@ -91,14 +98,16 @@ mod tests {
     #[test]
     fn the_cache_keeps_many_small_assets_and_few_large_ones() {
         let count = |bytes: usize| {
-            let mut cache = KeptAssets::default();
+            let mut cache = AssetCache::default();
             let data = Arc::<[u8]>::from(vec![0_u8; bytes]);
             for number in 0..10_000_u32 {
                 let mut id = TransactionId::default();
                 id.0[..4].copy_from_slice(&number.to_be_bytes());
                 let data = Some(Arc::clone(&data));
-                cache
-                    .keep(id, KeptAsset { data, origin: AssetOrigin::default(), is_record: false });
+                cache.insert(
+                    id,
+                    CachedAsset { data, origin: AssetOrigin::default(), is_record: false },
+                );
             }
             cache.assets.len()
         };

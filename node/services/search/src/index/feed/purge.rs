@@ -13,41 +13,50 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::{clock::random, files::sync_directory};
+use cairn_base::{
+    clock::{Stopwatch, random},
+    files::sync_directory,
+};
 use cairn_ledger::{erasure::mark_of, execution::Outcome};
 use cairn_store::{AssetRange, StoreError};
 use parking_lot::{Condvar, Mutex};
-use tantivy::{
-    SegmentMeta, TantivyError, Term,
-    query::{Occur, Query, TermQuery},
-    schema::IndexRecordOption,
-};
+use tantivy::{SegmentMeta, TantivyError, query::Occur};
 use tokio::sync::Notify;
 
 use super::{Feed, FeedError};
 use crate::{
-    document::Transaction,
     index::{
         conditions::all_of,
-        paths::Paths,
-        places::{AtPlaces, places_of},
-        schema::{Fact, pack, unpack},
-        watermark::{Opened, unlisted_files},
+        files::unlisted_files,
+        opening::OpenIndex,
+        paths::PathCollector,
+        places::{PlaceSet, find_places, pack_place, unpack_place},
+        terms::TermHash,
         writer::{FieldValue, Writer},
     },
+    transaction::Transaction,
 };
 
-/// The interval in which a purge looks at its merges.
+/// The interval between the steps of a purge.
 pub(super) const PURGE_POLL: Duration = Duration::from_millis(100);
 
-/// The purge that a caller has requested last.
+/// Passes a purge from its caller to the indexing thread.
 #[derive(Default)]
 pub(in crate::index) struct PurgeRequests {
-    current: Mutex<Option<(AtPlaces, PurgeStage)>>,
+    /// The purge that was requested last, until a caller has seen it end.
+    current: Mutex<Option<Purge>>,
+    /// Wakes the indexing thread.
     pub(super) requested: Notify,
-    finished: Condvar,
+    /// Wakes the caller.
+    advanced: Condvar,
     /// The number of purges that have found stale documents.
-    pub(in crate::index) with_stale: AtomicU64,
+    pub(in crate::index) effective: AtomicU64,
+}
+
+#[derive(Clone, PartialEq, Eq)]
+struct Purge {
+    places: PlaceSet,
+    stage: PurgeStage,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,113 +71,129 @@ enum PurgeStage {
 
 impl PurgeRequests {
     /// Requests a purge unless the same one is under way, and returns whether it has ended in time.
-    pub(in crate::index) fn run(&self, places: &AtPlaces, timeout: Duration) -> bool {
+    pub(in crate::index) fn request_and_wait(&self, places: &PlaceSet, timeout: Duration) -> bool {
         let mut current = self.current.lock();
-        if current.as_ref().is_none_or(|(running, _)| running != places) {
-            *current = Some((places.clone(), PurgeStage::Requested));
+        let is_under_way = current.as_ref().is_some_and(|purge| purge.places == *places);
+        if !is_under_way {
+            *current = Some(Purge { places: places.clone(), stage: PurgeStage::Requested });
             self.requested.notify_one();
         }
-        let done = (places.clone(), PurgeStage::Done);
-        self.finished.wait_while_for(&mut current, |it| it.as_ref() != Some(&done), timeout);
-        current.take_if(|it| *it == done).is_some()
+        let done = Some(Purge { places: places.clone(), stage: PurgeStage::Done });
+        self.advanced.wait_while_for(&mut current, |purge| *purge != done, timeout);
+        let is_done = *current == done;
+        if is_done {
+            *current = None;
+        }
+        is_done
     }
 
     pub(super) fn is_pending(&self) -> bool {
-        self.current.lock().as_ref().is_some_and(|(_, stage)| *stage != PurgeStage::Done)
+        self.current.lock().as_ref().is_some_and(|purge| purge.stage != PurgeStage::Done)
     }
 
-    fn advance(&self, places: &AtPlaces, next: PurgeStage) {
-        if let Some((running, stage)) = &mut *self.current.lock()
-            && Arc::ptr_eq(&running.0, &places.0)
+    /// Does nothing if a later request has replaced the purge, even one with equal places.
+    fn set_stage(&self, places: &PlaceSet, stage: PurgeStage) {
+        if let Some(purge) = &mut *self.current.lock()
+            && Arc::ptr_eq(&purge.places.packed, &places.packed)
         {
-            *stage = next;
-            self.finished.notify_all();
+            purge.stage = stage;
+            self.advanced.notify_all();
         }
     }
 }
 
 impl Feed {
     /// Takes the next step of the requested purge, if one is due.
-    pub(super) fn purge(
+    pub(super) fn advance_purge(
         &mut self,
-        opened: &mut Opened,
+        open: &mut OpenIndex,
         writer: &mut Writer,
     ) -> Result<(), FeedError> {
-        let Some((places, stage)) = self.state.purges.current.lock().clone() else { return Ok(()) };
+        let current = self.state.purges.current.lock().clone();
+        let Some(Purge { places, stage }) = current else { return Ok(()) };
         if self.since_purge_step.elapsed() < PURGE_POLL {
             return Ok(());
         }
-        let next = match stage {
-            PurgeStage::Requested => self.replace_stale(&places, opened, writer)?,
-            PurgeStage::Merging => self.check_merges(opened, writer)?,
-            PurgeStage::Removing(files) => self.check_removal(&files, opened, writer)?,
+        let next_stage = match stage {
+            PurgeStage::Requested => self.replace_stale(&places, open, writer)?,
+            PurgeStage::Merging => self.check_merges(open, writer)?,
+            PurgeStage::Removing(files) => self.check_removal(&files, open, writer)?,
             PurgeStage::Done => return Ok(()),
         };
-        self.state.purges.advance(&places, next);
-        self.since_purge_step = super::Stopwatch::start();
+        self.state.purges.set_stage(&places, next_stage);
+        self.since_purge_step = Stopwatch::start();
         Ok(())
     }
 
     fn replace_stale(
         &mut self,
-        places: &AtPlaces,
-        opened: &mut Opened,
+        places: &PlaceSet,
+        open: &mut OpenIndex,
         writer: &mut Writer,
     ) -> Result<PurgeStage, FeedError> {
+        // The cache may have the data of an erased asset.
         self.assets.clear();
-        self.commit(opened, writer)?;
-        let stale = match self.stale_places(places, opened) {
-            // New blocks are indexed while this one is repaired.
+        // Only committed documents can be found.
+        self.commit(open, writer)?;
+        let stale = match self.find_stale(places, open) {
+            Ok(packed) => PlaceSet { packed: Arc::new(packed) },
+            // The step is repeated. New blocks are indexed while the store repairs the block.
             Err(FeedError::Store(StoreError::Damaged { .. } | StoreError::Unreachable(_))) => {
                 return Ok(PurgeStage::Requested);
             }
-            stale => Arc::new(stale?),
+            Err(error) => return Err(error),
         };
-        if stale.is_empty() {
-            return self.check_merges(opened, writer);
+        if stale.packed.is_empty() {
+            return self.check_merges(open, writer);
         }
-        self.state.purges.with_stale.fetch_add(1, Ordering::SeqCst);
+        self.state.purges.effective.fetch_add(1, Ordering::SeqCst);
         // A deletion also applies to the segments that are added before the commit. This term exempts them.
-        let replacement: Fact = random();
+        let replacement_term: TermHash = random();
         writer.delete(all_of(vec![
-            (Occur::Must, Box::new(AtPlaces(Arc::clone(&stale)))),
-            (Occur::MustNot, self.having(replacement)),
+            (Occur::Must, Box::new(stale.clone())),
+            (Occur::MustNot, self.state.fields.term_query(replacement_term)),
         ]))?;
-        let mut paths = Paths::new();
-        for place in stale.iter().copied().map(unpack) {
-            let bytes = self.store.transaction(place)?.ok_or(FeedError::Gap(place.height))?;
-            let document = self.document(place, &bytes, (&mut paths, &mut opened.columns))?;
-            let mut document = document.ok_or(FeedError::Gap(place.height))?;
-            document.0.push((self.state.fields.terms, FieldValue::Term(replacement)));
+        let mut paths = PathCollector::new();
+        for place in stale.packed.iter().copied().map(unpack_place) {
+            let bytes =
+                self.store.transaction(place)?.ok_or(FeedError::MissingBlock(place.height))?;
+            let document = self.build_document(place, &bytes, &mut paths, &mut open.columns)?;
+            let mut document = document.ok_or(FeedError::MissingBlock(place.height))?;
+            document.push(self.state.fields.terms, FieldValue::Term(replacement_term));
             writer.add(document)?;
         }
-        let last = &opened.watermark;
-        opened.watermark = last.after(last.height, last.block, &opened.columns, 0);
-        self.commit(opened, writer)?;
+        open.watermark.set_columns(&open.columns);
+        self.commit(open, writer)?;
         Ok(PurgeStage::Merging)
     }
 
-    /// The documents that differ from the store in whether they are erased. The later transactions of an asset
-    /// have its data, so they are stale with its CREATE, or with a revision.
-    fn stale_places(&self, places: &AtPlaces, opened: &Opened) -> Result<BTreeSet<u64>, FeedError> {
-        let searcher = opened.reader.searcher();
-        let erased = places.erased(&searcher, &self.state.fields)?;
+    /// The packed places of the documents that differ from the store in whether they are erased. The later
+    /// transactions of an asset have its data, so they are stale with its CREATE, or with a revision.
+    fn find_stale(&self, places: &PlaceSet, open: &OpenIndex) -> Result<BTreeSet<u64>, FeedError> {
+        let searcher = open.reader.searcher();
+        let erased_in_index = places.find_erased(&searcher, &self.state.fields)?;
+        let indexed = AssetRange {
+            to: open.watermark.height,
+            newest_first: false,
+            after: None,
+            most: usize::MAX,
+        };
         let mut stale = BTreeSet::new();
-        let to = opened.watermark.height;
-        let indexed = AssetRange { to, newest_first: false, after: None, most: usize::MAX };
-        for packed in places_of(&searcher, places)? {
-            let place = unpack(packed);
-            let bytes = self.store.transaction(place)?.ok_or(FeedError::Gap(place.height))?;
-            if mark_of(&bytes, &Outcome::Committed).is_some() == erased.contains(&packed) {
+        for packed in find_places(&searcher, places)? {
+            let place = unpack_place(packed);
+            let bytes =
+                self.store.transaction(place)?.ok_or(FeedError::MissingBlock(place.height))?;
+            let is_erased_in_store = mark_of(&bytes, &Outcome::Committed).is_some();
+            if is_erased_in_store == erased_in_index.contains(&packed) {
                 continue;
             }
             stale.insert(packed);
-            if let Some(asset) = Transaction::read(&bytes)
-                .filter(|it| it.own_data().is_some())
-                .and_then(|it| it.asset())
+            let Some(transaction) = Transaction::parse(&bytes) else { continue };
+            if transaction.own_data().is_some()
+                && let Some(asset) = transaction.asset()
             {
-                stale
-                    .extend(self.store.transactions_along(&asset, &indexed)?.into_iter().map(pack));
+                let of_asset = self.store.transactions_along(&asset, &indexed)?;
+                stale.extend(of_asset.into_iter().map(pack_place));
             }
         }
         Ok(stale)
@@ -176,38 +201,35 @@ impl Feed {
 
     fn check_merges(
         &mut self,
-        opened: &Opened,
+        open: &OpenIndex,
         writer: &mut Writer,
     ) -> Result<PurgeStage, FeedError> {
-        if opened.index.searchable_segment_metas()?.iter().any(SegmentMeta::has_deletes) {
-            // A commit starts a merge again that has failed.
-            if self.since_commit.elapsed() >= self.options.unasked {
-                self.commit(opened, writer)?;
+        if open.index.searchable_segment_metas()?.iter().any(SegmentMeta::has_deletes) {
+            // A commit restarts a merge that has failed.
+            if self.since_commit.elapsed() >= self.options.idle_interval {
+                self.commit(open, writer)?;
             }
             return Ok(PurgeStage::Merging);
         }
-        // Searches release the old segments, and the open one becomes listed.
-        self.commit(opened, writer)?;
-        self.check_removal(&unlisted_files(&self.state.path, &opened.index)?, opened, writer)
+        // After this commit, searches release the old segments, and the open segment is listed.
+        self.commit(open, writer)?;
+        let files = unlisted_files(&self.state.directory, &open.index)?;
+        self.check_removal(&files, open, writer)
     }
 
     fn check_removal(
         &self,
         files: &BTreeSet<String>,
-        opened: &Opened,
+        open: &OpenIndex,
         writer: &Writer,
     ) -> Result<PurgeStage, FeedError> {
         writer.remove_unused_files()?;
-        let left = files & &unlisted_files(&self.state.path, &opened.index)?;
-        if !left.is_empty() {
-            return Ok(PurgeStage::Removing(left));
+        let mut remaining = unlisted_files(&self.state.directory, &open.index)?;
+        remaining.retain(|file| files.contains(file));
+        if !remaining.is_empty() {
+            return Ok(PurgeStage::Removing(remaining));
         }
-        sync_directory(&self.state.path).map_err(TantivyError::from)?;
+        sync_directory(&self.state.directory).map_err(TantivyError::from)?;
         Ok(PurgeStage::Done)
-    }
-
-    fn having(&self, fact: Fact) -> Box<dyn Query> {
-        let term = Term::from_field_bytes(self.state.fields.terms, &fact);
-        Box::new(TermQuery::new(term, IndexRecordOption::Basic))
     }
 }

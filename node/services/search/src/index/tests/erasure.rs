@@ -3,13 +3,21 @@
 use cairn_ledger::erasure;
 
 use super::*;
-use crate::index::schema::{equals_text_term, path_name};
+use crate::{
+    Label,
+    index::{
+        files::unlisted_files,
+        schema::Fields,
+        terms::{equals_text_term, hash_path},
+    },
+    transaction::Transaction,
+};
 
 /// All terms and all strings of columns, decoded, including those of deleted documents.
 fn contents(scratch: &Scratch) -> BTreeSet<Vec<u8>> {
     let index = tantivy::Index::open_in_dir(&scratch.0).unwrap();
     let fields = Fields::new();
-    assert_eq!(watermark::unlisted_files(&scratch.0, &index).unwrap(), BTreeSet::new());
+    assert_eq!(unlisted_files(&scratch.0, &index).unwrap(), BTreeSet::new());
     let mut found = BTreeSet::new();
     for segment in index.searchable_segments().unwrap() {
         let segment = tantivy::SegmentReader::open(&segment).unwrap();
@@ -46,7 +54,7 @@ fn erased_words_leave_the_files_and_the_transactions_stay_findable() {
     ledger.commit(&["b", "c", "d", "e", "Zorblat Quux"].map(customer));
     ledger.commit(&[transfer()]);
     wait(&ledger.search(&scratch), ledger.tip());
-    let hash = equals_text_term(&path_name(&Path::parse("asset.name").unwrap()), "Zorblat Quux");
+    let hash = equals_text_term(&hash_path(&Path::parse("asset.name").unwrap()), "Zorblat Quux");
     let traces = [&b"zorblat"[..], b"quux", b"Zorblat Quux", &hash];
     assert!(traces.iter().all(|it| contents(&scratch).contains(*it)));
 
@@ -103,7 +111,7 @@ fn salt_envelopes_and_the_fields_of_moves_are_not_searched() {
     ];
     for (metadata, expected) in table {
         let text = format!(r#"{{"id":"{}","metadata":{metadata}}}"#, "0".repeat(64));
-        let read = Transaction::read(text.as_bytes()).unwrap();
+        let read = Transaction::parse(text.as_bytes()).unwrap();
         let mut searched = Vec::new();
         cairn_ledger::json::write_canonical(read.metadata().unwrap(), &mut searched);
         assert_eq!(String::from_utf8(searched).unwrap(), expected);

@@ -5,7 +5,7 @@ use cairn_ledger::terms::Subject;
 use cairn_store::testing::TermsScenario;
 
 use super::*;
-use crate::IdPrefix;
+use crate::{IdPrefix, Label};
 
 #[test]
 fn labels_and_heights_select_and_count_as_a_scan_does() {

@@ -1,0 +1,206 @@
+//! Finds the documents that may match a selection. The caller reads their transactions to decide.
+
+use std::ops::RangeInclusive;
+
+use cairn_ledger::block::Place;
+use cairn_store::StoreError;
+use tantivy::query::{AllQuery, BooleanQuery, EmptyQuery, Occur, Query};
+
+use super::{
+    Index, Snapshot,
+    collector::{FirstCollector, FirstDocuments},
+    conditions::{Certainty, Clause, Clauses, all_of},
+    places::{pack_block_end, pack_place},
+    ranges::RangeCheck,
+    terms,
+};
+use crate::{Label, Rows, Selection, SortBy, order::Position};
+
+/// The result of [`Index::count_matches`].
+pub(crate) struct MatchCount {
+    /// The number of documents that certainly match.
+    pub(crate) certain: u64,
+    /// The first of the other documents that may match.
+    pub(crate) doubtful: Vec<Position>,
+}
+
+/// The documents that may match a selection are those that satisfy all clauses, and pass all checks.
+struct SelectionQuery {
+    clauses: Clauses,
+    range_checks: Vec<RangeCheck>,
+}
+
+impl Index {
+    /// The first documents that may match the selection, in its order, beginning with a position. Those of
+    /// [`Self::find_irregular`] are left out.
+    pub(crate) fn find_first(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        from: Option<&Position>,
+        most: usize,
+    ) -> Result<FirstDocuments, StoreError> {
+        self.run_search(|| {
+            let SelectionQuery { mut clauses, range_checks } =
+                self.build_selection_query(snapshot, selection)?;
+            let mut sort_column = None;
+            if let SortBy::Field(path) = &selection.sort {
+                sort_column = snapshot.columns.column_name(path);
+                if let Some(irregular) = self.query_builder(snapshot).irregular_query(path)? {
+                    clauses.push((Occur::MustNot, irregular));
+                }
+            }
+            let collector = FirstCollector {
+                range_checks,
+                sort_column,
+                sorts_by_field: selection.sort != SortBy::Chain,
+                descending: selection.descending,
+                from: from.cloned(),
+                places: selected_places(snapshot, selection),
+                most,
+            };
+            snapshot.searcher.search(&*all_of(clauses), &collector)
+        })
+    }
+
+    /// Up to `most` documents that may match, and whose sort key is not in a column.
+    pub(crate) fn find_irregular(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        most: usize,
+    ) -> Result<Vec<Position>, StoreError> {
+        let SortBy::Field(path) = &selection.sort else { return Ok(Vec::new()) };
+        self.run_search(|| {
+            let Some(irregular) = self.query_builder(snapshot).irregular_query(path)? else {
+                return Ok(Vec::new());
+            };
+            Ok(self
+                .find_with_clause(snapshot, selection, (Occur::Must, irregular), most)?
+                .documents)
+        })
+    }
+
+    /// Counts the documents that certainly match, and finds up to `most` others that may.
+    pub(crate) fn count_matches(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        most: usize,
+    ) -> Result<MatchCount, StoreError> {
+        self.run_search(|| {
+            let selects_by_id = selection.labels.iter().any(|label| matches!(label, Label::Id(_)));
+            let certain_query: Box<dyn Query> = if selects_by_id {
+                // The index has only a part of each id.
+                Box::new(EmptyQuery)
+            } else if let Some(filter) = &selection.filter {
+                self.query_builder(snapshot)
+                    .condition_query(&filter.condition, Certainty::Certain)?
+            } else {
+                Box::new(AllQuery)
+            };
+            let certain = self.find_with_clause(
+                snapshot,
+                selection,
+                (Occur::Must, certain_query.box_clone()),
+                0,
+            )?;
+            let doubtful =
+                self.find_with_clause(snapshot, selection, (Occur::MustNot, certain_query), most)?;
+            Ok(MatchCount { certain: certain.matched, doubtful: doubtful.documents })
+        })
+    }
+
+    /// Describes how the parts of a selection are looked up.
+    pub(crate) fn explain(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+    ) -> Result<Vec<String>, StoreError> {
+        self.run_search(|| {
+            let mut lines = Vec::new();
+            if let Some(filter) = &selection.filter {
+                self.query_builder(snapshot).explain(&filter.condition, &mut lines)?;
+            }
+            if let SortBy::Field(path) = &selection.sort {
+                let has_column = snapshot.columns.column_name(path).is_some();
+                let how = if has_column { "by its column" } else { "by reading" };
+                lines.push(format!("sorted by {path}: {how}"));
+            }
+            Ok(lines)
+        })
+    }
+
+    /// The first documents of the chain that may match the selection, and satisfy a further clause.
+    fn find_with_clause(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+        clause: Clause,
+        most: usize,
+    ) -> tantivy::Result<FirstDocuments> {
+        let SelectionQuery { mut clauses, range_checks } =
+            self.build_selection_query(snapshot, selection)?;
+        clauses.push(clause);
+        let collector = FirstCollector {
+            range_checks,
+            sort_column: None,
+            sorts_by_field: false,
+            descending: false,
+            from: None,
+            places: selected_places(snapshot, selection),
+            most,
+        };
+        snapshot.searcher.search(&*all_of(clauses), &collector)
+    }
+
+    fn build_selection_query(
+        &self,
+        snapshot: &Snapshot,
+        selection: &Selection,
+    ) -> tantivy::Result<SelectionQuery> {
+        let fields = &self.state.fields;
+        let builder = self.query_builder(snapshot);
+        let mut clauses = Clauses::new();
+        // On a ledger without later revisions, each record is its CREATE.
+        let follows_records =
+            selection.follows_records() && builder.count(terms::LATER_REVISION)? > 0;
+        match selection.rows {
+            Rows::Assets if follows_records => {
+                let either = vec![
+                    fields.term_query(terms::CREATION),
+                    fields.term_query(terms::LATER_REVISION),
+                ];
+                clauses
+                    .push((Occur::Must, Box::new(BooleanQuery::union(either)) as Box<dyn Query>));
+            }
+            Rows::Assets => clauses.push((Occur::Must, fields.term_query(terms::CREATION))),
+            Rows::Records | Rows::Revisions => {
+                clauses.push((Occur::Must, fields.term_query(terms::REVISION)));
+            }
+            Rows::Outputs | Rows::Classes | Rows::Transactions => {}
+        }
+        if follows_records {
+            let as_of = selection.as_of.min(snapshot.height);
+            clauses.push((Occur::MustNot, self.revisions.replaced_query(&builder, as_of)?));
+            clauses.push((Occur::MustNot, fields.term_query(terms::DELETION)));
+        }
+        for label in &selection.labels {
+            builder.add_label_clauses(label, &mut clauses);
+        }
+        let mut range_checks = Vec::new();
+        if let Some(filter) = &selection.filter {
+            let filter_query = builder.filter_query(&filter.condition)?;
+            clauses.push((Occur::Must, filter_query.query));
+            range_checks = filter_query.range_checks;
+        }
+        Ok(SelectionQuery { clauses, range_checks })
+    }
+}
+
+/// The packed places in the selected blocks.
+fn selected_places(snapshot: &Snapshot, selection: &Selection) -> RangeInclusive<u64> {
+    let first = *selection.heights.start();
+    let last = selection.as_of.min(snapshot.height).min(*selection.heights.end());
+    pack_place(Place { height: first, index: 0 })..=pack_block_end(last)
+}

@@ -1,0 +1,174 @@
+//! The loop that adds new blocks to the open index, and decides when to commit them. A commit makes them searchable.
+
+use std::{sync::atomic::Ordering::Relaxed, time::Duration};
+
+use cairn_base::clock::Stopwatch;
+use cairn_ledger::ids::Height;
+use cairn_store::StoreError;
+
+use super::{BatchSize, Feed, FeedError, LOG_TARGET, has_free_space, purge::PURGE_POLL};
+use crate::index::{Command, opening::OpenIndex, paths::PathCollector, writer::Writer};
+
+/// The pause after a commit, as a multiple of the commit's duration. On a busy machine commits are
+/// slow, and a few large ones cost less than many small ones, whose files are merged repeatedly.
+const PAUSE_PER_COMMIT: u32 = 8;
+/// The pause before a failed read of a block is repeated.
+const STORE_PAUSE: Duration = Duration::from_millis(250);
+
+impl Feed {
+    /// Adds each new block while the command is [`Command::Follow`]. The index has its own loop, because it also wakes
+    /// for purges and for its delayed commits.
+    pub(super) fn follow(
+        &mut self,
+        open: &mut OpenIndex,
+        writer: &mut Writer,
+    ) -> Result<(), FeedError> {
+        let mut tips = self.store.tips();
+        let mut commands = self.state.command.subscribe();
+        let mut waiters = self.state.waiters.subscribe();
+        let mut paths = PathCollector::new();
+        while *commands.borrow_and_update() == Command::Follow {
+            let tip = *tips.borrow_and_update();
+            self.withdraw_until_backfilled(open.watermark.height);
+            self.advance_purge(open, writer)?;
+            while open.watermark.height < tip && *commands.borrow() == Command::Follow {
+                self.advance_purge(open, writer)?;
+                self.add_next_block(open, writer, &mut paths)?;
+            }
+
+            let has_waiters = *waiters.borrow_and_update() > 0;
+            if self.has_uncommitted(open) {
+                let until_commit =
+                    self.commit_interval(has_waiters).saturating_sub(self.since_commit.elapsed());
+                if !until_commit.is_zero() {
+                    // New blocks do not end this pause. It is short, so that they are read while the store still has
+                    // them in its cache.
+                    let pause = until_commit.min(self.options.awaited_interval);
+                    self.runtime.block_on(async {
+                        tokio::select! {
+                            () = tokio::time::sleep(pause) => {}
+                            _ = waiters.changed() => {}
+                            _ = commands.changed() => {}
+                        }
+                    });
+                    continue;
+                }
+                self.commit(open, writer)?;
+            }
+
+            // All blocks are searchable.
+            self.runtime.block_on(async {
+                tokio::select! {
+                    _ = tips.changed() => {}
+                    () = self.state.purges.requested.notified() => {}
+                    () = tokio::time::sleep(PURGE_POLL), if self.state.purges.is_pending() => {}
+                    _ = commands.changed() => {}
+                }
+            });
+        }
+        if self.has_uncommitted(open) {
+            self.commit(open, writer)?;
+        }
+        Ok(())
+    }
+
+    /// Commits the added documents together with the watermark, and makes them searchable.
+    pub(super) fn commit(
+        &mut self,
+        open: &OpenIndex,
+        writer: &mut Writer,
+    ) -> Result<(), FeedError> {
+        let committing = Stopwatch::start();
+        writer.commit(&open.watermark.encode())?;
+        open.reader.reload()?;
+        self.committed = open.watermark.height;
+        self.uncommitted = BatchSize::default();
+        self.failures = 0;
+        self.publish_if_complete(open);
+        self.state.needs_commit.store(false, Relaxed);
+        if self.state.is_searchable() && !self.logged_errors.is_empty() {
+            tracing::info!(
+                target: LOG_TARGET, height = self.committed.0, "the search index is in order again"
+            );
+            self.logged_errors.clear();
+        }
+        self.since_commit = Stopwatch::start();
+        let pause = committing.elapsed() * PAUSE_PER_COMMIT;
+        self.awaited_interval =
+            pause.min(self.options.awaited_interval_max).max(self.options.awaited_interval);
+        Ok(())
+    }
+
+    /// Adds the block after the watermark, and commits a full batch. After a transient error it pauses instead.
+    fn add_next_block(
+        &mut self,
+        open: &mut OpenIndex,
+        writer: &mut Writer,
+        paths: &mut PathCollector,
+    ) -> Result<(), FeedError> {
+        let starts_batch_of_rebuild =
+            self.uncommitted.documents == 0 && !self.state.is_searchable();
+        let read = if starts_batch_of_rebuild && !has_free_space(&self.state.directory) {
+            Err(FeedError::LowDiskSpace)
+        } else {
+            self.read_next_block(open, paths)
+        };
+        *self.state.stalled_because.write() = match &read {
+            Err(FeedError::Store(StoreError::Unreachable(why))) => Some(why.clone()),
+            _ => None,
+        };
+        match read {
+            Ok(documents) => {
+                for document in documents {
+                    writer.add(document)?;
+                }
+                if self.is_batch_full() {
+                    self.commit(open, writer)?;
+                }
+            }
+            Err(error) if error.is_transient() => {
+                // The earlier blocks become searchable meanwhile.
+                if self.has_uncommitted(open) {
+                    self.commit(open, writer)?;
+                }
+                if matches!(error, FeedError::LowDiskSpace) {
+                    self.log_once(&error);
+                }
+                std::thread::sleep(STORE_PAUSE);
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(())
+    }
+
+    /// Makes searches fail until the index has the blocks before the store's snapshot. Without them, an answer would
+    /// lack most of the ledger.
+    fn withdraw_until_backfilled(&mut self, indexed: Height) {
+        if let Some(store_snapshot) = self.store.snapshot_height()
+            && store_snapshot > self.searchable_from.max(indexed)
+        {
+            self.searchable_from = store_snapshot;
+            self.state.withdraw_snapshot();
+        }
+    }
+
+    /// The time that has to pass between the last commit and the next.
+    fn commit_interval(&self, has_waiters: bool) -> Duration {
+        if !self.state.is_searchable() {
+            Duration::ZERO
+        } else if has_waiters || self.state.needs_commit.load(Relaxed) {
+            self.awaited_interval
+        } else {
+            self.options.idle_interval
+        }
+    }
+
+    fn has_uncommitted(&self, open: &OpenIndex) -> bool {
+        open.watermark.height > self.committed
+    }
+
+    fn is_batch_full(&self) -> bool {
+        self.uncommitted.documents >= self.options.batch_documents
+            || self.uncommitted.bytes >= self.options.batch_bytes
+    }
+}

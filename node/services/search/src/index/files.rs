@@ -1,0 +1,182 @@
+//! The files in the directory of an index: lists them, compares them with their checksums, and removes them.
+
+use std::{
+    collections::BTreeSet,
+    fs::{self, File, Permissions},
+    io,
+    os::unix::fs::{FileExt, PermissionsExt},
+    path::{Path, PathBuf},
+};
+
+use cairn_base::files::{in_file, sync_directory};
+use tantivy::{Index, IndexMeta, directory::footer::Footer, index::SegmentComponent};
+
+/// The file in which tantivy lists the segments.
+pub(super) const META_FILE: &str = "meta.json";
+/// The size of the pieces in which files are read for their checksums.
+pub(super) const PIECE_BYTES: usize = 256 * 1024;
+
+// A file consists of its content, a footer with the checksum, the length of the footer, and a magic number.
+const FOOTER_MAGIC: u32 = 1337;
+const FOOTER_BYTES_MAX: u32 = 50_000;
+
+/// The reason why an index cannot be used.
+pub(super) struct Defect {
+    /// The damaged file, or the directory if the defect concerns the whole index.
+    pub(super) path: PathBuf,
+    pub(super) why: String,
+}
+
+/// Why a file was not found intact.
+pub(super) enum CheckError {
+    Damaged(Defect),
+    /// The caller has ended the check.
+    Interrupted,
+}
+
+/// Removes an index that is not open, if there is one.
+///
+/// # Errors
+/// When a file cannot be removed.
+pub fn remove_index(directory: &Path) -> io::Result<()> {
+    if !directory.is_dir() {
+        return Ok(());
+    }
+    clear_directory(directory).map_err(in_file(directory))?;
+    sync_directory(directory).map_err(in_file(directory))
+}
+
+/// Creates the directory, or removes the index from it. An existing directory is kept, because it
+/// may be a link or a mounted volume, and so are other files in it.
+pub(super) fn clear_directory(directory: &Path) -> io::Result<()> {
+    if directory.is_file() {
+        fs::remove_file(directory)?;
+    }
+    fs::create_dir_all(directory)?;
+    let mode = fs::metadata(directory)?.permissions().mode();
+    if mode & 0o700 != 0o700 {
+        fs::set_permissions(directory, Permissions::from_mode(mode | 0o700))?;
+    }
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        if is_index_file(&entry.file_name().to_string_lossy()) {
+            fs::remove_file(entry.path())?;
+        }
+    }
+    Ok(())
+}
+
+/// The files of the listed segments, relative to the directory of the index.
+pub(super) fn segment_files(metas: &IndexMeta) -> Vec<PathBuf> {
+    let mut files: Vec<PathBuf> = metas.list_segment_files().into_iter().collect();
+    // tantivy lists files that need not exist: for deleted documents, and a temporary one for
+    // each segment that it has merged.
+    files.retain(|file| {
+        file.extension().is_none_or(|extension| extension != "del" && extension != "temp")
+    });
+    for segment in metas.segments.iter().filter(|segment| segment.has_deletes()) {
+        files.push(segment.relative_path(SegmentComponent::Delete));
+    }
+    files
+}
+
+/// The files of segments that are being written, or are no longer used.
+pub(super) fn unlisted_files(directory: &Path, index: &Index) -> tantivy::Result<BTreeSet<String>> {
+    let listed = index.load_metas()?.list_segment_files();
+    let mut files = BTreeSet::new();
+    for entry in fs::read_dir(directory)? {
+        if let Ok(name) = entry?.file_name().into_string()
+            && is_segment_file(&name)
+            && !listed.contains(Path::new(&name))
+        {
+            files.insert(name);
+        }
+    }
+    Ok(files)
+}
+
+/// Reads a file and compares it with its checksum. `should_continue` is called before each piece.
+///
+/// The file is read and not mapped, because a disk error in a mapped file would end the process.
+pub(super) fn check_file(
+    path: PathBuf,
+    open: fn(&Path) -> io::Result<File>,
+    should_continue: &dyn Fn() -> bool,
+) -> Result<(), CheckError> {
+    let why = match open(&path).and_then(|file| matches_checksum(&file, should_continue)) {
+        Ok(true) => return Ok(()),
+        Ok(false) if !should_continue() => return Err(CheckError::Interrupted),
+        Ok(false) => "its checksum does not match".to_owned(),
+        Err(error) => error.to_string(),
+    };
+    Err(CheckError::Damaged(Defect { path, why }))
+}
+
+/// Also false if `should_continue` ended the check.
+fn matches_checksum(file: &File, should_continue: &dyn Fn() -> bool) -> io::Result<bool> {
+    let content = read_footer(file)?;
+    let mut hasher = crc32fast::Hasher::new();
+    let mut offset = 0;
+    let mut buffer = vec![0; PIECE_BYTES];
+    while offset < content.length {
+        if !should_continue() {
+            return Ok(false);
+        }
+        let left = usize::try_from(content.length - offset).unwrap_or(usize::MAX);
+        let piece = &mut buffer[..left.min(PIECE_BYTES)];
+        file.read_exact_at(piece, offset)?;
+        hasher.update(piece);
+        offset += piece.len() as u64;
+    }
+    Ok(hasher.finalize() == content.checksum)
+}
+
+/// The part of a file before its footer.
+struct Content {
+    length: u64,
+    checksum: u32,
+}
+
+fn read_footer(file: &File) -> io::Result<Content> {
+    let truncated = || io::Error::new(io::ErrorKind::UnexpectedEof, "its end is missing");
+    let footer_end = file.metadata()?.len().checked_sub(8).ok_or_else(truncated)?;
+    let mut trailer = [[0_u8; 4]; 2];
+    file.read_exact_at(trailer.as_flattened_mut(), footer_end)?;
+    let [footer_length, magic] = trailer.map(u32::from_le_bytes);
+    if magic != FOOTER_MAGIC || footer_length > FOOTER_BYTES_MAX {
+        return Err(truncated());
+    }
+    let footer_start = footer_end.checked_sub(footer_length.into()).ok_or_else(truncated)?;
+    let mut footer = vec![0; footer_length as usize];
+    file.read_exact_at(&mut footer, footer_start)?;
+    let footer: Footer = serde_json::from_slice(&footer)?;
+    Ok(Content { length: footer_start, checksum: footer.crc })
+}
+
+/// Earlier versions wrote `closed` and `damaged`.
+fn is_index_file(name: &str) -> bool {
+    is_segment_file(name) || [META_FILE, ".managed.json", "closed", "damaged"].contains(&name)
+}
+
+/// The name of a segment is a UUID without hyphens.
+fn is_segment_file(name: &str) -> bool {
+    let stem = name.split('.').next().unwrap_or_default();
+    stem.len() == 32 && stem.bytes().all(|byte| byte.is_ascii_hexdigit())
+}
+
+#[cfg(test)]
+mod tests {
+    use tantivy::{index::SegmentId, schema::Schema};
+
+    use super::*;
+
+    #[test]
+    fn a_merged_segment_has_the_files_that_it_has_after_a_restart() {
+        let index = Index::create_in_ram(Schema::builder().build());
+        let mut metas = index.load_metas().unwrap();
+        metas.segments.push(index.new_segment_meta(SegmentId::generate_random(), 1));
+        let merged = segment_files(&metas).len();
+        metas.segments[0].untrack_temp_docstore();
+        assert_eq!(merged, segment_files(&metas).len());
+    }
+}

@@ -1,0 +1,173 @@
+//! Opens an index: checks its chain, its position and the checksums of its files.
+
+use std::{
+    fmt::Display,
+    fs::{self, File},
+    path::{Path, PathBuf},
+};
+
+use cairn_base::files::open_uncached;
+use cairn_ledger::ids::{BlockId, ChainId, Height};
+use cairn_store::{StoreError, StoreReader};
+use tantivy::{Index, IndexMeta, IndexReader, ReloadPolicy};
+
+use super::{
+    columns::Columns,
+    files::{
+        CheckError, Defect, META_FILE, check_file, clear_directory, segment_files, unlisted_files,
+    },
+    schema::Fields,
+    watermark::Watermark,
+};
+
+/// Maximum number of bytes of an error that are logged. Some errors contain everything that was read.
+const WHY_BYTES_MAX: usize = 200;
+
+/// An index that can be used.
+pub(super) struct OpenIndex {
+    pub(super) index: Index,
+    pub(super) reader: IndexReader,
+    /// It includes the blocks that are added and not committed yet.
+    pub(super) watermark: Watermark,
+    pub(super) columns: Columns,
+}
+
+/// An index that belongs to the blocks of the store, and whose files are not checked yet.
+pub(super) struct UncheckedIndex {
+    index: Index,
+    metas: IndexMeta,
+    watermark: Watermark,
+}
+
+/// Why an index was not opened.
+pub(super) enum OpenError {
+    /// The index has to be rebuilt.
+    Unusable(Defect),
+    /// The store could not be read to identify the index.
+    Store(StoreError),
+    /// The thread was asked to stop.
+    Interrupted,
+}
+
+impl From<CheckError> for OpenError {
+    fn from(error: CheckError) -> Self {
+        match error {
+            CheckError::Damaged(defect) => Self::Unusable(defect),
+            CheckError::Interrupted => Self::Interrupted,
+        }
+    }
+}
+
+impl OpenIndex {
+    /// Reads all files and compares them with their checksums, then opens the index. Ends early
+    /// when `should_continue` returns false.
+    pub(super) fn open(
+        directory: &Path,
+        fields: &Fields,
+        store: &dyn StoreReader,
+        should_continue: &dyn Fn() -> bool,
+    ) -> Result<Self, OpenError> {
+        let unchecked = UncheckedIndex::open(directory, fields, store)?;
+        for file in unchecked.files() {
+            check_file(directory.join(file), open_uncached, should_continue)?;
+        }
+        let UncheckedIndex { index, watermark, .. } = unchecked;
+        let Some(columns) = Columns::decode(&watermark.columns) else {
+            return Err(unusable(directory, "it has other columns"));
+        };
+        let reader = open_reader(&index).map_err(|error| unusable(directory, error))?;
+        Ok(Self { index, reader, watermark, columns })
+    }
+
+    /// Replaces the index in a directory with an empty one.
+    pub(super) fn create(
+        directory: &Path,
+        fields: &Fields,
+        chain: ChainId,
+    ) -> tantivy::Result<Self> {
+        clear_directory(directory)?;
+        let index = Index::create_in_dir(directory, fields.schema.clone())?;
+        let reader = open_reader(&index)?;
+        Ok(Self { index, reader, watermark: Watermark::empty(chain), columns: Columns::default() })
+    }
+
+    /// Removes the files that a crash has left. The index must have no writer.
+    pub(super) fn remove_unlisted(&self, directory: &Path) -> tantivy::Result<()> {
+        for name in unlisted_files(directory, &self.index)? {
+            fs::remove_file(directory.join(name))?;
+        }
+        Ok(())
+    }
+}
+
+impl UncheckedIndex {
+    /// Reads the list of files, and compares the watermark with the store.
+    pub(super) fn open(
+        directory: &Path,
+        fields: &Fields,
+        store: &dyn StoreReader,
+    ) -> Result<Self, OpenError> {
+        // Opening the file first gives a clearer error.
+        let meta_file = directory.join(META_FILE);
+        if let Err(error) = File::open(&meta_file) {
+            return Err(OpenError::Unusable(Defect { path: meta_file, why: error.to_string() }));
+        }
+        let index = Index::open_in_dir(directory).map_err(|error| unusable(directory, error))?;
+        if index.schema() != fields.schema {
+            return Err(unusable(directory, "it has another layout"));
+        }
+        let metas = index.load_metas().map_err(|error| unusable(directory, error))?;
+        let chain = store.tip().chain;
+        let watermark = match &metas.payload {
+            Some(payload) => Watermark::decode(payload)
+                .ok_or_else(|| unusable(directory, "its mark is damaged"))?,
+            None => Watermark::empty(chain),
+        };
+        if !watermark.is_compatible(chain) {
+            return Err(unusable(directory, "it is of another chain or layout"));
+        }
+        if !has_last_block(store, chain, &watermark).map_err(OpenError::Store)? {
+            return Err(unusable(directory, "it is of another history"));
+        }
+        let documents: u64 =
+            metas.segments.iter().map(|segment| u64::from(segment.num_docs())).sum();
+        if watermark.documents.is_some_and(|expected| expected != documents) {
+            return Err(unusable(directory, "its list of files is damaged"));
+        }
+        Ok(Self { index, metas, watermark })
+    }
+
+    /// The files, relative to the directory of the index.
+    pub(super) fn files(&self) -> Vec<PathBuf> {
+        segment_files(&self.metas)
+    }
+}
+
+/// Whether the last indexed block is the store's block at that height.
+fn has_last_block(
+    store: &dyn StoreReader,
+    chain: ChainId,
+    watermark: &Watermark,
+) -> Result<bool, StoreError> {
+    if watermark.height == Height(0) {
+        return Ok(watermark.block == BlockId(chain.0));
+    }
+    match store.header(watermark.height) {
+        Ok(header) => Ok(header.is_some_and(|header| header.id() == watermark.block)),
+        // The damaged block is being fetched from a peer, and will be the one that was indexed.
+        Err(StoreError::Damaged { .. }) => Ok(true),
+        Err(error) => Err(error),
+    }
+}
+
+fn unusable(directory: &Path, why: impl Display) -> OpenError {
+    let mut why = why.to_string();
+    why.truncate(why.floor_char_boundary(WHY_BYTES_MAX));
+    OpenError::Unusable(Defect { path: directory.to_owned(), why })
+}
+
+fn open_reader(index: &Index) -> tantivy::Result<IndexReader> {
+    let builder = index.reader_builder().reload_policy(ReloadPolicy::Manual);
+    // No field is stored, so the cache of stored documents stays empty.
+    builder.doc_store_cache_num_blocks(1).try_into()
+}

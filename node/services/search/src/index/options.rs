@@ -1,0 +1,42 @@
+//! The settings of the indexing thread. Only tests change them.
+
+use std::time::Duration;
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Options {
+    /// Maximum number of documents in one commit.
+    pub(super) batch_documents: usize,
+    /// Maximum number of bytes of transactions in one commit.
+    pub(super) batch_bytes: usize,
+    /// The interval of commits while callers wait.
+    pub(super) awaited_interval: Duration,
+    /// The longest interval while callers wait, if commits are slow.
+    pub(super) awaited_interval_max: Duration,
+    /// The interval of commits while no caller waits. It is longer, because a commit costs as much
+    /// as indexing many transactions.
+    pub(super) idle_interval: Duration,
+    /// The pause after the first failure since a commit. Each further failure doubles it, up to six
+    /// times.
+    pub(super) retry_pause: Duration,
+    /// Whether stopping waits until files are merged. That is needed only if the same process opens
+    /// the directory again.
+    pub(super) finish_merges: bool,
+    /// The nice value of indexing. With 10 it gets a tenth of the time of other threads on a busy
+    /// machine. With 19, clients there would wait seconds for what they have just written.
+    pub(super) nice: i32,
+}
+
+impl Default for Options {
+    fn default() -> Self {
+        Self {
+            batch_documents: 50_000,
+            batch_bytes: 64 * 1024 * 1024,
+            awaited_interval: Duration::from_millis(200),
+            awaited_interval_max: Duration::from_secs(2),
+            idle_interval: Duration::from_secs(5),
+            retry_pause: Duration::from_secs(1),
+            finish_merges: false,
+            nice: 10,
+        }
+    }
+}

@@ -1,0 +1,322 @@
+//! Reads a transaction that may match a selection, checks it, and returns its rows.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
+
+use cairn_ledger::{
+    block::Place,
+    ids::{Height, OutputReference, TransactionId},
+    rules::{OutputState, Reads},
+};
+use cairn_query::origin::first_transaction;
+use cairn_store::{Located, StoreError, StoreReader};
+
+use crate::{
+    Explanation, Row, Rows, Selection,
+    filter::RowContent,
+    order::{Position, PositionedRow, SortKey},
+    records,
+    transaction::Transaction,
+};
+
+/// Maximum number of cached transactions that created assets. A full cache is emptied.
+const CREATIONS_MAX: usize = 4096;
+
+/// The state of the search for one page.
+pub(super) struct RowReader<'s> {
+    pub(super) store: &'s dyn StoreReader,
+    pub(super) selection: &'s Selection,
+    /// The last row of the previous page.
+    pub(super) after: Option<Position>,
+    /// The last block that counts.
+    pub(super) as_of: Height,
+    pub(super) explanation: Explanation,
+    /// The number of bytes of transactions that may still be returned with their rows.
+    pub(super) body_bytes_left: usize,
+    /// Where reading ended although the page is not full.
+    pub(super) ended_at: Option<Position>,
+    /// A cache of the transactions that created the assets of the rows.
+    creations: HashMap<TransactionId, Arc<[u8]>>,
+}
+
+/// A transaction that may have matching rows.
+pub(super) struct Candidate {
+    pub(super) place: Place,
+    /// The indexes of the outputs that may match; `None` for all.
+    pub(super) outputs: Option<Vec<u32>>,
+}
+
+impl Candidate {
+    pub(super) fn with_all_outputs(place: Place) -> Self {
+        Self { place, outputs: None }
+    }
+}
+
+impl<'s> RowReader<'s> {
+    /// `height` is the last block that can be read.
+    pub(super) fn new(
+        store: &'s dyn StoreReader,
+        selection: &'s Selection,
+        after: Option<Position>,
+        height: Height,
+    ) -> Self {
+        Self {
+            store,
+            selection,
+            after,
+            as_of: selection.as_of.min(height),
+            explanation: Explanation::default(),
+            body_bytes_left: 0,
+            ended_at: None,
+            creations: HashMap::new(),
+        }
+    }
+
+    pub(super) fn is_height_selected(&self, height: Height) -> bool {
+        height <= self.as_of && self.selection.heights.contains(&height)
+    }
+
+    /// Announces the transactions that [`Self::read_rows`] reads next, and the transactions that created their assets.
+    /// They are read in the order of the page, which is the worst order for a backup.
+    pub(super) fn prefetch(&self, places: impl Iterator<Item = Place>) {
+        if self.store.dropped_to() == Height(0) {
+            return;
+        }
+        let places: Vec<Place> =
+            places.filter(|place| self.is_height_selected(place.height)).collect();
+        self.store.prefetch(&places);
+        if !self.selection.uses_fields() {
+            return;
+        }
+        // Errors are ignored here, because the later read reports them.
+        let mut creations = Vec::new();
+        for place in places {
+            let Ok(Some(bytes)) = self.store.transaction(place) else { break };
+            if let Some(transaction) = Transaction::parse(&bytes)
+                && !transaction.creates_asset()
+                && let Some(asset) = transaction.asset()
+                && let Ok(Some(creation)) = first_transaction(self.store, &asset)
+            {
+                creations.push(creation);
+            }
+        }
+        self.store.prefetch(&creations);
+    }
+
+    /// Whether there are more rows than the page needs. The further row shows that another page follows.
+    pub(super) fn is_page_full(&self, rows: &[PositionedRow]) -> bool {
+        rows.len() > self.selection.most
+    }
+
+    /// Adds the rows of candidates that are in the order of the page, until the page is full.
+    pub(super) fn read_until_full(
+        &mut self,
+        candidates: &[Candidate],
+        rows: &mut Vec<PositionedRow>,
+    ) -> Result<(), StoreError> {
+        for chunk in candidates.chunks(self.selection.most.saturating_add(1)) {
+            rows.extend(self.read_candidates(chunk)?);
+            if self.is_page_full(rows) {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Groups outputs by their transactions. The candidates are in the order of the ids.
+    pub(super) fn locate_outputs(
+        &self,
+        outputs: Vec<OutputReference>,
+    ) -> Result<Vec<Candidate>, StoreError> {
+        let mut by_transaction: BTreeMap<TransactionId, Vec<u32>> = BTreeMap::new();
+        for output in outputs {
+            by_transaction.entry(output.transaction).or_default().push(output.index);
+        }
+        let mut candidates = Vec::with_capacity(by_transaction.len());
+        for (transaction, indexes) in by_transaction {
+            if let Some(Located::Committed(place)) = self.store.locate(&transaction)? {
+                candidates.push(Candidate { place, outputs: Some(indexes) });
+            }
+        }
+        Ok(candidates)
+    }
+
+    /// The rows of these candidates that match the whole selection.
+    pub(super) fn read_candidates(
+        &mut self,
+        candidates: &[Candidate],
+    ) -> Result<Vec<PositionedRow>, StoreError> {
+        self.prefetch(candidates.iter().map(|candidate| candidate.place));
+        let mut rows = Vec::new();
+        for candidate in candidates {
+            rows.extend(self.read_rows(candidate.place, candidate.outputs.as_deref())?);
+        }
+        self.retain_by_spent(&mut rows)?;
+        Ok(rows)
+    }
+
+    /// The rows of one transaction that come after the page token, and match all of the selection except `spent`.
+    /// `spent_by` is not set yet. `only_outputs` limits the rows to these outputs, whose owners are not checked.
+    pub(super) fn read_rows(
+        &mut self,
+        place: Place,
+        only_outputs: Option<&[u32]>,
+    ) -> Result<Vec<PositionedRow>, StoreError> {
+        if !self.is_height_selected(place.height) {
+            return Ok(Vec::new());
+        }
+        self.explanation.examined += 1;
+        let Some(bytes) = self.store.transaction(place)? else { return Ok(Vec::new()) };
+        let Some(transaction) = Transaction::parse(&bytes) else { return Ok(Vec::new()) };
+        let Some(asset) = transaction.asset() else { return Ok(Vec::new()) };
+        if !self.has_rows(&transaction, asset)? {
+            return Ok(Vec::new());
+        }
+        let Some(key) = self.sort_key_if_matching(place, &transaction, asset)? else {
+            return Ok(Vec::new());
+        };
+
+        let mut body = None;
+        if bytes.len() <= self.body_bytes_left {
+            self.body_bytes_left -= bytes.len();
+            body = Some(Arc::clone(&bytes));
+        }
+        let order = self.selection.order();
+        let mut rows = Vec::new();
+        for output in self.row_outputs(&transaction, only_outputs) {
+            let position = Position { key: key.clone(), place, output: output.unwrap_or(0) };
+            if self.after.as_ref().is_none_or(|after| order.compare(&position, after).is_gt()) {
+                let body = body.clone();
+                let row =
+                    Row { place, transaction: transaction.id(), output, spent_by: None, body };
+                rows.push(PositionedRow { position, row });
+            }
+        }
+        Ok(rows)
+    }
+
+    /// Removes the rows that do not match the selection's `spent`.
+    pub(super) fn retain_by_spent(&self, rows: &mut Vec<PositionedRow>) -> Result<(), StoreError> {
+        if let Some(spent) = self.selection.spent {
+            self.set_spenders(rows.iter_mut().map(|entry| &mut entry.row))?;
+            rows.retain(|entry| entry.row.spent_by.is_some() == spent);
+        }
+        Ok(())
+    }
+
+    /// Sets `spent_by` of each output.
+    pub(super) fn set_spenders<'r>(
+        &self,
+        rows: impl Iterator<Item = &'r mut Row>,
+    ) -> Result<(), StoreError> {
+        let rows: Vec<&mut Row> = rows.filter(|row| row.output.is_some()).collect();
+        let outputs = rows.iter().filter_map(|row| row.output_reference()).collect();
+        let view = self.store.view(&Reads { transactions: Vec::new(), outputs })?;
+        for row in rows {
+            let state = row.output_reference().and_then(|output| view.outputs.get(&output));
+            row.spent_by = self.spender(state)?;
+        }
+        Ok(())
+    }
+
+    /// The transaction that had spent an output at `as_of`, given the output's latest state.
+    pub(super) fn spender(
+        &self,
+        state: Option<&OutputState>,
+    ) -> Result<Option<TransactionId>, StoreError> {
+        let Some(OutputState::Spent(spender)) = state else { return Ok(None) };
+        if self.store.tip().height <= self.as_of {
+            return Ok(Some(*spender));
+        }
+        match self.store.locate(spender)? {
+            Some(Located::Committed(place)) if place.height <= self.as_of => Ok(Some(*spender)),
+            _ => Ok(None),
+        }
+    }
+
+    /// Whether a transaction has rows of the selected kind and asset.
+    fn has_rows(
+        &self,
+        transaction: &Transaction<'_>,
+        asset: TransactionId,
+    ) -> Result<bool, StoreError> {
+        let selection = self.selection;
+        if selection.follows_records() && transaction.is_revision() {
+            return records::is_present(self.store, transaction, self.as_of);
+        }
+        Ok(match selection.rows {
+            Rows::Assets => transaction.creates_asset(),
+            Rows::Records | Rows::Revisions => transaction.is_revision(),
+            Rows::Outputs => selection.asset.is_none_or(|selected| selected == asset),
+            Rows::Classes | Rows::Transactions => true,
+        })
+    }
+
+    /// The value of [`Row::output`] for each row of a transaction.
+    fn row_outputs(
+        &self,
+        transaction: &Transaction<'_>,
+        only_outputs: Option<&[u32]>,
+    ) -> Vec<Option<u32>> {
+        match (self.selection.rows, only_outputs) {
+            (Rows::Assets | Rows::Records | Rows::Revisions | Rows::Transactions, _) => vec![None],
+            (Rows::Classes, _) => (0..transaction.new_class_count()).map(Some).collect(),
+            (Rows::Outputs, Some(outputs)) => outputs.iter().copied().map(Some).collect(),
+            (Rows::Outputs, None) => {
+                let is_owned = |output: &u32| {
+                    self.selection.owner.is_none_or(|owner| transaction.is_owner(*output, &owner))
+                };
+                (0..transaction.output_count()).filter(is_owned).map(Some).collect()
+            }
+        }
+    }
+
+    /// The sort key of a transaction's rows; `None` if the filter or a label excludes them.
+    fn sort_key_if_matching(
+        &mut self,
+        place: Place,
+        transaction: &Transaction<'_>,
+        asset: TransactionId,
+    ) -> Result<Option<SortKey>, StoreError> {
+        let selection = self.selection;
+        let needs_creation = !transaction.creates_asset()
+            && (selection.uses_fields() || transaction.needs_origin(&selection.labels));
+        let creation_bytes = if needs_creation { self.read_creation(asset)? } else { None };
+        let creation = creation_bytes.as_deref().and_then(Transaction::parse);
+
+        // A transfer of a record has the data of the last revision before it.
+        let transfers_record = transaction.own_data().is_none()
+            && creation.as_ref().is_some_and(Transaction::is_revision);
+        let revision_bytes =
+            if transfers_record { records::revision_at(self.store, asset, place)? } else { None };
+        let revision = revision_bytes.as_deref().and_then(Transaction::parse);
+
+        let data = match transaction.own_data() {
+            Some(data) => Some(data),
+            None => revision.as_ref().or(creation.as_ref()).and_then(Transaction::own_data),
+        };
+        let content = RowContent { asset: data, metadata: transaction.metadata() };
+        let matches = selection.filter.as_ref().is_none_or(|filter| filter.holds(&content))
+            && transaction.has_labels(&selection.labels, creation.as_ref());
+        if !matches {
+            return Ok(None);
+        }
+        Ok(Some(selection.order().key(&content)))
+    }
+
+    /// The transaction that created an asset, or the first arrival of a voucher.
+    fn read_creation(&mut self, asset: TransactionId) -> Result<Option<Arc<[u8]>>, StoreError> {
+        if let Some(cached) = self.creations.get(&asset) {
+            return Ok(Some(Arc::clone(cached)));
+        }
+        let Some(place) = first_transaction(self.store, &asset)? else { return Ok(None) };
+        let Some(bytes) = self.store.transaction(place)? else { return Ok(None) };
+        if self.creations.len() >= CREATIONS_MAX {
+            self.creations.clear();
+        }
+        self.creations.insert(asset, Arc::clone(&bytes));
+        Ok(Some(bytes))
+    }
+}
