@@ -4,13 +4,13 @@ use cairn_ledger::ids::Height;
 
 use crate::{Query, StoreError};
 
-/// The blocks of [`Query::activity`]. No header counts the transactions before it, so each has to be read.
+/// The number of blocks in [`Query::activity`]. No header counts the transactions before it, so each has to be read.
 pub const ACTIVITY_BLOCKS: u64 = 500;
 
-/// What a block has committed, and when.
+/// The number of transactions that a block has committed, and its time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BlockActivity {
-    /// Its height.
+    /// The block that is described.
     pub height: Height,
     /// Its time, in Unix milliseconds.
     pub time_ms: u64,
@@ -22,31 +22,28 @@ impl Query {
     /// The last [`ACTIVITY_BLOCKS`] blocks up to `as_of` that this node keeps, the oldest first. It reads only the headers
     /// that the previous call has not read, and one more.
     pub fn activity(&self, as_of: Height) -> Result<Vec<BlockActivity>, StoreError> {
-        let read = |height| -> Result<_, StoreError> {
-            let header = self.header(height)?;
-            Ok(header.map(|it| BlockActivity {
-                height,
-                time_ms: it.time_ms,
-                committed: it.committed,
-            }))
-        };
         let first = as_of.0.saturating_sub(ACTIVITY_BLOCKS).max(self.dropped_to().0) + 1;
-        let mut known = self.activity.lock().clone();
-        known.retain(|it| (first..=as_of.0).contains(&it.height.0));
+        let mut cached = self.activity.lock().clone();
+        cached.retain(|block| (first..=as_of.0).contains(&block.height.0));
         // A recovery can replace the newest blocks.
-        if let Some(last) = known.last().copied()
-            && read(last.height)? != Some(last)
+        if let Some(last) = cached.last().copied()
+            && self.read_activity(last.height)? != Some(last)
         {
-            known.clear();
+            cached.clear();
         }
         let mut blocks = Vec::new();
         for height in (first..=as_of.0).map(Height) {
-            match known.binary_search_by_key(&height, |it| it.height) {
-                Ok(at) => blocks.push(known[at]),
-                Err(_) => blocks.extend(read(height)?),
+            match cached.binary_search_by_key(&height, |block| block.height) {
+                Ok(index) => blocks.push(cached[index]),
+                Err(_) => blocks.extend(self.read_activity(height)?),
             }
         }
         self.activity.lock().clone_from(&blocks);
         Ok(blocks)
+    }
+
+    fn read_activity(&self, height: Height) -> Result<Option<BlockActivity>, StoreError> {
+        let Some(header) = self.header(height)? else { return Ok(None) };
+        Ok(Some(BlockActivity { height, time_ms: header.time_ms, committed: header.committed }))
     }
 }

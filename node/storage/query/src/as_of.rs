@@ -13,8 +13,15 @@ use cairn_ledger::{
 use super::{Query, missing_at};
 use cairn_store::{AssetRange, Located, StoreError, UnspentList, UnspentPart, UnspentRange};
 
+/// The time of a block, in Unix milliseconds.
+#[derive(Clone, Copy)]
+pub(crate) struct BlockTime {
+    height: Height,
+    time_ms: u64,
+}
+
 impl Query {
-    /// The header of a block.
+    /// The header of a block; `None` if it is not stored.
     pub fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
         self.store.header(height)
     }
@@ -30,12 +37,15 @@ impl Query {
     /// When the store cannot be read or has no such block.
     pub fn time_of(&self, height: Height) -> Result<u64, StoreError> {
         let last = *self.last_time.lock();
-        if let Some((_, time_ms)) = last.filter(|it| it.0 == height && height > self.pruned_to()) {
-            return Ok(time_ms);
+        if let Some(last) = last
+            && last.height == height
+            && height > self.pruned_to()
+        {
+            return Ok(last.time_ms);
         }
         let time_ms = self.store.time_of(height)?;
         let time_ms = time_ms.ok_or_else(|| missing_at(Place { height, index: 0 }))?;
-        *self.last_time.lock() = Some((height, time_ms));
+        *self.last_time.lock() = Some(BlockTime { height, time_ms });
         Ok(time_ms)
     }
 
@@ -46,21 +56,29 @@ impl Query {
         until_ms: Option<u64>,
         as_of: Height,
     ) -> Result<RangeInclusive<Height>, StoreError> {
-        let before = |ms| self.last_before(ms, as_of);
-        let first = since_ms.map_or(Ok(0), before)? + 1;
-        let last = until_ms.map_or(Ok(as_of.0), |ms| before(ms.saturating_add(1)))?;
-        Ok(Height(first)..=Height(last))
+        let first = match since_ms {
+            Some(since_ms) => self.last_block_before(since_ms, as_of)?.next(),
+            None => Height(1),
+        };
+        let last = match until_ms {
+            Some(until_ms) => self.last_block_before(until_ms.saturating_add(1), as_of)?,
+            None => as_of,
+        };
+        Ok(first..=last)
     }
 
-    /// The last block up to `as_of` with an earlier time; 0 if there is none. A time among the kept blocks needs no
-    /// dropped one.
-    fn last_before(&self, time_ms: u64, Height(as_of): Height) -> Result<u64, StoreError> {
-        let is_before = |height| Ok(self.time_of(Height(height))? < time_ms);
+    /// The last block up to `as_of` with an earlier time; 0 if there is none.
+    fn last_block_before(&self, time_ms: u64, as_of: Height) -> Result<Height, StoreError> {
+        let is_before = |height: u64| -> Result<bool, StoreError> {
+            Ok(self.time_of(Height(height))? < time_ms)
+        };
+        // If the first kept block is early enough, the search reads no dropped block.
         let Height(dropped_to) = self.store.dropped_to();
-        let is_kept =
-            (1..as_of).contains(&dropped_to) && matches!(is_before(dropped_to + 1), Ok(true));
-        let skipped = if is_kept { dropped_to } else { 0 };
-        Ok(skipped + last_where(as_of - skipped, |it| is_before(skipped + it))?)
+        let is_among_kept =
+            (1..as_of.0).contains(&dropped_to) && matches!(is_before(dropped_to + 1), Ok(true));
+        let skipped = if is_among_kept { dropped_to } else { 0 };
+        let offset = last_where(as_of.0 - skipped, |offset| is_before(skipped + offset))?;
+        Ok(Height(skipped + offset))
     }
 
     /// The place of a transaction that was committed at or before `as_of`.
@@ -89,7 +107,7 @@ impl Query {
         self.store.unspent_outputs(range)
     }
 
-    /// The length of such a list; `None` at an old height.
+    /// The length of a list of unspent outputs; `None` at an old height.
     pub fn unspent_count(
         &self,
         list: UnspentList,
@@ -111,14 +129,19 @@ impl Query {
     ) -> Result<Vec<Option<TransactionId>>, StoreError> {
         let reads = Reads { transactions: Vec::new(), outputs };
         let view = self.store.view(&reads)?;
-        let spender = |output| match view.outputs.get(output) {
-            // The state has the spender as of the last block, which may be above `as_of`.
-            Some(OutputState::Spent(by)) => {
-                Ok(self.committed_at(by, as_of)?.is_some().then_some(*by))
-            }
-            Some(OutputState::Unspent(_) | OutputState::Unknown) | None => Ok(None),
-        };
-        reads.outputs.iter().map(spender).collect()
+        let mut spenders = Vec::with_capacity(reads.outputs.len());
+        for output in &reads.outputs {
+            spenders.push(match view.outputs.get(output) {
+                // The state has the spender as of the last block, which may be above `as_of`.
+                Some(OutputState::Spent(spender))
+                    if self.committed_at(spender, as_of)?.is_some() =>
+                {
+                    Some(*spender)
+                }
+                _ => None,
+            });
+        }
+        Ok(spenders)
     }
 
     /// The validators that vote on the block at a height.
@@ -127,7 +150,8 @@ impl Query {
     }
 }
 
-/// The last number from 1 to `most` with a property that all smaller ones have too; 0 if there is none.
+/// Finds by binary search the last number from 1 to `most` for which `holds` is true; 0 if there is none. It must be
+/// true for all smaller numbers too.
 pub(crate) fn last_where(
     most: u64,
     holds: impl Fn(u64) -> Result<bool, StoreError>,

@@ -8,18 +8,21 @@ use cairn_ledger::{
 
 /// The versions of classes that a transaction declares or delivers, in their order.
 pub fn class_versions(transaction: &Parsed) -> Vec<Class> {
-    let carried = |notice: &Notice| {
+    let carried_class = |notice: &Notice| {
         let Notice::Class(text) = notice else { return None };
         Class::parse(text).ok()
     };
     match transaction.declaration() {
         Some(Declaration::Class(class)) => vec![Class::clone(class)],
-        Some(Declaration::Delivery(delivery)) => delivery.notices().filter_map(carried).collect(),
+        Some(Declaration::Delivery(delivery)) => {
+            delivery.notices().filter_map(carried_class).collect()
+        }
         _ => Vec::new(),
     }
 }
 
-/// The names of the classes whose first version is among these.
+/// The names of the classes whose first version a transaction declares or delivers.
 pub fn new_classes(transaction: &Parsed) -> Vec<String> {
-    class_versions(transaction).into_iter().filter(|it| it.version == 1).map(|it| it.name).collect()
+    let versions = class_versions(transaction).into_iter();
+    versions.filter(|class| class.version == 1).map(|class| class.name).collect()
 }

@@ -1,6 +1,6 @@
 //! Checks transactions against the stored state, as a next block would. Signatures are not checked.
 
-use std::sync::Arc;
+use std::{ops::Deref, sync::Arc};
 
 use cairn_base::clock;
 use cairn_ledger::{
@@ -19,9 +19,10 @@ use super::{Query, StoreError};
 
 /// The rules of the next block, and the limits of the federation for its members' transactions.
 pub struct Checks<'c, 'r> {
-    /// The rules. A deadline has passed for them only if a stored block has reached it.
+    /// The checker of the ledger. A deadline has passed for it only if a stored block has reached it.
     pub rules: Checker<'c, 'r>,
     federation: FederationTip,
+    /// The height of the next block.
     next: Height,
     query: &'c Query,
 }
@@ -37,14 +38,13 @@ impl<'c, 'r> Checks<'c, 'r> {
     ) -> Result<T, Refusal> {
         self.rules.registry.meter = Meter::up_to(BATCH_STEPS_MAX);
         let checked = check(&mut self.rules);
-        let why = format_args!(
-            "takes more than {BATCH_STEPS_MAX} steps to check, with its group: send fewer values or classes at once, or simplify the schema"
-        );
         if self.rules.registry.meter.is_exceeded() {
-            Err(Rule::ClassSchema.at("transaction", why))
-        } else {
-            Ok(checked)
+            let why = format_args!(
+                "takes more than {BATCH_STEPS_MAX} steps to check, with its group: send fewer values or classes at once, or simplify the schema"
+            );
+            return Err(Rule::ClassSchema.at("transaction", why));
         }
+        Ok(checked)
     }
 
     /// The steps of the last [`Self::within_steps`].
@@ -68,7 +68,7 @@ impl<'c, 'r> Checks<'c, 'r> {
 }
 
 impl Query {
-    /// Each result is that of a next block with this transaction alone.
+    /// Checks each transaction as if it were the only one in the next block.
     pub fn check<'a>(
         &self,
         transactions: impl IntoIterator<Item = &'a Parsed> + Clone,
@@ -81,10 +81,11 @@ impl Query {
         })
     }
 
-    /// Notes the steps of transactions that enter the mempool without admission. It takes about the steps of a block;
-    /// each further transaction counts as a whole batch.
+    /// Notes the steps of transactions that enter the mempool without admission. It checks them for about the steps of
+    /// one block. Each further transaction is not checked, and counts as a whole batch.
     pub fn count_steps(&self, transactions: &[Arc<Admitted>]) -> Result<(), StoreError> {
-        self.with_checks(transactions.iter().map(|it| &***it), |view, checks| {
+        let parsed = transactions.iter().map(|admitted| Admitted::deref(admitted));
+        self.with_checks(parsed, |view, checks| {
             let mut sum = StepSum::default();
             for transaction in transactions {
                 if sum.total() > BLOCK_STEPS_MAX {
@@ -99,7 +100,7 @@ impl Query {
         })
     }
 
-    /// Calls `work` with the rows of these transactions.
+    /// Calls `work` with the part of the state that these transactions need, and with the checks of the next block.
     pub fn with_checks<'a, T>(
         &self,
         transactions: impl IntoIterator<Item = &'a Parsed>,
@@ -108,7 +109,8 @@ impl Query {
         // The tip is read first. With a later time than the view's, a committed transaction could be
         // called expired.
         let tip = self.tip();
-        let (view, electorate) = self.view(transactions)?;
+        let electorate = self.electorate();
+        let view = self.store.view(&reads_for(transactions, &electorate))?;
         let time = Time { reached_ms: tip.time_ms, expected_ms: tip.next_time(clock::unix_ms()) };
         let federation = self.history().tip();
         let next = tip.height.next();
@@ -120,22 +122,26 @@ impl Query {
             },
         )
     }
+}
 
-    /// The part of the state that checking these transactions needs, and the voters in elections.
-    pub fn view<'a>(
-        &self,
-        transactions: impl IntoIterator<Item = &'a Parsed>,
-    ) -> Result<(View, Arc<Electorate>), StoreError> {
-        let electorate = self.electorate();
-        let mut reads = Reads::default();
-        // Every CREATE needs the policy. On a chain without one, this saves a second read.
-        reads.outputs.extend(electorate.rules().has_terms().then(|| registry::policy_key(1)));
-        for transaction in transactions {
-            rules::reads(transaction, &electorate, &mut reads);
-            // The registry may read a later state, in which a declaration would conflict with itself.
-            let declared = transaction.declaration().and(transaction.entries().first());
-            reads.outputs.extend(declared.map(|(key, _)| *key));
-        }
-        Ok((self.store.view(&reads)?, electorate))
+/// The keys of the state that checking these transactions needs.
+fn reads_for<'a>(
+    transactions: impl IntoIterator<Item = &'a Parsed>,
+    electorate: &Electorate,
+) -> Reads {
+    let mut reads = Reads::default();
+    // Every CREATE needs the policy. On a chain without one, this saves a second read.
+    if electorate.rules().has_terms() {
+        reads.outputs.push(registry::policy_key(1));
     }
+    for transaction in transactions {
+        rules::reads(transaction, electorate, &mut reads);
+        // The registry may read a later state, in which a declaration would conflict with itself.
+        if transaction.declaration().is_some()
+            && let Some((key, _)) = transaction.entries().first()
+        {
+            reads.outputs.push(*key);
+        }
+    }
+    reads
 }

@@ -18,19 +18,23 @@ impl Query {
         let TipAndState { tip, state } = self.store.tip_and_state();
         let height = tip.height;
         let history = self.history();
-        let Some(block) = self.whole_block(height)?.filter(|_| state.blocks().is_some()) else {
+        let Some(block) = self.whole_block(height)? else { return Ok(At { height, found: None }) };
+        if state.blocks().is_none() {
             return Ok(At { height, found: None });
-        };
-        if block.header.federation.as_ref().is_some_and(|it| it.changed > history.tip().changed()) {
+        }
+        let federation = block.header.federation.as_ref();
+        let is_history_behind =
+            federation.is_some_and(|link| link.changed > history.tip().changed());
+        if is_history_behind {
             return Err(StoreError::Unreachable("the validators are changing".to_owned()));
         }
         let path = self.tree_path(inclusion(height.0 - 1, height.0))?;
         let changes = history.changes_between(checkpoint, height);
-        let found = digest_file(&block, &state, &path, history.at(height), changes);
-        Ok(At { height, found: found.map(|it| format!("{it:#}\n")) })
+        let file = digest_file(&block, &state, &path, history.at(height), changes);
+        Ok(At { height, found: file.map(|json| format!("{json:#}\n")) })
     }
 
-    /// The roots of nodes of the tree over the stored blocks.
+    /// The hashes of these nodes of the Merkle tree over the stored blocks. A node is the range of its leaves.
     pub fn tree_path(&self, nodes: Vec<Range<u64>>) -> Result<Vec<Hash>, StoreError> {
         let tree = self.store.block_tree();
         tree.follow(&*self.store)?;

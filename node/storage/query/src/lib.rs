@@ -1,14 +1,20 @@
 //! Reads of the store, each with the height at which it is valid.
 //!
 //! Answers are returned as [`At`]. All calls may read from disk: call them where blocking is
-//! allowed. [`mod@as_of`] has the reads at a height that the caller chooses.
+//! allowed.
+//!
+//! This file reads single transactions and blocks, and each module adds reads to [`Query`]. `as_of` has those at a
+//! height that the caller chooses, and `lists` the lists without pages. All read through `visible`, which hides erased
+//! data.
 //!
 //! [`streams`] turns stored blocks into events for the clients of the API.
 
 use std::{
-    cell::LazyCell,
     collections::VecDeque,
-    sync::{Arc, OnceLock, atomic::Ordering::SeqCst},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::SeqCst},
+    },
     time::Duration,
 };
 
@@ -18,10 +24,8 @@ use cairn_ledger::{
     execution::Outcome,
     genesis::Genesis,
     idempotency::IdempotencyKey,
-    ids::{Height, OutputReference, PublicKey, TransactionId},
+    ids::{Height, TransactionId},
     refusal::RecordedRefusal,
-    rules::{OutputState, Reads},
-    transaction::{Operation, operation_of, parse_stored},
 };
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
@@ -33,6 +37,7 @@ mod checks;
 mod digests;
 mod erased;
 mod feed;
+mod lists;
 pub mod origin;
 mod proofs;
 pub mod pruned;
@@ -56,27 +61,27 @@ pub use cairn_store::{
 /// Maximum number of results of a search. API v2 returns longer lists in pages.
 pub const ROWS_MAX: usize = 10_000;
 
-/// Maximum number of outputs or transactions in a list without pages. So many outputs have 25 MB as
+/// Maximum number of outputs or transactions in a list without pages. That many outputs take 25 MB as
 /// JSON.
 pub const LIST_MAX: usize = 250_000;
 
-/// An answer with transactions ends after the one with which it reaches this many bytes.
+/// An answer ends after the transaction with which it reaches this many bytes.
 pub const ROWS_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// Number of recently read blocks in the cache: clients often read several transactions of one
 /// block.
-const BLOCKS_KEPT: usize = 4;
+const CACHED_BLOCKS_MAX: usize = 4;
 
-/// How often a read is repeated because a block was stored meanwhile.
-const READS_MAX: usize = 3;
+/// Maximum number of attempts at a read, if a block is stored during each.
+const READ_ATTEMPTS_MAX: usize = 3;
 
 /// An answer and the height at which it is valid.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct At<T> {
-    /// The height. If blocks were stored during every attempt, the answer may include rows of a
-    /// later block.
+    /// The last block that the answer reflects. If blocks were stored during every attempt, the answer may include
+    /// rows of a later block.
     pub height: Height,
-    /// The answer.
+    /// The result of the read.
     pub found: T,
 }
 
@@ -101,21 +106,24 @@ pub struct LastChange {
 /// Transactions, byte for byte as their clients sent them.
 pub type Transactions = Vec<Arc<[u8]>>;
 
-/// Reads the store.
+/// Answers the reads of clients from the store, with caches for recent blocks.
 pub struct Query {
-    /// It serves no erased data.
+    /// `visible` as a trait object. It serves no erased data.
     store: Arc<dyn StoreReader>,
     visible: Arc<visible::VisibleStore>,
     genesis: Arc<Genesis>,
-    /// Who votes, as of the last change of the validators.
+    /// The validators of each height, up to their last change.
     history: RwLock<Arc<History>>,
-    recent: Mutex<VecDeque<Arc<Block>>>,
+    /// The blocks that were read last, the latest read first.
+    recent_blocks: Mutex<VecDeque<Arc<Block>>>,
     /// The last time of a block that was read. The rows of a page are often of one block.
-    last_time: Mutex<Option<(Height, u64)>>,
+    last_time: Mutex<Option<as_of::BlockTime>>,
     /// The last result of [`Query::activity`].
     activity: Mutex<Vec<activity::BlockActivity>>,
     proofs: Mutex<proofs::ProofCache>,
-    erased: erased::ErasedReads,
+    authorities: Mutex<erased::AuthorityCache>,
+    /// Counts the changes of stored blocks, so that a block that was read before a change is not cached after it.
+    generation: AtomicU64,
     list_max: usize,
 }
 
@@ -129,17 +137,18 @@ impl Query {
     /// Creates a reader of `store`, which holds the chain of `genesis`.
     pub fn new(store: Arc<dyn StoreReader>, genesis: Arc<Genesis>) -> Self {
         let history = RwLock::new(Arc::new(History::founded(&genesis)));
-        let visible = Arc::new(visible::VisibleStore { store, erasures: OnceLock::new() });
+        let visible = Arc::new(visible::VisibleStore::new(store));
         Self {
             store: Arc::clone(&visible) as _,
             visible,
             genesis,
             history,
-            recent: Mutex::default(),
+            recent_blocks: Mutex::default(),
             last_time: Mutex::default(),
             activity: Mutex::default(),
             proofs: Mutex::default(),
-            erased: erased::ErasedReads::default(),
+            authorities: Mutex::default(),
+            generation: AtomicU64::new(0),
             list_max: LIST_MAX,
         }
     }
@@ -160,7 +169,7 @@ impl Query {
         *self.history.write() = history;
     }
 
-    /// Who votes, and who voted before.
+    /// The current validators, and those of earlier heights.
     pub fn history(&self) -> Arc<History> {
         Arc::clone(&self.history.read())
     }
@@ -170,7 +179,7 @@ impl Query {
         Arc::new(self.history().tip().electorate())
     }
 
-    /// The genesis record.
+    /// The record with which the chain was founded.
     pub fn genesis(&self) -> &Genesis {
         &self.genesis
     }
@@ -195,8 +204,11 @@ impl Query {
 
     /// Whether a block could not be read because it has yet to come from a peer.
     pub fn is_being_fetched(&self, error: &StoreError) -> bool {
-        matches!(error, StoreError::Damaged { .. })
-            || matches!(error, StoreError::Unreachable(_)) && self.incomplete_because().is_some()
+        match error {
+            StoreError::Damaged { .. } => true,
+            StoreError::Unreachable(_) => self.incomplete_because().is_some(),
+            _ => false,
+        }
     }
 
     /// Height of the last stored block, as a channel that changes with each block.
@@ -213,7 +225,7 @@ impl Query {
 
     /// The decision on a transaction, if there is one.
     pub fn decision(&self, id: &TransactionId) -> Result<At<Option<Decision>>, StoreError> {
-        self.at(|| match self.store.locate(id)? {
+        self.read_at_tip(|| match self.store.locate(id)? {
             None => Ok(None),
             Some(Located::Committed(place)) => Ok(Some(Decision::Committed(place))),
             Some(Located::Refused(place)) => {
@@ -231,205 +243,23 @@ impl Query {
         &self,
         key: &IdempotencyKey,
     ) -> Result<At<Option<TransactionId>>, StoreError> {
-        self.at(|| self.entry(key.row(), self.height()))
+        self.read_at_tip(|| self.entry(key.row(), self.height()))
     }
 
     /// A committed transaction, byte for byte as its client sent it.
     pub fn transaction(&self, id: &TransactionId) -> Result<At<Option<Arc<[u8]>>>, StoreError> {
-        self.at(|| match self.store.locate(id)? {
-            Some(Located::Committed(place)) => {
-                self.body_of(place).or_else(|error| self.open_election(id, place, error)).map(Some)
-            }
+        self.read_at_tip(|| match self.store.locate(id)? {
+            Some(Located::Committed(place)) => match self.body_of(place) {
+                Ok(body) => Ok(Some(body)),
+                Err(error) => self.open_election_or(error, id, place).map(Some),
+            },
             Some(Located::Refused(_)) | None => Ok(None),
         })
     }
 
-    /// Committed transactions of an asset in chain order; optionally only those of one operation, or
-    /// only the newest. As in BigchainDB, the id of a transaction that created no asset returns that
-    /// transaction. A VOTE on an asset that is no election counts as a TRANSFER. The list is complete
-    /// unless it exceeds [`LIST_MAX`] or reaches [`ROWS_BYTES_MAX`].
-    pub fn transactions_of(
-        &self,
-        asset: &TransactionId,
-        operation: Option<Operation>,
-        last: bool,
-    ) -> Result<At<Vec<Arc<[u8]>>>, StoreError> {
-        self.at(|| {
-            let Some(operation) = operation else {
-                // The transaction with this id belongs to the answer even if it created no asset.
-                let mut places = self.places_of_asset(asset, last)?;
-                if places.is_empty()
-                    && let Some(Located::Committed(place)) = self.store.locate(asset)?
-                {
-                    places.push(place);
-                }
-                return self.bodies_of(places);
-            };
-            let is_election = LazyCell::new(|| self.is_election(asset));
-            let is_wanted = |bytes: &Arc<[u8]>| match operation_of(bytes) {
-                Some(Operation::Vote) if operation == Operation::Transfer => !*is_election,
-                found => found == Some(operation),
-            };
-            if last && let Some(place) = self.store.last_transaction_of(asset)? {
-                let newest = self.body_of(place)?;
-                if is_wanted(&newest) {
-                    return Ok(vec![newest]);
-                }
-            }
-            // Arrivals and refunds are CREATEs too.
-            if self.is_reissuable(*asset)? || self.is_linked()? {
-                return self.issues_or_transfers(asset, is_wanted, last);
-            }
-            let mut places = self.places_by_operation(asset, operation)?;
-            if last {
-                places.reverse();
-            }
-            let bodies = places.into_iter().map(|place| self.body_of(place));
-            let mut wanted = bodies.filter(|body| body.as_ref().map_or(true, is_wanted));
-            if last {
-                return Ok(wanted.next().transpose()?.into_iter().collect());
-            }
-            up_to(ROWS_BYTES_MAX, wanted)
-        })
-    }
-
-    /// False if the asset's first transaction cannot be read, so that no change of an owner is missed.
-    fn is_election(&self, asset: &TransactionId) -> bool {
-        let first = self.transaction(asset).ok().and_then(|it| it.found);
-        matches!(
-            first.and_then(|bytes| operation_of(&bytes)),
-            Some(Operation::ValidatorElection | Operation::ChainMigrationElection)
-        )
-    }
-
-    /// The wanted transactions of an asset whose CREATEs may be anywhere among its transfers. If the asset has
-    /// too many to search them, the list is not filtered, so that it exceeds a limit and shows that it is cut.
-    fn issues_or_transfers(
-        &self,
-        asset: &TransactionId,
-        is_wanted: impl Fn(&Arc<[u8]>) -> bool,
-        last: bool,
-    ) -> Result<Transactions, StoreError> {
-        let all = AssetRange {
-            to: self.height(),
-            newest_first: last,
-            after: None,
-            most: self.list_max + 1,
-        };
-        let places = self.store.transactions_along(asset, &all)?;
-        let bodies = places.iter().map(|place| self.body_of(*place));
-        let mut wanted = bodies.filter(|body| body.as_ref().map_or(true, &is_wanted));
-        if last && let Some(newest) = wanted.next() {
-            return Ok(vec![newest?]);
-        }
-        if places.len() > self.list_max {
-            self.bodies_of(places.iter().copied())
-        } else {
-            up_to(ROWS_BYTES_MAX, wanted)
-        }
-    }
-
-    /// Places of an asset's transactions with the given operation.
-    fn places_by_operation(
-        &self,
-        asset: &TransactionId,
-        operation: Operation,
-    ) -> Result<Vec<Place>, StoreError> {
-        if !operation.makes_asset() {
-            // One of them is the CREATE.
-            return self.store.transactions_of(asset, self.list_max + 2);
-        }
-        // The transaction that creates an asset has the asset's id.
-        Ok(match self.store.locate(asset)? {
-            Some(Located::Committed(place)) => vec![place],
-            Some(Located::Refused(_)) | None => Vec::new(),
-        })
-    }
-
-    fn bodies_of(
-        &self,
-        places: impl IntoIterator<Item = Place>,
-    ) -> Result<Transactions, StoreError> {
-        up_to(ROWS_BYTES_MAX, places.into_iter().map(|place| self.body_of(place)))
-    }
-
-    /// Places of an asset's transactions, the CREATE first; only the newest if `last`.
-    fn places_of_asset(&self, asset: &TransactionId, last: bool) -> Result<Vec<Place>, StoreError> {
-        if last {
-            return Ok(self.store.last_transaction_of(asset)?.into_iter().collect());
-        }
-        self.store.transactions_of(asset, self.list_max + 1)
-    }
-
-    /// Outputs with `owner` among their public keys, in chain order: all, or one more than
-    /// [`LIST_MAX`]. A locked output is left out, because its keys are those of the receiver on another ledger.
-    pub fn outputs_of(
-        &self,
-        owner: &PublicKey,
-        spent: Spent,
-    ) -> Result<At<Vec<OutputReference>>, StoreError> {
-        self.at(|| {
-            let outputs = self.store.outputs_of(owner, spent, self.list_max + 1)?;
-            // A list that is cut must stay too long.
-            if matches!(spent, Spent::No) || outputs.len() > self.list_max || !self.is_linked()? {
-                return Ok(outputs);
-            }
-            self.without_locked(outputs)
-        })
-    }
-
-    fn without_locked(
-        &self,
-        outputs: Vec<OutputReference>,
-    ) -> Result<Vec<OutputReference>, StoreError> {
-        let reads = Reads { transactions: Vec::new(), outputs };
-        let view = self.store.view(&reads)?;
-        let mut kept = Vec::new();
-        for output in reads.outputs {
-            // Only locks and retirements spend their own outputs, so few transactions are read.
-            let is_withdrawn =
-                view.outputs.get(&output) == Some(&OutputState::Spent(output.transaction));
-            if is_withdrawn
-                && let Some(Located::Committed(place)) = self.store.locate(&output.transaction)?
-            {
-                let parsed =
-                    parse_stored(self.body_of(place)?).map_err(|why| unreadable(place, why))?;
-                if parsed.locked() == Some(output) {
-                    continue;
-                }
-            }
-            kept.push(output);
-        }
-        Ok(kept)
-    }
-
-    /// Blocks from a height on with their certificates, as records of an exported stream. They have at least
-    /// `bytes`, unless the chain ends before.
-    pub fn export_blocks(
-        &self,
-        from: Height,
-        validators: usize,
-        bytes: usize,
-    ) -> Result<At<Vec<u8>>, StoreError> {
-        let height = self.height();
-        let mut records = Vec::new();
-        let mut next = from;
-        while next <= height && records.len() < bytes {
-            let Some(block) = self.store.block_to_index(next)? else { break };
-            let (chain, certificate) = block.encode_apart(validators);
-            for record in [chain, certificate] {
-                let length = u32::try_from(record.len()).expect("a block is one frame");
-                records.extend_from_slice(&length.to_be_bytes());
-                records.extend_from_slice(&record);
-            }
-            next = next.next();
-        }
-        Ok(At { height, found: records })
-    }
-
     /// The committed transactions of a block, in order.
     pub fn block(&self, height: Height) -> Result<At<Option<Transactions>>, StoreError> {
-        self.at(|| {
+        self.read_at_tip(|| {
             let Some(block) = self.read_block(height)? else { return Ok(None) };
             let entries = block.body.iter().zip(&block.outcomes);
             let committed = entries.filter(|(_, outcome)| matches!(outcome, Outcome::Committed));
@@ -444,24 +274,10 @@ impl Query {
 
     /// Height of the block that commits a transaction.
     pub fn block_of(&self, id: &TransactionId) -> Result<At<Option<Height>>, StoreError> {
-        self.at(|| match self.store.locate(id)? {
+        self.read_at_tip(|| match self.store.locate(id)? {
             Some(Located::Committed(place)) => Ok(Some(place.height)),
             Some(Located::Refused(_)) | None => Ok(None),
         })
-    }
-
-    /// Repeats a read if a block was stored during it, up to [`READS_MAX`] times.
-    fn at<T>(&self, read: impl Fn() -> Result<T, StoreError>) -> Result<At<T>, StoreError> {
-        let mut height = self.height();
-        for look in 1.. {
-            let found = read()?;
-            let after = self.height();
-            if after == height || look == READS_MAX {
-                return Ok(At { height, found });
-            }
-            height = after;
-        }
-        unreachable!("the last look returns")
     }
 
     /// The transaction at a place that an index returned: as its client sent it, or in its erased form.
@@ -483,47 +299,58 @@ impl Query {
         self.read_block(height)?.ok_or_else(|| missing_at(Place { height, index: 0 }))
     }
 
-    fn read_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        let kept = self.recent.lock().iter().find(|b| b.header.height == height).cloned();
-        if kept.is_some() && height > self.pruned_to() {
-            return Ok(kept);
-        }
-        let generation = self.erased.generation.load(SeqCst);
-        let (read, mut recent) = (self.store.block(height)?, self.recent.lock());
-        if let Some(block) =
-            read.as_ref().filter(|_| self.erased.generation.load(SeqCst) == generation)
-        {
-            recent.truncate(BLOCKS_KEPT - 1);
-            recent.push_front(Arc::clone(block));
-        }
-        Ok(read)
+    /// Empties the caches after stored blocks have changed.
+    pub fn forget_blocks(&self) {
+        let mut recent_blocks = self.recent_blocks.lock();
+        self.generation.fetch_add(1, SeqCst);
+        recent_blocks.clear();
+        *self.proofs.lock() = proofs::ProofCache::default();
     }
-}
 
-/// The first transactions, up to the one that reaches the limit in bytes.
-fn up_to(
-    most: usize,
-    bodies: impl Iterator<Item = Result<Arc<[u8]>, StoreError>>,
-) -> Result<Transactions, StoreError> {
-    let mut taken = Vec::new();
-    let mut bytes = 0;
-    for body in bodies {
-        let body = body?;
-        bytes += body.len();
-        taken.push(body);
-        if bytes >= most {
-            break;
+    /// Reads a block through the cache.
+    fn read_block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
+        let cached =
+            self.recent_blocks.lock().iter().find(|block| block.header.height == height).cloned();
+        // A pruned block may still be in the cache.
+        if cached.is_some() && height > self.pruned_to() {
+            return Ok(cached);
+        }
+        let generation = self.generation.load(SeqCst);
+        let Some(block) = self.store.block(height)? else { return Ok(None) };
+        let mut recent_blocks = self.recent_blocks.lock();
+        if self.generation.load(SeqCst) == generation {
+            recent_blocks.truncate(CACHED_BLOCKS_MAX - 1);
+            recent_blocks.push_front(Arc::clone(&block));
+        }
+        Ok(Some(block))
+    }
+
+    /// Runs a read and returns its height. Repeats it if a block was stored meanwhile, for at most
+    /// [`READ_ATTEMPTS_MAX`] attempts.
+    fn read_at_tip<T>(
+        &self,
+        read: impl Fn() -> Result<T, StoreError>,
+    ) -> Result<At<T>, StoreError> {
+        let mut height = self.height();
+        let mut attempts = 1;
+        loop {
+            let found = read()?;
+            let height_after = self.height();
+            if height_after == height || attempts == READ_ATTEMPTS_MAX {
+                return Ok(At { height, found });
+            }
+            height = height_after;
+            attempts += 1;
         }
     }
-    Ok(taken)
 }
 
 /// The error for stored data that cannot be parsed.
-pub fn unreadable(place: Place, what: impl std::fmt::Display) -> StoreError {
+pub fn unreadable(place: Place, why: impl std::fmt::Display) -> StoreError {
     StoreError::Corrupt {
         path: "the blocks".to_owned(),
         at: place.height.0,
-        what: format!("transaction {} of block {}: {what}", place.index, place.height),
+        what: format!("transaction {} of block {}: {why}", place.index, place.height),
     }
 }
 
@@ -533,18 +360,5 @@ fn missing_at(place: Place) -> StoreError {
         path: "the index of transactions".to_owned(),
         at: place.height.0,
         what: format!("it names transaction {} of block {}", place.index, place.height),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn answers_are_limited_in_bytes() {
-        let four = |_| Ok(Arc::from(&b"four"[..]));
-        for (most, taken) in [(0, 1), (3, 1), (4, 1), (5, 2), (8, 2), (9, 3), (100, 3)] {
-            assert_eq!(up_to(most, (0..3).map(four)).unwrap().len(), taken, "{most}");
-        }
     }
 }

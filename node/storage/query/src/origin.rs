@@ -9,45 +9,47 @@ use cairn_ledger::{
     register::RegisterTerms,
     terms::Terms,
 };
-
 use cairn_store::{Located, StoreReader};
+use serde::de::DeserializeOwned;
 
 use crate::{Query, StoreError, unreadable};
 
 /// The terms in the metadata of a transaction. It has none if they are malformed, as a refused one's may be.
 pub fn terms_in(metadata: Option<&Value<'_>>) -> Terms {
-    // Most payments have only terms that `Terms` lacks.
-    let has_others = |reserved: &&Value<'_>| {
-        let mut names = reserved.as_object().unwrap_or_default().iter().map(|(name, _)| name);
-        names.any(|name| name != "idempotency" && name != "salt")
-    };
-    let reserved = metadata.and_then(|it| it.get("$cairn")).filter(has_others);
-    let Some(reserved) = reserved else { return Terms::default() };
-    serde_json::from_slice(&text_of(reserved)).unwrap_or_default()
+    // Most payments have only these two terms, which `Terms` lacks.
+    parse_terms(metadata, |name| name != "idempotency" && name != "salt")
 }
 
-/// The same for the terms of registers.
+/// The terms of registers in the metadata of a transaction. It has none if they are malformed.
 pub fn register_terms_in(metadata: Option<&Value<'_>>) -> RegisterTerms {
-    let has_any = |it: &&Value<'_>| {
-        it.as_object().unwrap_or_default().iter().any(|(name, _)| RegisterTerms::has_name(name))
-    };
-    let reserved = metadata.and_then(|it| it.get("$cairn")).filter(has_any);
-    reserved.and_then(|it| serde_json::from_slice(&text_of(it)).ok()).unwrap_or_default()
+    parse_terms(metadata, RegisterTerms::has_name)
 }
 
-fn text_of(value: &Value<'_>) -> Vec<u8> {
+/// Deserializes `metadata.$cairn`. That is slow, so it is skipped unless the name of a term is relevant.
+fn parse_terms<T: DeserializeOwned + Default>(
+    metadata: Option<&Value<'_>>,
+    is_relevant: impl Fn(&str) -> bool,
+) -> T {
+    let Some(terms) = metadata.and_then(|metadata| metadata.get("$cairn")) else {
+        return T::default();
+    };
+    let members = terms.as_object().unwrap_or_default();
+    if !members.iter().any(|(name, _)| is_relevant(name)) {
+        return T::default();
+    }
     let mut text = Vec::new();
-    json::write_canonical(value, &mut text);
-    text
+    json::write_canonical(terms, &mut text);
+    serde_json::from_slice(&text).unwrap_or_default()
 }
 
 /// The keys with a signature in a fulfillment. `owners_before` also has those that a threshold does not need.
 pub fn signers_in(fulfillment: &str) -> impl Iterator<Item = PublicKey> + use<> {
     let fulfillment = Fulfillment::parse(fulfillment, Strictness::Lenient);
-    fulfillment.map(|it| it.signatures()).unwrap_or_default().into_iter().map(|(key, _)| key)
+    let signatures = fulfillment.map(|parsed| parsed.signatures()).unwrap_or_default();
+    signatures.into_iter().map(|(key, _)| key)
 }
 
-/// The origin of a transaction's asset. `earlier` is that of the asset's CREATE, if this is a later transaction.
+/// The origin of a transaction's asset. `earlier` is the origin in the asset's CREATE, if this is a later transaction.
 pub fn origin_of(
     transaction: &Value<'_>,
     terms: &Terms,
@@ -58,6 +60,7 @@ pub fn origin_of(
     let home = AssetHome::of(terms);
     let mut origin = match earlier {
         Some(origin) if terms.issue.is_none() => return origin,
+        // A further issue adds its signers to the issuers.
         Some(origin) => origin,
         None => AssetOrigin { kind, class, issuers: Vec::new(), home },
     };
@@ -66,7 +69,8 @@ pub fn origin_of(
         return origin;
     }
     let inputs = transaction.get("inputs").and_then(Value::as_array).unwrap_or_default();
-    for key in inputs.iter().filter_map(|it| it.get("fulfillment")?.as_str()).flat_map(signers_in) {
+    let fulfillments = inputs.iter().filter_map(|input| input.get("fulfillment")?.as_str());
+    for key in fulfillments.flat_map(signers_in) {
         if !origin.issuers.contains(&key) {
             origin.issuers.push(key);
         }
@@ -99,17 +103,22 @@ impl Query {
             return self.voucher_origin(*asset);
         };
         let bytes = self.body_of(place)?;
-        let read = json::parse(&bytes, Strictness::Lenient).map_err(|it| unreadable(place, it))?;
-        let terms = terms_in(read.get("metadata"));
-        let earlier = read.get("asset").and_then(|it| it.get("id"));
-        Ok((earlier.is_none() && terms.paid_asset().is_none())
-            .then(|| origin_of(&read, &terms, None)))
+        let transaction =
+            json::parse(&bytes, Strictness::Lenient).map_err(|error| unreadable(place, error))?;
+        let terms = terms_in(transaction.get("metadata"));
+        let is_transfer = transaction.get("asset").is_some_and(|asset| asset.get("id").is_some());
+        if is_transfer || terms.paid_asset().is_some() {
+            // The id is that of a later transaction of some asset.
+            return Ok(None);
+        }
+        Ok(Some(origin_of(&transaction, &terms, None)))
     }
 
     fn voucher_origin(&self, asset: TransactionId) -> Result<Option<AssetOrigin>, StoreError> {
-        let home @ Some(_) = self.home_of(asset)? else { return Ok(None) };
+        let Some(home) = self.home_of(asset)? else { return Ok(None) };
         let class = self.in_registry(|registry, view| registry.class_of(view, asset))?;
-        let class = class.map(|it| AssetClass { name: it.name.clone(), version: it.version });
-        Ok(Some(AssetOrigin { class, home, ..AssetOrigin::default() }))
+        let class =
+            class.map(|class| AssetClass { name: class.name.clone(), version: class.version });
+        Ok(Some(AssetOrigin { class, home: Some(home), ..AssetOrigin::default() }))
     }
 }

@@ -42,14 +42,15 @@ impl Query {
         height: Height,
     ) -> Result<Option<Arc<BlockProof>>, StoreError> {
         let cached = self.proofs.lock().by_height.get(&height).cloned();
+        // The proof of a pruned block may still be in the cache.
         if cached.is_some() && height > self.pruned_to() {
             return Ok(cached);
         }
-        let generation = self.erased.generation.load(SeqCst);
+        let generation = self.generation.load(SeqCst);
         let Some(block) = self.whole_block(height)? else { return Ok(None) };
         let proof = Arc::new(BlockProof::of(&block));
         let mut cache = self.proofs.lock();
-        if self.erased.generation.load(SeqCst) == generation {
+        if self.generation.load(SeqCst) == generation {
             cache.insert(height, &proof, CACHE_BYTES_MAX);
         }
         Ok(Some(proof))
@@ -97,7 +98,7 @@ mod tests {
                 Receipt::new(&block, index, query.genesis().set(), &[]).map(|it| it.to_json());
             assert_eq!(of_block.is_some(), index < 3);
             assert_eq!(receipt(&query, index), of_block);
-            block_reads += std::mem::take(&mut *query.recent.lock()).len();
+            block_reads += std::mem::take(&mut *query.recent_blocks.lock()).len();
         }
         assert_eq!(block_reads, 1);
     }

@@ -30,10 +30,10 @@ impl Query {
         &self,
         outputs: &[UnspentOutput],
     ) -> Result<HashSet<TransactionId>, StoreError> {
-        let mut assets: HashSet<_> = outputs.iter().map(|it| it.row.asset).collect();
+        let mut assets: HashSet<_> = outputs.iter().map(|output| output.row.asset).collect();
         self.in_registry(|registry, view| {
-            assets.retain(|it| {
-                matches!(registry.kind(view, *it), Kind::Statement | Kind::Declaration)
+            assets.retain(|asset| {
+                matches!(registry.kind(view, *asset), Kind::Statement | Kind::Declaration)
             });
         })?;
         Ok(assets)
@@ -46,11 +46,11 @@ impl Query {
             return Ok(None);
         }
         let lock = self.in_registry(|registry, view| registry.lock(view, output.at))?;
-        Ok(lock.and_then(|lock| {
-            let receiver = owners.get(lock.receiver)?;
-            let sender = owners.get(1 - lock.receiver)?;
-            Some(OutputEscrow { receiver: *receiver, sender: *sender, until_ms: lock.until })
-        }))
+        let Some(lock) = lock else { return Ok(None) };
+        let Some(receiver) = owners.get(lock.receiver) else { return Ok(None) };
+        // The sender is the other one of the first two owners.
+        let Some(sender) = owners.get(1 - lock.receiver) else { return Ok(None) };
+        Ok(Some(OutputEscrow { receiver: *receiver, sender: *sender, until_ms: lock.until }))
     }
 
     /// An unspent output of a pruned transaction, as far as the state describes it.
@@ -77,38 +77,41 @@ impl Query {
         })
     }
 
-    /// An open election from the copy of its pruned block, because a vote is made from it. Otherwise the error.
-    pub(crate) fn open_election(
+    /// Reads an open election from the history's copy of its pruned block, because a vote is built from it. For any
+    /// other transaction it returns `error`, with which the store has failed.
+    pub(crate) fn open_election_or(
         &self,
+        error: StoreError,
         id: &TransactionId,
         place: Place,
-        error: StoreError,
     ) -> Result<Arc<[u8]>, StoreError> {
         let history = self.history();
-        if !history.tip().record().elections().iter().any(|it| it.id == *id) {
+        let is_open = history.tip().record().elections().iter().any(|election| election.id == *id);
+        if !is_open {
             return Err(error);
         }
         let block = history.or_copy(place.height, Err(error))?;
-        block
-            .and_then(|it| it.body.get(place.index as usize).cloned())
-            .ok_or_else(|| missing_at(place))
+        let body = block.and_then(|block| block.body.get(place.index as usize).cloned());
+        body.ok_or_else(|| missing_at(place))
     }
 }
 
 /// The `details` of an output's condition. The state has only its fingerprint, which identifies one key, or a threshold
 /// of the owners.
 pub fn condition_details(row: &OutputRow) -> Option<Value> {
-    let key = |key: &PublicKey| json!({ "public_key": key, "type": "ed25519-sha-256" });
-    let is_it = |condition: Condition| {
+    let key_details = |key: &PublicKey| json!({ "public_key": key, "type": "ed25519-sha-256" });
+    let has_fingerprint = |condition: Condition| {
         condition.check().is_ok() && condition.fingerprint() == row.condition
     };
-    if let Some(only) = row.owners.iter().find(|it| is_it(Condition::Ed25519(**it))) {
-        return Some(key(only));
+    if let Some(owner) =
+        row.owners.iter().find(|owner| has_fingerprint(Condition::Ed25519(**owner)))
+    {
+        return Some(key_details(owner));
     }
     let threshold = (1..).take(row.owners.len()).find(|&threshold| {
         let subconditions = row.owners.iter().copied().map(Condition::Ed25519).collect();
-        is_it(Condition::Threshold { threshold, subconditions })
+        has_fingerprint(Condition::Threshold { threshold, subconditions })
     })?;
-    let keys: Vec<_> = row.owners.iter().map(key).collect();
+    let keys: Vec<_> = row.owners.iter().map(key_details).collect();
     Some(json!({ "subconditions": keys, "threshold": threshold, "type": "threshold-sha-256" }))
 }

@@ -17,16 +17,17 @@ impl Query {
         self.receipt_from(Height(0), id)
     }
 
-    /// The same for a trust file with a checkpoint at this height.
+    /// The receipt of a decided transaction, for a trust file with a checkpoint at this height.
     pub fn receipt_from(
         &self,
         checkpoint: Height,
         id: &TransactionId,
     ) -> Result<At<Option<String>>, StoreError> {
-        self.at(|| {
+        self.read_at_tip(|| {
             let Some(located) = self.store.locate(id)? else { return Ok(None) };
             let (Located::Committed(place) | Located::Refused(place)) = located;
-            self.receipt_at(checkpoint, place)?.map(Some).ok_or_else(|| missing_at(place))
+            let receipt = self.receipt_at(checkpoint, place)?.ok_or_else(|| missing_at(place))?;
+            Ok(Some(receipt))
         })
     }
 
@@ -54,7 +55,7 @@ impl Query {
         trust
     }
 
-    /// The same with a checkpoint; `None` without a block at that height.
+    /// The trust file of [`Self::trust`] with a checkpoint; `None` without a block at that height.
     pub fn trust_with_checkpoint(&self, checkpoint: Height) -> Result<Option<Trust>, StoreError> {
         let Some(header) = self.header(checkpoint)? else { return Ok(None) };
         let validators = Arc::clone(self.history().at(checkpoint.next()));

@@ -6,13 +6,12 @@ use cairn_ledger::{
     class::{Authority, Power, RegisterRules},
     ids::{Height, OutputReference, PublicKey, TransactionId},
     register::{Series, deletion_key, holding_key},
-    registry::{Registry, class_key},
-    rules::View,
+    registry::class_key,
     terms::Subject,
 };
 use cairn_store::{Located, StoreReader};
 
-use crate::{Query, StoreError, as_of::last_where};
+use crate::{Query, StoreError, as_of::last_where, registry::in_registry};
 
 /// An entry of a series.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -23,13 +22,6 @@ pub struct SeriesEntry {
     pub id: TransactionId,
     /// The place of that transaction.
     pub place: Place,
-}
-
-fn in_registry<T>(
-    store: &dyn StoreReader,
-    read: impl FnOnce(&mut Registry<'_>, &View) -> T,
-) -> Result<T, StoreError> {
-    Registry::with(|reads| store.view(reads), |registry| read(registry, &View::default()))
 }
 
 /// The entry of a series with this number.
@@ -54,18 +46,19 @@ pub fn read_last_entry(
     series: Series<'_>,
     until: Place,
 ) -> Result<Option<SeriesEntry>, StoreError> {
-    let early = |number| {
-        let is_early =
-            |it: &SeriesEntry| (it.place.height, it.place.index) <= (until.height, until.index);
-        Ok(read_entry(store, series, number)?.filter(is_early))
+    let read_if_written = |number: u32| -> Result<Option<SeriesEntry>, StoreError> {
+        let entry = read_entry(store, series, number)?;
+        Ok(entry
+            .filter(|entry| (entry.place.height, entry.place.index) <= (until.height, until.index)))
     };
+    // Most reads are of the latest state, so the newest entry is tried before a binary search.
     let newest = in_registry(store, |registry, view| registry.length(view, series))?;
-    match early(newest)? {
-        None if newest > 1 => {
-            early(last_where(newest.into(), |it| Ok(early(it as u32)?.is_some()))? as u32)
-        }
-        found => Ok(found),
+    let entry = read_if_written(newest)?;
+    if entry.is_some() || newest <= 1 {
+        return Ok(entry);
     }
+    let number = last_where(newest.into(), |number| Ok(read_if_written(number as u32)?.is_some()))?;
+    read_if_written(number as u32)
 }
 
 impl Query {
@@ -76,7 +69,7 @@ impl Query {
         number: u32,
         as_of: Height,
     ) -> Result<Option<SeriesEntry>, StoreError> {
-        Ok(read_entry(&*self.store, series, number)?.filter(|it| it.place.height <= as_of))
+        Ok(read_entry(&*self.store, series, number)?.filter(|entry| entry.place.height <= as_of))
     }
 
     /// The last entry of a series at `as_of`.
@@ -90,23 +83,18 @@ impl Query {
 
     /// The rules of a register in a version of a class; none if there is no such version.
     pub fn rules_of_class(&self, name: &str, version: u32) -> Result<RegisterRules, StoreError> {
-        self.in_registry(|registry, view| {
-            registry
-                .rules_at(view, class_key(name, version))
-                .as_deref()
-                .cloned()
-                .unwrap_or_default()
-        })
+        let rules =
+            self.in_registry(|registry, view| registry.rules_at(view, class_key(name, version)))?;
+        Ok(rules.as_deref().cloned().unwrap_or_default())
     }
 
-    /// The same for the version with which an asset was created.
+    /// The rules of a register in the version of the class with which an asset was created.
     pub fn rules_of_asset(&self, asset: TransactionId) -> Result<RegisterRules, StoreError> {
-        self.in_registry(|registry, view| {
-            registry.rules_of(view, asset).as_deref().cloned().unwrap_or_default()
-        })
+        let rules = self.in_registry(|registry, view| registry.rules_of(view, asset))?;
+        Ok(rules.as_deref().cloned().unwrap_or_default())
     }
 
-    /// The same, but a record has the powers of the version that its owner had accepted at `as_of`.
+    /// Like [`Self::rules_of_asset`], but a record has the powers of the version that its owner had accepted at `as_of`.
     pub fn accepted_rules(
         &self,
         asset: TransactionId,
@@ -121,10 +109,8 @@ impl Query {
 
     /// The authority in the version of a class that was current at `as_of`.
     fn authority(&self, class: &str, as_of: Height) -> Result<Authority, StoreError> {
-        Ok(self
-            .rules_of_class(class, self.class_version_at(class, as_of)?)?
-            .authority
-            .unwrap_or_default())
+        let version = self.class_version_at(class, as_of)?;
+        Ok(self.rules_of_class(class, version)?.authority.unwrap_or_default())
     }
 
     /// The editors in the version of a class that was current at `as_of`.
@@ -147,26 +133,30 @@ impl Query {
     ) -> Result<Freezes, StoreError> {
         let last = self.last_series_entry(Series::Freezes(class, subject), as_of)?;
         let mut freezes = Freezes::default();
-        (freezes.number, freezes.id, freezes.as_of) =
-            (last.map_or(0, |it| it.number), last.map(|it| it.id), as_of);
+        freezes.as_of = as_of;
+        if let Some(last) = last {
+            freezes.number = last.number;
+            freezes.id = Some(last.id);
+        }
+        // Freezes and their ends alternate, beginning with a freeze.
+        let is_last_a_freeze = freezes.number % 2 == 1;
         freezes.frozen =
-            freezes.number % 2 == 1 && self.authority(class, as_of)?.may.contains(&Power::Freeze);
+            is_last_a_freeze && self.authority(class, as_of)?.may.contains(&Power::Freeze);
         Ok(freezes)
     }
 
     /// What the rules of its class say about an asset that exists at `as_of`.
     pub fn standing(&self, asset: TransactionId, as_of: Height) -> Result<Standing, StoreError> {
         let mut standing = Standing::default();
-        (standing.rules, standing.as_of) = (self.rules_of_asset(asset)?, as_of);
-        standing.class = self.in_registry(|registry, view| {
-            registry.class_of(view, asset).map(|it| it.reference())
-        })?;
+        standing.rules = self.rules_of_asset(asset)?;
+        standing.as_of = as_of;
+        standing.class = self.class_reference(asset)?;
         let Some(class) = &standing.class else { return Ok(standing) };
         if standing.rules.records
             && let Some(last) = self.last_series_entry(Series::Acceptances(asset), as_of)?
         {
             let accepted = self.in_registry(|registry, view| {
-                registry.named_version(view, last.id).map(|it| it.version)
+                registry.named_version(view, last.id).map(|accepted| accepted.version)
             })?;
             standing.acceptances = last.number;
             standing.accepted_version = accepted.unwrap_or(class.version);
@@ -178,12 +168,15 @@ impl Query {
         }
         if rules.authority.is_some() {
             let mut authority = self.authority(&class.name, as_of)?;
-            authority.may.retain(|it| rules.grants(*it));
+            authority.may.retain(|power| rules.grants(*power));
             authority.dropped.clear();
-            standing.authority = Some(authority).filter(|it| !it.may.is_empty());
+            if !authority.may.is_empty() {
+                standing.authority = Some(authority);
+            }
             let freezes = self.freezes(&class.name, Subject::Asset(asset), as_of)?;
-            standing.frozen_by =
-                freezes.id.filter(|_| freezes.frozen && rules.grants(Power::Freeze));
+            if freezes.frozen && rules.grants(Power::Freeze) {
+                standing.frozen_by = freezes.id;
+            }
         }
         if rules.expires_field.is_some() {
             standing.expires_ms =
@@ -199,7 +192,8 @@ impl Query {
         if rules.records
             && let Some(last) = self.last_series_entry(Series::Revisions(asset), as_of)?
         {
-            (standing.revision, standing.revision_id) = (last.number, Some(last.id));
+            standing.revision = last.number;
+            standing.revision_id = Some(last.id);
             standing.deleted = self.entry(deletion_key(asset), as_of)?.is_some();
         }
         Ok(standing)
@@ -218,10 +212,13 @@ impl Query {
         let Some(last) = self.last_series_entry(Series::Revisions(record), as_of)? else {
             return Ok(None);
         };
-        Ok(self.entry(holding_key(last.id, value), as_of)?.map(|_| record))
+        // A later revision may have given the value up.
+        let still_holds = self.entry(holding_key(last.id, value), as_of)?.is_some();
+        Ok(still_holds.then_some(record))
     }
 
-    /// The record that had taken a unique value `back` claims before the next one, whether or not it still has it.
+    /// The record that took a unique value last if `back` is 1, the record before that if it is 2, and so on. It may no
+    /// longer have the value.
     pub(crate) fn former_record_with(
         &self,
         value: OutputReference,
@@ -234,7 +231,7 @@ impl Query {
         }
         self.in_registry(|registry, view| {
             let claim = registry.get(view, Series::Claims(value).key(number));
-            claim.map(|it| registry.record_of(view, it))
+            claim.map(|claim| registry.record_of(view, claim))
         })
     }
 
@@ -248,6 +245,6 @@ impl Query {
         if record.is_some() && self.record_with(value, as_of)? == record {
             return Ok(0);
         }
-        Ok(self.last_series_entry(Series::Claims(value), as_of)?.map_or(1, |it| it.number + 1))
+        Ok(self.last_series_entry(Series::Claims(value), as_of)?.map_or(1, |last| last.number + 1))
     }
 }

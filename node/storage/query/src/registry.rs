@@ -12,6 +12,7 @@ use cairn_ledger::{
     rules::View,
     terms::ClassReference,
 };
+use cairn_store::StoreReader;
 
 use crate::{At, Query, StoreError, as_of::last_where};
 
@@ -68,16 +69,18 @@ impl Query {
         if !self.is_known(asset, as_of)? {
             return Ok(None);
         }
-        let class = self.class_reference(asset)?;
-        class.map_or(Ok(None), |it| self.class(&it.name, Some(it.version), as_of))
+        let Some(class) = self.class_reference(asset)? else { return Ok(None) };
+        self.class(&class.name, Some(class.version), as_of)
     }
 
-    /// Only the name and the number of that version.
+    /// The name of the class under which an asset was created, and the number of the version.
     pub fn class_reference(
         &self,
         asset: TransactionId,
     ) -> Result<Option<ClassReference>, StoreError> {
-        self.in_registry(|registry, view| registry.class_of(view, asset).map(|it| it.reference()))
+        self.in_registry(|registry, view| {
+            registry.class_of(view, asset).map(|class| class.reference())
+        })
     }
 
     /// Whether a transaction or a voucher had this id at `as_of`. It needs no block.
@@ -91,8 +94,10 @@ impl Query {
             return Ok(false);
         }
         match self.store.transactions_of(&asset, 1) {
+            // The first arrival is in a pruned block.
             Err(StoreError::Pruned { to }) if to <= as_of => Ok(true),
-            first => Ok(first?.first().is_none_or(|it| it.height <= as_of)),
+            Err(error) => Err(error),
+            Ok(places) => Ok(places.first().is_none_or(|first| first.height <= as_of)),
         }
     }
 
@@ -103,7 +108,8 @@ impl Query {
 
     /// Whether the version of an asset's class lets issuers add shares.
     pub fn is_reissuable(&self, asset: TransactionId) -> Result<bool, StoreError> {
-        self.in_registry(|registry, view| matches!(registry.kind(view, asset), Kind::OfClass(class) if class.reissuable))
+        let kind = self.in_registry(|registry, view| registry.kind(view, asset))?;
+        Ok(matches!(kind, Kind::OfClass(class) if class.reissuable))
     }
 
     /// The asset that had each value in a unique field at `as_of`.
@@ -116,9 +122,7 @@ impl Query {
     ) -> Result<Vec<Option<TransactionId>>, StoreError> {
         let rules = self.rules_of_class(class, 1)?;
         let field = UniqueField::new(field, rules.compare);
-        // No asset has a blank value.
-        let keys =
-            values.iter().map(|it| field.key(class, &field.form_of_text(it).unwrap_or_default()));
+        let keys = values.iter().map(|value| unique_key(class, &field, value));
         if rules.records {
             keys.map(|key| self.record_with(key, as_of)).collect()
         } else {
@@ -137,17 +141,17 @@ impl Query {
         as_of: Height,
     ) -> Result<Vec<Option<TransactionId>>, StoreError> {
         let field = UniqueField::new(field, self.rules_of_class(class, 1)?.compare);
-        let keys =
-            values.iter().map(|it| field.key(class, &field.form_of_text(it).unwrap_or_default()));
+        let keys = values.iter().map(|value| unique_key(class, &field, value));
         keys.map(|key| self.former_record_with(key, back, as_of)).collect()
     }
 
     /// The policy in force.
     pub fn policy(&self) -> Result<PolicyInForce, StoreError> {
-        let At { height, found: (id, policy) } = self.at(|| {
+        let At { height, found: (policy, id) } = self.read_at_tip(|| {
             self.in_registry(|registry, view| {
                 let policy = Policy::clone(&registry.policy(view));
-                (registry.get(view, policy_key(policy.number)), policy)
+                let id = registry.get(view, policy_key(policy.number));
+                (policy, id)
             })
         })?;
         Ok(PolicyInForce { policy: policy.into(), id, as_of: height })
@@ -156,7 +160,9 @@ impl Query {
     /// The number of the policy on which members could vote after `as_of`.
     pub fn next_policy_number(&self, as_of: Height) -> Result<u32, StoreError> {
         let is_declared = |number| Ok(self.entry(policy_key(number as u32), as_of)?.is_some());
-        Ok(last_where(self.policy()?.policy.number.into(), is_declared)? as u32 + 1)
+        let newest = self.policy()?.policy.number;
+        let in_force = last_where(newest.into(), is_declared)? as u32;
+        Ok(in_force + 1)
     }
 
     /// The votes for a policy of those who were members after `as_of`.
@@ -174,7 +180,8 @@ impl Query {
         })
     }
 
-    /// The motion that has made the current version of the link to a chain, or else the next one that freezes it.
+    /// The motion that has frozen the link to a chain, if that made the current version of the link. Otherwise the
+    /// motion that would freeze it next. `None` without a link.
     pub fn freeze_motion(&self, chain: ChainId) -> Result<Option<Motion>, StoreError> {
         self.in_registry(|registry, view| {
             let link = registry.link(view, chain)?;
@@ -193,19 +200,19 @@ impl Query {
         Ok(MotionVotes::new(motion, voters, result, as_of))
     }
 
-    /// The members after `as_of`, with the votes under their keys in the registry.
+    /// The members after `as_of`, with their votes. `vote_key_of` gives the key of a member's vote in the registry.
     pub fn voters(
         &self,
-        key: impl Fn(&PublicKey) -> OutputReference,
+        vote_key_of: impl Fn(&PublicKey) -> OutputReference,
         as_of: Height,
     ) -> Result<Vec<PolicyVoter>, StoreError> {
         let members = self.validators_at(as_of.next());
-        let keys = members.validators().iter().map(|it| key(&it.member_key));
-        let votes = members.validators().iter().zip(self.spenders(keys.collect(), as_of)?);
-        let voters = votes.map(|(it, vote)| PolicyVoter {
-            name: it.name.clone(),
-            member_key: it.member_key,
-            power: it.power,
+        let keys = members.validators().iter().map(|member| vote_key_of(&member.member_key));
+        let votes = self.spenders(keys.collect(), as_of)?;
+        let voters = members.validators().iter().zip(votes).map(|(member, vote)| PolicyVoter {
+            name: member.name.clone(),
+            member_key: member.member_key,
+            power: member.power,
             vote,
         });
         Ok(voters.collect())
@@ -216,6 +223,19 @@ impl Query {
         &self,
         read: impl FnOnce(&mut Registry<'_>, &View) -> T,
     ) -> Result<T, StoreError> {
-        Registry::with(|reads| self.store.view(reads), |registry| read(registry, &View::default()))
+        in_registry(&*self.store, read)
     }
+}
+
+/// Reads the registry in the latest state of a store.
+pub(crate) fn in_registry<T>(
+    store: &dyn StoreReader,
+    read: impl FnOnce(&mut Registry<'_>, &View) -> T,
+) -> Result<T, StoreError> {
+    Registry::with(|reads| store.view(reads), |registry| read(registry, &View::default()))
+}
+
+/// The key of a unique value in the registry. A blank value gets a key that no asset has.
+fn unique_key(class: &str, field: &UniqueField<'_>, value: &str) -> OutputReference {
+    field.key(class, &field.form_of_text(value).unwrap_or_default())
 }

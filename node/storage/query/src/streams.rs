@@ -1,12 +1,12 @@
 //! Event streams: decided transactions and blocks, in chain order, from any position of the chain.
 //!
-//! A [`EventStream`] is a stream: a position in the chain and a filter. It reads stored blocks when
+//! An [`EventStream`] is a position in the chain and a filter. It reads stored blocks when
 //! its reader takes more events; there is no queue for each reader. So no event is lost, and a slow
 //! reader delays neither other readers nor consensus. The events of recent blocks are cached and
 //! shared, which is why streams do not read with `block_to_follow` as the indexes do.
 //!
-//! `position` defines positions, `events` serializes events, `filter` selects them.
-//! The `api` module sends them to clients.
+//! `position` defines positions, `events` serializes events, and `filter` selects them by the
+//! `fields` of their transactions. The crate `api` sends them to clients.
 
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
@@ -22,6 +22,7 @@ use cairn_base::clock::Stopwatch;
 use cairn_telemetry::metrics::Metrics;
 
 pub mod events;
+mod fields;
 pub mod filter;
 pub mod position;
 
@@ -29,6 +30,7 @@ pub mod position;
 mod tests;
 
 pub use events::Portion;
+pub use fields::TransactionFields;
 pub use filter::{Details, Filter};
 pub use position::{EventId, StreamPosition};
 
@@ -39,7 +41,7 @@ const PORTION_BYTES: usize = 32 * 1024;
 
 /// Number of blocks whose events are cached: the newest, which most readers need, and others that
 /// were read recently. The events of a full block have about 2 MB, and 6 MB with its transactions.
-const BLOCKS_KEPT: usize = 8;
+const CACHED_BLOCKS_MAX: usize = 8;
 
 /// A reader gets its position after this many blocks without a selected event.
 const PROGRESS_BLOCKS: usize = 256;
@@ -120,8 +122,15 @@ impl DisconnectReason {
     }
 }
 
-/// The events of a block, or the task that makes them.
+/// The events of a block. The first stream that needs them reads the block, and the others wait for it.
 type SharedEvents = Arc<OnceCell<Arc<BlockEvents>>>;
+
+#[derive(Debug)]
+struct CacheEntry {
+    height: Height,
+    details: Details,
+    events: SharedEvents,
+}
 
 /// All streams of this validator.
 #[derive(Debug)]
@@ -129,12 +138,13 @@ pub struct Streams {
     query: Arc<Query>,
     metrics: Arc<Metrics>,
     limits: StreamLimits,
-    places: Arc<Semaphore>,
+    /// Each open stream holds one permit.
+    slots: Arc<Semaphore>,
     /// Limits how many blocks are read concurrently, so that readers of the whole chain leave CPU
     /// time for consensus.
-    readers: Semaphore,
+    block_reads: Semaphore,
     /// Events of recently used blocks, the last used first.
-    recent: Mutex<VecDeque<((Height, Details), SharedEvents)>>,
+    recent: Mutex<VecDeque<CacheEntry>>,
 }
 
 impl Streams {
@@ -145,13 +155,13 @@ impl Streams {
             query,
             metrics,
             limits,
-            places: Arc::new(Semaphore::new(limits.streams)),
-            readers: Semaphore::new((cores / 2).max(1)),
+            slots: Arc::new(Semaphore::new(limits.streams)),
+            block_reads: Semaphore::new((cores / 2).max(1)),
             recent: Mutex::default(),
         })
     }
 
-    /// The limits of streams.
+    /// The limits with which the streams were created.
     pub fn limits(&self) -> &StreamLimits {
         &self.limits
     }
@@ -168,8 +178,12 @@ impl Streams {
         filter: &Filter,
     ) -> Result<(), StoreError> {
         let to = self.query.pruned_to();
-        let needs_old = filter.needed_details().asset || next.is_some_and(|it| it.height <= to);
-        if needs_old && to > Height(0) { Err(StoreError::Pruned { to }) } else { Ok(()) }
+        let needs_pruned =
+            filter.needed_details().asset || next.is_some_and(|next| next.height <= to);
+        if needs_pruned && to > Height(0) {
+            return Err(StoreError::Pruned { to });
+        }
+        Ok(())
     }
 
     /// Opens a stream that begins at `next`, or after the last stored block. Returns `None` when
@@ -180,7 +194,7 @@ impl Streams {
         next: Option<StreamPosition>,
         filter: Filter,
     ) -> Option<EventStream> {
-        let place = Arc::clone(&self.places).try_acquire_owned().ok()?;
+        let slot = Arc::clone(&self.slots).try_acquire_owned().ok()?;
         let heights = self.query.heights();
         let next =
             next.unwrap_or_else(|| StreamPosition::after(EventId::block(self.query.height())));
@@ -194,8 +208,8 @@ impl Streams {
             heights,
             next,
             quiet_until,
-            delivered_at: None,
-            _place: place,
+            since_delivery: None,
+            _slot: slot,
         })
     }
 
@@ -205,36 +219,53 @@ impl Streams {
         height: Height,
         details: Details,
     ) -> Result<Arc<BlockEvents>, StoreError> {
-        let shared = self.shared((height, details));
-        let made = shared.get_or_try_init(|| async {
-            let _permit = self.readers.acquire().await.expect("the semaphore is never closed");
-            let query = Arc::clone(&self.query);
-            let read = move || {
-                query
-                    .uncached_block(height)?
-                    .map(|it| BlockEvents::of(&it, details, &query))
-                    .transpose()
-            };
-            let read = tokio::task::spawn_blocking(read).await;
-            let read: Result<Option<BlockEvents>, StoreError> =
-                read.unwrap_or_else(|_| Err(gone(height, "reading it was given up")));
-            Ok(Arc::new(read?.ok_or_else(|| gone(height, "it is not there"))?))
-        });
-        made.await.map(Arc::clone)
+        let shared = self.cache_entry(height, details);
+        let events = shared.get_or_try_init(|| self.read_events(height, details)).await?;
+        Ok(Arc::clone(events))
     }
 
-    fn shared(&self, wanted: (Height, Details)) -> SharedEvents {
+    async fn read_events(
+        &self,
+        height: Height,
+        details: Details,
+    ) -> Result<Arc<BlockEvents>, StoreError> {
+        let _permit = self.block_reads.acquire().await.expect("the semaphore is never closed");
+        let query = Arc::clone(&self.query);
+        let read = move || -> Result<Arc<BlockEvents>, StoreError> {
+            let block = query.uncached_block(height)?;
+            let block = block.ok_or_else(|| missing_block(height, "it is not there"))?;
+            BlockEvents::new(&block, details, &query).map(Arc::new)
+        };
+        match tokio::task::spawn_blocking(read).await {
+            Ok(events) => events,
+            Err(_) => Err(missing_block(height, "reading it was given up")),
+        }
+    }
+
+    /// Finds or adds the entry of a block, and moves it to the front of the cache.
+    fn cache_entry(&self, height: Height, details: Details) -> SharedEvents {
         let mut recent = self.recent.lock();
-        let at = recent.iter().position(|(kept, _)| *kept == wanted);
-        let kept = at.and_then(|at| recent.remove(at));
-        let (_, shared) = kept.unwrap_or_default();
-        recent.truncate(BLOCKS_KEPT - 1);
-        recent.push_front((wanted, Arc::clone(&shared)));
-        shared
+        let index =
+            recent.iter().position(|entry| entry.height == height && entry.details == details);
+        let events = match index.and_then(|index| recent.remove(index)) {
+            Some(entry) => entry.events,
+            None => SharedEvents::default(),
+        };
+        recent.truncate(CACHED_BLOCKS_MAX - 1);
+        recent.push_front(CacheEntry { height, details, events: Arc::clone(&events) });
+        events
+    }
+
+    fn count_events(&self, kind: StreamKind, portion: &Portion) {
+        self.metrics.stream_events.with_label_values(&[kind.label()]).inc_by(portion.count());
+    }
+
+    fn count_disconnect(&self, why: DisconnectReason) {
+        self.metrics.stream_readers_dropped.with_label_values(&[why.label()]).inc();
     }
 }
 
-fn gone(height: Height, what: &str) -> StoreError {
+fn missing_block(height: Height, what: &str) -> StoreError {
     StoreError::Corrupt {
         path: "the chain".to_owned(),
         at: height.0,
@@ -242,18 +273,18 @@ fn gone(height: Height, what: &str) -> StoreError {
     }
 }
 
-async fn is_stored(heights: &mut watch::Receiver<Height>, height: Height) {
-    let gone = heights.wait_for(|stored| *stored >= height).await.is_err();
-    if gone {
+async fn wait_until_stored(heights: &mut watch::Receiver<Height>, height: Height) {
+    let is_closed = heights.wait_for(|stored| *stored >= height).await.is_err();
+    if is_closed {
         // The store is dropped only when the process ends.
         std::future::pending::<()>().await;
     }
 }
 
-/// What a stream has for its reader.
+/// The next message of a stream for its reader.
 #[derive(Clone, Debug)]
 pub enum StreamUpdate {
-    /// Selected events.
+    /// Events that the filter has selected.
     Events(Portion),
     /// There was no selected event for a while. This is the id of the last event that was skipped.
     Progress(EventId),
@@ -267,10 +298,11 @@ pub struct EventStream {
     filter: Filter,
     heights: watch::Receiver<Height>,
     next: StreamPosition,
+    /// The time at which the reader gets its position, if no event is selected before.
     quiet_until: Instant,
-    /// Runs while the reader has not taken what it was given.
-    delivered_at: Option<Stopwatch>,
-    _place: OwnedSemaphorePermit,
+    /// Runs from the return of an update until the reader asks for the next.
+    since_delivery: Option<Stopwatch>,
+    _slot: OwnedSemaphorePermit,
 }
 
 impl EventStream {
@@ -279,14 +311,14 @@ impl EventStream {
     /// # Errors
     /// When a stored block cannot be read.
     pub async fn next_update(&mut self) -> Result<StreamUpdate, StoreError> {
-        self.delivered_at = None;
-        let mut passed = 0;
-        while passed < PROGRESS_BLOCKS {
+        self.since_delivery = None;
+        let mut skipped_blocks = 0;
+        while skipped_blocks < PROGRESS_BLOCKS {
             let height = self.next.height;
             let quiet_until = self.quiet_until;
             tokio::select! {
                 biased;
-                () = is_stored(&mut self.heights, height) => {}
+                () = wait_until_stored(&mut self.heights, height) => {}
                 () = sleep_until(quiet_until) => break,
             }
             let block = match self.streams.events_at(height, self.filter.needed_details()).await {
@@ -300,12 +332,12 @@ impl EventStream {
                 }
                 block => block?,
             };
-            if let Some(portion) = self.portion(&block) {
-                self.streams.count(self.kind, &portion);
+            if let Some(portion) = self.take_portion(&block) {
+                self.streams.count_events(self.kind, &portion);
                 self.mark_delivered();
                 return Ok(StreamUpdate::Events(portion));
             }
-            passed += 1;
+            skipped_blocks += 1;
         }
         self.mark_delivered();
         Ok(StreamUpdate::Progress(self.next.last_passed()))
@@ -313,34 +345,38 @@ impl EventStream {
 
     fn mark_delivered(&mut self) {
         self.quiet_until = Instant::now() + self.streams.limits.quiet;
-        self.delivered_at = Some(Stopwatch::start());
+        self.since_delivery = Some(Stopwatch::start());
     }
 
     /// The next selected events of a block. Moves on to the next block when there are none left.
-    fn portion(&mut self, block: &Arc<BlockEvents>) -> Option<Portion> {
-        let last = block.count() - 1;
-        let wanted = |event: &usize| match block.fields(*event) {
+    fn take_portion(&mut self, block: &Arc<BlockEvents>) -> Option<Portion> {
+        let count = block.count();
+        let is_selected = |event: usize| match block.fields(event) {
             Some(fields) => self.filter.selects(fields),
             None => self.filter.blocks,
         };
+        let next_block = StreamPosition::start_of(block.height().next());
         // For a position after the block's last transaction only the event of the block is left.
-        let first = (self.next.event.min(last)..=last).find(|event| wanted(event));
-        let portion = first.map(|first| {
-            let mut bytes = 0;
-            let more = (first + 1..=last).take_while(|event| {
-                bytes += block.bytes(*event);
-                bytes <= PORTION_BYTES && wanted(event)
-            });
-            let end = more.last().unwrap_or(first) + 1;
-            Portion { block: Arc::clone(block), events: first..end }
-        });
-        self.next = match &portion {
-            Some(Portion { events, .. }) if events.end <= last => {
-                StreamPosition { height: block.height(), event: events.end }
-            }
-            Some(_) | None => StreamPosition::start_of(block.height().next()),
+        let start = self.next.event.min(count - 1);
+        let Some(first) = (start..count).find(|event| is_selected(*event)) else {
+            self.next = next_block;
+            return None;
         };
-        portion
+        let mut end = first + 1;
+        let mut bytes = 0;
+        while end < count {
+            bytes += block.size(end);
+            if bytes > PORTION_BYTES || !is_selected(end) {
+                break;
+            }
+            end += 1;
+        }
+        self.next = if end < count {
+            StreamPosition { height: block.height(), event: end }
+        } else {
+            next_block
+        };
+        Some(Portion { block: Arc::clone(block), events: first..end })
     }
 
     /// The id of the last event that was passed. A stream that begins after it continues here.
@@ -353,15 +389,15 @@ impl EventStream {
         (self.heights.borrow().0 + 1).saturating_sub(self.next.height.0)
     }
 
-    /// The limits of streams.
+    /// The limits that the sender of this stream has to enforce.
     pub fn limits(&self) -> StreamLimits {
         self.streams.limits
     }
 
     /// Closes the stream and counts the reason for which its client was disconnected.
     pub fn end(mut self, why: DisconnectReason) {
-        self.delivered_at = None;
-        self.streams.drop_reader(why);
+        self.since_delivery = None;
+        self.streams.count_disconnect(why);
     }
 }
 
@@ -371,18 +407,8 @@ impl Drop for EventStream {
         // The connection was closed while the client had data to read, after more than `write_timeout`:
         // the client counts as too slow.
         let write_timeout = self.streams.limits.write_timeout;
-        if self.delivered_at.take().is_some_and(|since| since.elapsed() >= write_timeout) {
-            self.streams.drop_reader(DisconnectReason::Slow);
+        if self.since_delivery.take().is_some_and(|since| since.elapsed() >= write_timeout) {
+            self.streams.count_disconnect(DisconnectReason::Slow);
         }
-    }
-}
-
-impl Streams {
-    fn count(&self, kind: StreamKind, portion: &Portion) {
-        self.metrics.stream_events.with_label_values(&[kind.label()]).inc_by(portion.count());
-    }
-
-    fn drop_reader(&self, why: DisconnectReason) {
-        self.metrics.stream_readers_dropped.with_label_values(&[why.label()]).inc();
     }
 }

@@ -19,24 +19,38 @@ use tokio::sync::watch;
 
 /// The erasures that a node knows. The eraser is in a later layer.
 pub trait KnownErasures: Send + Sync {
-    /// Whether one of them may cover the transaction at a place. It reads no block.
+    /// Whether an erasure may cover the transaction at a place. It reads no block.
     fn may_cover(&self, place: Place) -> Result<bool, StoreError>;
 
-    /// A stored block without the data that they cover.
+    /// A stored block without the data that the erasures cover.
     fn visible(&self, block: Arc<Block>) -> Result<Arc<Block>, StoreError>;
 }
 
 pub(crate) struct VisibleStore {
-    pub(crate) store: Arc<dyn StoreReader>,
-    pub(crate) erasures: OnceLock<Weak<dyn KnownErasures>>,
+    store: Arc<dyn StoreReader>,
+    /// Set later, and weak, because the eraser itself reads through this store.
+    erasures: OnceLock<Weak<dyn KnownErasures>>,
 }
 
 impl VisibleStore {
+    pub(crate) fn new(store: Arc<dyn StoreReader>) -> Self {
+        Self { store, erasures: OnceLock::new() }
+    }
+
+    pub(crate) fn set_erasures(&self, erasures: Weak<dyn KnownErasures>) {
+        assert!(self.erasures.set(erasures).is_ok(), "a query has one eraser");
+    }
+
+    /// The store itself, which may return erased data.
+    pub(crate) fn unfiltered(&self) -> &dyn StoreReader {
+        &*self.store
+    }
+
     fn erasures(&self) -> Option<Arc<dyn KnownErasures>> {
         self.erasures.get()?.upgrade()
     }
 
-    pub(crate) fn visible(&self, block: Arc<Block>) -> Result<Arc<Block>, StoreError> {
+    pub(crate) fn hide_erased(&self, block: Arc<Block>) -> Result<Arc<Block>, StoreError> {
         match self.erasures() {
             Some(erasures) => erasures.visible(block),
             None => Ok(block),
@@ -48,15 +62,15 @@ impl VisibleStore {
 #[deny(clippy::missing_trait_methods)]
 impl StoreReader for VisibleStore {
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.store.block(height)?.map(|it| self.visible(it)).transpose()
+        self.store.block(height)?.map(|block| self.hide_erased(block)).transpose()
     }
 
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
-        self.store.block_to_index(height)?.map(|it| self.visible(it)).transpose()
+        self.store.block_to_index(height)?.map(|block| self.hide_erased(block)).transpose()
     }
 
     fn block_to_follow(&self, height: Height) -> Result<Arc<Block>, StoreError> {
-        self.visible(self.store.block_to_follow(height)?)
+        self.hide_erased(self.store.block_to_follow(height)?)
     }
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
@@ -72,7 +86,7 @@ impl StoreReader for VisibleStore {
             return Ok(Some(bytes));
         }
         let block = self.block(place.height)?;
-        Ok(block.and_then(|it| it.body.get(place.index as usize).cloned()))
+        Ok(block.and_then(|block| block.body.get(place.index as usize).cloned()))
     }
 
     // These methods return no free-form data.

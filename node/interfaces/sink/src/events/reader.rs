@@ -6,10 +6,7 @@ use cairn_ledger::{
     block::Header,
     erasure::{CommittedErasure, ErasureSet},
 };
-use cairn_query::streams::{
-    Filter,
-    events::{TransactionFields, block_event},
-};
+use cairn_query::streams::{Filter, TransactionFields, events::block_event};
 
 use crate::events::{
     cursor::Cursor,

@@ -5,7 +5,7 @@ use cairn_ledger::{
     transaction::Operation,
 };
 
-use super::events::TransactionFields;
+use super::fields::TransactionFields;
 
 /// Selects events. A non-empty list matches if one of its values does; all non-empty lists must
 /// match.
@@ -71,19 +71,21 @@ impl Filter {
 
     /// Whether a transaction is selected.
     pub fn selects(&self, fields: &TransactionFields) -> bool {
-        let Self { transactions, refused, assets, operations, owners, classes, issuers, .. } = self;
         let class = fields.origin.as_ref().and_then(|origin| origin.class.as_ref());
-        let named_classes = [class.map(|it| &it.name), fields.class_about.as_ref()];
-        let named_assets = [fields.asset, fields.asset_about()];
-        let mut signers = fields.origin.iter().flat_map(|origin| &origin.issuers);
-        *transactions
-            && (fields.committed || *refused)
-            && (assets.is_empty() || named_assets.iter().flatten().any(|it| assets.contains(it)))
-            && (operations.is_empty()
-                || fields.operation.is_some_and(|operation| operations.contains(&operation)))
-            && (owners.is_empty() || fields.owners.iter().any(|owner| owners.contains(owner)))
-            && (classes.is_empty()
-                || named_classes.into_iter().flatten().any(|it| classes.contains(it)))
-            && (issuers.is_empty() || signers.any(|key| issuers.contains(key)))
+        let classes = [class.map(|class| &class.name), fields.class_about.as_ref()];
+        let assets = [fields.asset, fields.asset_about()];
+        let issuers = fields.origin.iter().flat_map(|origin| &origin.issuers);
+        self.transactions
+            && (fields.is_committed || self.refused)
+            && allows(&self.assets, assets.iter().flatten())
+            && allows(&self.operations, fields.operation.iter())
+            && allows(&self.owners, fields.owners.iter())
+            && allows(&self.classes, classes.into_iter().flatten())
+            && allows(&self.issuers, issuers)
     }
+}
+
+/// Whether a list of the filter is empty, or contains one of the transaction's values.
+fn allows<'v, T: PartialEq + 'v>(list: &[T], mut values: impl Iterator<Item = &'v T>) -> bool {
+    list.is_empty() || values.any(|value| list.contains(value))
 }

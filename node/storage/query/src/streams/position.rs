@@ -20,9 +20,11 @@ impl StreamPosition {
 
     /// The position after an event.
     pub fn after(id: EventId) -> Self {
+        // There is no block 0, so the position is the beginning of the chain.
+        if id.height == Height(0) {
+            return Self::start_of(Height(1));
+        }
         match id.index {
-            // There is no block 0, so the position is the beginning of the chain.
-            _ if id.height == Height(0) => Self::start_of(Height(1)),
             Some(index) => Self { height: id.height, event: index as usize + 1 },
             None => Self::start_of(id.height.next()),
         }

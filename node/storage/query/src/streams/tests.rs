@@ -224,13 +224,13 @@ async fn a_block_is_read_once_for_all_streams() {
         chain.streams.events_at(Height(2), Details::default())
     );
     assert!(Arc::ptr_eq(&one.unwrap(), &two.unwrap()));
-    for _ in 0..2 * BLOCKS_KEPT {
+    for _ in 0..2 * CACHED_BLOCKS_MAX {
         chain.commit(&[]);
     }
-    for height in 1..=2 * BLOCKS_KEPT as u64 {
+    for height in 1..=2 * CACHED_BLOCKS_MAX as u64 {
         chain.streams.events_at(Height(height), Details::default()).await.unwrap();
     }
-    assert_eq!(chain.streams.recent.lock().len(), BLOCKS_KEPT);
+    assert_eq!(chain.streams.recent.lock().len(), CACHED_BLOCKS_MAX);
 }
 
 #[tokio::test]
@@ -351,8 +351,7 @@ fn filters_select_acts_freezes_and_handovers_by_what_they_name() {
     ];
     for (terms, expected) in table {
         let text = serde_json::json!({"metadata": {"$cairn": terms}}).to_string();
-        let fields =
-            |committed| events::TransactionFields::without_origin(text.as_bytes(), committed);
+        let fields = |committed| TransactionFields::without_origin(text.as_bytes(), committed);
         assert_eq!(filters.each_ref().map(|it| it.selects(&fields(true))), expected, "{terms}");
         let with_refused = filters.clone().map(|it| Filter { refused: true, ..it });
         assert!(!with_refused.iter().any(|it| it.selects(&fields(false))), "{terms}");
