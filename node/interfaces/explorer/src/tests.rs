@@ -32,7 +32,7 @@ fn world() -> World {
 
 fn world_with(access: AccessSettings) -> World {
     let access = Access::open(access).unwrap();
-    // The index of accounts has a low priority, and needs more than the usual seconds on a busy machine.
+    // The index of accounts needs more than the usual seconds on a busy machine.
     let height_timeout = std::time::Duration::from_secs(120);
     let settings = ApiSettings {
         access,

@@ -1,6 +1,9 @@
 //! The thread that opens the index and adds stored blocks to it while it is in use.
 //!
 //! Requests wake it, and commits do not, so that an unused index costs nothing. That is why it has its own loop.
+//!
+//! A request waits for the newest blocks, so the thread adds those at the normal priority. Long work runs on a second
+//! thread with a low priority: checking the files, catching up from far behind, and flushing.
 
 use std::{
     fmt::Display,
@@ -15,7 +18,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::{clock::Stopwatch, pace::pause};
+use cairn_base::{clock::Stopwatch, pace::pause, priority::run_with_nice};
 use cairn_ledger::ids::Height;
 use cairn_store::{StoreError, StoreReader, sorted};
 use cairn_telemetry::metrics::{Metrics, value_of};
@@ -23,7 +26,7 @@ use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::{
-    AccountsAt, AccountsSettings, NotIndexed,
+    AccountsAt, AccountsSettings, DIRECTORY, NotIndexed,
     rows::{FORMAT, LastBlock},
     source::postings,
     table::{FREE_BYTES_MIN, IndexError, Result, Table},
@@ -40,8 +43,11 @@ const POLL: Duration = Duration::from_millis(500);
 
 const SEE_LOG: &str = "cannot advance; the validator's log has the reason";
 
-/// Lets the threads of the commit path run first.
-const NICE: i32 = 5;
+/// The nice value of long work. It lets the threads of the commit path run first.
+pub(crate) const BACKGROUND_NICE: i32 = 5;
+
+/// The index adds so many of the newest blocks at the normal priority. A search reads as many itself.
+pub(crate) const NEWEST_BLOCKS: u64 = 256;
 
 /// The state that requests and the thread share.
 #[derive(Default)]
@@ -101,7 +107,6 @@ pub(crate) struct Cursor {
 
 impl Cursor {
     pub(crate) fn run(self) {
-        cairn_base::priority::set_thread_nice(NICE);
         let mut last_rebuild: Option<Stopwatch> = None;
         while self.goes_on() {
             if !self.is_in_use() {
@@ -130,44 +135,69 @@ impl Cursor {
 
     /// Opens the table and adds blocks, until the validator stops or the table must be opened again.
     fn follow(&self) -> Result<()> {
-        let (table, mut height) = open(self.settings.directory.as_deref(), &*self.store)?;
+        let directory = self.settings.directory.as_deref();
+        let (table, mut height) = if directory.is_some_and(Path::exists) {
+            in_background(|| open(directory, &*self.store))?
+        } else {
+            open(directory, &*self.store)?
+        };
         let table = Arc::new(table);
         self.publish(&table, height);
         while self.goes_on() {
             table.check()?;
-            let is_in_use = self.is_in_use();
-            let is_wanted = self.shared.demand.lock().as_ref().is_some_and(|it| it.height > height);
-            if !is_in_use && !is_wanted {
-                flush_unless_full(&table)?;
-                // The flush may have consumed the wake-up of a request.
-                if self.goes_on() && !self.is_in_use() {
+            if !self.needs_block_after(height) {
+                in_background(|| flush_unless_full(&table))?;
+                // The flush may have consumed the wake-up of a request, and the end of its thread leaves a false one.
+                while self.goes_on() && !self.needs_block_after(height) {
                     thread::park();
                 }
             } else if height >= self.store.tip().height {
                 thread::park_timeout(POLL);
-            } else if let Some(obstacle) = self.add(&table, height.next())? {
+            } else if let Some(obstacle) = self.advance(&table, &mut height)? {
                 self.back_off(&obstacle);
-            } else {
-                height = height.next();
-                self.publish(&table, height);
             }
         }
         flush_unless_full(&table).map(drop)
     }
 
-    /// Adds a block, or returns an obstacle that leaves the table usable.
-    fn add(&self, table: &Table, height: Height) -> Result<Option<StoreError>> {
+    /// Adds one or more blocks after `height`, at the priority that suits them. Returns an obstacle that leaves the
+    /// table usable.
+    fn advance(&self, table: &Arc<Table>, height: &mut Height) -> Result<Option<StoreError>> {
+        if !self.is_far_behind(*height) && !table.needs_flush() {
+            return self.add_next(table, height);
+        }
+        in_background(|| {
+            loop {
+                if let Some(obstacle) = self.add_next(table, height)? {
+                    return Ok(Some(obstacle));
+                }
+                if !self.is_far_behind(*height)
+                    || !self.needs_block_after(*height)
+                    || !self.goes_on()
+                {
+                    return Ok(None);
+                }
+                table.check()?;
+            }
+        })
+    }
+
+    /// Adds the block after `height` and publishes it, or returns an obstacle that leaves the table usable.
+    fn add_next(&self, table: &Arc<Table>, height: &mut Height) -> Result<Option<StoreError>> {
         if table.needs_flush()
             && let Some(full) = flush_unless_full(table)?
         {
             return Ok(Some(full));
         }
         // The store is read first, because its errors must not leave a part of a block in the table.
-        let block = self.store.block_to_follow(height);
+        let block = self.store.block_to_follow(height.next());
         match block.and_then(|block| Ok((postings(&*self.store, &block)?, block))) {
-            Ok((postings, block)) => add_block(table, &block.header, postings).map(|()| None),
-            Err(error) => Ok(Some(error)),
+            Ok((postings, block)) => add_block(table, &block.header, postings)?,
+            Err(error) => return Ok(Some(error)),
         }
+        *height = height.next();
+        self.publish(table, *height);
+        Ok(None)
     }
 
     fn publish(&self, table: &Arc<Table>, height: Height) {
@@ -212,6 +242,16 @@ impl Cursor {
         pause(POLL, || self.goes_on());
     }
 
+    fn is_far_behind(&self, height: Height) -> bool {
+        self.store.tip().height.0.saturating_sub(height.0) > NEWEST_BLOCKS
+    }
+
+    /// Whether the index is in use, or has not reached the greatest requested height.
+    fn needs_block_after(&self, height: Height) -> bool {
+        self.is_in_use()
+            || self.shared.demand.lock().as_ref().is_some_and(|demand| demand.height > height)
+    }
+
     fn is_in_use(&self) -> bool {
         self.settings.always_current
             || self.shared.demand.lock().as_ref().is_some_and(|it| it.since.elapsed() < IN_USE)
@@ -250,6 +290,16 @@ fn flush_unless_full(table: &Table) -> Result<Option<StoreError>> {
         Err(IndexError::Transient(full @ StoreError::Full { .. })) => Ok(Some(full)),
         flushed => flushed.map(|()| None),
     }
+}
+
+/// Runs long work at a low priority, and waits for it. The tree is opened by such work, so its thread for compactions
+/// inherits that priority.
+fn in_background<T: Send>(work: impl FnOnce() -> Result<T> + Send) -> Result<T> {
+    run_with_nice("accounts", BACKGROUND_NICE, work).map_err(|source| StoreError::Io {
+        doing: "starting a thread",
+        path: DIRECTORY.to_owned(),
+        source,
+    })?
 }
 
 /// The tree is a library, which may panic on damaged files.

@@ -1,6 +1,8 @@
 //! The index on real blocks: what movements mean, and when the index is rebuilt.
 
 mod costs;
+#[cfg(target_os = "linux")]
+mod priority;
 mod random_chains;
 
 use std::{fs, path::Path};

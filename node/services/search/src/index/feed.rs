@@ -15,11 +15,15 @@ use std::{
     panic::{AssertUnwindSafe, catch_unwind},
     path::Path,
     sync::Arc,
-    thread,
     time::Duration,
 };
 
-use cairn_base::{backoff::Backoff, clock::Stopwatch, files::is_full, priority::set_thread_nice};
+use cairn_base::{
+    backoff::Backoff,
+    clock::Stopwatch,
+    files::is_full,
+    priority::{run_with_nice, set_thread_nice},
+};
 use cairn_ledger::ids::Height;
 use cairn_store::{StoreError, StoreReader};
 use cairn_telemetry::metrics::Metrics;
@@ -168,7 +172,10 @@ impl Feed {
         self.publish_if_complete(&open);
         open.remove_unlisted(&self.state.directory)?;
         let mut writer = Writer::new(&open.index, Arc::clone(&self.state))?;
-        self.follow_at_low_priority(&mut open, &mut writer)?;
+        // This thread keeps its priority, for the merges of the next writer.
+        let nice = self.options.nice;
+        let followed = run_with_nice("search", nice, || self.follow(&mut open, &mut writer));
+        followed.map_err(TantivyError::from)??;
         // Merging threads write to the directory, which may be opened again immediately.
         if self.options.finish_merges || !self.state.is_stopping() {
             writer.wait_for_merges()?;
@@ -218,24 +225,6 @@ impl Feed {
         self.publish_read_height(Height(0));
         self.searchable_from = tip.height;
         Ok(OpenIndex::create(&self.state.directory, &self.state.fields, tip.chain)?)
-    }
-
-    /// Adds blocks on a further thread. This thread must keep its priority for the merges of the next writer, and could
-    /// not raise it again.
-    fn follow_at_low_priority(
-        &mut self,
-        open: &mut OpenIndex,
-        writer: &mut Writer,
-    ) -> Result<(), FeedError> {
-        thread::scope(|scope| {
-            let builder = thread::Builder::new().name("search".to_owned());
-            let spawned = builder.spawn_scoped(scope, || {
-                set_thread_nice(self.options.nice);
-                self.follow(open, writer)
-            });
-            let handle = spawned.map_err(TantivyError::from)?;
-            handle.join().unwrap_or(Err(FeedError::Panic))
-        })
     }
 
     /// Decides whether to rebuild the index after a failure, and waits with exponential backoff.
