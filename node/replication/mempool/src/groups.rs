@@ -24,6 +24,15 @@ pub(crate) use held::HeldMembers;
 /// The members of a whole group, in their order.
 pub(crate) type Group = Arc<[Arc<Admitted>]>;
 
+/// Whether both are the same copy of a group. Each submission of a group makes another copy.
+pub(crate) fn is_same_copy(group: Option<&Group>, other: Option<&Group>) -> bool {
+    group.zip(other).is_some_and(|(group, other)| Arc::ptr_eq(group, other))
+}
+
+pub(crate) fn total_bytes(members: &[Arc<Admitted>]) -> usize {
+    members.iter().map(|member| member.bytes().len()).sum()
+}
+
 /// A transaction that claims a position in a group, as one client has sent it.
 #[derive(Clone)]
 pub(crate) struct Claim {
@@ -85,7 +94,7 @@ pub enum GroupError {
 pub fn check_group_size(members: &[Arc<Admitted>], validators: usize) -> Result<(), GroupError> {
     let max_bytes =
         (BLOCK_BYTES_MAX / validators).clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX / 2);
-    let bytes = members.iter().map(|member| member.bytes().len()).sum();
+    let bytes = total_bytes(members);
     if bytes > max_bytes {
         return Err(GroupError::TooLarge { bytes, max_bytes });
     }

@@ -44,7 +44,7 @@ use self::{
 use crate::{
     Busy, Conflict, GroupError, MempoolLimits, Prerequisite, SubmitOutcome,
     fairness::{ClientId, FairQueue, Turn, has_room, with_overflow},
-    groups::{Claim, Group, HeldMembers},
+    groups::{Claim, Group, HeldMembers, is_same_copy, total_bytes},
     usage::Usage,
     waiters::{Waiter, add_waiters, send_outcome},
 };
@@ -156,18 +156,18 @@ impl MempoolState {
             }
             return Ok(());
         }
-        let sizes = self.measure(&submissions);
-        let mut wanted = Usage::default();
-        for bytes in sizes.iter().flatten() {
-            wanted += Usage::single(*bytes);
-        }
-        if !self.has_room(priority, wanted) {
+        if !self.has_room(priority, self.measure(&submissions)) {
             return Err(Busy { waiting: self.usage().transactions, retry_after_s: 1 });
         }
-        for (submission, bytes) in submissions.into_iter().zip(sizes) {
-            let Some(entry_id) = self.add(submission, priority.client(), bytes, now) else {
+        let mut queued_group = None;
+        for submission in submissions {
+            let group = submission.group.clone();
+            let follows_member = is_same_copy(group.as_ref(), queued_group.as_ref());
+            let Some(entry_id) = self.add(submission, priority.client(), follows_member, now)
+            else {
                 continue;
             };
+            queued_group = group;
             match priority {
                 Priority::Normal(_) => self.enqueue(entry_id),
                 Priority::First => self.queue.push_first(entry_id),
@@ -177,32 +177,33 @@ impl MempoolState {
         Ok(())
     }
 
-    /// The bytes that count for each submission, or `None` if it will join an entry. A group has its own copy
-    /// of every member, so its first new member counts for all.
-    fn measure(&self, submissions: &[Submission]) -> Vec<Option<usize>> {
-        let mut sizes = Vec::with_capacity(submissions.len());
-        let mut new_members = HashSet::new();
+    /// The most usage that the submissions can add. A group has its own copy of every member, so it counts whole
+    /// if one entry takes it.
+    fn measure(&self, submissions: &[Submission]) -> Usage {
+        let mut wanted = Usage::default();
+        let mut listed_members = HashSet::new();
         let mut counted_group: Option<&Group> = None;
         for Submission { transaction, group, .. } in submissions {
-            if self.is_pending(&transaction.id()) {
-                sizes.push(None);
-                continue;
-            }
+            let entry = self.pending.get(&transaction.id());
             let Some(group) = group else {
-                sizes.push(Some(transaction.bytes().len()));
+                if entry.is_none() {
+                    wanted += Usage::single(transaction.bytes().len());
+                }
                 continue;
             };
-            let is_repeated = !new_members.insert(transaction.id());
-            if is_repeated {
-                sizes.push(None);
-            } else if counted_group.is_some_and(|counted| Arc::ptr_eq(counted, group)) {
-                sizes.push(Some(0));
-            } else {
+            let is_repeated = !listed_members.insert(transaction.id());
+            if is_repeated || entry.is_some_and(|entry| entry.group.is_some()) {
+                continue;
+            }
+            if entry.is_none() {
+                wanted.transactions += 1;
+            }
+            if !is_same_copy(Some(group), counted_group) {
+                wanted.bytes += total_bytes(group);
                 counted_group = Some(group);
-                sizes.push(Some(group.iter().map(|member| member.bytes().len()).sum()));
             }
         }
-        sizes
+        wanted
     }
 
     fn has_room(&self, priority: Priority, wanted: Usage) -> bool {
@@ -235,7 +236,7 @@ impl MempoolState {
         &mut self,
         submission: Submission,
         client: ClientId,
-        bytes: Option<usize>,
+        follows_member: bool,
         now: Instant,
     ) -> Option<EntryId> {
         let Submission { transaction, fingerprint, group, waiter, certifier, trace } = submission;
@@ -247,7 +248,12 @@ impl MempoolState {
         let mut waiters = if group.is_some() { self.held.remove(&id) } else { Vec::new() };
         waiters.extend(waiter);
         if let Some(entry) = self.pending.get_mut(&id) {
-            entry.join(group, waiters, certifier);
+            entry.is_checked |= certifier.is_none();
+            add_waiters(&mut entry.waiters, waiters);
+            add_waiters(&mut entry.certifiers, certifier);
+            if let Some(group) = group {
+                self.pending.join_group(&id, group, client);
+            }
             if let Some(trace) = trace {
                 trace.joined();
             }
@@ -256,6 +262,7 @@ impl MempoolState {
         self.last_serial += 1;
         let entry_id = EntryId { transaction: id, serial: self.last_serial };
         self.by_age.push_back(entry_id);
+        let bytes = if group.is_some() { 0 } else { transaction.bytes().len() };
         self.pending.insert(Entry {
             transaction,
             serial: entry_id.serial,
@@ -265,7 +272,8 @@ impl MempoolState {
             is_checked: certifier.is_none(),
             certifiers: certifier.into_iter().collect(),
             client,
-            bytes: bytes.expect("each new entry was measured before the check for room"),
+            bytes,
+            follows_member,
             turn: Turn::default(),
             appends: 0,
             oversized_batches: 0,

@@ -34,6 +34,5 @@ impl SubAssign for Usage {
         assert!(released.is_within(*self), "{released:?} is released from only {self:?}");
         self.transactions -= released.transactions;
         self.bytes -= released.bytes;
-        assert!(self.transactions > 0 || self.bytes == 0, "bytes remain without a transaction");
     }
 }

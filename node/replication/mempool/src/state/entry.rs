@@ -14,8 +14,8 @@ use tokio::time::Instant;
 
 use crate::{
     ClientId, Turn,
-    groups::Group,
-    waiters::{Waiter, add_waiters},
+    groups::{Group, is_same_copy, total_bytes},
+    waiters::Waiter,
 };
 
 /// So many steps take as much of a block as one byte.
@@ -57,8 +57,10 @@ pub(super) struct Entry {
     pub(super) is_checked: bool,
     /// The client that submitted it first, and to whose quota it counts.
     pub(super) client: ClientId,
-    /// The bytes that count for it. The first member of a group counts for all members, and the others count 0.
+    /// The bytes that count for it. They are 0 if it has arrived in its group, which counts for all members.
     pub(super) bytes: usize,
+    /// Whether it was queued behind another member of its group, which bears the cost of all.
+    pub(super) follows_member: bool,
     /// Its latest place in the queue.
     pub(super) turn: Turn,
     /// The number of batches that have taken it from the queue.
@@ -70,21 +72,6 @@ pub(super) struct Entry {
 }
 
 impl Entry {
-    /// Adds the waiters and the group of a further submission of this transaction.
-    pub(super) fn join(
-        &mut self,
-        group: Option<Group>,
-        waiters: Vec<Waiter>,
-        certifier: Option<Waiter>,
-    ) {
-        self.is_checked |= certifier.is_none();
-        add_waiters(&mut self.waiters, waiters);
-        add_waiters(&mut self.certifiers, certifier);
-        if self.group.is_none() {
-            self.group = group;
-        }
-    }
-
     /// The transactions that are sent for this entry: its own, or its whole group.
     pub(super) fn members(&self) -> &[Arc<Admitted>] {
         match &self.group {
@@ -95,20 +82,16 @@ impl Entry {
 
     /// The transactions that this entry adds to a batch. It adds none if the previous entry has added its group.
     pub(super) fn members_after(&self, previous_group: Option<&Group>) -> &[Arc<Admitted>] {
-        match (&self.group, previous_group) {
-            (Some(group), Some(previous_group)) if Arc::ptr_eq(group, previous_group) => &[],
-            _ => self.members(),
-        }
+        if is_same_copy(self.group.as_ref(), previous_group) { &[] } else { self.members() }
     }
 
     /// The part of a block that this entry takes in its client's turn, in bytes.
     pub(super) fn cost(&self) -> usize {
-        if self.bytes == 0 {
-            // The first member of the group bears the cost of all.
+        if self.follows_member {
             return 0;
         }
         let steps: usize = self.members().iter().map(|member| member.steps().total()).sum();
-        self.bytes.max(steps / STEPS_PER_BYTE)
+        total_bytes(self.members()).max(steps / STEPS_PER_BYTE)
     }
 
     /// The steps that a batch reserves for this entry, beyond those that admission has counted.

@@ -7,6 +7,7 @@ use cairn_ledger::transaction::{
 };
 
 use super::*;
+use crate::groups::total_bytes;
 
 const STRANGER: ClientId = ClientId::Network(1000);
 
@@ -154,4 +155,35 @@ async fn a_copy_that_is_submitted_alone_ends_the_wait_of_a_held_member_only_if_i
         hold(&mempool, party(1), &members[1]).unwrap();
         assert_eq!(mempool.pending_count(), if stays { 2 } else { 0 });
     }
+}
+
+#[tokio::test]
+async fn a_group_counts_whole_until_its_last_member_leaves() {
+    let members = group_of(3);
+    let group_bytes = total_bytes(&members);
+    for pending_alone in 0..=members.len() {
+        let mempool = without_log();
+        for member in &members[..pending_alone] {
+            mempool.submit_all(STRANGER, vec![Arc::clone(member)], None).unwrap();
+        }
+        let alone_bytes = mempool.pending_bytes();
+        mempool.submit_all(party(0), members.clone(), None).unwrap();
+        assert_eq!(mempool.pending_bytes(), alone_bytes + group_bytes, "{pending_alone} alone");
+        for member in &members {
+            assert!(mempool.pending_bytes() >= group_bytes, "{pending_alone} alone");
+            mempool.discard([&member.id()]);
+        }
+        assert_eq!(mempool.pending_bytes(), 0);
+    }
+}
+
+#[tokio::test]
+async fn a_group_needs_room_even_if_its_members_are_pending_alone() {
+    let members = group_of(2);
+    let limits = MempoolLimits { bytes: total_bytes(&members), ..MempoolLimits::default() };
+    let mempool = Mempool::start_with(None, limits, Arc::new(Metrics::new()), Box::new(|_| None));
+    for member in &members {
+        mempool.submit_all(STRANGER, vec![Arc::clone(member)], None).unwrap();
+    }
+    assert!(mempool.submit_all(STRANGER, members, None).is_err());
 }
