@@ -113,7 +113,7 @@ pub struct Load {
 pub struct Conflict {
     /// The output that both transactions spend.
     pub output: OutputReference,
-    /// Of the pending transactions that spend it, the one that arrived first.
+    /// Of the pending transactions that spend it, the one that was submitted first.
     pub spender: TransactionId,
 }
 

@@ -16,6 +16,7 @@
 mod batches;
 mod blocks;
 mod entry;
+mod index;
 mod pending;
 
 use std::{
@@ -248,9 +249,12 @@ impl MempoolState {
         let mut waiters = if group.is_some() { self.held.remove(&id) } else { Vec::new() };
         waiters.extend(waiter);
         if let Some(entry) = self.pending.get_mut(&id) {
-            entry.is_checked |= certifier.is_none();
+            let is_checked = certifier.is_none();
             add_waiters(&mut entry.waiters, waiters);
             add_waiters(&mut entry.certifiers, certifier);
+            if is_checked {
+                self.pending.mark_checked(&id);
+            }
             if let Some(group) = group {
                 self.pending.join_group(&id, group, client);
             }

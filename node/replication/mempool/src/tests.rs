@@ -505,6 +505,26 @@ async fn nothing_builds_on_a_transaction_that_is_only_certified() {
 }
 
 #[tokio::test]
+async fn an_output_is_reserved_while_any_submitted_transaction_spends_it() {
+    let mempool = open(&hanging_log());
+    let asset = one("a").id();
+    let spent = OutputReference { transaction: asset, index: 0 };
+    let [first, second, third] = [2, 3, 4].map(|receiver| {
+        let owners = [key(receiver).public()];
+        admitted_bytes(&transfer(asset, &[(&key(1), spent)], &[(&owners, 1)]).bytes)
+    });
+    let spender = || mempool.find_conflict(&third).map(|conflict| conflict.spender);
+    let _outcome = mempool.certify(CLIENT, Arc::clone(&first), None).unwrap();
+    assert_eq!(spender(), None, "a transaction that is only certified reserves nothing");
+    mempool.submit_all(CLIENT, vec![Arc::clone(&first), Arc::clone(&second)], None).unwrap();
+    for transaction in [&first, &second] {
+        assert_eq!(spender(), Some(transaction.id()));
+        mempool.discard([&transaction.id()]);
+    }
+    assert_eq!(spender(), None);
+}
+
+#[tokio::test]
 async fn a_group_with_one_member_signed_anew_counts_with_all_its_bytes() {
     use transaction::build::{Share, prepare_create};
     let mempool = open(&hanging_log());

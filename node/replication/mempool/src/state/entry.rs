@@ -72,6 +72,10 @@ pub(super) struct Entry {
 }
 
 impl Entry {
+    pub(super) fn id(&self) -> EntryId {
+        EntryId { transaction: self.transaction.id(), serial: self.serial }
+    }
+
     /// The transactions that are sent for this entry: its own, or its whole group.
     pub(super) fn members(&self) -> &[Arc<Admitted>] {
         match &self.group {

@@ -9,7 +9,10 @@ use cairn_ledger::{
     transaction::Admitted,
 };
 
-use super::entry::{Entry, EntryId};
+use super::{
+    entry::{Entry, EntryId},
+    index::FirstComeIndex,
+};
 use crate::{
     ClientId, Conflict, Prerequisite,
     groups::{Group, total_bytes},
@@ -22,11 +25,10 @@ pub(super) struct PendingEntries {
     /// If two transactions have the same fingerprint (probability 2^-64), only the later one is
     /// found here. The other is verified again.
     by_fingerprint: HashMap<u64, TransactionId>,
-    /// The first pending transaction that spends each output. Its size is bounded by the bytes of
-    /// the pending transactions.
-    spenders: HashMap<OutputReference, TransactionId>,
-    /// The first pending transaction that declares each version of a class.
-    declarations: HashMap<Prerequisite, TransactionId>,
+    /// The checked entries that spend each output. Its size is bounded by the bytes of the pending transactions.
+    spenders: FirstComeIndex,
+    /// The checked entries that declare each version of a class.
+    declarations: FirstComeIndex,
     /// The copies of groups that entries have, by [`address_of`].
     groups: HashMap<usize, CountedGroup>,
     usage: Usage,
@@ -90,9 +92,9 @@ impl PendingEntries {
     pub(super) fn by_prerequisite(&self, prerequisite: Prerequisite) -> Option<&Entry> {
         match prerequisite {
             Prerequisite::Transaction(id) => self.get(&id).filter(|entry| entry.is_checked),
-            Prerequisite::Class(_) => {
-                let id = self.declarations.get(&prerequisite)?;
-                Some(self.indexed_entry(id))
+            Prerequisite::Class(key) => {
+                let id = self.declarations.first(&key)?;
+                Some(self.indexed_entry(&id))
             }
         }
     }
@@ -105,7 +107,7 @@ impl PendingEntries {
 
     pub(super) fn find_conflict(&self, transaction: &Admitted) -> Option<Conflict> {
         for output in spent_outputs(transaction) {
-            if let Some(&spender) = self.spenders.get(&output)
+            if let Some(spender) = self.spenders.first(&output)
                 && spender != transaction.id()
             {
                 return Some(Conflict { output, spender });
@@ -124,16 +126,22 @@ impl PendingEntries {
         }
         self.by_fingerprint.insert(entry.fingerprint, id);
         if entry.is_checked {
-            for output in spent_outputs(&entry.transaction) {
-                self.spenders.entry(output).or_insert(id);
-            }
-            if let Some(class) = Prerequisite::declared_by(&entry.transaction) {
-                self.declarations.entry(class).or_insert(id);
-            }
+            self.index_checked(&entry.transaction, entry.id());
         }
         let replaced = self.entries.insert(id, entry);
         assert!(replaced.is_none(), "a transaction has one entry");
         self.assert_consistent();
+    }
+
+    /// Records that admission has checked a pending transaction, which may so far have been only certified.
+    pub(super) fn mark_checked(&mut self, id: &TransactionId) {
+        let entry = self.entries.get_mut(id).expect("only a pending transaction is marked");
+        if !entry.is_checked {
+            entry.is_checked = true;
+            let entry_id = entry.id();
+            let transaction = Arc::clone(&entry.transaction);
+            self.index_checked(&transaction, entry_id);
+        }
     }
 
     /// Gives a pending member the group that `client` has submitted, unless the member has its group already.
@@ -152,22 +160,27 @@ impl PendingEntries {
         if let Some(group) = &entry.group {
             self.release_group(group);
         }
-        // Each index may name another transaction with the same key.
+        // The index may name another transaction with the same fingerprint.
         if self.by_fingerprint.get(&entry.fingerprint) == Some(id) {
             self.by_fingerprint.remove(&entry.fingerprint);
         }
         for output in spent_outputs(&entry.transaction) {
-            if self.spenders.get(&output) == Some(id) {
-                self.spenders.remove(&output);
-            }
+            self.spenders.remove(output, entry.id());
         }
-        if let Some(class) = Prerequisite::declared_by(&entry.transaction)
-            && self.declarations.get(&class) == Some(id)
-        {
-            self.declarations.remove(&class);
+        if let Some(key) = declared_key(&entry.transaction) {
+            self.declarations.remove(key, entry.id());
         }
         self.assert_consistent();
         Some(entry)
+    }
+
+    fn index_checked(&mut self, transaction: &Admitted, id: EntryId) {
+        for output in spent_outputs(transaction) {
+            self.spenders.insert(output, id);
+        }
+        if let Some(key) = declared_key(transaction) {
+            self.declarations.insert(key, id);
+        }
     }
 
     fn charge(&mut self, client: ClientId, usage: Usage) {
@@ -219,7 +232,10 @@ impl PendingEntries {
         let charges = entries + self.groups.len();
         assert!(self.usage_by_client.len() <= charges, "a client remains without a charge");
         assert!(self.by_fingerprint.len() <= entries, "a fingerprint remains without an entry");
-        assert!(self.declarations.len() <= entries, "a declaration remains without an entry");
+        assert!(
+            entries > 0 || self.declarations.is_empty(),
+            "a declaration remains without an entry"
+        );
         assert!(entries > 0 || self.spenders.is_empty(), "a spender remains without an entry");
     }
 }
@@ -231,6 +247,14 @@ fn address_of(group: &Group) -> usize {
 
 fn spent_outputs(transaction: &Admitted) -> impl Iterator<Item = OutputReference> {
     transaction.inputs().iter().filter_map(|input| input.spends)
+}
+
+/// The key of the version of a class that a transaction declares.
+fn declared_key(transaction: &Admitted) -> Option<OutputReference> {
+    match Prerequisite::declared_by(transaction)? {
+        Prerequisite::Class(key) => Some(key),
+        Prerequisite::Transaction(_) => None,
+    }
 }
 
 #[cfg(test)]
@@ -258,14 +282,13 @@ impl PendingEntries {
         for (fingerprint, id) in &self.by_fingerprint {
             assert_eq!(self.indexed_entry(id).fingerprint, *fingerprint);
         }
-        for (output, id) in &self.spenders {
-            let entry = self.indexed_entry(id);
-            assert!(entry.is_checked);
-            assert!(spent_outputs(&entry.transaction).any(|spent| spent == *output));
+        let mut spenders = std::collections::HashSet::new();
+        let mut declarations = std::collections::HashSet::new();
+        for (id, entry) in self.entries.iter().filter(|(_, entry)| entry.is_checked) {
+            spenders.extend(spent_outputs(&entry.transaction).map(|output| (output, *id)));
+            declarations.extend(declared_key(&entry.transaction).map(|key| (key, *id)));
         }
-        for (class, id) in &self.declarations {
-            let entry = self.indexed_entry(id);
-            assert_eq!(Prerequisite::declared_by(&entry.transaction), Some(*class));
-        }
+        assert_eq!(self.spenders.pairs(), spenders);
+        assert_eq!(self.declarations.pairs(), declarations);
     }
 }
