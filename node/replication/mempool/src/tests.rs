@@ -246,6 +246,19 @@ async fn omitted_transactions_are_appended_again_a_limited_number_of_times() {
     assert_eq!(log.transactions().len(), 8);
 }
 
+#[tokio::test(start_paused = true)]
+async fn appends_to_logs_that_are_replaced_count_to_the_same_limit() {
+    let log = working_log();
+    let mempool = open(&log);
+    let mut outcome = mempool.submit(one("a"), None).unwrap();
+    for _ in 0..10 {
+        sleep(Duration::from_millis(100)).await;
+        mempool.set_order(Some(Arc::clone(&log) as Arc<dyn Order>));
+    }
+    assert_eq!(outcome.try_recv(), Ok(SubmitOutcome::Unknown));
+    assert_eq!(log.transactions().len(), 8);
+}
+
 #[tokio::test]
 async fn transactions_after_a_blocks_end_are_not_appended_again() {
     let log = working_log();

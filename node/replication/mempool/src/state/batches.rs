@@ -18,7 +18,7 @@ use super::{
 use crate::SubmitOutcome;
 
 /// How often a transaction is appended to the log before its outcome is [`SubmitOutcome::Unknown`].
-/// The limit is reached when blocks repeatedly omit it.
+/// The limit is reached when blocks repeatedly omit it, or when its log is repeatedly replaced.
 const APPENDS_MAX: u8 = 8;
 
 /// The log encodes the number of a batch's transactions, and the length of each, in so many bytes.
@@ -178,8 +178,7 @@ impl MempoolState {
     pub(crate) fn requeue_log(&mut self) -> u64 {
         let mut requeued = 0;
         for entry_id in std::mem::take(&mut self.in_log).into_values().flatten() {
-            if self.pending.has_entry(&entry_id) {
-                self.enqueue(entry_id);
+            if self.requeue(entry_id) {
                 requeued += 1;
             }
         }
@@ -199,10 +198,7 @@ impl MempoolState {
                 .any(|prerequisite| !requeued.contains(&prerequisite.transaction.id()));
             if could_overtake {
                 self.deferred.insert(serial, transaction);
-            } else if entry.appends >= APPENDS_MAX {
-                self.resolve(&transaction, &SubmitOutcome::Unknown);
-            } else {
-                self.enqueue(entry_id);
+            } else if self.requeue(entry_id) {
                 requeued.insert(transaction);
             }
         }
@@ -215,6 +211,17 @@ impl MempoolState {
                 self.deferred.insert(entry_id.serial, entry_id.transaction);
             }
         }
+    }
+
+    /// Queues a pending entry again, or removes it after [`APPENDS_MAX`] appends. Returns whether it is queued.
+    fn requeue(&mut self, entry_id: EntryId) -> bool {
+        let Some(entry) = self.pending.entry(&entry_id) else { return false };
+        if entry.appends >= APPENDS_MAX {
+            self.resolve(&entry_id.transaction, &SubmitOutcome::Unknown);
+            return false;
+        }
+        self.enqueue(entry_id);
+        true
     }
 
     fn pending_entries<'a>(&'a self, taken: &'a TakenBatch) -> impl Iterator<Item = &'a Entry> {
