@@ -118,12 +118,17 @@ impl MempoolState {
         transactions
     }
 
-    /// Removes the transactions that are no longer pending from a batch.
+    /// Removes the transactions that are no longer pending from a batch. It adds none, because the batch must still
+    /// fit into the log: a member that has joined its group meanwhile stays alone.
     pub(crate) fn retain_pending(&self, taken: &mut TakenBatch) {
         taken.entry_ids.retain(|entry_id| self.pending.has_entry(entry_id));
-        let transactions = self.pending_transactions(taken);
-        taken.batch.transactions =
-            transactions.iter().map(|transaction| Arc::clone(transaction.bytes())).collect();
+        // The batch shares its bytes with the entries, so their addresses identify them.
+        let mut addresses = HashSet::new();
+        for entry in self.pending_entries(taken) {
+            addresses.insert(entry.transaction.bytes().as_ptr());
+            addresses.extend(entry.members().iter().map(|member| member.bytes().as_ptr()));
+        }
+        taken.batch.transactions.retain(|bytes| addresses.contains(&bytes.as_ptr()));
     }
 
     /// Records that a batch has left on the direct path.

@@ -7,7 +7,7 @@ use cairn_ledger::transaction::{
 };
 
 use super::*;
-use crate::groups::total_bytes;
+use crate::{groups::total_bytes, state::BatchLimits};
 
 const STRANGER: ClientId = ClientId::Network(1000);
 
@@ -186,4 +186,17 @@ async fn a_group_needs_room_even_if_its_members_are_pending_alone() {
         mempool.submit_all(STRANGER, vec![Arc::clone(member)], None).unwrap();
     }
     assert!(mempool.submit_all(STRANGER, members, None).is_err());
+}
+
+#[tokio::test]
+async fn a_batch_only_shrinks_before_it_is_appended_again() {
+    let mempool = without_log();
+    let members = group_of(3);
+    let decided = one("a");
+    mempool.submit_all(CLIENT, vec![Arc::clone(&members[0]), Arc::clone(&decided)], None).unwrap();
+    let mut taken = mempool.state.lock().take_batch(BatchLimits::LOG);
+    mempool.submit_all(CLIENT, members.clone(), None).unwrap();
+    mempool.discard([&decided.id()]);
+    mempool.state.lock().retain_pending(&mut taken);
+    assert_eq!(taken.batch.transactions, [Arc::clone(members[0].bytes())]);
 }
