@@ -15,8 +15,8 @@ use tokio::sync::watch;
 
 use super::{
     AssetRange, BlockTree, BlockWithChanges, DamageCounts, Located, Maintenance, OwnedOutput,
-    OwnerRange, Rows, Spent, Store, StoreError, StoreReader, StoreWriter, TipAndState, UnspentList,
-    UnspentPart, UnspentRange,
+    OwnerRange, Rows, Snapshots, Spent, Store, StoreError, StoreReader, StoreStatus, StoreWriter,
+    TipAndState, UnspentList, UnspentPart, UnspentRange,
 };
 use crate::forward;
 
@@ -82,8 +82,12 @@ impl StoreReader for RetryingStore {
         fn tip_and_state() -> TipAndState;
         fn tips() -> watch::Receiver<Height>;
         fn block_tree() -> Arc<BlockTree>;
+        fn prefetch(places: &[Place]);
         fn pruned_to() -> Height;
+        fn dropped_to() -> Height;
         fn unavailable_because() -> Option<String>;
+        fn incomplete_because() -> Option<String>;
+        fn snapshot_height() -> Option<Height>;
     }
 
     fn view(&self, reads: &Reads) -> Result<View, StoreError> {
@@ -98,8 +102,16 @@ impl StoreReader for RetryingStore {
         self.retry("reading a block", || self.store.block_to_index(height))
     }
 
+    fn block_to_follow(&self, height: Height) -> Result<Arc<Block>, StoreError> {
+        self.retry("reading a block", || self.store.block_to_follow(height))
+    }
+
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
         self.retry("reading a header", || self.store.header(height))
+    }
+
+    fn time_of(&self, height: Height) -> Result<Option<u64>, StoreError> {
+        self.retry("reading a header", || self.store.time_of(height))
     }
 
     fn transaction(&self, place: Place) -> Result<Option<Arc<[u8]>>, StoreError> {
@@ -187,6 +199,8 @@ impl Maintenance for RetryingStore {
     forward! {
         self => self.store;
         fn damage_counts() -> DamageCounts;
+        fn scrub() -> Result<(), StoreError>;
+        fn scrub_every(period: Duration) -> Result<(), StoreError>;
         fn report_divergence();
         fn damaged() -> Vec<Height>;
         fn repair(block: &Block) -> Result<(), StoreError>;
@@ -194,12 +208,20 @@ impl Maintenance for RetryingStore {
         fn distrust(height: Height);
         fn erase(heights: &[Height], edit: &mut dyn FnMut(&mut Block)) -> Result<(), StoreError>;
         fn prune(to: Height) -> Result<Height, StoreError>;
+        fn first_unindexed() -> Option<Height>;
+        fn index_pruned(block: &Block) -> Result<(), StoreError>;
         fn prune_height_for(bytes: u64) -> Height;
         fn block_bytes() -> u64;
     }
 }
 
 impl Store for RetryingStore {
+    forward! {
+        self => self.store;
+        fn snapshots() -> Option<&dyn Snapshots>;
+        fn status() -> StoreStatus;
+    }
+
     fn state_with_past(&self) -> Result<StateHash, StoreError> {
         self.retry("reading all rows for protocol 4", || self.store.state_with_past())
     }

@@ -153,6 +153,18 @@ fn a_store_enforces_terms_from_a_snapshot_alone_and_from_blocks_alone() {
 }
 
 #[test]
+fn a_retrying_store_reports_what_its_store_lacks() {
+    let (source, scenario) = stored_scenario();
+    let source = open(&source.0, &scenario.federation).unwrap();
+    let (_scratch, store) = joined(&scenario, &source, 2);
+    let retrying = RetryingStore::new(Arc::clone(&store) as Arc<dyn Store>);
+    assert_eq!(retrying.snapshots().unwrap().first_absent(), Some(Height(1)));
+    assert!(retrying.snapshot_height().is_some());
+    assert!(retrying.incomplete_because().is_some());
+    assert_eq!(retrying.status(), store.status());
+}
+
+#[test]
 fn a_store_decides_after_a_snapshot_as_one_with_all_blocks() {
     let (source, scenario) = stored_scenario();
     let federation = &scenario.federation;
