@@ -6,6 +6,7 @@
 //! the last intact one counts.
 
 use std::{
+    collections::{BTreeMap, BTreeSet},
     fs::{self, File},
     io,
     ops::Range,
@@ -29,6 +30,9 @@ use crate::{
 
 /// The number of ranges of intact blocks that an error lists.
 const RANGES_MAX: usize = 4;
+
+/// No log reaches a later segment, which takes 64 PiB of blocks. The numbers after it are room to count on.
+const SEGMENT_MAX: u32 = u32::MAX / 2;
 
 /// The files of a log.
 pub(super) struct Scan<'a> {
@@ -96,6 +100,11 @@ impl Scan<'_> {
         let first = last.map_or(0, |span| span.segment);
         let from = last.map_or(0, |span| span.end());
         let last_used = self.last_used(&lengths)?.unwrap_or(first).max(first);
+        if last_used > SEGMENT_MAX {
+            let path = segment_path(self.directory, last_used);
+            let why = format!("{} is no part of the block log: move it away", path.display());
+            return Err(StoreError::Foreign(why));
+        }
         let sectors = self.segment_bytes / SECTOR as u64;
         let mut state = ScanState {
             last: last.map(|span| LastRecord { height: places.height(), span }),
@@ -106,7 +115,7 @@ impl Scan<'_> {
             absent_to,
         };
         let mut end = SegmentEnd { segment: first, sector: from, bytes: Vec::new() };
-        for segment in first..=last_used {
+        for segment in segments_to_walk(&lengths, first, last_used) {
             let from = if segment == first { from } else { 0 };
             end = self.walk(segment, from, &mut state)?;
             if segment < last_used && end.bytes.iter().any(|byte| *byte != 0) {
@@ -148,13 +157,12 @@ impl Scan<'_> {
     }
 
     /// The last segment with data; the one after it was created in advance.
-    fn last_used(&self, lengths: &[u64]) -> Result<Option<u32>, StoreError> {
-        for number in (0..lengths.len()).rev().filter(|number| lengths[*number] > 0) {
-            let number = u32::try_from(number).expect("segments are numbered by u32");
+    fn last_used(&self, lengths: &BTreeMap<u32, u64>) -> Result<Option<u32>, StoreError> {
+        for (&number, &length) in lengths.iter().rev() {
             let path = segment_path(self.directory, number);
             let file = File::open(&path).map_err(io_error("opening", &path))?;
             let first = read_padded(&file, 0, SECTOR).map_err(io_error("reading", &path))?;
-            if is_compacted(lengths[number as usize]) || first.iter().any(|byte| *byte != 0) {
+            if is_compacted(length) || first.iter().any(|byte| *byte != 0) {
                 return Ok(Some(number));
             }
         }
@@ -250,7 +258,7 @@ impl Scan<'_> {
         &self,
         end: &SegmentEnd,
         state: ScanState<'_>,
-        lengths: &[u64],
+        lengths: &BTreeMap<u32, u64>,
         committed: Height,
     ) -> Result<ScanResult, StoreError> {
         let ScanState { places, last, unreadable, absent_to, checked_to, .. } = state;
@@ -287,8 +295,7 @@ impl Scan<'_> {
             // Damaged data is not overwritten, because it may still be useful.
             torn.clear();
         }
-        let is_closed =
-            lengths.get(tail.segment as usize).is_some_and(|length| is_compacted(*length));
+        let is_closed = lengths.get(&tail.segment).is_some_and(|length| is_compacted(*length));
         if damage.is_some() || is_closed {
             tail = Span { segment: self.empty_after(end.segment, lengths)?, ..Span::default() };
         }
@@ -349,13 +356,12 @@ impl Scan<'_> {
     }
 
     /// The first segment after the given one that contains no data.
-    fn empty_after(&self, segment: u32, lengths: &[u64]) -> Result<u32, StoreError> {
+    fn empty_after(&self, segment: u32, lengths: &BTreeMap<u32, u64>) -> Result<u32, StoreError> {
         for number in segment + 1.. {
-            let length = lengths.get(number as usize).copied().unwrap_or_default();
-            let path = segment_path(self.directory, number);
-            if length == 0 {
+            if !lengths.contains_key(&number) {
                 return Ok(number);
             }
+            let path = segment_path(self.directory, number);
             let bytes = fs::read(&path).map_err(io_error("reading", &path))?;
             if bytes.iter().all(|byte| *byte == 0) {
                 return Ok(number);
@@ -365,10 +371,19 @@ impl Scan<'_> {
     }
 }
 
+/// The segments from `first` to `last` that have a file, and the first of each gap, which is reported as missing.
+fn segments_to_walk(lengths: &BTreeMap<u32, u64>, first: u32, last: u32) -> BTreeSet<u32> {
+    let mut segments = BTreeSet::from([first, last]);
+    for (&segment, _) in lengths.range(first..last) {
+        segments.extend([segment, segment + 1]);
+    }
+    segments
+}
+
 /// Blocks whose file, or the part of it with their record, is missing.
-fn missing_blocks(places: &Places, after: Height, lengths: &[u64]) -> Heights {
+fn missing_blocks(places: &Places, after: Height, lengths: &BTreeMap<u32, u64>) -> Heights {
     let is_missing = |span: Span| {
-        let length = lengths.get(span.segment as usize).copied().unwrap_or_default();
+        let length = lengths.get(&span.segment).copied().unwrap_or_default();
         !span.has_record() || span.offset() + span.bytes() > length
     };
     let mut missing = Heights::default();

@@ -303,8 +303,9 @@ impl Log {
 
     /// The size of all segments in use.
     pub(super) fn bytes(&self) -> u64 {
-        let last = self.last_segment() as usize;
-        segment_lengths(&self.directory).unwrap_or_default().iter().take(last + 1).sum()
+        let last = self.last_segment();
+        let lengths = segment_lengths(&self.directory).unwrap_or_default();
+        lengths.range(..=last).map(|(_, length)| length).sum()
     }
 
     /// Continues in the next segment if the file of the last one was removed or replaced, because
@@ -364,9 +365,8 @@ impl Log {
     /// The height of the first record of each segment that begins with one, by the number of the segment.
     pub(super) fn first_heights(&self) -> Result<BTreeMap<u32, Height>, StoreError> {
         let mut heights = BTreeMap::new();
-        for (segment, length) in (0..).zip(segment_lengths(&self.directory)?) {
-            if length > 0
-                && let Ok(sector) = read_back(&segment_path(&self.directory, segment), 0, SECTOR)
+        for segment in segment_lengths(&self.directory)?.into_keys() {
+            if let Ok(sector) = read_back(&segment_path(&self.directory, segment), 0, SECTOR)
                 && let Some(header) = self.framing.header(&sector)
             {
                 heights.insert(segment, header.height);

@@ -1,6 +1,7 @@
 //! Lists, creates and reads the files of segments.
 
 use std::{
+    collections::BTreeMap,
     ffi::OsStr,
     fs::{self, File},
     io::{self, Seek, SeekFrom, Write},
@@ -18,32 +19,39 @@ use crate::{
 };
 
 pub(in crate::embedded) fn segment_path(directory: &Path, segment: u32) -> PathBuf {
-    directory.join(format!("{segment:08}.seg"))
+    directory.join(segment_name(segment))
 }
 
-/// The length of each segment file by its number; 0 for missing files.
-pub(in crate::embedded) fn segment_lengths(directory: &Path) -> Result<Vec<u64>, StoreError> {
+fn segment_name(segment: u32) -> String {
+    format!("{segment:08}.seg")
+}
+
+/// The length of each segment's file that is not empty, by its number.
+pub(in crate::embedded) fn segment_lengths(
+    directory: &Path,
+) -> Result<BTreeMap<u32, u64>, StoreError> {
     let listing = || io_error("listing", directory);
-    let mut lengths = Vec::new();
+    let mut lengths = BTreeMap::new();
     for entry in fs::read_dir(directory).map_err(listing())? {
         let entry = entry.map_err(listing())?;
         let Some(number) = segment_number(&entry.file_name()) else { continue };
-        let number = number as usize;
-        if lengths.len() <= number {
-            lengths.resize(number + 1, 0);
-        }
-        lengths[number] = match fs::metadata(entry.path()) {
+        let length = match fs::metadata(entry.path()) {
             // Another thread has removed it.
             Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
             file => file.map_err(listing())?.len(),
         };
+        if length > 0 {
+            lengths.insert(number, length);
+        }
     }
     Ok(lengths)
 }
 
-/// `None` unless the name is that of a segment.
+/// `None` unless the name is that of a segment. `7.seg` is not.
 fn segment_number(file_name: &OsStr) -> Option<u32> {
-    file_name.to_str()?.strip_suffix(".seg")?.parse().ok()
+    let name = file_name.to_str()?;
+    let number = name.strip_suffix(".seg")?.parse().ok()?;
+    (name == segment_name(number)).then_some(number)
 }
 
 /// Whether a path still leads to an open file.

@@ -59,7 +59,7 @@ impl Segments<'_> {
     /// The fingerprint of each file up to a segment.
     pub(super) fn fingerprints(self, last: u32) -> Result<BTreeMap<u32, u64>, StoreError> {
         let files =
-            (0..=last).zip(segment_lengths(self.directory)?).filter(|(_, length)| *length > 0);
+            segment_lengths(self.directory)?.into_iter().filter(|(segment, _)| *segment <= last);
         Ok(files.map(|(segment, length)| (segment, self.fingerprint(segment, length))).collect())
     }
 
@@ -93,9 +93,10 @@ impl Segments<'_> {
             return Ok(None);
         }
         let is_unchanged = digest(&self.fingerprints(saved.segment)?) == saved.digest;
-        let mut later_lengths =
-            segment_lengths(self.directory)?.into_iter().skip(saved.segment as usize + 1);
-        let is_valid = is_unchanged && !later_lengths.any(is_compacted);
+        let is_later_compacted = segment_lengths(self.directory)?
+            .into_iter()
+            .any(|(segment, length)| segment > saved.segment && is_compacted(length));
+        let is_valid = is_unchanged && !is_later_compacted;
         Ok(is_valid.then_some(saved))
     }
 
@@ -110,7 +111,7 @@ impl Segments<'_> {
         let LostPlaces { mut heights, near } = lost;
         let mut unplaced = heights.clone();
         heights.remove_all(Height(0)..pruned_to.next());
-        let files = (0..).zip(segment_lengths(self.directory)?).filter(|(_, length)| *length > 0);
+        let files = segment_lengths(self.directory)?.into_iter();
         let (earlier, later): (Vec<_>, Vec<_>) = files.partition(|(segment, _)| *segment < near);
         for (segment, length) in later.into_iter().chain(earlier) {
             if heights.count() == 0 {
@@ -168,7 +169,7 @@ impl Segments<'_> {
                         if let Entry::Vacant(entry) = walked.entry(segment) {
                             entry.insert(match walked_before.remove(&segment) {
                                 Some(records) => records,
-                                None => self.walk(segment, lengths[segment as usize])?,
+                                None => self.walk(segment, lengths[&segment])?,
                             });
                         }
                         walked[&segment].get(&height).copied().unwrap_or(without_record)
@@ -183,9 +184,9 @@ impl Segments<'_> {
     }
 
     /// For each compacted segment, whether the places in it have the hash at the end of its file.
-    fn compare_hashes(self, places: &Places, lengths: &[u64]) -> BTreeMap<u32, bool> {
-        let compacted = (0..).zip(lengths).filter(|(_, length)| is_compacted(**length));
-        let mut hashes: BTreeMap<u32, u128> = compacted.map(|(segment, _)| (segment, 0)).collect();
+    fn compare_hashes(self, places: &Places, lengths: &BTreeMap<u32, u64>) -> BTreeMap<u32, bool> {
+        let compacted = lengths.iter().filter(|(_, length)| is_compacted(**length));
+        let mut hashes: BTreeMap<u32, u128> = compacted.map(|(segment, _)| (*segment, 0)).collect();
         if hashes.is_empty() {
             return BTreeMap::new();
         }
@@ -195,8 +196,7 @@ impl Segments<'_> {
         }
         let mut is_current = BTreeMap::new();
         for (segment, hash) in hashes {
-            is_current
-                .insert(segment, self.hash_in(segment, lengths[segment as usize]) == Some(hash));
+            is_current.insert(segment, self.hash_in(segment, lengths[&segment]) == Some(hash));
         }
         is_current
     }

@@ -30,11 +30,17 @@ impl Usage {
 }
 
 impl Log {
-    /// The usage of each segment that has a file.
+    /// The usage of each segment that has a file. A file that a gap separates from the end of the log is no segment:
+    /// to compact it, the log would first create all segments before it.
     pub(in crate::embedded) fn usage(&self) -> Result<BTreeMap<u32, Usage>, StoreError> {
-        let files = (0..).zip(segment_lengths(&self.directory)?).filter(|(_, length)| *length > 0);
-        let mut by_segment: BTreeMap<_, _> = files
-            .map(|(segment, length)| (segment, Usage { length, ..Usage::default() }))
+        let lengths = segment_lengths(&self.directory)?;
+        let mut last = self.last_segment();
+        while lengths.contains_key(&(last + 1)) {
+            last += 1;
+        }
+        let mut by_segment: BTreeMap<_, _> = lengths
+            .range(..=last)
+            .map(|(&segment, &length)| (segment, Usage { length, ..Usage::default() }))
             .collect();
         for page in pages(self.kept()) {
             for (segment, usage) in self.page_usage(&page)? {

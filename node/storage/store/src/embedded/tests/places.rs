@@ -132,3 +132,21 @@ fn a_lost_segment_is_noticed_without_a_read_of_its_blocks() {
         assert!(opened.unwrap().1.iter().eq((1..=2000).map(Height)));
     }
 }
+
+#[test]
+fn a_stray_file_is_ignored_or_named_whatever_its_number() {
+    let (scratch, log) = log_of(3);
+    let stray = scratch.0.join("4294967295.seg");
+    fs::write(&stray, b"stray").unwrap();
+    fs::write(scratch.0.join("0.seg"), b"stray").unwrap();
+    assert!(log.usage().unwrap().keys().all(|segment| *segment <= 1));
+    assert_eq!(log.bytes(), 2000 * SECTOR as u64);
+    drop(log);
+
+    let error = open_log(&scratch.0, &CHAIN).unwrap_err();
+    assert!(error.to_string().contains("4294967295.seg is no part"), "{error}");
+    for without_data in [0, SECTOR] {
+        fs::write(&stray, vec![0; without_data]).unwrap();
+        assert_whole(&open_wide(&scratch.0, 0), 3);
+    }
+}
