@@ -150,7 +150,7 @@ fn editors_come_and_go_and_an_old_record_waits_for_its_owner() {
 }
 
 #[test]
-fn the_import_of_a_colleague_restores_no_erased_or_withdrawn_record() {
+fn the_import_of_a_colleague_restores_no_erased_withdrawn_or_deleted_record() {
     let market = Market::open(5, "living-colleague");
     market.run(
         "class create per --records --unique no --issuer a,b --authority c --erasable-by issuer",
@@ -168,9 +168,11 @@ fn the_import_of_a_colleague_restores_no_erased_or_withdrawn_record() {
     let import = "asset import p.csv --class per --key b";
     let rows = market.list(import);
     let states = Vec::from_iter(rows.iter().map(|it| text(it, "status")));
-    assert_eq!(states, ["skipped", "skipped", "committed"]);
+    assert_eq!(states, ["skipped", "skipped", "skipped"]);
     assert_eq!(rows[0]["id"], first[0]["id"]);
     assert!(market.says(import).contains("not written again"));
+    market.write("p.csv", "no,name\n3,Clara\n");
+    assert_eq!(market.run(import)["status"], "committed", "other data is a new record");
     assert_eq!(market.list("record list").len(), 1);
 
     assert!(market.says(r#"record list --filter asset.no="3""#).contains("is a number"));

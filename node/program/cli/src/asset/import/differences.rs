@@ -6,7 +6,7 @@ use cairn_ledger::{class::Decimals, ids::PublicKey, terms::Terms, transaction::P
 use cairn_tables::json::Json;
 
 use super::issuer::owners;
-use crate::context::names;
+use crate::{asset::cells, context::names};
 
 /// A field with two values. A missing one is null.
 pub(super) struct Difference {
@@ -58,6 +58,12 @@ pub(super) fn of_readers(path: &str, readers: &[PublicKey]) -> Difference {
         file: "sealed for the named readers".into(),
         ledger: Json::String(ledger),
     }
+}
+
+/// Whether the data of a row equals that of the ledger, apart from the fields that are sealed there.
+pub(super) fn equals_in_clear(file: &Json, ledger: &Json) -> bool {
+    let differences = of_values("asset.data", file, &cells::readable(ledger));
+    differences.iter().all(|difference| cells::has_placeholder(&difference.ledger))
 }
 
 pub(super) fn of_values(field: &str, file: &Json, ledger: &Json) -> Vec<Difference> {

@@ -1,23 +1,29 @@
-//! Finds the rows whose unique value belonged to a record that was erased or withdrawn. Only the key that created a
-//! record recognises its row, so the file of a colleague would otherwise bring it back.
+//! Finds the rows whose unique value belonged to a record that was erased or withdrawn, and the rows of deleted
+//! records. Only the key that created a record recognises its row, so the file of a colleague would otherwise bring it
+//! back.
 
 use cairn_base::exit::Failure;
-use cairn_client::{Client, ErrorCode, Query, Result as Answer};
+use cairn_client::{Client, ErrorCode, Query, Result as Answer, api::registers::Record};
 use cairn_ledger::ids::TransactionId;
-use cairn_tables::named_rows;
+use cairn_tables::{Asset, json::Json, named_rows};
 
 use super::{
     WINDOW,
     class::{TargetClass, unique_value},
+    differences::equals_in_clear,
     survey::{Existing, Surveyed},
 };
-use crate::context::client::failure;
+use crate::context::client::{failure, json_of};
 
 /// So many of the last records that had a value are checked.
 const RECORDS_MAX: u32 = 16;
 
 /// So many of the first revisions of each are checked.
 const REVISIONS_MAX: usize = 100;
+
+const WITHDRAWN: &str = "a record with its unique value was withdrawn, and is not written again";
+const ERASED: &str = "a record with its unique value was erased, and is not written again";
+const DELETED: &str = "a record with its unique value was deleted, and is not written again";
 
 /// Marks these rows as skipped, and says so.
 pub(super) fn skip_ended(
@@ -27,7 +33,7 @@ pub(super) fn skip_ended(
 ) -> Result<(), Failure> {
     match rows.chunks_mut(WINDOW).try_for_each(|window| mark(window, class, client)) {
         Err(error) if error.code() == Some(&ErrorCode::ParamUnknown) => note!(
-            "warning: this validator is too old to tell whether a row belongs to another key's record that was erased or withdrawn"
+            "warning: this validator is too old to tell whether a row belongs to another key's record that was erased, withdrawn or deleted"
         ),
         outcome => outcome.map_err(failure)?,
     }
@@ -35,7 +41,7 @@ pub(super) fn skip_ended(
     let numbers = Vec::from_iter(skipped.map(|(draft, _)| draft.asset.row));
     if !numbers.is_empty() {
         note!(
-            "warning: {}: not written again, because a record with the same unique value was erased or withdrawn. If it is a new record, cairn asset create enters it",
+            "warning: {}: not written again, because a record with the same unique value was erased, withdrawn or deleted. If it is a new record, cairn asset create enters it",
             named_rows(&numbers)
         );
     }
@@ -56,7 +62,7 @@ fn mark(rows: &mut [Surveyed<'_>], class: &TargetClass, client: &Client) -> Answ
             let found = client.former_records(&class.rules.name, name, &values, back)?;
             for ((at, value), id) in std::mem::take(&mut open).into_iter().zip(found) {
                 let Some(id) = id else { continue };
-                match ending(client, &id)? {
+                match ending(client, &id, rows[at].0.asset)? {
                     None => open.push((at, value)),
                     skipped => {
                         let differences = Vec::new();
@@ -69,22 +75,58 @@ fn mark(rows: &mut [Surveyed<'_>], class: &TargetClass, client: &Client) -> Answ
     Ok(())
 }
 
-/// Why the row of a record is not written again.
-fn ending(client: &Client, id: &TransactionId) -> Answer<Option<&'static str>> {
+/// Why a row with the former unique value of this record is not written.
+fn ending(client: &Client, id: &TransactionId, row: &Asset) -> Answer<Option<&'static str>> {
     let state = client.asset_state(id)?;
     if state.withdrawn_by.is_some() {
-        return Ok(Some("a record with its unique value was withdrawn, and is not written again"));
+        return Ok(Some(WITHDRAWN));
     }
+    let revisions = first_revisions(client, id)?;
+    if was_erased(client, id, revisions.as_deref(), state.deleted)? {
+        return Ok(Some(ERASED));
+    }
+    // A row with other data is a new record. If the revisions are pruned, nothing shows that.
+    let has_row = |revisions: Vec<Record>| revisions.iter().any(|revision| has_data(revision, row));
+    if state.deleted && revisions.is_none_or(has_row) {
+        return Ok(Some(DELETED));
+    }
+    Ok(None)
+}
+
+/// `None` if they are pruned.
+fn first_revisions(client: &Client, id: &TransactionId) -> Answer<Option<Vec<Record>>> {
     let revisions = client.record_history(id, Query::new()).items().take(REVISIONS_MAX);
-    let erasures: Vec<_> = match revisions.collect::<Answer<Vec<_>>>() {
-        Ok(all) => all.into_iter().filter_map(|it| it.erased).collect(),
-        Err(error) if error.is_pruned() => {
-            Vec::from_iter(client.report(id)?.and_then(|it| it.erased))
-        }
-        Err(error) => return Err(error),
+    match revisions.collect::<Answer<Vec<_>>>() {
+        Ok(revisions) => Ok(Some(revisions)),
+        Err(error) if error.is_pruned() => Ok(None),
+        Err(error) => Err(error),
+    }
+}
+
+/// Whether an erasure has ended a record. Without its revisions, only its creation is checked.
+fn was_erased(
+    client: &Client,
+    id: &TransactionId,
+    revisions: Option<&[Record]>,
+    is_deleted: bool,
+) -> Answer<bool> {
+    let Some(revisions) = revisions else {
+        let erasure = client.report(id)?.and_then(|report| report.erased);
+        return Ok(
+            erasure.is_some_and(|erasure| ends_record(erasure.ground.as_deref(), is_deleted))
+        );
     };
-    let is_erased = erasures.iter().any(|it| ends_record(it.ground.as_deref(), state.deleted));
-    Ok(is_erased.then_some("a record with its unique value was erased, and is not written again"))
+    let mut erasures = revisions.iter().filter_map(|revision| revision.erased.as_ref());
+    Ok(erasures.any(|erasure| ends_record(erasure.ground.as_deref(), is_deleted)))
+}
+
+/// Whether a revision has the data of a row, in this release's reading or in that of earlier ones.
+fn has_data(revision: &Record, row: &Asset) -> bool {
+    let Some(data) = revision.data.as_deref().map(json_of) else { return false };
+    let mut readings = [row].into_iter().chain(row.earlier.as_deref());
+    readings.any(|reading| {
+        equals_in_clear(&Json::parse(reading.data.as_bytes()).unwrap_or_default(), &data)
+    })
 }
 
 /// Whether an erasure on this ground ends a record. Retention also erases the replaced revisions of one that lives on.
