@@ -157,7 +157,10 @@ fn the_import_of_a_colleague_restores_no_erased_withdrawn_or_deleted_record() {
     );
     market.write("p.csv", "no,name\n1,Erika\n2,Forged\n3,Bob\n");
     let first = market.list("asset import p.csv --class per");
-    market.run("erase --asset per/1 --yes");
+    market.says("erase --asset per/1 --yes --wait");
+    market.write("one.csv", "no,name\n1,Erika\n");
+    let undeleted = market.run("asset import one.csv --class per --key b");
+    assert_eq!(undeleted["status"], "skipped", "no advice to update the record");
     market.run("record delete per/1 --revision 1");
     market.run("authority withdraw --asset per/2 --owner a --reason forged --key c");
     market.run("record delete per/3 --revision 1");

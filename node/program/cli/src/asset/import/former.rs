@@ -1,6 +1,5 @@
-//! Finds the rows whose unique value belonged to a record that was erased or withdrawn, and the rows of deleted
-//! records. Only the key that created a record recognises its row, so the file of a colleague would otherwise bring it
-//! back.
+//! Finds the rows of deleted records, and those with the unique value of an erased or withdrawn one. Only the key that
+//! created a record recognises its row, so the file of a colleague would otherwise bring it back.
 
 use cairn_base::exit::Failure;
 use cairn_client::{Client, ErrorCode, Query, Result as Answer, api::registers::Record};
@@ -31,6 +30,7 @@ pub(super) fn skip_ended(
     class: &TargetClass,
     client: &Client,
 ) -> Result<(), Failure> {
+    skip_erased_holders(rows, client).map_err(failure)?;
     match rows.chunks_mut(WINDOW).try_for_each(|window| mark(window, class, client)) {
         Err(error) if error.code() == Some(&ErrorCode::ParamUnknown) => note!(
             "warning: this validator is too old to tell whether a row belongs to another key's record that was erased, withdrawn or deleted"
@@ -44,6 +44,25 @@ pub(super) fn skip_ended(
             "warning: {}: not written again, because a record with the same unique value was erased, withdrawn or deleted. If it is a new record, cairn asset create enters it",
             named_rows(&numbers)
         );
+    }
+    Ok(())
+}
+
+/// Skips the rows that differ from an erased record which still has their unique value. They may have the erased
+/// data, so they must not get the advice to update that record.
+fn skip_erased_holders(rows: &mut [Surveyed<'_>], client: &Client) -> Answer<()> {
+    for existing in rows.iter_mut().filter_map(|(_, existing)| existing.as_mut()) {
+        if existing.differences.is_empty() {
+            continue;
+        }
+        let last = client.record(&existing.id)?;
+        let revisions = first_revisions(client, &existing.id)?;
+        if last.erased.is_some()
+            || was_erased(client, &existing.id, revisions.as_deref(), last.deleted)?
+        {
+            existing.differences.clear();
+            existing.skipped = Some(ERASED);
+        }
     }
     Ok(())
 }

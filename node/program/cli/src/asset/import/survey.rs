@@ -30,7 +30,7 @@ pub(super) struct Existing {
     pub(super) id: TransactionId,
     pub(super) differences: Vec<Difference>,
     pub(super) erased: Option<Erased>,
-    /// Why the row is not written, if the asset has given up its unique value.
+    /// Why the row is not written, if its record was erased, withdrawn or deleted.
     pub(super) skipped: Option<&'static str>,
 }
 
