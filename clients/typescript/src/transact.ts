@@ -45,7 +45,7 @@ export type Work<T> = (transaction: RecordTransaction) => T | Promise<T>
 export interface Transacted<T> {
   /** What the last run of the work has returned. */
   result: T
-  /** The changed records in the order of their ids, then the new ones. */
+  /** The changed records in the order of their ids, then the new ones. The last one has the warnings of all. */
   sent: Sent[]
 }
 
@@ -120,9 +120,12 @@ class Attempt implements RecordTransaction {
     // The first member names them.
     const unchanged = () => (members.length > 0 ? [] : onlyRead.map(({ id, revision }) => ({ record: id, revision })))
     const ids = [...this.#changes.keys()].sort()
+    const warnings: string[] = []
     for (const id of ids) {
-      const change = { ...(this.#changes.get(id) as Change), revision: (await this.#present(id)).revision }
+      const { revision } = await this.#present(id)
+      const change = { ...(this.#changes.get(id) as Change), revision, warnings: [] as string[] }
       members.push(await prepareChange(client, change, owners, unchanged()))
+      warnings.push(...change.warnings.map((warning) => `record ${id}: ${warning}`))
     }
     for (const record of this.#inserts) {
       const { clear, protection } = await creationOf(client, record, [issuer.publicKey], issuer, unchanged())
@@ -132,7 +135,10 @@ class Attempt implements RecordTransaction {
     const whole = members.length > 1 ? await client.bind(members, Date.now() + GROUP_WITHIN_MS) : members[0]
     await whole?.sign(...signers)
     this.#checkComplete()
-    return whole ? explained(client, ids, new Submission(client.http, [whole.signed()].flat()).decided()) : []
+    if (!whole) return []
+    const sent = await explained(client, ids, new Submission(client.http, [whole.signed()].flat()).decided())
+    if (warnings.length === 0) return sent
+    return [...sent.slice(0, -1), { ...(sent[sent.length - 1] as Sent), warnings }]
   }
 
   async #present(id: string): Promise<Revision> {

@@ -408,6 +408,9 @@ test('an update does not publish what was sealed', async () => {
   assert.match((await update(5, { data: { home: {} } })).warnings[0], /leaves out `home\.street`/)
   await update(6)
   assert.deepEqual((await client.record(record)).data, data)
+  await update(7, { seal })
+  const { sent } = await wallet.transact((transaction) => transaction.set(record, { home: {} }))
+  assert.match(sent[0].warnings[0], new RegExp(`^record ${record}: the update leaves out .home.street`))
 })
 
 test('a sealed field is checked unless each validator that answers has pruned', async () => {
