@@ -60,6 +60,15 @@ impl Object {
         self.json(name, &format!("[{}]", items.join(",")))
     }
 
+    /// Adds a list of texts, and leaves out an empty one.
+    pub(crate) fn texts(self, name: &str, texts: &[String]) -> Self {
+        if texts.is_empty() {
+            return self;
+        }
+        let texts = Vec::from_iter(texts.iter().map(|text| quoted(text)));
+        self.json(name, &format!("[{}]", texts.join(",")))
+    }
+
     pub(crate) fn addresses(self, name: &str, keys: &[PublicKey]) -> Self {
         let addresses = Vec::from_iter(keys.iter().map(|key| quoted(&address_of(key))));
         self.json(name, &format!("[{}]", addresses.join(",")))

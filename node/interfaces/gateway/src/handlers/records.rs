@@ -62,7 +62,24 @@ fn send(call: &Call<'_>, update: &Update, replaced: u32, owner: &SigningKey) -> 
         }
         other => other,
     })?;
-    Ok(Reply { revision: Some(replaced.saturating_add(1)), ..Reply::written(only(sent)) })
+    let sent = only(sent);
+    let answer = Object::written(&sent).texts("warnings", &warnings(call, update, replaced));
+    Ok(Reply { sent: vec![sent], revision: Some(replaced.saturating_add(1)), ..Reply::of(answer) })
+}
+
+/// The warnings of a committed update. They come from the ledger, so a repeated request gets them too.
+fn warnings(call: &Call<'_>, update: &Update, replaced: u32) -> Vec<String> {
+    let Ok(fields) = call.client.dropped_sealed_fields(update) else {
+        return vec![format!(
+            "revision {replaced} cannot be read now, so it is unknown whether the update leaves out a sealed field"
+        )];
+    };
+    let warning = |field: &String| {
+        format!(
+            "the update leaves out `{field}`, which is sealed in revision {replaced}, so the record loses that field"
+        )
+    };
+    fields.iter().map(warning).collect()
 }
 
 /// A proxy that compresses answers makes their tags weak, so those count too. `*` does not: it would allow a lost update.

@@ -24,6 +24,7 @@ const NEXT: Field = optional("next", Text, "The `cursor` of the next page; left 
 pub(crate) const WRITTEN: Schema = Schema { name: "Written", fields: &[
     optional("asset_id", Id, "The asset, record or attestation; left out for a class"),
     TRANSACTION_ID, HEIGHT,
+    optional("warnings", TEXTS, "Of an update: one for each sealed field that it leaves out"),
 ]};
 
 #[rustfmt::skip]
