@@ -102,3 +102,48 @@ fn a_founder_refuses_a_replaced_consensus_key_unless_it_returns() {
     assert!(refuses(join).contains("add --returns"));
     assert_eq!(run(&format!("{join} --returns"))["chain_id"], founded["chain_id"]);
 }
+
+#[test]
+fn a_member_that_joins_again_gets_the_addresses_that_it_names() {
+    let scratch = Scratch::new("join-again");
+    let shell = Shell::offline(&scratch.0);
+    let join =
+        |line: &str| shell.says(&Vec::from_iter(format!("federation join {line}").split(' ')));
+    let refuses = |line: &str, words: &str| {
+        let said = shell.fails(1, &Vec::from_iter(format!("federation join {line}").split(' ')));
+        assert!(said.contains(words), "{line}: {said}");
+    };
+    let read = |file: &str| fs::read_to_string(scratch.0.join(file)).unwrap();
+    let keep_only_the_key = |from: &str, to: &str| {
+        fs::create_dir(scratch.0.join(to)).unwrap();
+        let key = |home: &str| scratch.0.join(home).join("member.key");
+        fs::copy(key(from), key(to)).unwrap();
+    };
+    let init = "federation init bikes --members 2 --as a --address a.example:1 --home a --out f";
+    shell.says(&Vec::from_iter(init.split(' ')));
+    refuses("f --as b --address b.example:2 --home a", "keys of its own");
+    join("f --as b --address b.example:2 --home b");
+
+    // The chain id does not cover addresses.
+    fs::write(scratch.0.join("wrong"), read("f").replace("b.example:2", "b.example:9")).unwrap();
+    join("wrong --home a");
+    join("f --home a");
+    assert_eq!(read("a/addresses.toml"), "b = \"b.example:2\"\n");
+
+    refuses("f --as a --address a.example:1 --home keyless", "put your saved member key");
+    refuses("f --home keyless --returns", "put your saved member key");
+    assert!(!scratch.0.join("keyless").exists());
+
+    keep_only_the_key("b", "b2");
+    join("f --as b --address new.example:3 --home b2 --returns");
+    assert!(read("b2/cairn.toml").contains("mesh = \"0.0.0.0:3\""));
+    assert_eq!(read("b2/addresses.toml"), "b = \"new.example:3\"\n");
+
+    join("f --as e --address e.example:4 --home e");
+    join("f --as e --address e.example:5 --home e");
+    assert!(read("e/cairn.toml").contains("mesh = \"0.0.0.0:5\""));
+    refuses("f --as g --address e.example:5 --home e", "is that of e");
+    keep_only_the_key("e", "e2");
+    let said = join("f --as e --address e.example:5 --home e2 --returns");
+    assert!(said.contains("e returns") && !scratch.0.join("e2/e.request").exists(), "{said}");
+}

@@ -158,6 +158,17 @@ impl FoundingFile {
 
     /// Adds a founder to an incomplete file, or corrects the one with this member key. An error changes nothing.
     pub fn enter(&mut self, name: &str, entry: Entry) -> Result<(), String> {
+        let earlier = self.members.iter().find(|(_, it)| it.member_key == entry.member_key);
+        // A correction changes the name or the address. With both, a second validator has taken the first one's keys.
+        if let Some((earlier_name, earlier)) = earlier
+            && earlier_name != name
+            && earlier.address != entry.address
+        {
+            return Err(format!(
+                "{earlier_name} is in it with this member key, and {name} needs keys of its own. To rename {earlier_name}, keep the address {}",
+                earlier.address
+            ));
+        }
         let entered = Self { members: with_entry(&self.members, name, entry)?, ..self.clone() };
         // Names and keys are checked now, when they can still be corrected.
         entered.check()?;

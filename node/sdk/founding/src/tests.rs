@@ -59,6 +59,17 @@ fn a_fingerprint_covers_the_chain_and_every_field_of_the_newcomer() {
 }
 
 #[test]
+fn a_founder_corrects_its_name_or_its_address_and_is_not_replaced() {
+    let mut file = FoundingFile::new("bikes", 2, 5);
+    file.enter("alise", entry(1)).unwrap();
+    let moved = Entry { address: entry(2).address, ..entry(1) };
+    assert!(file.enter("bob", moved.clone()).unwrap_err().contains("keys of its own"));
+    file.enter("alice", entry(1)).unwrap();
+    file.enter("alice", moved.clone()).unwrap();
+    assert_eq!(file.members, Entries::from([("alice".to_owned(), moved)]));
+}
+
+#[test]
 fn an_edited_file_is_refused() {
     let text = founded(5).with_newcomer("erin", entry(5)).unwrap().to_json();
     for (before, after, why) in [

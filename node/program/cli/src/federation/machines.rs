@@ -11,7 +11,7 @@ use cairn_base::exit::{ExitCode, Failure};
 use cairn_founding::{Entry, FoundingFile, for_shell, replace, with_port};
 use cairn_keys as keys;
 use cairn_keys::member::MemberKey;
-use cairn_ledger::{genesis::Genesis, limits::VALIDATORS_MAX, protocol::Protocol};
+use cairn_ledger::{genesis::Genesis, ids::PublicKey, limits::VALIDATORS_MAX, protocol::Protocol};
 use clap::Args;
 use serde_json::json;
 
@@ -19,6 +19,10 @@ use crate::{
     console::{number, print::Printed},
     dev::genesis,
 };
+
+mod configuration;
+
+use configuration::Configuration;
 
 #[derive(Debug, Args)]
 pub(crate) struct Init {
@@ -44,8 +48,8 @@ pub(crate) struct Join {
     /// first
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// You are a founder of a running chain, and have lost your data and genesis.json: accept that the file
-    /// has your former consensus key
+    /// You are a member of a running chain, and have lost all but member.key: accept that the file has your
+    /// former consensus key or address, or lacks you
     #[arg(long)]
     returns: bool,
     #[command(flatten)]
@@ -64,6 +68,19 @@ struct Own {
     /// Directory of the validator, with its keys
     #[arg(long, value_name = "DIR", default_value = "cairn")]
     home: PathBuf,
+}
+
+impl Own {
+    fn name(&self) -> Result<&str, Failure> {
+        let why = "the file does not have the keys in this directory: name your validator with --as NAME --address HOST";
+        self.validator.as_deref().ok_or_else(|| Failure::new(ExitCode::Usage, why))
+    }
+
+    fn mesh_address(&self) -> Result<String, Failure> {
+        let why = "--address HOST says where the others reach this machine";
+        let address = self.address.as_deref().ok_or_else(|| Failure::new(ExitCode::Usage, why))?;
+        with_port(address).map_err(|why| Failure::new(ExitCode::Usage, why))
+    }
 }
 
 pub(super) fn init(arguments: &Init) -> Result<Printed, Failure> {
@@ -104,45 +121,52 @@ fn take_part(
     returns: bool,
 ) -> Result<Printed, Failure> {
     let home = &own.home;
+    if returns && !file.is_complete() {
+        return Err(named(path, "lacks founders, so it has no chain yet"));
+    }
+    let key_file = home.join("member.key");
+    // A new key would be in the way of the right one.
+    if !key_file.exists() {
+        if returns {
+            return Err(named(&key_file, "is missing: put your saved member key there"));
+        }
+        refuse_taken_name(file, path, own)?;
+    }
     let unmade = |error: std::io::Error| {
         Failure::general(format!("{} cannot be made: {error}", home.display()))
     };
     fs::create_dir_all(home.join("data")).map_err(unmade)?;
     let consensus_key = keys::read_or_make(&home.join("data/consensus.key"))?.public();
-    let member_key = crate::key::proven(&MemberKey::read_or_make(&home.join("member.key"))?)?;
-    let known = file.members.iter().find(|(_, entry)| entry.member_key == member_key);
-    let name = match (known.map(|(name, _)| name.clone()), &own.validator) {
-        (Some(known), wanted) => {
-            // With a genesis it has joined before, and `configure` compares the chains.
-            let is_founding = file.is_complete() && !returns && !home.join("genesis.json").exists();
-            // All founders would see the same chain id, so only this one can notice a replaced key.
-            if is_founding && file.members[&known].consensus_key != consensus_key {
-                return Err(replaced_key(path, &known, home));
-            }
-            correct(file, &known, wanted.as_deref(), own).map_err(|why| named(path, &why))?
+    let member_key = crate::key::proven(&MemberKey::read_or_make(&key_file)?)?;
+    if returns {
+        return come_back(file, path, own, consensus_key, member_key);
+    }
+    let founder = file.members.iter().find(|(_, entry)| entry.member_key == member_key);
+    let mut notes = String::new();
+    let name = if let Some(listed) = founder.map(|(name, _)| name.clone()) {
+        // With a genesis it has joined before, and `configure` compares the chains.
+        let is_founding = file.is_complete() && !home.join("genesis.json").exists();
+        // All founders would see the same chain id, so only this one can notice a replaced key.
+        if is_founding && file.members[&listed].consensus_key != consensus_key {
+            return Err(replaced_key(path, &listed, home));
         }
-        (None, None) => {
-            return Err(Failure::new(
-                ExitCode::Usage,
-                "the file does not have the keys in this directory yet: name your validator with --as NAME --address HOST",
-            ));
+        let name = correct(file, &listed, own).map_err(|why| named(path, &why))?;
+        if name != listed {
+            notes = format!("{listed} is now named {name}.\n");
         }
-        (None, Some(name)) => {
-            let address = own.address.as_deref().ok_or_else(|| {
-                Failure::new(
-                    ExitCode::Usage,
-                    "--address HOST says where the others reach this machine",
-                )
-            })?;
-            let address = with_port(address).map_err(|why| Failure::new(ExitCode::Usage, why))?;
-            let entry = Entry { address, consensus_key, member_key, power: 1 };
-            if file.is_complete() {
-                let request = file.with_newcomer(name, entry).map_err(|why| named(path, &why))?;
-                return join_later(&request, name, home);
-            }
-            file.enter(name, entry).map_err(|why| named(path, &why))?;
-            name.clone()
+        name
+    } else {
+        if file.validators().values().all(|entry| entry.member_key != member_key) {
+            refuse_taken_name(file, path, own)?;
         }
+        let name = own.name()?;
+        let entry = Entry { address: own.mesh_address()?, consensus_key, member_key, power: 1 };
+        if file.is_complete() {
+            let request = file.with_newcomer(name, entry).map_err(|why| named(path, &why))?;
+            return join_later(&request, name, home);
+        }
+        file.enter(name, entry).map_err(|why| named(path, &why))?;
+        name.to_owned()
     };
     file.write(path).map_err(Failure::general)?;
     hand_over(home).map_err(unmade)?;
@@ -150,7 +174,7 @@ fn take_part(
     let founders = file.founders;
     if there < founders {
         let said = format!(
-            "{name} is in {path}, with {there} of {founders} members.\n\
+            "{notes}{name} is in {path}, with {there} of {founders} members.\n\
              Send the file to the next member, who runs:\n\n  \
              cairn federation join {file} --as NAME --address HOST\n\n\
              When all are in it, everybody gets the file and runs: cairn federation join {file} --home {home}\n",
@@ -163,12 +187,76 @@ fn take_part(
         return Ok(Printed { table: said, json: Some(json.into()) });
     }
     let genesis = file.genesis().map_err(|why| named(path, &why))?;
-    configure(file, &genesis, (&name, &file.members[&name]), home)?;
+    notes += &configure(file, &genesis, &name, &file.members[&name].address, home)?;
     hand_over(home).map_err(unmade)?;
     let config = home.join("cairn.toml").display().to_string();
     let said = format!(
-        "The federation is complete. Its chain id, which all members must see alike:\n\n  {}\n\n\
+        "{notes}The federation is complete. Its chain id, which all members must see alike:\n\n  {}\n\n\
          Start your validator: cairn node --config {config}\n",
+        genesis.chain()
+    );
+    let json =
+        json!({ "file": path, "complete": true, "chain_id": genesis.chain(), "config": config });
+    Ok(Printed { table: said, json: Some(json.into()) })
+}
+
+/// Fails if `--as` names a validator of the file. The caller has found that its member key is not here.
+fn refuse_taken_name(file: &FoundingFile, path: &Path, own: &Own) -> Result<(), Failure> {
+    match &own.validator {
+        Some(name) if file.validators().contains_key(name) => Err(Failure::general(format!(
+            "{} has a member named {name}, whose key is not in {}. If that is you, put your saved member key there; otherwise choose another name",
+            path.display(),
+            own.home.join("member.key").display()
+        ))),
+        _ => Ok(()),
+    }
+}
+
+/// Configures a member of a running chain. A file from before its election lacks it.
+fn come_back(
+    file: &FoundingFile,
+    path: &Path,
+    own: &Own,
+    consensus_key: PublicKey,
+    member_key: PublicKey,
+) -> Result<Printed, Failure> {
+    let home = &own.home;
+    let mut entries = file.validators().iter().chain(&file.members);
+    let listed = entries.find(|(_, entry)| entry.member_key == member_key);
+    let name = if let Some((name, _)) = listed {
+        if own.validator.as_ref().is_some_and(|wanted| wanted != name) {
+            return Err(named(&home.join("member.key"), &format!("is the key of {name}")));
+        }
+        name.as_str()
+    } else {
+        refuse_taken_name(file, path, own)?;
+        own.name()?
+    };
+    let listed_address = listed.map(|(_, entry)| entry.address.as_str());
+    let address = match (listed_address, &own.address) {
+        (Some(address), None) => address.to_owned(),
+        _ => own.mesh_address()?,
+    };
+    if listed.is_none() {
+        // The name goes into the configuration, so it has to be valid.
+        let entry = Entry { address: address.clone(), consensus_key, member_key, power: 1 };
+        file.with_newcomer(name, entry).map_err(|why| named(path, &why))?;
+    }
+    let genesis = file.genesis().map_err(|why| named(path, &why))?;
+    let mut notes = configure(file, &genesis, name, &address, home)?;
+    if listed_address != Some(address.as_str()) {
+        notes += &Configuration::read(home)?.move_validator(listed_address, &address)?;
+    }
+    if listed.is_none() {
+        notes += &format!(
+            "{} lacks {name}, which votes only if the members have elected it with this member key.\n",
+            path.display()
+        );
+    }
+    hand_over(home).map_err(|error| named(home, &error.to_string()))?;
+    let config = home.join("cairn.toml").display().to_string();
+    let said = format!(
+        "{notes}{name} returns to the chain\n\n  {}\n\nStart your validator: cairn node --config {config}\n",
         genesis.chain()
     );
     let json =
@@ -179,10 +267,15 @@ fn take_part(
 /// Configures a validator that is no founder, and saves its request. The founding file stays as it is.
 fn join_later(request: &FoundingFile, name: &str, home: &Path) -> Result<Printed, Failure> {
     let genesis = request.genesis().map_err(Failure::general)?;
-    let own = &request.validators()[name];
-    let Entry { address, consensus_key, member_key, .. } = own;
-    configure(request, &genesis, (name, own), home)?;
+    let Entry { address, consensus_key, member_key, .. } = &request.validators()[name];
+    let mut notes = configure(request, &genesis, name, address, home)?;
     let path = home.join(format!("{name}.request"));
+    if let Ok(earlier_request) = FoundingFile::read(&path)
+        && let Some(earlier) = earlier_request.validators().get(name)
+        && earlier.address != *address
+    {
+        notes += &Configuration::read(home)?.move_validator(Some(&earlier.address), address)?;
+    }
     request.write(&path).map_err(Failure::general)?;
     let fingerprint = request.fingerprint(name).map_err(Failure::general)?;
     hand_over(home).map_err(|error| named(home, &error.to_string()))?;
@@ -191,7 +284,7 @@ fn join_later(request: &FoundingFile, name: &str, home: &Path) -> Result<Printed
         "cairn federation propose add {name} --consensus-key {consensus_key} --member-key {member_key} --address {address} --key member.key"
     );
     let said = format!(
-        "The federation is founded already, so {name} joins by an election. Start your validator:\n\n  \
+        "{notes}The federation is founded already, so {name} joins by an election. Start your validator:\n\n  \
          cairn node --config {config}\n\nThen a member proposes it:\n\n  {propose}\n\n\
          Members on Kubernetes need the file {}, and compare its fingerprint:\n\n  {fingerprint}\n",
         path.display()
@@ -204,13 +297,8 @@ fn join_later(request: &FoundingFile, name: &str, home: &Path) -> Result<Printed
 }
 
 /// Changes the name or the address of this machine's validator, while the file is incomplete. Returns the name.
-fn correct(
-    file: &mut FoundingFile,
-    known: &str,
-    wanted: Option<&str>,
-    own: &Own,
-) -> Result<String, String> {
-    let name = wanted.unwrap_or(known);
+fn correct(file: &mut FoundingFile, known: &str, own: &Own) -> Result<String, String> {
+    let name = own.validator.as_deref().unwrap_or(known);
     let mut entry = file.members[known].clone();
     if let Some(address) = &own.address {
         entry.address = with_port(address)?;
@@ -218,9 +306,15 @@ fn correct(
     if name == known && entry == file.members[known] {
         return Ok(known.to_owned());
     }
+    if file.is_complete() && name != known {
+        return Err(format!(
+            "{known} is in it with the keys in {}: give {name} another --home",
+            own.home.display()
+        ));
+    }
     if file.is_complete() {
         return Err(format!(
-            "{known} is in it with address {}, and all members have the file: begin a new one, or keep that address here and announce the new one in addresses.toml (docs/guides/federation.md)",
+            "{known} is in it with address {}, and all members have the file: join without --address, and announce the new one in addresses.toml (docs/guides/federation.md). If you have lost your data, add --returns instead",
             file.members[known].address
         ));
     }
@@ -228,13 +322,15 @@ fn correct(
     Ok(name.to_owned())
 }
 
-/// Writes the genesis and the configuration. What is there already stays.
+/// Writes the genesis and the configuration. An existing configuration stays, and gains the file's addresses of the
+/// other validators. Returns a line for each address that differed.
 fn configure(
     file: &FoundingFile,
     genesis: &Genesis,
-    (name, own): (&str, &Entry),
+    name: &str,
+    address: &str,
     home: &Path,
-) -> Result<(), Failure> {
+) -> Result<String, Failure> {
     let path = home.join("genesis.json");
     if !path.exists() {
         genesis::write_new(&path, genesis)?;
@@ -246,9 +342,10 @@ fn configure(
     }
     let path = home.join("cairn.toml");
     if path.exists() {
-        return Ok(());
+        let configuration = Configuration::read(home)?;
+        configuration.check_name(name)?;
+        return configuration.add_peers(file.validators());
     }
-    let port = |address: &str| address.rsplit_once(':').map_or("9987", |(_, port)| port).to_owned();
     let peers: String = (file.validators().iter())
         .filter(|(other, _)| *other != name)
         .map(|(other, entry)| format!("{other} = {:?}\n", entry.address))
@@ -268,15 +365,18 @@ fn configure(
          mesh = \"0.0.0.0:{}\"\n\n\
          # The other validators. Connections to them are encrypted, and authenticated by the member keys.\n\
          [peers]\n{peers}",
-        port(&own.address)
+        configuration::port(address)
     );
-    replace(&path, &text).map_err(Failure::general)
+    replace(&path, &text).map_err(Failure::general)?;
+    Ok(String::new())
 }
 
 /// Gives the files to the owner of the directory, who runs the validator: root may have made them.
 fn hand_over(home: &Path) -> std::io::Result<()> {
     let owner = fs::metadata(home)?;
-    for name in ["data", "data/consensus.key", "member.key", "genesis.json", "cairn.toml"] {
+    for name in
+        ["data", "data/consensus.key", "member.key", "genesis.json", "cairn.toml", "addresses.toml"]
+    {
         let path = home.join(name);
         if fs::metadata(&path).is_ok_and(|file| file.uid() != owner.uid()) {
             chown(&path, Some(owner.uid()), Some(owner.gid()))?;
