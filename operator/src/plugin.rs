@@ -160,7 +160,7 @@ struct Addition {
 enum Members {
     /// Add a validator here, or approve that of another organisation
     Add(Addition),
-    /// Give one of your validators another address
+    /// Give a validator another address: one of yours, or your entry for that of another organisation
     Move {
         #[command(flatten)]
         member: Member,

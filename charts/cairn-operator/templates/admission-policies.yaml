@@ -1,6 +1,6 @@
 {{- /* Checks that the CRD's validation rules cannot express: those can reject but not warn, they cannot read
        annotations, and sums of values that are numbers or strings exceed their cost limit. The operator checks the
-       same and reports it in conditions, except for the policy "members": it cannot see who makes an edit. */}}
+       same and reports it in conditions, except for the policies "members" and "applied": it cannot see who makes an edit. */}}
 {{- if .Values.admissionPolicies.enabled }}
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
@@ -113,11 +113,13 @@ spec:
     - name: changed
       expression: >-
         (variables.lists[0].filter(v, !(v in variables.lists[1])) + variables.lists[1].filter(v, !(v in variables.lists[0]))).map(v, string(v.name))
-    # An earlier chart has no annotation, so an apply from or to it may change no validator.
+    # An earlier chart has no annotation, so an apply from or to it may change no validator. Values that lack the
+    # whole list of members have lost a file, which is no edit.
     - name: edited
       expression: >-
         variables.lines.size() < 2 ? [] :
         (variables.lines[0].filter(l, !(l in variables.lines[1])) + variables.lines[1].filter(l, !(l in variables.lines[0])))
+        .filter(l, 'federation.members' in variables.lines[0] || !l.startsWith('federation.members'))
         .map(l, l.find('[\\[][^=]*'))
     - name: unedited
       expression: >-
@@ -137,6 +139,79 @@ metadata:
   labels: {{- include "cairn-operator.labels" . | nindent 4 }}
 spec:
   policyName: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-members
+  validationActions: [Deny]
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-applied
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+spec:
+  # `kubectl apply` replaces a list as a whole, so a manifest would undo what others have changed since. kubectl keeps
+  # the last manifest in an annotation, as JSON without spaces. A change that this one asks for differs from that one.
+  failurePolicy: Fail
+  matchConstraints:
+    {{- with .Values.watchNamespaces }}
+    namespaceSelector:
+      matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: {{ toJson . }}}]
+    {{- end }}
+    resourceRules:
+      - apiGroups: [cairndb.io]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [blockchainclusters, shardedledgers]
+  matchConditions:
+    - name: kubectl-applies-a-manifest-again
+      expression: >-
+        dyn(request).?options.?fieldManager.orValue('') == 'kubectl-client-side-apply' &&
+        [object, oldObject].all(o, has(o.metadata.annotations) &&
+        'kubectl.kubernetes.io/last-applied-configuration' in o.metadata.annotations &&
+        !('cairndb.io/chart-members' in o.metadata.annotations))
+  variables:
+    # Each of these two has the new state, and then the old one.
+    - name: lists
+      expression: >-
+        [object, oldObject].map(o, dyn(o.spec).?template.orValue(o.spec)).map(s, s.?validators.orValue([]) + s.?federation.?members.orValue([]))
+    - name: removals
+      expression: >-
+        [object, oldObject].map(o, 'cairndb.io/removed-validators' in o.metadata.annotations ?
+        string(o.metadata.annotations['cairndb.io/removed-validators']) : '').map(s, s.split(','))
+    - name: applied
+      expression: string(oldObject.metadata.annotations['kubectl.kubernetes.io/last-applied-configuration'])
+    # A manifest of `kubectl cairn members remove --print` notes the removal that it means.
+    - name: dropped
+      expression: >-
+        variables.lists[1].map(v, string(v.name)).filter(n, !variables.lists[0].exists(v, v.name == n) &&
+        !variables.applied.contains('"name":"' + n + '"') && !(n in variables.removals[0] && !(n in variables.removals[1])))
+    # Other things in a manifest have names too, so a key or a noted removal has to confirm the name.
+    - name: restored
+      expression: >-
+        variables.lists[0].filter(v, !variables.lists[1].exists(w, w.name == v.name) &&
+        variables.applied.contains('"name":"' + string(v.name) + '"') &&
+        (has(v.consensusKey) ? variables.applied.contains(string(v.consensusKey)) : string(v.name) in variables.removals[1]))
+        .map(v, string(v.name))
+    - name: movedBack
+      expression: >-
+        variables.lists[0].filter(v, variables.lists[1].exists(w, w.name == v.name && w != v && has(w.endpoint) &&
+        !variables.applied.contains('"' + string(w.endpoint) + '"') &&
+        (!has(v.endpoint) || variables.applied.contains('"' + string(v.endpoint) + '"'))))
+        .map(v, string(v.name))
+    - name: undone
+      expression: variables.dropped + variables.restored + variables.movedBack
+  validations:
+    - expression: variables.undone.size() == 0
+      messageExpression: >-
+        'this manifest would undo an edit of the validator ' + variables.undone[0] + ': make spec.validators and spec.federation.members in it agree with the live object first, or change it with kubectl edit'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-applied
+  {{- with include "cairn-operator.annotations" (dict "root" $) | trim }}{{ . | nindent 2 }}{{ end }}
+  labels: {{- include "cairn-operator.labels" . | nindent 4 }}
+spec:
+  policyName: {{ include "cairn-operator.name" . }}-{{ .Release.Namespace }}-applied
   validationActions: [Deny]
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -19,12 +19,12 @@ use kube::ResourceExt;
 use super::{
     entry,
     kubectl::Kubectl,
-    validators::{position, refuse_shard},
+    validators::{others, position, refuse_shard},
     writer::Writer,
 };
 use crate::{
     clock::Stopwatch,
-    crd::{BlockchainCluster, ConfigMapKeyRef},
+    crd::{BlockchainCluster, ConfigMapKeyRef, MemberSpec},
     names::{ANNOTATION_RETURNS, ClusterName, GENESIS_KEY},
 };
 
@@ -322,6 +322,8 @@ impl Run<'_> {
         let name = &self.validator;
         let request = match file.validators().get(name) {
             Some(listed) if listed.member_key == own.member_key => None,
+            // A file from before its election lacks a member that returns.
+            None if self.returns => None,
             _ => Some(file.with_newcomer(name, own.clone()).map_err(|why| named(self.path, &why))?),
         };
         let members = self.trusted_members(cluster, file, &own)?;
@@ -329,6 +331,12 @@ impl Run<'_> {
         self.edit(Some((&genesis, members)))?;
         self.provide_genesis(genesis_reference(cluster)?, file)?;
         let mut said = describe_members(members, &genesis);
+        said += &self.describe_kept_addresses(members)?;
+        if self.returns && !members.contains_key(name) {
+            said += &format!(
+                "The file lacks {name}, which votes only if the members have elected it with this member key.\n"
+            );
+        }
         if let Some(request) = request {
             said += &self.save_request(&request)?;
         } else {
@@ -380,6 +388,26 @@ impl Run<'_> {
             Ok(patch)
         };
         self.own.writer.edit(self.kubectl, &self.ledger, change)
+    }
+
+    /// A line for each validator that has another address in the spec than in the file.
+    fn describe_kept_addresses(&self, members: &Entries) -> Result<String, String> {
+        // Printed manifests of a return have the file's addresses, although the live spec lacks them.
+        if self.returns {
+            return Ok(String::new());
+        }
+        let ledger = &self.ledger;
+        let mut lines = String::new();
+        for listed in others(&self.kubectl.ledger(ledger)?) {
+            let MemberSpec { name, endpoint, .. } = listed;
+            if let Some(entry) = members.get(name).filter(|entry| entry.address != *endpoint) {
+                lines += &format!(
+                    "{ledger} keeps the address {endpoint} for {name}. If the file is newer: kubectl cairn members move {ledger} {name} {}\n\n",
+                    entry.address
+                );
+            }
+        }
+        Ok(lines)
     }
 
     fn save_request(&self, request: &FoundingFile) -> Result<String, String> {

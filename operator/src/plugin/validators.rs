@@ -58,6 +58,9 @@ pub(super) fn relocate(
 ) -> Result<(), String> {
     writer.edit(kubectl, &member.ledger, |cluster| {
         refuse_shard(cluster)?;
+        if let Some(at) = others(cluster).iter().position(|it| it.name == member.validator) {
+            return Ok(vec![set_member_endpoint(at, address)]);
+        }
         Ok(vec![set_endpoint(position(cluster, &member.validator)?, address)])
     })
 }
@@ -158,6 +161,11 @@ pub(super) fn announce_vote(member: &Member, writer: Writer) {
 
 pub(super) fn set_endpoint(at: usize, address: &str) -> Value {
     json!({ "op": "add", "path": format!("/spec/validators/{at}/endpoint"), "value": address })
+}
+
+pub(super) fn set_member_endpoint(at: usize, address: &str) -> Value {
+    let path = format!("/spec/federation/members/{at}/endpoint");
+    json!({ "op": "add", "path": path, "value": address })
 }
 
 fn set_fenced(names: &[String]) -> Value {

@@ -1,5 +1,7 @@
 //! Writes objects to the cluster, or prints them for GitOps.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 use serde_json::{Value, json};
 
@@ -52,8 +54,14 @@ impl Writer {
         let line = ["patch", "--local", "--filename=-", "--type=json", &patch, "--output=json"];
         let edited = kubectl.filter(&line, &live)?;
         let edited: Value = serde_json::from_slice(&edited).map_err(|error| error.to_string())?;
-        if edited["metadata"]["annotations"][ANNOTATION_CHART].is_null() {
+        let Some(noted) = edited["metadata"]["annotations"][ANNOTATION_CHART].as_str() else {
             return print_manifest(&declared(&edited));
+        };
+        let live: Value = serde_json::from_slice(&live).map_err(|error| error.to_string())?;
+        if let Some(name) = ignored_by_chart(noted, &live, &edited) {
+            return Err(format!(
+                "kubectl has changed {name}, so the values of the chart have this edit already, and Helm would change nothing: run this command without --print"
+            ));
         }
         self.say(&format!(
             "The chart cairn-cluster renders {ledger}, so the first document has values for that chart."
@@ -85,6 +93,44 @@ fn declared(live: &Value) -> Value {
     json!({
         "apiVersion": live["apiVersion"], "kind": live["kind"], "metadata": metadata, "spec": live["spec"],
     })
+}
+
+/// A validator whose edit is no change of the values that the chart has `noted`. The chart applies only such changes.
+fn ignored_by_chart<'a>(noted: &str, live: &'a Value, edited: &'a Value) -> Option<&'a str> {
+    if noted == "unchecked" {
+        return None;
+    }
+    for list in ["validators", "federation.members"] {
+        let pointer = format!("/spec/{}", list.replace('.', "/"));
+        let before = entries_by_name(live, &pointer);
+        let after = entries_by_name(edited, &pointer);
+        for &name in before.keys().chain(after.keys()) {
+            let is_noted = |field: &str, entry: &Value| {
+                let line = format!("{list}[{name}].{field}={}", entry[field]);
+                noted.lines().any(|noted_line| noted_line == line)
+            };
+            let is_ignored = match (before.get(name).copied(), after.get(name).copied()) {
+                (Some(removed), None) => !is_noted("name", removed),
+                (None, Some(added)) => {
+                    is_noted("name", added)
+                        && (added["consensusKey"].is_null() || is_noted("consensusKey", added))
+                }
+                (Some(old), Some(new)) => ["endpoint", "power", "consensusKey", "memberKey"]
+                    .into_iter()
+                    .any(|field| old[field] != new[field] && is_noted(field, new)),
+                (None, None) => false,
+            };
+            if is_ignored {
+                return Some(name);
+            }
+        }
+    }
+    None
+}
+
+fn entries_by_name<'a>(ledger: &'a Value, pointer: &str) -> BTreeMap<&'a str, &'a Value> {
+    let entries = ledger.pointer(pointer).and_then(Value::as_array).into_iter().flatten();
+    entries.filter_map(|entry| Some((entry["name"].as_str()?, entry))).collect()
 }
 
 /// The values with the fields that these commands change.

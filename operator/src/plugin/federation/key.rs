@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use cairn_founding::{FoundingFile, for_shell};
+use cairn_founding::{FoundingFile, for_shell, named};
 use cairn_ledger::{ids::PublicKey, signature::SigningKey};
 use k8s_openapi::api::core::v1::Secret;
 use serde_json::json;
@@ -63,6 +63,10 @@ pub(super) fn provide(
     }
     let is_saved = saved.is_some();
     let is_stored = stored.is_some();
+    if run.returns && !is_saved && !is_stored {
+        let why = "is missing, and a member returns with its key: name your key file with --key";
+        return Err(named(&path, why));
+    }
     let key = saved.or(stored).unwrap_or_else(cairn_keys::generate);
     if file.validators().get(&run.validator).is_some_and(|it| it.member_key != key.public()) {
         return Err(format!(

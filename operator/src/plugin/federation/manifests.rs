@@ -11,7 +11,7 @@ use super::{Run, file::member, key, running_chain};
 use crate::{
     crd::{BlockchainCluster, ConfigMapKeyRef, MemberSpec},
     names::{ANNOTATION_RETURNS, GENESIS_KEY},
-    plugin::validators::{others, position, set_endpoint},
+    plugin::validators::{others, position, set_endpoint, set_member_endpoint},
 };
 
 /// Where a new ledger expects its genesis.
@@ -100,8 +100,8 @@ pub(super) fn mark_return(
     Some(json!({ "op": "add", "path": path, "value": chain }))
 }
 
-/// The patch that names the chain and the other members. It is empty the second time, because an old file must not
-/// undo later changes of the validators.
+/// The patch that names the chain and the other members. An old file must not undo later changes of the validators, so
+/// the second time it has only the addresses, and only for a return.
 pub(super) fn bind(
     run: &Run<'_>,
     cluster: &BlockchainCluster,
@@ -116,7 +116,7 @@ pub(super) fn bind(
     let signs = [named.is_some(), !others(cluster).is_empty(), running_chain(cluster).is_some()];
     // A person may set the chain id or the members before the founding, and retained volumes bring a chain back.
     if signs.into_iter().filter(|it| *it).count() >= 2 {
-        return Ok(vec![]);
+        return Ok(if run.returns { update_addresses(cluster, members) } else { Vec::new() });
     }
     let own: Vec<_> = cluster.spec.validators.iter().map(|it| &it.name).collect();
     let is_missing = |name: &&String| **name != run.validator && !members.contains_key(*name);
@@ -135,6 +135,18 @@ pub(super) fn bind(
         json!({ "op": "add", "path": "/spec/chain/chainId", "value": chain }),
     ]);
     Ok(patch)
+}
+
+fn update_addresses(cluster: &BlockchainCluster, members: &Entries) -> Vec<Value> {
+    let mut patch = Vec::new();
+    for (at, listed) in others(cluster).iter().enumerate() {
+        if let Some(entry) = members.get(&listed.name)
+            && entry.address != listed.endpoint
+        {
+            patch.push(set_member_endpoint(at, &entry.address));
+        }
+    }
+    patch
 }
 
 fn elsewhere(members: &Entries, own: &[&String]) -> Vec<MemberSpec> {

@@ -20,7 +20,7 @@ pub(super) fn policies() -> &'static Servers {
             "  matchResources: {{namespaceSelector: {{matchLabels: {{kubernetes.io/metadata.name: {NAMESPACE}}}}}}}\n  validationActions:"
         );
         let scoped = rendered.replace("  validationActions:", &here);
-        assert_eq!(scoped.matches("matchResources").count(), 3, "{rendered}");
+        assert_eq!(scoped.matches("matchResources").count(), 4, "{rendered}");
         servers.kubectl_with(&["apply", "--server-side", "-f", "-"], &scoped).unwrap();
         eventually(servers, "{}", "NoByzantineTolerance");
         let unequal = "resources: {requests: {cpu: 2}, limits: {cpu: 1}}";

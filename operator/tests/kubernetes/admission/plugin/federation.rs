@@ -137,6 +137,7 @@ fn members_found_admit_and_remove_and_an_old_file_undoes_nothing() {
     alice.refuses("join forged", "is not the complete file of that chain");
 
     let said = erin.start("join bikes.federation");
+    assert!(!erin.run("join bikes.federation --returns").contains("erin.request"));
     assert_eq!(erin.others(), "alice machine");
     let add = "members add alice erin --from erin.request";
     alice.ledger.refuses(add, "nothing was changed");
@@ -208,6 +209,15 @@ fn a_member_returns_with_its_key_file_and_no_key_is_replaced() {
         (returned.others(), &get("secret", secret)["data"]),
         ("late machine".into(), &stored)
     );
+
+    // The chain id does not cover addresses. Only a return takes them from the file.
+    let endpoint = || returned.ledger.spec("federation.members[1].endpoint");
+    returned.ledger.plugin("members move carol machine wrong.example", "").unwrap();
+    returned.report(Some(&chain));
+    assert!(returned.run("join current").contains("keeps the address wrong.example:9987"));
+    assert_eq!(endpoint(), "wrong.example:9987");
+    returned.run("join current --returns");
+    assert_eq!(endpoint(), machine(9).address);
 }
 
 #[test]
@@ -237,10 +247,31 @@ fn printed_manifests_found_a_ledger_and_have_no_secret() {
     assert_eq!(bob.ledger.spec("validators[0].meshService.annotations.a"), "b");
     assert!(!get("configmap", "bob-founding").is_null());
 
+    // The manifest in Git must not undo what the plugin has changed since.
+    let refuses_the_manifest = |name: &str| {
+        let line = ["-n", NAMESPACE, "apply", "-f", "-"];
+        let refusal = policies().kubectl_with(&line, &second).unwrap_err();
+        assert!(refusal.contains(&format!("edit of the validator {name}:")), "{refusal}");
+    };
+    let edit = |line: &str| bob.ledger.plugin(line, "y\n").unwrap().0;
+    file.with_newcomer("late", machine(6)).unwrap().write(&bob.path("late.request")).unwrap();
+    bob.report(Some(&file.genesis().unwrap().chain().to_string()));
+    edit("members add bob late --from late.request");
+    refuses_the_manifest("late");
+    apply(&edit("members remove bob late --print"));
+    edit("members move bob bob moved.example");
+    refuses_the_manifest("bob");
+    edit("members move bob bob bob.example");
+    apply(&second);
+
     let without = bob.ledger.plugin("members remove bob machine --print", "").unwrap().0;
     assert_eq!(bob.others(), "machine");
     apply(&without);
     assert_eq!(bob.others(), "");
+    apply(&second);
+    edit("members remove bob machine");
+    refuses_the_manifest("machine");
+    edit("members add bob late --from late.request");
 
     kubectl(&["annotate", "bcc", "bob", "cairndb.io/chart-members=validators"], &Value::Null)
         .unwrap();
@@ -248,4 +279,6 @@ fn printed_manifests_found_a_ledger_and_have_no_secret() {
     let values = yaml(&moved);
     assert_eq!(values["spec"]["validators"][0]["endpoint"], "new.example:9987");
     assert!(values["kind"].is_null(), "{moved}");
+    // The values never had this member, so values without it are no edit.
+    bob.ledger.refuses("members remove bob late --print", "without --print");
 }
