@@ -18,15 +18,19 @@ next upgrade, and for the operator's admission policy, which guards the lists wh
 {{- $values := get .parent .key | default list }}
 {{- $annotations := (.ledger.metadata).annotations | default dict }}
 {{- $earlier := get $annotations "cairndb.io/chart-members" | splitList "\n" }}
+{{- $isListed := hasKey .parent .key }}
+{{- if and (eq .key "members") (not $isListed) .live (contains (print .path "[") (join "\n" $earlier)) }}
+  {{- fail "the last upgrade had spec.federation.members in its values, and this one would vote to remove them all: pass the same values files again, or --reuse-values. To remove them all, set an empty list" }}
+{{- end }}
 {{- /* Helm leaves a list alone that it has never written. */}}
-{{- if or $values (has .path $earlier) }}
+{{- if or $isListed (has .path $earlier) }}
   {{- .path }}{{ "\n" }}
   {{- range $entry := $values }}
     {{- range $field, $value := $entry }}{{ printf "%s[%s].%s=%s\n" $.path $entry.name $field (toJson $value) }}{{ end }}
   {{- end }}
 {{- end }}
 {{- if hasKey $annotations "cairndb.io/chart-members" }}
-  {{- if or $values (has .path $earlier) }}
+  {{- if or $isListed (has .path $earlier) }}
     {{- include "cairn-cluster.mergeMembers" (set (set . "values" $values) "earlier" $earlier) }}
   {{- end }}
 {{- else if and $values .ledger }}

@@ -25,7 +25,7 @@ pub(super) fn chain_id_stays() -> Rule {
         "has(oldSelf.spec.chain.chainId) \
          ? has(self.spec.chain.chainId) && self.spec.chain.chainId == oldSelf.spec.chain.chainId \
          : !has(self.spec.chain.chainId) || !has(self.status) || !has(self.status.chainId) || self.status.chainId == self.spec.chain.chainId",
-        "spec.chain.chainId is immutable: once there is a genesis, only the value of status.chainId is valid; create another object for another chain",
+        "spec.chain.chainId is immutable: once set, it must stay in the manifest or the values, and only the value of status.chainId is valid",
     )
 }
 

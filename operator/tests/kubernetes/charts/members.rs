@@ -100,6 +100,11 @@ fn an_upgrade_keeps_the_other_organisations() {
     let federation = ledger.spec()["federation"].take();
     ledger.upgrade(UNRELATED).unwrap();
     assert_eq!(ledger.spec()["federation"], federation);
+
+    let chart = folder("cairn-cluster");
+    let forgetful = ["upgrade", "demo", &chart, "-n", ledger.0, &listing(&["alice"])];
+    let refusal = installed().helm(&forgetful).unwrap_err();
+    assert!(refusal.contains("pass the same values files"), "{refusal}");
 }
 
 #[test]
