@@ -9,6 +9,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use cairn_base::{backoff::Backoff, clock};
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
+    identity::is_more_than_a_third,
     requests::SnapshotRequest,
 };
 use cairn_ledger::{
@@ -23,11 +24,7 @@ use tokio::{
     time::{sleep, timeout},
 };
 
-use crate::{
-    LOG_TARGET,
-    epoch::{Node, join::has_a_correct_one},
-    tiered,
-};
+use crate::{LOG_TARGET, epoch::Node, tiered};
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 
@@ -187,7 +184,8 @@ async fn agreed_root(
     {
         reporters.entry(root).or_default().push(peer);
     }
-    let agreed = reporters.into_iter().find(|(_, peers)| has_a_correct_one(set, peers.clone()));
+    let agreed =
+        reporters.into_iter().find(|(_, peers)| is_more_than_a_third(set, peers.iter().copied()));
     agreed.map(|(root, _)| Hash(root)).ok_or_else(|| {
         StoreError::Unreachable(format!(
             "validators with more than a third of the voting power must have the ids of the blocks up to {height}"

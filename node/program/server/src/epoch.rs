@@ -50,13 +50,13 @@ use tokio::{
 use self::{
     duties::Duties,
     join::{JoinAttempts, Joiner},
-    log::LogOpener,
+    log::{LogOpener, OpenedLog},
     mesh::{MeshOpener, set_consensus_keys},
     quorum_height::CurrentQuorumHeight,
     signing::{Signing, open_signing},
 };
 pub(crate) use self::{
-    log::{LogEnd, check_order, raft_of, remove_logs_before},
+    log::{LogEnd, RaftIdentity, check_order, remove_logs_before},
     mesh::Peers,
 };
 use crate::{
@@ -174,9 +174,11 @@ impl EpochOpener {
         status: watch::Sender<NodeStatus>,
     ) -> Self {
         let data = node.config.data.clone();
-        let ledger = (Arc::clone(&node.query), Arc::clone(&node.store));
+        let member_key = node.member_key.clone();
+        let query = Arc::clone(&node.query);
+        let store = Arc::clone(&node.store);
         let recovery =
-            Arc::new(ChainRecovery::new(data, node.member_key.clone(), ledger, status.subscribe()));
+            Arc::new(ChainRecovery::new(data, member_key, query, store, status.subscribe()));
         let key = node.member_key.public();
         let settings = node.config.observer_port.clone();
         Self {
@@ -200,7 +202,7 @@ impl EpochOpener {
         let node @ Node { config, store, .. } = &*self.node;
         require_protocol(&history)?;
         self.joiner().add_past(&history).await?;
-        let peers = Peers::of(config, &node.genesis, &history, &node.member_key)?;
+        let peers = Peers::new(config, &node.genesis, &history, &node.member_key)?;
         let me = peers.me;
         let tip = store.tip();
         node.metrics.height.set(value_of(tip.height.0));
@@ -217,9 +219,10 @@ impl EpochOpener {
         mesh.serve(Channel::Recovery, Arc::clone(&self.recovery) as Arc<dyn Service>);
         let path = PathKind::for_protocol(history.rules());
         let log = LogOpener { node, history: &history, path, me, mesh: &mesh };
-        let (order, log_ended) = log.order(&signing, tip.order).await?;
+        let OpenedLog { order, ended: log_ended } = log.open(&signing, tip.order).await?;
 
-        let Signing { mut role, consensus_key, highest_stored_height, not_because } = signing;
+        let Signing { mut role, consensus_key, highest_stored_height, not_voting_because } =
+            signing;
         let signs_from = role.signer_mut().map(|signer| signer.signs_from);
         let epoch = OpenedEpoch {
             history,
@@ -229,7 +232,7 @@ impl EpochOpener {
             consensus_key,
             highest_stored_height,
             has_lost_blocks: highest_stored_height > tip.height,
-            not_voting_because: watch::Sender::new(not_because),
+            not_voting_because: watch::Sender::new(not_voting_because),
             mesh,
             order,
         };
@@ -250,9 +253,12 @@ impl EpochOpener {
         let wants_snapshot = Arc::default();
         tasks.extend(self.joiner().compare_with_peers(&epoch, allow_fetching, &wants_snapshot));
         let mesh = Arc::clone(&epoch.mesh);
-        let wanted = Arc::clone(&wants_snapshot);
-        let pruning =
-            crate::pruning::run(Arc::clone(&self.node), mesh, self.status.sender(), wanted);
+        let pruning = crate::pruning::run(
+            Arc::clone(&self.node),
+            mesh,
+            self.status.sender(),
+            Arc::clone(&wants_snapshot),
+        );
         tasks.push(tokio::spawn(pruning).abort_handle());
         let block_tree =
             crate::block_tree::run(Arc::clone(&self.node), Arc::clone(&epoch.mesh) as _);
@@ -276,11 +282,11 @@ impl EpochOpener {
             signer.signs_from = signer.signs_from.max(promised.next());
         }
         let node = &self.node;
-        let consents = self.node.consent_signer();
+        let consent_signer = node.consent_signer();
         let linker = Arc::clone(&node.linker);
         let parts = ChainParts {
             on_stored: Arc::new(move |stored| linker.stored(&stored.block, &stored.transactions)),
-            store_repaired: self.node.store_repaired(),
+            store_repaired: node.store_repaired(),
             history: Arc::clone(&epoch.history),
             path: epoch.path,
             me: epoch.me,
@@ -292,13 +298,13 @@ impl EpochOpener {
             mempool: Arc::clone(&node.mempool),
             metrics: Arc::clone(&node.metrics),
             evidence: node.config.data.join("evidence.jsonl"),
-            sign_consent: Arc::new(move |protocol| Ok(consents.sign(protocol)?)),
+            sign_consent: Arc::new(move |protocol| Ok(consent_signer.sign(protocol)?)),
             may_fetch,
         };
         let chain = RunningChain::start(parts, role, &tokio::runtime::Handle::current());
         match epoch.role {
             Role::Voter(..) | Role::WithoutJournal(_) | Role::WithoutKey(_) => {}
-            // The validators compare it with the key that an election proposes.
+            // The validators compare this key with the key that an election proposes.
             Role::Removed | Role::Guest => chain.reports().set_key(epoch.consensus_key),
         }
         chain
@@ -346,46 +352,55 @@ impl EpochOpener {
     }
 
     /// Fetches and installs a snapshot, between two epochs. Returns the history for the next one.
-    pub(crate) async fn join(&self) -> Result<Arc<History>, Failure> {
+    pub(crate) async fn join_from_snapshot(&self) -> Result<Arc<History>, Failure> {
         self.joiner().join().await
     }
 
     /// Begins the next epoch, after the last one has ended.
-    pub(crate) async fn next(&self) -> Result<EpochRuntime, Failure> {
+    pub(crate) async fn begin_next(&self) -> Result<EpochRuntime, Failure> {
         let history = block_in_place(|| self.node.query.history().followed(&*self.node.store));
         let history = Arc::new(history.map_err(store_failure)?);
-        let names: Vec<_> =
-            history.epoch().set.validators().iter().map(|it| it.name.as_str()).collect();
+        let names: Vec<_> = history
+            .epoch()
+            .set
+            .validators()
+            .iter()
+            .map(|validator| validator.name.as_str())
+            .collect();
         let Height(from) = self.node.store.tip().height.next();
         tracing::info!(target: LOG_TARGET, from, protocol = history.protocol(), validators = names.join(", "), "the federation has changed");
         self.begin(history, None).await
     }
 
     /// Begins the same epoch again, after another process of this validator has ended.
-    pub(crate) async fn without_duplicate(&self) -> Result<EpochRuntime, Failure> {
+    pub(crate) async fn restart_without_duplicate(&self) -> Result<EpochRuntime, Failure> {
         tracing::info!(target: LOG_TARGET, "no other process runs as this validator any more: it signs again once its peers have said what it signed last");
         self.begin(self.node.query.history(), None).await
     }
 
     /// Begins the same epoch again, after a file of its log was damaged.
-    pub(crate) async fn again(&self) -> Result<EpochRuntime, Failure> {
+    pub(crate) async fn restart_after_log_damage(&self) -> Result<EpochRuntime, Failure> {
         let recoveries = &self.node.metrics.log_recoveries;
         let before = recoveries.get();
         let epoch = self.begin(self.node.query.history(), None).await?;
         // A log that lost no entry is not counted when it is opened.
-        recoveries.inc_by(u64::from(recoveries.get() == before));
+        if recoveries.get() == before {
+            recoveries.inc();
+        }
         Ok(epoch)
     }
 }
 
 impl EpochRuntime {
-    /// Stops everything that belongs to it.
+    /// Stops chain, log, mesh and tasks, and returns why the chain has ended.
     pub(crate) async fn end(self) -> Result<ChainEnd, Fatal> {
         let chain = self.chain;
         let ended = block_in_place(|| chain.stop());
         self.order.stop().await;
         self.mesh.stop().await;
-        self.tasks.iter().for_each(AbortHandle::abort);
+        for task in &self.tasks {
+            task.abort();
+        }
         ended
     }
 }

@@ -14,7 +14,7 @@ use cairn_store::{Finding, Findings, Snapshots, StoreError, embedded::Embedded};
 use crate::{
     catching_up::lost_blocks_because,
     config::{Config, OrderKind},
-    epoch::raft_of,
+    epoch::RaftIdentity,
     observer::NO_VOTE,
     refill::not_in_backup,
     start::{OpenedNode, founding},
@@ -159,7 +159,8 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
         found.others.mark_repaired(Problem::UnusableAccounts);
     }
     if config.order == OrderKind::Raft {
-        let (name, chain) = raft_of(&opened.history);
+        let RaftIdentity { directory: name, chain } =
+            RaftIdentity::for_current_epoch(&opened.history);
         let directory = config.data.join(name);
         let repaired = raft::repair(&directory, chain);
         let repaired = repaired.map_err(|error| Failure::new(ExitCode::StorageFailed, error))?;
@@ -167,8 +168,8 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
             found.others.add(Problem::DamagedOrderedLog, directory, why);
         }
     }
-    let signing = opened.signing(config, &found.others)?;
-    if let Some(why) = signing.as_ref().and_then(|it| it.not_because.as_ref()) {
+    let signing = opened.open_signing(config, &found.others)?;
+    if let Some(why) = signing.as_ref().and_then(|it| it.not_voting_because.as_ref()) {
         found.others.add(Problem::CannotSign, &config.data, why);
     }
     let highest = signing.as_ref().map_or(height, |it| it.highest_stored_height);
@@ -179,7 +180,7 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     let not_voting_because = signing.map_or(Some(NO_VOTE.to_owned()), |it| {
         let has_lost_state = config.retention.is_some() && it.highest_stored_height > height;
         let next = it.highest_stored_height.next();
-        it.not_because.or_else(|| {
+        it.not_voting_because.or_else(|| {
             has_lost_state.then(|| format!("it has lost its state, and signs again once the others have decided block {next}"))
         })
     });

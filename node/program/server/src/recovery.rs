@@ -104,12 +104,22 @@ impl ChainRecovery {
     pub(super) fn new(
         data: PathBuf,
         member: MemberKey,
-        (query, store): (Arc<Query>, Arc<dyn Store>),
+        query: Arc<Query>,
+        store: Arc<dyn Store>,
         status: watch::Receiver<NodeStatus>,
     ) -> Self {
-        let (epoch, expected, problem) = Default::default();
         let promise = PromiseFile::open(&data);
-        Self { data, member, query, store, status, epoch, promise, expected, problem }
+        Self {
+            data,
+            member,
+            query,
+            store,
+            status,
+            epoch: Default::default(),
+            promise,
+            expected: Default::default(),
+            problem: Default::default(),
+        }
     }
 
     /// An epoch has begun. After a recovery, the transactions of the blocks that it discarded are

@@ -20,14 +20,20 @@ use std::path::Path;
 
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_store::Findings;
+use tokio::task::block_in_place;
 
 pub use self::{
     backends::{discard_store_in, open_store, open_store_in},
     genesis::genesis_of,
 };
 use self::{
-    founding::FoundedNode, http::HttpServices, listeners::Listeners, pid_file::PidFile,
-    probes::Probes, running::Running, shutdown::ShutdownSignal,
+    founding::FoundedNode,
+    http::HttpServices,
+    listeners::{EarlyAdminPort, Listeners},
+    pid_file::PidFile,
+    probes::Probes,
+    running::Running,
+    shutdown::ShutdownSignal,
 };
 pub(crate) use self::{
     opened::OpenedNode,
@@ -59,10 +65,10 @@ pub fn run(config: Config) -> Result<(), Failure> {
         .map_err(|error| Failure::general(format!("the runtime does not start: {error}")))?;
     runtime.block_on(async {
         if !config.create_keys || !founding::is_due(&config)? {
-            return live(config, None).await;
+            return run_node(config, None).await;
         }
-        match founding::wait(&config).await? {
-            Some(founded) => live(config, Some(founded)).await,
+        match founding::wait_for_genesis(&config).await? {
+            Some(founded) => run_node(config, Some(founded)).await,
             None => Ok(()),
         }
     })
@@ -71,7 +77,9 @@ pub fn run(config: Config) -> Result<(), Failure> {
 /// Refuses the data directory of an import or a restore that has not ended. Those move `store.json` there last.
 fn check_not_importing(data: &Path) -> Result<(), Failure> {
     let has = |name| data.join(name).exists();
-    if has(".importing") && !has("store.json") || has("importing") && !has("imported") {
+    let has_draft_inside = has(".importing") && !has("store.json");
+    let is_unfinished_draft = has("importing") && !has("imported");
+    if has_draft_inside || is_unfinished_draft {
         let why = format!("{} has a restore or an import that has not ended", data.display());
         let remedy = "wait for it, run it again, or empty the directory";
         return Err(Failure::new(ExitCode::DataDirectory, why).advise(remedy));
@@ -86,30 +94,37 @@ fn check_not_importing(data: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Opens, starts, and runs until a signal ends it.
-async fn live(config: Config, founded: Option<FoundedNode>) -> Result<(), Failure> {
-    let (http, early, shutdown) = match founded {
-        Some(FoundedNode { http, admin, shutdown, answering }) => {
-            (http, Some((admin, answering)), Some(shutdown))
+/// Opens and starts the node, and runs it until a signal or a failure ends it.
+async fn run_node(config: Config, founded: Option<FoundedNode>) -> Result<(), Failure> {
+    let mut early_admin: Option<EarlyAdminPort> = None;
+    let mut probes = None;
+    let mut shutdown = None;
+    let http = match founded {
+        Some(founded) => {
+            early_admin = Some(founded.admin);
+            shutdown = Some(founded.shutdown);
+            founded.http
         }
-        None => (HttpServices::open(&config)?, None, None),
+        None => {
+            let http = HttpServices::open(&config)?;
+            probes = Some(Probes::start(config.listen.admin, http.admin.clone()));
+            http
+        }
     };
-    let probes = early.is_none().then(|| Probes::start(config.listen.admin, http.admin.clone()));
-    let opened = tokio::task::block_in_place(|| {
-        OpenedNode::open(&config, Some(http), &Findings::ignored())
-    })?;
-    let (admin, answering) = match probes {
-        Some(probes) => probes.end().await,
-        None => early,
+    let opened = block_in_place(|| OpenedNode::open(&config, Some(http), &Findings::ignored()))?;
+    if let Some(probes) = probes {
+        early_admin = probes.into_port().await;
     }
-    .unzip();
-    // Before the signing state, which opening changes: a busy port must change no file. After the
-    // store: a second process on one directory should report that, and not its ports.
-    let listeners = Listeners::take(&config, admin, answering)?;
-    let _pid = PidFile::write(&config.home);
-    let signing = tokio::task::block_in_place(|| opened.signing(&config, &Findings::ignored()))?;
-    // From the first answer on, a signal ends it in order.
-    let shutdown = shutdown.map_or_else(ShutdownSignal::listen, Ok)?;
+    // The ports come before the signing state, because a busy port must change no file. They come after
+    // the store, so that a second process on one directory reports the directory, and not its ports.
+    let listeners = Listeners::bind(&config, early_admin)?;
+    let _pid_file = PidFile::write(&config.home);
+    let signing = block_in_place(|| opened.open_signing(&config, &Findings::ignored()))?;
+    // The handlers are installed before the API answers, so that a signal then ends the node in order.
+    let shutdown = match shutdown {
+        Some(shutdown) => shutdown,
+        None => ShutdownSignal::listen()?,
+    };
     let running = Running::start(config, opened, signing, listeners).await?;
     running.run_until_shutdown(shutdown).await
 }

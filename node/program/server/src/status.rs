@@ -1,15 +1,18 @@
 //! The status of a validator, for its ports and its metrics.
 //!
-//! [`reporter`] gathers it while an epoch runs. [`quorum`], [`voting`] and [`log`] judge the facts,
-//! [`known_height`] remembers the chain's height across a restart, [`traffic`] measures the links with
-//! [`recent`], and [`volume`] measures the disk.
+//! [`reporter`] gathers it while an epoch runs. [`quorum`], [`voting`], [`readiness`] and [`log`] judge the facts.
+//! [`transitions`] logs its changes, and [`metrics`] exports it. [`known_height`] remembers the chain's height
+//! across a restart, [`traffic`] measures the links with [`recent`], and [`volume`] measures the disk.
 
 mod known_height;
 mod log;
+mod metrics;
 mod quorum;
+mod readiness;
 mod recent;
 mod reporter;
 mod traffic;
+mod transitions;
 pub(crate) mod volume;
 mod voting;
 
@@ -22,10 +25,7 @@ use cairn_telemetry::metrics::Metrics;
 use tokio::{sync::watch, task::AbortHandle};
 
 use self::{known_height::KnownHeight, reporter::StatusReporter, traffic::Traffic};
-pub(crate) use self::{
-    quorum::QuorumView,
-    reporter::{LOOK, count_damage},
-};
+pub(crate) use self::{metrics::count_damage, quorum::QuorumView, reporter::POLL_INTERVAL};
 use crate::{
     epoch::{Node, OpenedEpoch},
     governance::ElectionProblem,
@@ -44,13 +44,12 @@ pub(crate) struct StatusPublisher {
 
 impl StatusPublisher {
     pub(crate) fn new(sender: watch::Sender<NodeStatus>, recovery: Arc<ChainRecovery>) -> Self {
-        let (election_problem, observers_problem, unconnected_because) = Default::default();
         Self {
             sender: Arc::new(sender),
             recovery,
-            election_problem,
-            observers_problem,
-            unconnected_because,
+            election_problem: ElectionProblem::default(),
+            observers_problem: ElectionProblem::default(),
+            unconnected_because: watch::Sender::new(None),
         }
     }
 
@@ -84,8 +83,8 @@ impl StatusPublisher {
             me: epoch.me,
             role: epoch.role,
             path: epoch.path,
-            consensus_key_retired: epoch.history.tip().record().is_retired(&epoch.consensus_key),
-            has_no_key: epoch.not_voting_because.subscribe(),
+            is_consensus_key_retired: epoch.history.tip().record().is_retired(&epoch.consensus_key),
+            no_key_because: epoch.not_voting_because.subscribe(),
             unconnected_because: self.unconnected_because.subscribe(),
             highest_stored_height: epoch.highest_stored_height,
             has_lost_blocks: epoch.has_lost_blocks,
@@ -100,12 +99,12 @@ impl StatusPublisher {
             eraser: Arc::clone(&node.eraser),
             mempool: Arc::clone(&node.mempool),
             metrics: Arc::clone(&node.metrics),
-            since: Stopwatch::start(),
+            epoch_age: Stopwatch::start(),
             log_behind: None,
             undecided: None,
             recovery: Arc::clone(&self.recovery),
         };
-        let first = reporter.status(&chain.status().borrow());
+        let first = reporter.compute_status(&chain.status().borrow());
         self.sender.send_modify(|old| begin_epoch(old, first));
         tokio::spawn(reporter.run(chain.status(), Arc::clone(&self.sender))).abort_handle()
     }
@@ -115,8 +114,10 @@ impl StatusPublisher {
         metrics.ready.set(0);
         metrics.voting.set(0);
         self.sender.send_modify(|status| {
-            (status.ready, status.not_ready_because) = (false, Some(why.clone()));
-            (status.voting, status.not_voting_because) = (false, Some(why));
+            status.ready = false;
+            status.not_ready_because = Some(why.clone());
+            status.voting = false;
+            status.not_voting_because = Some(why);
         });
     }
 }

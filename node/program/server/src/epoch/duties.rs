@@ -14,7 +14,7 @@ use crate::{
     status::StatusPublisher,
 };
 
-/// What the tasks are made of.
+/// The parts of the node and the epoch that the tasks use.
 pub(super) struct Duties<'a> {
     pub(super) node: &'a Node,
     pub(super) status: &'a StatusPublisher,
@@ -69,7 +69,7 @@ impl Duties<'_> {
             reports: self.chain.reports(),
             chain: self.chain.handle(),
             status: self.status.subscribe(),
-            configured: self.node.config.peers.values().cloned().collect(),
+            configured_addresses: self.node.config.peers.values().cloned().collect(),
             name: self.node.config.name.clone(),
             addresses_file: self.node.config.addresses_file(),
             unknown_peers: Arc::clone(&self.unknown_peers),
@@ -108,15 +108,17 @@ impl Duties<'_> {
         let node @ Node { config, mempool, .. } = self.node;
         let protocol = self.epoch.history.rules();
         let mesh = &self.epoch.mesh;
+        let approved_members = if config.approves { config.desired_members.clone() } else { None };
         let upgrader = protocol.next().map(|protocol| Upgrader {
             protocol,
-            desired: config.desired_members.clone().filter(|_| config.approves),
+            desired: approved_members,
             me,
             signer: node.consent_signer(),
             mempool: Arc::clone(mempool),
             mesh: Arc::clone(mesh),
         });
-        let desired = config.desired_members.clone().filter(|_| protocol.changes_validators());
+        let desired =
+            if protocol.changes_validators() { config.desired_members.clone() } else { None };
         let elections = desired.map(|desired| Elections {
             desired,
             data: config.data.clone(),

@@ -27,6 +27,7 @@ use std::{
 use cairn_base::{clock::Stopwatch, exit::Failure};
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
+    identity::is_more_than_a_third,
     repair::{self, Repair},
     requests::{CertifiedHeader, SnapshotOffer, SnapshotRequest},
 };
@@ -47,14 +48,13 @@ use tokio::{
     time::{Instant, sleep, sleep_until},
 };
 
-pub(crate) use self::sources::has_a_correct_one;
-use self::sources::{ChunkQueue, STEP_TIMEOUT, Sources};
+use self::sources::{ChunkQueue, QueuedRange, STEP_TIMEOUT, Sources};
 use super::{
     Node, OpenedEpoch,
     mesh::{MeshOpener, Peers},
 };
 use crate::{
-    block_tree,
+    LOG_TARGET, block_tree,
     past::Past,
     recovery::fork::{self, Stopped},
     start::read_history,
@@ -63,10 +63,10 @@ use crate::{
 };
 
 /// A snapshot is taken if the ledger of the peers is more than so many times as large.
-const LARGER_BY: u64 = 10;
+const SIZE_FACTOR_MIN: u64 = 10;
 
 /// How long the other peers may take to connect and answer, after the first one has.
-const OFFERS_WITHIN: Duration = Duration::from_secs(10);
+const OFFERS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The interval between attempts to find a block for the snapshot.
 const RETRY_AFTER: Duration = Duration::from_millis(100);
@@ -74,13 +74,13 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 const TOO_FEW: &str = "the validators that offer one have no more than a third of the voting power";
 
 /// Why a join did not succeed.
-enum NotJoined {
+enum JoinError {
     /// The step may succeed when it is repeated.
-    Yet(String),
-    /// The store is as before.
-    Because(String),
+    Transient(String),
+    /// No snapshot is taken. The store is as before.
+    Abandoned(String),
     /// The process has to end.
-    Failed(Failure),
+    Fatal(Failure),
 }
 
 /// Why a peer has not provided the next change of the federation.
@@ -107,6 +107,14 @@ pub(super) struct JoinAttempts {
 struct KnownValidators {
     history: Arc<History>,
     source: Arc<dyn BlockSource>,
+}
+
+/// The place in the chain at which a snapshot is taken.
+struct SnapshotPoint {
+    /// The snapshot is the state after this block.
+    last: Block,
+    /// The following header, which has the hash of that state.
+    next: Header,
 }
 
 type Connect<'a> = dyn Fn(&Arc<History>) -> Result<Arc<dyn BlockSource>, Failure> + 'a;
@@ -137,15 +145,19 @@ impl Joiner<'_> {
         may_fetch: watch::Sender<bool>,
         wanted: &Arc<AtomicBool>,
     ) -> Option<AbortHandle> {
-        let least = self.node.config.snapshot_min_outputs?;
+        let outputs_min = self.node.config.snapshot_min_outputs?;
         let attempts = Arc::clone(self.attempts);
-        self.node.store.snapshots().filter(|_| !attempts.has_joined.load(Ordering::Relaxed))?;
+        if self.node.store.snapshots().is_none() || attempts.has_joined.load(Ordering::Relaxed) {
+            return None;
+        }
         may_fetch.send_replace(attempts.has_waited.load(Ordering::Relaxed));
         let store = Arc::clone(&self.node.store);
         let is_worthwhile = move |offer: &SnapshotOffer| {
-            let own = store.snapshots().map_or(u64::MAX, Snapshots::output_count);
+            let own_outputs = store.snapshots().map_or(u64::MAX, Snapshots::output_count);
             let is_ahead = offer.height > store.tip().height.next();
-            is_ahead && offer.outputs >= least && offer.outputs / LARGER_BY > own
+            is_ahead
+                && offer.outputs >= outputs_min
+                && offer.outputs / SIZE_FACTOR_MIN > own_outputs
         };
         let mesh = Arc::clone(&epoch.mesh);
         let set = Arc::clone(&epoch.history.epoch().set);
@@ -157,7 +169,7 @@ impl Joiner<'_> {
                 may_fetch.closed().await;
             } else if !*may_fetch.borrow() {
                 attempts.has_waited.store(true, Ordering::Relaxed);
-                tracing::warn!(target: "cairn_node::node", why = TOO_FEW, "cannot join from a snapshot: executes all blocks");
+                tracing::warn!(target: LOG_TARGET, why = TOO_FEW, "cannot join from a snapshot: executes all blocks");
             }
         };
         Some(tokio::spawn(compare).abort_handle())
@@ -168,8 +180,8 @@ impl Joiner<'_> {
         self.attempts.has_joined.store(true, Ordering::Relaxed);
         SnapshotFetch {
             node: self.node,
-            connect: &|it| self.connect(it),
-            report: &|it| self.report_joining(it),
+            connect: &|history| self.connect(history),
+            report: &|progress| self.report_joining(progress),
         }
         .run()
         .await
@@ -182,12 +194,12 @@ impl Joiner<'_> {
             return Ok(());
         }
         let source = self.connect(history)?;
-        let known = Arc::clone(history);
+        let repair_history = Arc::clone(history);
         let repair = Repair {
             source: Arc::clone(&source),
             store: Arc::clone(&self.node.store),
             write: self.node.store_repaired(),
-            history: Box::new(move || Arc::clone(&known)),
+            history: Box::new(move || Arc::clone(&repair_history)),
             log: repair::log,
         };
         let report = |why| self.status.report_pause(why, &self.node.metrics);
@@ -199,7 +211,7 @@ impl Joiner<'_> {
     /// Connects to the validators of a history, and serves them nothing.
     fn connect(&self, history: &Arc<History>) -> Result<Arc<dyn BlockSource>, Failure> {
         let peers =
-            Peers::of(&self.node.config, &self.node.genesis, history, &self.node.member_key)?;
+            Peers::new(&self.node.config, &self.node.genesis, history, &self.node.member_key)?;
         let mesh = self.mesh.open(self.node, peers, history);
         self.mesh.start(&mesh)?;
         Ok(mesh)
@@ -216,35 +228,35 @@ impl SnapshotFetch<'_> {
     pub(crate) async fn run(&self) -> Result<Arc<History>, Failure> {
         block_in_place(|| self.node.pruner.wait());
         (self.report)("looks for one");
-        let watch = Stopwatch::start();
-        let mut known = self.known(self.node.query.history())?;
-        let joined = self.fetch_snapshot(&mut known).await;
-        known.source.close().await;
+        let stopwatch = Stopwatch::start();
+        let mut validators = self.connect_to(self.node.query.history())?;
+        let joined = self.fetch_snapshot(&mut validators).await;
+        validators.source.close().await;
         match joined {
             Ok(Height(height)) => {
-                tracing::info!(target: "cairn_node::node", height, seconds = watch.seconds(), "joined from a snapshot");
+                tracing::info!(target: LOG_TARGET, height, seconds = stopwatch.seconds(), "joined from a snapshot");
             }
-            Err(NotJoined::Yet(why) | NotJoined::Because(why)) => {
-                tracing::warn!(target: "cairn_node::node", why, "cannot join from a snapshot: executes all blocks");
+            Err(JoinError::Transient(why) | JoinError::Abandoned(why)) => {
+                tracing::warn!(target: LOG_TARGET, why, "cannot join from a snapshot: executes all blocks");
             }
-            Err(NotJoined::Failed(failure)) => return Err(failure),
+            Err(JoinError::Fatal(failure)) => return Err(failure),
         }
         block_in_place(|| read_history(&self.node.config, &self.node.genesis, &*self.node.store))
     }
 
-    async fn fetch_snapshot(&self, known: &mut KnownValidators) -> Result<Height, NotJoined> {
-        let watch = Stopwatch::start();
-        let (last, next) = loop {
-            match self.choose_block(known).await {
-                Ok(found) => break found,
-                Err(NotJoined::Yet(_)) if watch.elapsed() < STEP_TIMEOUT => {
+    async fn fetch_snapshot(&self, validators: &mut KnownValidators) -> Result<Height, JoinError> {
+        let stopwatch = Stopwatch::start();
+        let SnapshotPoint { last, next } = loop {
+            match self.choose_block(validators).await {
+                Ok(point) => break point,
+                Err(JoinError::Transient(_)) if stopwatch.elapsed() < STEP_TIMEOUT => {
                     sleep(RETRY_AFTER).await
                 }
-                Err(not_joined) => return Err(not_joined),
+                Err(error) => return Err(error),
             }
         };
         let height = last.header.height;
-        tracing::info!(target: "cairn_node::node", height = height.0, "fetches a snapshot");
+        tracing::info!(target: LOG_TARGET, height = height.0, "fetches a snapshot");
         let (sender, mut receiver) = mpsc::channel::<Vec<_>>(1);
         let store = Arc::clone(&self.node.store);
         let installed = spawn_blocking(move || {
@@ -255,102 +267,116 @@ impl SnapshotFetch<'_> {
                 &mut iter::from_fn(|| receiver.blocking_recv()).flatten(),
             )
         });
-        let sources = Sources::new(&*known.source, &known.history.epoch().set, height);
+        let sources = Sources::new(&*validators.source, &validators.history.epoch().set, height);
         let mut queue: ChunkQueue =
-            (0..=u8::MAX).map(|it| (IdRange::of_partition(it), None)).collect();
+            (0..=u8::MAX).map(IdRange::of_partition).map(QueuedRange::unfetched).collect();
         let mut fetched = Ok(());
-        while let Some((next, _)) = queue.front().filter(|_| fetched.is_ok() && !sender.is_closed())
+        // The receiver is gone if the installation has failed.
+        while !sender.is_closed()
+            && let Some(front) = queue.front()
         {
-            (self.report)(&format!(
-                "has fetched {} % of it",
-                u32::from(next.partition()) * 100 / 256
-            ));
+            let percent = u32::from(front.range.partition()) * 100 / 256;
+            (self.report)(&format!("has fetched {percent} % of it"));
             match sources.advance(&mut queue).await {
                 Ok(parts) => _ = sender.send(parts).await,
-                Err(error) => fetched = Err(NotJoined::Because(error.to_string())),
+                Err(error) => {
+                    fetched = Err(JoinError::Abandoned(error.to_string()));
+                    break;
+                }
             }
         }
         drop(sender);
-        let installed = installed.await.map_err(|it| NotJoined::Failed(Failure::general(it)))?;
+        let installed =
+            installed.await.map_err(|error| JoinError::Fatal(Failure::general(error)))?;
         fetched?;
         installed.map(|()| height).map_err(|error| match error {
-            StoreError::Foreign(why) => NotJoined::Because(why),
-            other => NotJoined::Failed(store_failure(other)),
+            StoreError::Foreign(why) => JoinError::Abandoned(why),
+            other => JoinError::Fatal(store_failure(other)),
         })
     }
 
-    /// The block after which the snapshot is taken, and the header that has the hash of its state.
-    /// Brings `known` up to date.
+    /// Chooses the highest block that validators with more than a third of the power offer, and verifies it.
+    /// Brings `validators` up to date.
     async fn choose_block(
         &self,
-        known: &mut KnownValidators,
-    ) -> Result<(Block, Header), NotJoined> {
-        let history = &mut known.history;
-        let source = &*known.source;
+        validators: &mut KnownValidators,
+    ) -> Result<SnapshotPoint, JoinError> {
+        let history = &mut validators.history;
+        let source = &*validators.source;
         let ask = |peer| {
             let answer = source.fetch(peer, Fetch::Snapshot(SnapshotRequest::Offer));
             async move { Some((peer, SnapshotOffer::decode(&answer.await.ok()?).ok()?)) }
         };
         let offers = join_all(source.reachable().into_iter().map(ask)).await;
         let offers: BTreeMap<_, _> = offers.into_iter().flatten().collect();
-        let before = history.epoch().made;
-        let recoveries = history.recoveries().len();
+        let epoch_before = history.epoch().made;
+        let known_recoveries = history.recoveries().len();
         for (peer, offer) in &offers {
             if let Err(why) = follow_changes(source, history, *peer, offer.changed).await {
-                tracing::debug!(target: "cairn_node::node", %why, from = *peer, "a change of the federation was not taken");
+                tracing::debug!(target: LOG_TARGET, %why, from = *peer, "a change of the federation was not taken");
             }
         }
-        if let Some(failure) = self.abandoned_by(history, recoveries) {
-            return Err(NotJoined::Failed(failure));
+        if let Some(failure) = self.record_fork_if_abandoned(history, known_recoveries) {
+            return Err(JoinError::Fatal(failure));
         }
-        if history.epoch().made != before {
+        if history.epoch().made != epoch_before {
             source.close().await;
-            *known = self.known(Arc::clone(history)).map_err(NotJoined::Failed)?;
-            return Err(NotJoined::Yet("the validators keep changing".to_owned()));
+            *validators = self.connect_to(Arc::clone(history)).map_err(JoinError::Fatal)?;
+            return Err(JoinError::Transient("the validators keep changing".to_owned()));
         }
-        let having = |height| offers.iter().filter(move |it| it.1.height >= height).map(|it| *it.0);
-        let heights = offers.values().map(|offer| offer.height);
-        let height =
-            heights.filter(|it| has_a_correct_one(&history.epoch().set, having(*it))).max();
-        let too_few = || NotJoined::Yet(TOO_FEW.to_owned());
-        let height = height.filter(|it| *it >= history.tip().changed()).ok_or_else(too_few)?;
+        let peers_with = |height: Height| {
+            offers.iter().filter(move |(_, offer)| offer.height >= height).map(|(peer, _)| *peer)
+        };
+        let is_vouched_for =
+            |height: &Height| is_more_than_a_third(&history.epoch().set, peers_with(*height));
+        let highest = offers.values().map(|offer| offer.height).filter(is_vouched_for).max();
+        let height = match highest {
+            Some(height) if height >= history.tip().changed() => height,
+            _ => return Err(JoinError::Transient(TOO_FEW.to_owned())),
+        };
         if height <= self.node.store.tip().height.next() {
-            return Err(NotJoined::Because("the other validators are not ahead".to_owned()));
+            return Err(JoinError::Abandoned("the other validators are not ahead".to_owned()));
         }
         if let Some(why) = history.unconfirmed_because(height) {
-            return Err(NotJoined::Yet(format!("the chain of the peers is too short: {why}")));
+            return Err(JoinError::Transient(format!(
+                "the chain of the peers is too short: {why}"
+            )));
         }
-        for peer in having(height) {
-            if let Some((last, next)) = certified_pair(source, history, peer, height).await
-                && let Some(named) = named_headers(source, history, peer).await
+        for peer in peers_with(height) {
+            if let Some(point) = fetch_snapshot_point(source, history, peer, height).await
+                && let Some(named) = fetch_trusted_headers(source, history, peer).await
             {
                 let check = |header: &Header| history.check_trusted(header);
-                let trusted = named.iter().chain([&next]).try_for_each(check);
-                trusted.map_err(|error| NotJoined::Because(error.to_string()))?;
+                let trusted = named.iter().chain([&point.next]).try_for_each(check);
+                trusted.map_err(|error| JoinError::Abandoned(error.to_string()))?;
                 if history.rules().commits_to_past() {
                     let store = &*self.node.store;
                     let set = &history.epoch().set;
-                    let ids = block_tree::complete(store, source, set, last.header.height).await;
-                    ids.map_err(|error| NotJoined::Yet(error.to_string()))?;
+                    let ids =
+                        block_tree::complete(store, source, set, point.last.header.height).await;
+                    ids.map_err(|error| JoinError::Transient(error.to_string()))?;
                 }
-                return Ok((last, next));
+                return Ok(point);
             }
         }
         let why = "the one before it, and those that the trust file names";
-        Err(NotJoined::Yet(format!("no validator sends block {height}, {why}")))
+        Err(JoinError::Transient(format!("no validator sends block {height}, {why}")))
     }
 
-    /// Records a fork if a recovery after the `known` ones replaces a block of this node. A snapshot
+    /// Records a fork if a recovery after the known recoveries replaces a block of this node. A snapshot
     /// would put the new branch on top of the abandoned one. The last epoch may have stored the recovery itself.
-    fn abandoned_by(&self, history: &History, known: usize) -> Option<Failure> {
+    fn record_fork_if_abandoned(
+        &self,
+        history: &History,
+        known_recoveries: usize,
+    ) -> Option<Failure> {
         let Node { config, store, .. } = self.node;
-        let heights = history.recoveries().iter().skip(known);
-        let is_stored =
-            |it: &Header| matches!(store.header(it.height), Ok(Some(own)) if own == *it);
+        let heights = history.recoveries().iter().skip(known_recoveries);
+        let is_stored = |header: &Header| matches!(store.header(header.height), Ok(Some(own)) if own == *header);
         let recovery = heights
-            .filter(|it| **it <= store.tip().height)
-            .filter_map(|it| history.copy(*it))
-            .find(|it| !is_stored(&it.header))?;
+            .filter(|height| **height <= store.tip().height)
+            .filter_map(|height| history.copy(*height))
+            .find(|block| !is_stored(&block.header))?;
         let recovery = CertifiedHeader::from_block(&recovery);
         let stopped =
             if config.observer.is_some() { Stopped::Observer } else { Stopped::Validator };
@@ -358,7 +384,7 @@ impl SnapshotFetch<'_> {
         Some(block_in_place(|| fork::record(&config.data, &why, &recovery)))
     }
 
-    fn known(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
+    fn connect_to(&self, history: Arc<History>) -> Result<KnownValidators, Failure> {
         Ok(KnownValidators { source: (self.connect)(&history)?, history })
     }
 }
@@ -379,9 +405,9 @@ async fn are_far_ahead(
     let mut offers = BTreeMap::new();
     let mut ends_at = None;
     loop {
-        // All again, because the own ledger may have grown.
+        // Earlier offers are judged again, because the own ledger may have grown.
         offers.retain(|_, offer| is_worthwhile(offer));
-        if has_a_correct_one(set, offers.keys().copied()) {
+        if is_more_than_a_third(set, offers.keys().copied()) {
             return true;
         }
         tokio::select! {
@@ -396,7 +422,7 @@ async fn are_far_ahead(
                     Err(AskError::Disconnected(_)) => continue,
                     _ => drop(may_fetch.send_replace(true)),
                 }
-                ends_at.get_or_insert(Instant::now() + OFFERS_WITHIN);
+                ends_at.get_or_insert(Instant::now() + OFFERS_TIMEOUT);
             }
             () = sleep_until(ends_at.unwrap_or_else(Instant::now)), if ends_at.is_some() => return false,
         }
@@ -410,21 +436,26 @@ async fn follow_changes(
     peer: Peer,
     to: Height,
 ) -> Result<(), ChangeError> {
-    let mut blocks = 0;
+    let mut blocks = 0_u64;
     let mut followed = Ok(());
     while history.tip().changed() < to && followed.is_ok() {
-        followed = next_change(source, history, peer).await.map(|next| *history = Arc::new(next));
-        blocks += u64::from(followed.is_ok());
+        match fetch_next_change(source, history, peer).await {
+            Ok(next) => {
+                *history = Arc::new(next);
+                blocks += 1;
+            }
+            Err(error) => followed = Err(error),
+        }
     }
     if blocks > 0 {
-        tracing::info!(target: "cairn_node::node", blocks, "fetched the changes of the federation");
+        tracing::info!(target: LOG_TARGET, blocks, "fetched the changes of the federation");
     }
     followed
 }
 
 /// The history after the next change that a peer has. From protocol 3 on, it skips ended elections, unless
 /// the node prunes: it would never fetch their blocks, which readers of its feed need.
-async fn next_change(
+async fn fetch_next_change(
     source: &dyn BlockSource,
     history: &History,
     peer: Peer,
@@ -456,23 +487,26 @@ async fn fetch_change(
 }
 
 /// Fetches and verifies the block before a height, and the header at it.
-async fn certified_pair(
+async fn fetch_snapshot_point(
     source: &dyn BlockSource,
     history: &History,
     peer: Peer,
     height: Height,
-) -> Option<(Block, Header)> {
-    let fetch = |height| certified(source, history, peer, height);
+) -> Option<SnapshotPoint> {
+    let fetch = |height| fetch_certified_block(source, history, peer, height);
     let last = fetch(Height(height.0 - 1)).await?;
     let next = fetch(height).await?.header;
     // Otherwise a change is missing, and other validators decide at that height.
     let changed = next.federation.as_ref().map_or(Height(0), |link| link.changed);
     let is_current = [changed, height].contains(&history.tip().changed());
-    (is_current && check_parent(last.header.reference(), &next).is_ok()).then_some((last, next))
+    if !is_current || check_parent(last.header.reference(), &next).is_err() {
+        return None;
+    }
+    Some(SnapshotPoint { last, next })
 }
 
 /// The certified headers that a peer has at the heights that the trust file names.
-async fn named_headers(
+async fn fetch_trusted_headers(
     source: &dyn BlockSource,
     history: &History,
     peer: Peer,
@@ -481,19 +515,21 @@ async fn named_headers(
     let mut headers = Vec::new();
     for block in named {
         let sent = source.header(peer, block.height, &history.epoch().set).await?;
-        let is_right =
-            sent.header.height == block.height && sent.is_decided_by(history.at(block.height));
-        headers.push(is_right.then_some(sent.header)?);
+        if sent.header.height != block.height || !sent.is_decided_by(history.at(block.height)) {
+            return None;
+        }
+        headers.push(sent.header);
     }
     Some(headers)
 }
 
-async fn certified(
+async fn fetch_certified_block(
     source: &dyn BlockSource,
     history: &History,
     peer: Peer,
     height: Height,
 ) -> Option<Block> {
-    let is_right = |it: &Block| it.header.height == height && history.verify(it).is_ok();
-    source.blocks(peer, height, 1, &history.epoch().set).await.into_iter().next().filter(is_right)
+    let blocks = source.blocks(peer, height, 1, &history.epoch().set).await;
+    let block = blocks.into_iter().next()?;
+    (block.header.height == height && history.verify(&block).is_ok()).then_some(block)
 }

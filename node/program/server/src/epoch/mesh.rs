@@ -2,7 +2,10 @@
 
 use std::{path::Path, sync::Arc};
 
-use cairn_base::{clock, exit::Failure};
+use cairn_base::{
+    clock,
+    exit::{ExitCode, Failure},
+};
 use cairn_chain::{role::Role, runtime::guest_contacts};
 use cairn_history::History;
 use cairn_keys as keys;
@@ -14,13 +17,10 @@ use tokio::{net::TcpListener, task::block_in_place};
 use super::Node;
 use crate::{
     config::Config,
-    start::{
-        founding::may_have_changed,
-        listeners::{clone_listener, missing_address},
-    },
+    start::{founding::may_have_changed, listeners::clone_listener},
 };
 
-/// The members that this one connects to.
+/// The members to which this process connects.
 pub(crate) struct Peers {
     contacts: Vec<Contact>,
     /// The address of this member among them.
@@ -35,16 +35,17 @@ impl Peers {
     ///
     /// # Errors
     /// When a validator's address is not known, and no block can set it.
-    pub(crate) fn of(
+    pub(crate) fn new(
         config: &Config,
         genesis: &Genesis,
         history: &History,
-        own: &MemberKey,
+        own_key: &MemberKey,
     ) -> Result<Self, Failure> {
         let tip = history.tip();
         let record = tip.record();
-        let is_elected = |it: Member| it.validator.name == config.name && !it.address.is_empty();
-        let contact = |Member { validator, address }| {
+        let is_elected =
+            |member: Member| member.validator.name == config.name && !member.address.is_empty();
+        let to_contact = |Member { validator, address }| {
             let configured = config.peers.get(&validator.name).cloned().unwrap_or_default();
             if planted!(ElectedAddressOnly)
                 && (!address.is_empty() || record.members().any(is_elected))
@@ -53,22 +54,30 @@ impl Peers {
             }
             Contact::new(validator, address).with_address(configured)
         };
-        let mut contacts: Vec<_> = record.members().map(contact).collect();
-        for missing in contacts.iter().filter(|it| it.addresses.is_empty()) {
-            if !may_have_changed(config, genesis) && missing.member_key != own.public() {
-                return Err(missing_address(&missing.name));
+        let mut contacts: Vec<_> = record.members().map(to_contact).collect();
+        let member_key = own_key.public();
+        let unaddressed = contacts
+            .iter()
+            .find(|contact| contact.addresses.is_empty() && contact.member_key != member_key);
+        if let Some(unaddressed) = unaddressed
+            && !may_have_changed(config, genesis)
+        {
+            return Err(missing_address(&unaddressed.name));
+        }
+        contacts.extend(record.left().cloned().map(to_contact));
+        let index = match contacts.iter().position(|contact| contact.member_key == member_key) {
+            Some(index) => index,
+            None => {
+                contacts.push(Contact {
+                    name: config.name.clone(),
+                    member_key,
+                    addresses: Vec::new(),
+                });
+                contacts.len() - 1
             }
-        }
-        contacts.extend(record.left().cloned().map(contact));
-        let me = contacts.iter().position(|it| it.member_key == own.public());
-        if me.is_none() {
-            let name = config.name.clone();
-            let member_key = own.public();
-            contacts.push(Contact { name, member_key, addresses: Vec::new() });
-        }
-        let index = me.unwrap_or(contacts.len() - 1);
-        let index = Peer::try_from(index).expect("a chain has at most 128 validators");
-        Ok(Self { contacts, me: index, role: Role::for_member(record, &own.public()) })
+        };
+        let me = Peer::try_from(index).expect("a chain has at most 128 validators");
+        Ok(Self { contacts, me, role: Role::for_member(record, &member_key) })
     }
 }
 
@@ -84,7 +93,7 @@ impl MeshOpener {
         Self { listener, incarnation: u64::from_be_bytes(clock::random()) }
     }
 
-    /// Connects nothing before it is started.
+    /// Creates a mesh, which connects to nobody before [`Self::start`].
     pub(super) fn open(&self, node: &Node, peers: Peers, history: &History) -> Arc<Mesh> {
         let is_guest = match peers.role {
             Role::Voter(..) | Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed => {
@@ -103,9 +112,10 @@ impl MeshOpener {
             incarnation: self.incarnation,
         });
         mesh.set_guests(guest_contacts(&history.tip()));
-        // Each of them may be on a branch that the recovery has abandoned.
-        let recovered = history.recoveries().iter().flat_map(|at| history.at(*at).validators());
-        mesh.allow_inquiries(recovered.map(|it| it.member_key).collect());
+        // A validator from before a recovery may be on the abandoned branch, and must be able to find that out.
+        let recovered =
+            history.recoveries().iter().flat_map(|height| history.at(*height).validators());
+        mesh.allow_inquiries(recovered.map(|validator| validator.member_key).collect());
         mesh
     }
 
@@ -123,7 +133,16 @@ pub(super) fn set_consensus_keys(
     set: &ValidatorSet,
 ) -> Result<(), Failure> {
     let own = block_in_place(|| keys::read(&data.join("consensus.key")))?;
-    let registered = set.validators().iter().map(|it| it.consensus_key).collect();
+    let registered = set.validators().iter().map(|validator| validator.consensus_key).collect();
     mesh.set_consensus_keys(ConsensusKeys { own, registered });
     Ok(())
+}
+
+fn missing_address(validator: &str) -> Failure {
+    Failure::new(
+        ExitCode::Config,
+        format!(
+            "[peers] lacks {validator}; {validator} = \"host:port\" says where its mesh listens"
+        ),
+    )
 }

@@ -3,12 +3,6 @@
 
 use std::path::Path;
 
-use cairn_ledger::{
-    federation::Federation,
-    ids::{Height, PublicKey},
-};
-
-use crate::{Problem, config::Config, failures::journal_failure};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::{
     journal::{self, Journal},
@@ -17,7 +11,13 @@ use cairn_chain::{
 use cairn_consensus::ValidatorIndex;
 use cairn_history::History;
 use cairn_keys as keys;
+use cairn_ledger::{
+    federation::Federation,
+    ids::{Height, PublicKey},
+};
 use cairn_store::Findings;
+
+use crate::{LOG_TARGET, Problem, config::Config, failures::journal_failure};
 
 /// The signing state: whether this validator may sign, and with what.
 pub(crate) struct Signing {
@@ -27,21 +27,27 @@ pub(crate) struct Signing {
     /// The highest block that was ever stored here, as far as the journal knows.
     pub(crate) highest_stored_height: Height,
     /// Why it does not sign, in one sentence.
-    pub(crate) not_because: Option<String>,
+    pub(crate) not_voting_because: Option<String>,
 }
 
 impl Signing {
-    fn never(role: Role<Signer>, consensus_key: PublicKey, why: String) -> Self {
-        tracing::warn!(target: "cairn_node::node", why, "follows without signing");
-        Self { role, consensus_key, highest_stored_height: Height(0), not_because: Some(why) }
+    /// The state of a process that follows the chain without signing. Logs the reason.
+    fn follower(role: Role<Signer>, consensus_key: PublicKey, why: String) -> Self {
+        tracing::warn!(target: LOG_TARGET, why, "follows without signing");
+        Self {
+            role,
+            consensus_key,
+            highest_stored_height: Height(0),
+            not_voting_because: Some(why),
+        }
     }
 }
 
 const NO_VALIDATOR: &str =
     "it is not a validator of this chain; an election can admit it, see `cairn federation`";
 
-/// Sets the consensus key aside if the chain has replaced it, or has removed its validator. It never
-/// counts again, so a new one is made. Only when the process starts, because it shows its keys.
+/// Sets the consensus key aside if the chain has replaced it, or has removed its validator. The key never
+/// counts again, so a new key is made. Call it only when the process starts, because the admin port shows the key.
 pub(crate) fn set_aside_replaced_key(
     data: &Path,
     record: &Federation,
@@ -51,7 +57,7 @@ pub(crate) fn set_aside_replaced_key(
     if !path.exists() || !record.is_retired(&keys::read(&path)?.public()) {
         return Ok(());
     }
-    tracing::warn!(target: "cairn_node::node", "the chain has replaced the consensus key: makes a new one");
+    tracing::warn!(target: LOG_TARGET, "the chain has replaced the consensus key: makes a new one");
     set_aside_key(data, Problem::ReplacedKey, findings)
 }
 
@@ -71,7 +77,7 @@ fn set_aside_taken_key(
     if holder.is_none() || holder == role.index() {
         return Ok(());
     }
-    tracing::warn!(target: "cairn_node::node", "another validator has registered the unused consensus key of this one: makes a new one");
+    tracing::warn!(target: LOG_TARGET, "another validator has registered the unused consensus key of this one: makes a new one");
     set_aside_key(data, Problem::TakenKey, findings)
 }
 
@@ -90,22 +96,24 @@ fn set_aside_key(
 /// Fails if the consensus key lies beside the configuration instead of in the data directory. Without
 /// this, the validator would make another one, and not vote.
 pub(crate) fn check_not_misplaced(config: &Config) -> Result<(), Failure> {
-    let right = config.data.join("consensus.key");
-    let member = config.member_key.parent();
-    let beside = [Some(&*config.home), member, config.data.parent()];
-    let found = beside.into_iter().flatten().map(|directory| directory.join("consensus.key"));
-    let mut found = found.filter(|path| *path != right && path.exists());
-    match found.next().filter(|_| !right.exists()) {
-        None => Ok(()),
-        Some(wrong) => Err(Failure::new(
-            ExitCode::Key,
-            format!(
-                "the consensus key belongs in {}, and there is one at {}: move it",
-                right.display(),
-                wrong.display()
-            ),
-        )),
+    let expected = config.data.join("consensus.key");
+    if expected.exists() {
+        return Ok(());
     }
+    let nearby_directories =
+        [Some(&*config.home), config.member_key.parent(), config.data.parent()];
+    for directory in nearby_directories.into_iter().flatten() {
+        let misplaced = directory.join("consensus.key");
+        if misplaced.exists() {
+            let why = format!(
+                "the consensus key belongs in {}, and there is one at {}: move it",
+                expected.display(),
+                misplaced.display()
+            );
+            return Err(Failure::new(ExitCode::Key, why));
+        }
+    }
+    Ok(())
 }
 
 /// Opens the consensus key and its signing state. If one of them is lost, the validator never signs with
@@ -127,9 +135,11 @@ pub(crate) fn open_signing(
     let me = match role {
         Role::Voter(me, ()) | Role::WithoutJournal(me) | Role::WithoutKey(me) => me,
         Role::Removed => {
-            return Ok(Signing::never(Role::Removed, key.public(), NO_VALIDATOR.into()));
+            return Ok(Signing::follower(Role::Removed, key.public(), NO_VALIDATOR.into()));
         }
-        Role::Guest => return Ok(Signing::never(Role::Guest, key.public(), NO_VALIDATOR.into())),
+        Role::Guest => {
+            return Ok(Signing::follower(Role::Guest, key.public(), NO_VALIDATOR.into()));
+        }
     };
     let named = me.validator(set).consensus_key;
     if key.public() != named {
@@ -143,37 +153,43 @@ pub(crate) fn open_signing(
                 "its consensus key is {own}, the chain knows {named}; the old key is gone with its volume, and a new one must be registered"
             )
         };
-        return Ok(Signing::never(Role::WithoutKey(me), key.public(), why));
+        return Ok(Signing::follower(Role::WithoutKey(me), key.public(), why));
     }
     let journal_path = data.join("journal");
     // A key that was registered later begins with a journal of its own.
-    let is_registered = history.rules().changes_validators() && keys::is_unused(&path)?;
+    let is_newly_registered = history.rules().changes_validators() && keys::is_unused(&path)?;
     let chain = set.chain();
-    let is_of_another = || {
+    let is_unusable = || {
         let opened = Journal::open(&journal_path, chain, key.public(), tip);
         opened.is_err_and(|error| error.may_follow())
     };
-    if is_registered && journal_path.exists() && is_of_another() {
+    if is_newly_registered && journal_path.exists() && is_unusable() {
         std::fs::rename(&journal_path, data.join("journal.old")).map_err(|error| {
             Failure::general(format!("the old journal cannot be renamed: {error}"))
         })?;
     }
-    // The file of a key that has signed nothing says so. Otherwise a missing journal is a lost one, and
-    // what was signed is not known.
-    if !journal_path.exists() && (is_registered || keys::is_unused(&path)? && tip == Height(0)) {
+    // The file of a key records whether the key was ever used. The missing journal of a used key is lost,
+    // so its signatures are unknown.
+    if !journal_path.exists()
+        && (is_newly_registered || (keys::is_unused(&path)? && tip == Height(0)))
+    {
         drop(Journal::create(&journal_path, chain, key.public()).map_err(journal_failure)?);
     }
     let opened = Journal::open(&journal_path, chain, key.public(), tip);
     let (journal, recovered) = match opened {
         Ok(opened) => opened,
         Err(error) if error.may_follow() => {
-            return Ok(Signing::never(Role::WithoutJournal(me), key.public(), error.to_string()));
+            return Ok(Signing::follower(
+                Role::WithoutJournal(me),
+                key.public(),
+                error.to_string(),
+            ));
         }
         Err(error) => return Err(journal_failure(error)),
     };
     keys::mark_used(&path, &key)?;
     for warning in &recovered.warnings {
-        tracing::warn!(target: "cairn_node::node", why = warning, "the signing state is not as it was left");
+        tracing::warn!(target: LOG_TARGET, why = warning, "the signing state is not as it was left");
         findings.add(Problem::ChangedJournal, &journal_path, warning);
     }
     let journal::Recovered {
@@ -184,5 +200,5 @@ pub(crate) fn open_signing(
     } = recovered;
     let consensus_key = key.public();
     let role = Role::Voter(me, Signer { key, signs_from, journal, replay });
-    Ok(Signing { role, consensus_key, highest_stored_height, not_because: None })
+    Ok(Signing { role, consensus_key, highest_stored_height, not_voting_because: None })
 }

@@ -27,13 +27,14 @@ use tokio::{sync::watch, time::sleep};
 
 use crate::{addresses::listed_addresses, recovery::UnknownPeers};
 
-const LOOK_EVERY: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-const HEADER_WITHIN: Duration = Duration::from_secs(2);
+const HEADER_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// The time limit for an answer with blocks, and for storing one of them.
-const BLOCKS_WITHIN: Duration = Duration::from_secs(30);
+const BLOCKS_TIMEOUT: Duration = Duration::from_secs(30);
 
+// The reasons for which the process is not ready.
 const FETCHES: &str = "it fetches blocks without a connection, to learn today's validators; if they all prune, it needs a restore";
 const UNKNOWN_KEYS: &str = "it has no blocks, and its peers have other member keys than the genesis names; a new validator must be proposed first";
 const REFUSED: &str = "its peers are connected to another process of this validator";
@@ -46,12 +47,12 @@ pub(super) struct UnconnectedCatchUp {
     pub(super) chain: ChainHandle,
     pub(super) status: watch::Receiver<NodeStatus>,
     /// The addresses in the configuration. They may be those of validators that are not known yet.
-    pub(super) configured: Vec<String>,
+    pub(super) configured_addresses: Vec<String>,
     /// The name of this validator.
     pub(super) name: String,
-    /// It may change while the process runs.
+    /// The file may change while the process runs.
     pub(super) addresses_file: PathBuf,
-    /// A recovery needs their heights.
+    /// The peers that this process does not know. A recovery needs their heights.
     pub(super) unknown_peers: Arc<UnknownPeers>,
     /// Whether this process has the consensus key that its blocks name.
     pub(super) has_registered_key: bool,
@@ -59,14 +60,20 @@ pub(super) struct UnconnectedCatchUp {
     pub(super) not_ready_because: watch::Sender<Option<&'static str>>,
 }
 
+/// A process that has proved to have the next block.
+struct PeerAhead {
+    address: String,
+    member_key: PublicKey,
+}
+
 impl UnconnectedCatchUp {
     pub(super) async fn run(self) {
-        // Each fetched change of the validators begins an epoch.
-        let mut goes_on = *self.not_ready_because.borrow() == Some(FETCHES);
+        // Each fetched change of the validators begins an epoch, whose task continues without a pause.
+        let mut is_fetching = *self.not_ready_because.borrow() == Some(FETCHES);
         loop {
-            if !goes_on {
-                sleep(LOOK_EVERY).await;
-                // Before the inquiries, which may take long.
+            if !is_fetching {
+                sleep(POLL_INTERVAL).await;
+                // The obstacle is reported before the inquiries, which may take long.
                 if let Some(why) = self.other_obstacle() {
                     self.not_ready_because.send_replace(Some(why));
                 }
@@ -75,95 +82,116 @@ impl UnconnectedCatchUp {
                     self.unknown_peers.ask(&self.mesh).await;
                 }
             }
-            let sources = self.sources().await;
-            // One peer that refuses it and is a block ahead must not make it unready.
-            let depends = !sources.is_empty() && !self.status.borrow().quorum;
-            let why = if depends { Some(FETCHES) } else { self.other_obstacle() };
+            let sources = self.find_sources().await;
+            // A single peer that refuses this process and is a block ahead must not make it unready.
+            let depends_on_sources = !sources.is_empty() && !self.status.borrow().quorum;
+            let why = if depends_on_sources { Some(FETCHES) } else { self.other_obstacle() };
             self.not_ready_because.send_replace(why);
-            goes_on = false;
+            is_fetching = false;
             for address in sources {
-                goes_on = goes_on || self.fetch(&address).await.is_some();
+                if self.fetch_blocks(&address).await {
+                    is_fetching = true;
+                    break;
+                }
             }
         }
     }
 
     /// The addresses that have proved to have the next block, unless connections can provide it.
-    async fn sources(&self) -> Vec<String> {
-        let refusing = self.mesh.refusals().into_keys().filter(|_| self.has_registered_key);
-        let refusing: Vec<_> = refusing.flat_map(|peer| self.mesh.addresses(peer)).collect();
-        let mut sources: Vec<_> = self.ahead(refusing).await.into_iter().map(|it| it.0).collect();
+    async fn find_sources(&self) -> Vec<String> {
+        let mut refusing = Vec::new();
+        if self.has_registered_key {
+            refusing.extend(
+                self.mesh.refusals().into_keys().flat_map(|peer| self.mesh.addresses(peer)),
+            );
+        }
+        let refusing_ahead = self.find_peers_ahead(refusing).await;
+        let mut sources: Vec<_> = refusing_ahead.into_iter().map(|peer| peer.address).collect();
         if self.status.borrow().quorum {
             return sources;
         }
-        let listed = self.listed();
         let connected = self.mesh.connected();
-        let mut addresses = BTreeSet::new();
-        addresses.extend(self.configured.iter().cloned().chain(listed));
-        for address in connected.iter().flat_map(|peer| self.mesh.addresses(*peer)) {
-            addresses.remove(&address);
-        }
-        for (peer, _) in self.validators().filter(|(peer, _)| !connected.contains(peer)) {
-            if self.mesh.name(peer) != self.name {
-                addresses.extend(self.mesh.addresses(peer));
-            }
-        }
-        let ahead = self.ahead(addresses).await;
+        let ahead = self.find_peers_ahead(self.unconnected_addresses(&connected)).await;
         let tip = self.query.height();
         let will_serve = self.validators().filter(|(peer, key)| {
-            connected.contains(peer) && self.reports.height_of(*peer).is_none_or(|it| it > tip)
-                || ahead.iter().any(|(_, answered)| answered == key)
+            let may_be_ahead = connected.contains(peer)
+                && self.reports.height_of(*peer).is_none_or(|height| height > tip);
+            may_be_ahead || ahead.iter().any(|answered| answered.member_key == *key)
         });
-        // One of them is correct, and with them a snapshot is possible.
-        if !is_more_than_a_third(&self.history.epoch().set, will_serve.map(|(peer, _)| peer)) {
-            let is_unknown = |key: &PublicKey| self.validators().all(|(_, known)| known != *key);
-            sources.extend(ahead.into_iter().filter(|it| is_unknown(&it.1)).map(|it| it.0));
+        // More than a third of the power includes a correct validator, and suffices for a snapshot.
+        if is_more_than_a_third(&self.history.epoch().set, will_serve.map(|(peer, _)| peer)) {
+            return sources;
+        }
+        for PeerAhead { address, member_key } in ahead {
+            let is_validator = self.validators().any(|(_, key)| key == member_key);
+            if !is_validator {
+                sources.push(address);
+            }
         }
         sources
     }
 
-    /// The addresses of the others in the member's file.
-    fn listed(&self) -> Vec<String> {
+    /// The addresses of the others from the configuration, the file of addresses and the mesh, except
+    /// those of connected peers.
+    fn unconnected_addresses(&self, connected: &[Peer]) -> BTreeSet<String> {
         let mut listed = listed_addresses(&self.addresses_file).unwrap_or_default();
         listed.remove(&self.name);
-        listed.into_values().collect()
-    }
-
-    /// The addresses that answer with a certificate for the next block, and their member keys.
-    async fn ahead(&self, addresses: impl IntoIterator<Item = String>) -> Vec<(String, PublicKey)> {
-        let next = self.query.height().next();
-        let mut asked = Vec::new();
-        for address in addresses {
-            asked.push(self.has_block(address, next));
+        let mut addresses: BTreeSet<String> = listed.into_values().collect();
+        addresses.extend(self.configured_addresses.iter().cloned());
+        for address in connected.iter().flat_map(|peer| self.mesh.addresses(*peer)) {
+            addresses.remove(&address);
         }
-        join_all(asked).await.into_iter().flatten().collect()
+        for (peer, _) in self.validators() {
+            if !connected.contains(&peer) && self.mesh.name(peer) != self.name {
+                addresses.extend(self.mesh.addresses(peer));
+            }
+        }
+        addresses
     }
 
-    async fn has_block(&self, address: String, height: Height) -> Option<(String, PublicKey)> {
+    /// Asks all addresses at once for the certificate of the next block.
+    async fn find_peers_ahead(
+        &self,
+        addresses: impl IntoIterator<Item = String>,
+    ) -> Vec<PeerAhead> {
+        let next = self.query.height().next();
+        let mut inquiries = Vec::new();
+        for address in addresses {
+            inquiries.push(self.ask_for_certificate(address, next));
+        }
+        join_all(inquiries).await.into_iter().flatten().collect()
+    }
+
+    async fn ask_for_certificate(&self, address: String, height: Height) -> Option<PeerAhead> {
         let request = Request::CertifiedHeader(height).encode();
-        let answer = self.mesh.inquire(&address, request, HEADER_WITHIN).await?;
-        let theirs = CertifiedHeader::decode(&answer.bytes)?;
-        let has_it =
-            theirs.header.height == height && theirs.is_decided_by(&self.history.epoch().set);
-        has_it.then_some((address, answer.member_key))
+        let answer = self.mesh.inquire(&address, request, HEADER_TIMEOUT).await?;
+        let certified = CertifiedHeader::decode(&answer.bytes)?;
+        let has_block =
+            certified.header.height == height && certified.is_decided_by(&self.history.epoch().set);
+        has_block.then_some(PeerAhead { address, member_key: answer.member_key })
     }
 
-    /// Passes the blocks of one answer to the chain. `None` if it has not stored all of them.
-    async fn fetch(&self, address: &str) -> Option<()> {
+    /// Passes the blocks of one answer to the chain. Returns whether there were any, and it has stored all.
+    async fn fetch_blocks(&self, address: &str) -> bool {
         let set = &self.history.epoch().set;
         let first = self.query.height().next();
         let request = Request::BlocksFrom(first).encode();
-        let answer = self.mesh.inquire(address, request, BLOCKS_WITHIN).await?;
+        let Some(answer) = self.mesh.inquire(address, request, BLOCKS_TIMEOUT).await else {
+            return false;
+        };
         let blocks = fetch::decode(answer.bytes, set).await;
         for (height, block) in (first.0..).map(Height).zip(blocks) {
             if block.header.height != height
                 || !CertifiedHeader::from_block(&block).is_decided_by(set)
             {
-                return None;
+                return false;
             }
             self.chain.offer_block(block);
-            self.query.reaches(height, BLOCKS_WITHIN).await.then_some(())?;
+            if !self.query.reaches(height, BLOCKS_TIMEOUT).await {
+                return false;
+            }
         }
-        (self.query.height() >= first).then_some(())
+        self.query.height() >= first
     }
 
     fn other_obstacle(&self) -> Option<&'static str> {
@@ -174,13 +202,16 @@ impl UnconnectedCatchUp {
             && self.mesh.counters().unauthenticated > 0;
         if is_refused && !self.has_registered_key {
             Some(REFUSED)
+        } else if knows_nobody && self.validators().count() > 1 {
+            Some(UNKNOWN_KEYS)
         } else {
-            (knows_nobody && self.validators().count() > 1).then_some(UNKNOWN_KEYS)
+            None
         }
     }
 
     /// The validators with their member keys.
     fn validators(&self) -> impl Iterator<Item = (Peer, PublicKey)> + '_ {
-        (0..).zip(self.history.epoch().set.validators().iter().map(|it| it.member_key))
+        (0..)
+            .zip(self.history.epoch().set.validators().iter().map(|validator| validator.member_key))
     }
 }

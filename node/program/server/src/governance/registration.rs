@@ -20,7 +20,7 @@ use cairn_query::Query;
 use tokio::{sync::watch, task::block_in_place, time::sleep};
 
 use super::submit;
-use crate::status::LOOK;
+use crate::status::POLL_INTERVAL;
 
 /// The interval between two registrations, as long as no block has one.
 const REGISTER_EVERY: Duration = Duration::from_secs(10);
@@ -74,7 +74,7 @@ impl Registration {
             let waits = waits.map(|why| format!(", and {why}")).unwrap_or_default();
             let why = format!("{lacks_key}: the validator does that by itself{waits}");
             self.not_voting_because.send_replace(Some(why));
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 

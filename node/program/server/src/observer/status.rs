@@ -12,14 +12,14 @@ use tokio::{sync::watch, time::sleep};
 use crate::{
     config::ObserverConfig,
     epoch::Node,
-    status::{LOOK, QuorumView, count_damage},
+    status::{POLL_INTERVAL, QuorumView, count_damage},
 };
 
 /// Why an observer does not vote.
 pub(crate) const NO_VOTE: &str = "it is an observer";
 
 /// Reads are refused until the status says ready, so it is renewed more often before that.
-const LOOK_WHILE_NOT_READY: Duration = Duration::from_millis(50);
+const POLL_INTERVAL_WHILE_NOT_READY: Duration = Duration::from_millis(50);
 
 /// Metrics whose value 0 would look like a failed validator.
 const OF_VALIDATORS: &[&str] = &[
@@ -54,7 +54,7 @@ pub(super) fn publish(
     async move {
         loop {
             let status = complete(&node, reporter.status());
-            let pause = if status.ready { LOOK } else { LOOK_WHILE_NOT_READY };
+            let pause = if status.ready { POLL_INTERVAL } else { POLL_INTERVAL_WHILE_NOT_READY };
             sender.send_modify(|old| {
                 *old = NodeStatus {
                     sinks: old.sinks.clone(),

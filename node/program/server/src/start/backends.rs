@@ -45,7 +45,7 @@ pub fn open_store(
         Arc::new(store.map_err(store_failure)?)
     } else {
         let location = StoreLocation::new(config, &config.data, genesis, Arc::default())?;
-        location.open(DamagedBlocks::Refuse, &Findings::ignored())?.0
+        location.open(DamagedBlocks::Refuse, &Findings::ignored())?.store
     };
     crate::tiered::open_for_command(config, genesis, store)
 }
@@ -109,11 +109,13 @@ impl StoreLocation {
         metrics: Arc<Metrics>,
     ) -> Result<Self, Failure> {
         let record = ChangeRecord::read(path, config.store).map_err(store_failure)?;
-        let is_used = config.order == OrderKind::Tikv
+        let uses_tikv = config.order == OrderKind::Tikv
             || [config.store, record.active].contains(&StoreKind::Tikv)
             || TikvStore::is_in(path);
-        let cluster = config.tikv.as_ref().filter(|_| is_used);
-        let tikv = cluster.map(|it| Tikv::open(it, genesis.chain(), &metrics)).transpose()?;
+        let tikv = match &config.tikv {
+            Some(section) if uses_tikv => Some(Tikv::open(section, genesis.chain(), &metrics)?),
+            _ => None,
+        };
         let path = path.to_owned();
         let validator = config.name.clone();
         if let Some(tikv) = &tikv {
@@ -142,7 +144,7 @@ impl StoreLocation {
         self,
         damaged: DamagedBlocks,
         findings: &Findings,
-    ) -> Result<(Arc<dyn Store>, LockedStores), CannotStart> {
+    ) -> Result<OpenedStore, CannotStart> {
         let (directory, store): (_, Arc<dyn Store>) = match self.record.active {
             StoreKind::Embedded => {
                 let store = self.open_embedded(damaged, findings)?;
@@ -157,7 +159,7 @@ impl StoreLocation {
         if ChangeRecord::read(&self.path, self.record.active)? != self.record {
             return Err(StoreError::InUse { path: self.path.display().to_string() }.into());
         }
-        Ok((store, LockedStores { location: self, directory }))
+        Ok(OpenedStore { store, stores: LockedStores { location: self, directory } })
     }
 
     fn open_tikv(
@@ -175,7 +177,7 @@ impl StoreLocation {
         if self.wanted != StoreKind::Tikv || may_be_alone {
             tikv.check_has_store(&self.path, &self.validator)?;
         }
-        tikv.store(&self.path, &self.genesis, &self.validator, self.backup.as_ref(), findings)
+        tikv.open_store(&self.path, &self.genesis, &self.validator, self.backup.as_ref(), findings)
     }
 
     fn open_embedded(
@@ -188,7 +190,7 @@ impl StoreLocation {
         let opened = Embedded::open_recording(&self.path, genesis, damaged, backup, findings);
         let opened = opened.map_err(|error| {
             let validators = History::last_validators(&self.genesis, &self.path);
-            let advice = match validators.map(|it| it.validators().len()) {
+            let advice = match validators.map(|set| set.validators().len()) {
                 Some(1) => "no other validator has the blocks of this chain: put the file back from a copy, or name a backup with the lost blocks in `retention.backup`; or make a new data directory with `cairn backup restore` or `cairn import`, which lacks the blocks after that backup or export",
                 _ => "start the validator: it fetches what is damaged from the others",
             };
@@ -201,6 +203,12 @@ impl StoreLocation {
         opened.count_flushes(self.metrics.snapshot.clone());
         Ok(opened)
     }
+}
+
+/// The active store, and the lock with which the other store can be opened or deleted.
+pub(super) struct OpenedStore {
+    pub(super) store: Arc<dyn Store>,
+    pub(super) stores: LockedStores,
 }
 
 /// The stores of a data directory that this process has locked.
@@ -240,7 +248,7 @@ impl Backends for LockedStores {
         let genesis = Arc::clone(genesis);
         if kind == StoreKind::Tikv {
             let space =
-                tikv.as_ref().expect("a configuration with that store has [tikv]").space()?;
+                tikv.as_ref().expect("a configuration with that store has [tikv]").claim_once()?;
             return Ok(Arc::new(TikvStore::open_beside(space, directory, genesis, validator)?));
         }
         let store = Embedded::open_beside(directory, genesis)?;
@@ -254,10 +262,14 @@ impl Backends for LockedStores {
             return Embedded::delete(&self.directory);
         }
         let has_keys = self.exists(kind);
-        if has_keys && tikv.is_none() {
-            tracing::warn!(target: LOG_TARGET, validator, "unused keys of this validator stay in TiKV, because [tikv] is missing");
-        }
-        let space = tikv.as_ref().filter(|_| has_keys).map(Tikv::space).transpose()?;
+        let space = match tikv {
+            _ if !has_keys => None,
+            Some(tikv) => Some(tikv.claim_once()?),
+            None => {
+                tracing::warn!(target: LOG_TARGET, validator, "unused keys of this validator stay in TiKV, because [tikv] is missing");
+                None
+            }
+        };
         TikvStore::delete(space.as_ref(), &self.directory, validator)
     }
 }

@@ -27,12 +27,12 @@ use cairn_keys as keys;
 use cairn_keys::member::MemberKey;
 use cairn_ledger::genesis::Genesis;
 use cairn_store::{Directory, replace};
-use tokio::{net::TcpListener, sync::watch, time::sleep};
+use tokio::{sync::watch, time::sleep};
 
 use super::{
     genesis::read_genesis,
     http::HttpServices,
-    listeners::{clone_listener, listen},
+    listeners::{EarlyAdminPort, clone_listener, listen},
     shutdown::ShutdownSignal,
 };
 use crate::{
@@ -43,13 +43,13 @@ use crate::{
 pub(super) const LOG_TARGET: &str = "cairn_node::node::founding";
 
 /// Interval at which the genesis file is checked.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Larger than the genesis of the most validators.
 const GENESIS_BYTES_MAX: u64 = 1 << 20;
 
 /// Files that a chain has in a data directory.
-const TRACES: [&str; 4] = ["store.json", "blocks", "journal", "raft"];
+const CHAIN_FILES: [&str; 4] = ["store.json", "blocks", "journal", "raft"];
 
 /// The genesis that a data directory was founded with.
 const PINNED: &str = "genesis.json";
@@ -63,31 +63,31 @@ const KEY_LOST_TEXT: &[u8] = b"# The volume with this validator's consensus key 
 /// What a validator keeps from founding when it starts.
 pub(super) struct FoundedNode {
     pub(super) http: HttpServices,
-    pub(super) admin: TcpListener,
+    pub(super) admin: EarlyAdminPort,
     pub(super) shutdown: ShutdownSignal,
-    /// The admin port as it was while founding: it answers until this is dropped.
-    pub(super) answering: watch::Sender<bool>,
 }
 
 /// The state of a genesis file.
 #[derive(Debug, PartialEq, Eq)]
 enum GenesisFile {
-    Nothing,
-    /// It is incomplete: it is being written.
-    Half,
-    /// It is complete. The start checks whether it is valid.
-    Whole,
+    Missing,
+    /// The file is being written.
+    Partial,
+    /// The start checks later whether the file is valid.
+    Complete,
 }
 
 /// Whether the validator has to make its keys and to wait.
 ///
 /// # Errors
-/// When there is no genesis, but a chain: what is missing then is not for this node to make.
+/// When the data directory has a chain, but no genesis. New keys could not replace the lost ones.
 pub(super) fn is_due(config: &Config) -> Result<bool, Failure> {
-    if pinned(config).exists() || find(&config.genesis)? == GenesisFile::Whole {
+    if pinned_path(config).exists()
+        || inspect_genesis_file(&config.genesis)? == GenesisFile::Complete
+    {
         return Ok(false);
     }
-    let Some(trace) = TRACES.iter().find(|name| config.data.join(name).exists()) else {
+    let Some(chain_file) = CHAIN_FILES.iter().find(|name| config.data.join(name).exists()) else {
         return Ok(true);
     };
     Err(Failure::new(
@@ -95,23 +95,23 @@ pub(super) fn is_due(config: &Config) -> Result<bool, Failure> {
         format!(
             "the genesis file {} is missing or empty, and {} says that there is a chain already; its genesis belongs there",
             config.genesis.display(),
-            config.data.join(trace).display()
+            config.data.join(chain_file).display()
         ),
     ))
 }
 
-/// Makes the keys, shows them, waits. Nothing when the validator was told to end meanwhile.
-pub(super) async fn wait(config: &Config) -> Result<Option<FoundedNode>, Failure> {
-    // Durably: the keys in it must not go with its name.
+/// Makes the keys, shows them at the admin port, and waits. Returns `None` after a signal to end.
+pub(super) async fn wait_for_genesis(config: &Config) -> Result<Option<FoundedNode>, Failure> {
+    // The directory is synced, because a crash that loses its name would lose the keys.
     keys::make_directory(&config.data).map_err(|error| create_dir_failure(&config.data, error))?;
     let _directory = Directory::lock(&config.data).map_err(store_failure)?;
-    // Before the keys: a busy port must change no file.
-    let admin = listen(config.listen.admin, "admin")?;
+    // The port comes before the keys, because a busy port must change no file.
+    let listener = listen(config.listen.admin, "admin")?;
     let http = HttpServices::open(config)?;
     let identity = tokio::task::block_in_place(|| make_keys(config))?;
     let mut shutdown = ShutdownSignal::listen()?;
 
-    let said = waiting_for(config, &identity, &http);
+    let first_status = founding_status(config, &identity, &http);
     tracing::info!(
         target: LOG_TARGET,
         validator = identity.validator,
@@ -120,35 +120,36 @@ pub(super) async fn wait(config: &Config) -> Result<Option<FoundedNode>, Failure
         genesis = %config.genesis.display(),
         "founding: waits for a genesis that names these keys"
     );
-    let (status, shown) = watch::channel(said);
+    let (status, status_receiver) = watch::channel(first_status);
     let metrics = Arc::clone(&http.admin.metrics);
     let router = Admin {
         identity,
         genesis: None,
-        status: shown,
+        status: status_receiver,
         metrics,
         mempool: None,
         query: None,
         recovery: None,
     }
     .router();
-    let clone = clone_listener(&admin)?;
-    let (answering, stop) = watch::channel(false);
+    let clone = clone_listener(&listener)?;
+    let (stop_server, stop) = watch::channel(false);
     let server = tokio::spawn(serve(clone, router, http.admin.clone(), stop));
 
     tokio::select! {
-        found = until_whole(&config.genesis, &status) => found?,
+        waited = wait_until_complete(&config.genesis, &status) => waited?,
         () = shutdown.requested() => {
-            answering.send_replace(true);
+            stop_server.send_replace(true);
             let _ = server.await;
             return Ok(None);
         }
     }
     tracing::info!(target: LOG_TARGET, genesis = %config.genesis.display(), "the genesis is there");
-    // Served until the store is open, which takes long when TiKV does not answer.
+    // This status is served until the store is open, which takes long when TiKV does not answer.
     let why = "has its genesis, and opens the store".to_owned();
     status.send_modify(|status| status.not_ready_because = Some(why));
-    Ok(Some(FoundedNode { http, admin, shutdown, answering }))
+    let admin = EarlyAdminPort { listener, stop_server };
+    Ok(Some(FoundedNode { http, admin, shutdown }))
 }
 
 fn make_keys(config: &Config) -> Result<Identity, Failure> {
@@ -160,7 +161,7 @@ fn make_keys(config: &Config) -> Result<Identity, Failure> {
             member_key: key,
         });
     }
-    // A start that ended between the two finds the first again.
+    // After a crash between the two keys, the next start reads the first and makes the second.
     let consensus = keys::read_or_make(&config.data.join("consensus.key"))?;
     let member = MemberKey::read_or_make(&config.member_key)?;
     check_signer(&member)?;
@@ -171,7 +172,7 @@ fn make_keys(config: &Config) -> Result<Identity, Failure> {
     })
 }
 
-fn waiting_for(config: &Config, identity: &Identity, http: &HttpServices) -> NodeStatus {
+fn founding_status(config: &Config, identity: &Identity, http: &HttpServices) -> NodeStatus {
     let why = format!("waits for the genesis file {}", config.genesis.display());
     NodeStatus {
         phase: Phase::Founding,
@@ -186,32 +187,35 @@ fn waiting_for(config: &Config, identity: &Identity, http: &HttpServices) -> Nod
     }
 }
 
-async fn until_whole(path: &Path, status: &watch::Sender<NodeStatus>) -> Result<(), Failure> {
-    let mut half = false;
+async fn wait_until_complete(
+    path: &Path,
+    status: &watch::Sender<NodeStatus>,
+) -> Result<(), Failure> {
+    let mut has_warned = false;
     loop {
-        match find(path)? {
-            GenesisFile::Whole => return Ok(()),
-            GenesisFile::Half if !half => {
-                half = true;
+        match inspect_genesis_file(path)? {
+            GenesisFile::Complete => return Ok(()),
+            GenesisFile::Partial if !has_warned => {
+                has_warned = true;
                 let why = format!("the genesis file {} ends in the middle", path.display());
                 tracing::warn!(target: LOG_TARGET, why, "waits for the rest of the genesis");
                 status.send_modify(|status| status.not_ready_because = Some(why));
             }
-            GenesisFile::Half | GenesisFile::Nothing => {}
+            GenesisFile::Partial | GenesisFile::Missing => {}
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
-/// Looks at a genesis file. Kubernetes puts files there whole, and `cairn genesis new` does; `cp`
-/// and editors do not, and a file that is empty for a moment must not end a validator.
-fn find(path: &Path) -> Result<GenesisFile, Failure> {
+/// Kubernetes and `cairn genesis new` write the file atomically, but `cp` and editors do not. A file that
+/// is empty for a moment must not end a validator.
+fn inspect_genesis_file(path: &Path) -> Result<GenesisFile, Failure> {
     let mut bytes = Vec::new();
     let read = fs::File::open(path)
         .and_then(|file| file.take(GENESIS_BYTES_MAX + 1).read_to_end(&mut bytes));
     match read {
         Ok(_) => {}
-        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(GenesisFile::Nothing),
+        Err(error) if error.kind() == ErrorKind::NotFound => return Ok(GenesisFile::Missing),
         Err(error) => {
             let error = in_file(path)(error);
             return Err(Failure::new(ExitCode::Genesis, format!("the genesis file {error}")));
@@ -219,23 +223,23 @@ fn find(path: &Path) -> Result<GenesisFile, Failure> {
     }
     let is_too_large = bytes.len() as u64 > GENESIS_BYTES_MAX;
     match serde_json::from_slice::<serde::de::IgnoredAny>(&without_mark(bytes)) {
-        Err(error) if error.is_eof() && !is_too_large => Ok(GenesisFile::Half),
-        _ => Ok(GenesisFile::Whole),
+        Err(error) if error.is_eof() && !is_too_large => Ok(GenesisFile::Partial),
+        _ => Ok(GenesisFile::Complete),
     }
 }
 
-fn pinned(config: &Config) -> PathBuf {
+fn pinned_path(config: &Config) -> PathBuf {
     config.data.join(PINNED)
 }
 
-/// The genesis, or the copy of it that was pinned when there was one.
-pub(super) fn genesis(config: &Config) -> Result<Genesis, Failure> {
-    let pinned = pinned(config);
+/// Reads the configured genesis, which must be of the pinned chain. If its file is gone, reads the pinned copy.
+pub(super) fn read_given_or_pinned(config: &Config) -> Result<Genesis, Failure> {
+    let pinned = pinned_path(config);
     if !pinned.exists() {
         return read_genesis(&config.genesis);
     }
     let kept = read_genesis(&pinned)?;
-    if find(&config.genesis)? == GenesisFile::Nothing {
+    if inspect_genesis_file(&config.genesis)? == GenesisFile::Missing {
         tracing::info!(
             target: LOG_TARGET, genesis = %pinned.display(),
             "the genesis file is gone: the pinned copy counts"
@@ -258,11 +262,10 @@ pub(super) fn genesis(config: &Config) -> Result<Genesis, Failure> {
     ))
 }
 
-/// Whether the keys that the genesis must name are there at all. One may be missing: the consensus key
-/// on an empty volume, beside a member key that is kept elsewhere. The chain knows its owner, who may
-/// follow.
-pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
-    if config.observer.is_some() || is_new(config, genesis) || returns_without_key(config) {
+/// Makes the keys of a new member, and fails if a key of a known member is missing. Only the consensus key
+/// may be missing, as on an empty volume whose member key is kept elsewhere. The validator then follows.
+pub(super) fn check_keys_exist(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
+    if config.observer.is_some() || is_new_member(config, genesis) || returns_without_key(config) {
         keys::make_directory(&config.data)
             .map_err(|error| create_dir_failure(&config.data, error))?;
         let _directory = Directory::lock(&config.data).map_err(store_failure)?;
@@ -272,8 +275,9 @@ pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Fail
     let is_key_lost = config.member_key.exists()
         && (is_key_loss_recorded(config) || is_empty_volume(&config.data));
     for key in [&consensus, &config.member_key] {
-        let may_lack = (is_key_lost || may_have_changed(config, genesis)) && key == &consensus;
-        if !key.exists() && !may_lack {
+        let may_be_missing =
+            (is_key_lost || may_have_changed(config, genesis)) && key == &consensus;
+        if !key.exists() && !may_be_missing {
             return Err(Failure::new(
                 ExitCode::Key,
                 format!(
@@ -289,7 +293,7 @@ pub(super) fn check_there(config: &Config, genesis: &Genesis) -> Result<(), Fail
 
 /// Whether this is the first start of a member that the genesis does not have. In a chain of protocol 2,
 /// an election can admit it with the keys that it makes.
-fn is_new(config: &Config, genesis: &Genesis) -> bool {
+fn is_new_member(config: &Config, genesis: &Genesis) -> bool {
     may_have_changed(config, genesis)
         && is_empty_volume(&config.data)
         && genesis.validators().iter().all(|founder| founder.name != config.name)
@@ -321,11 +325,11 @@ fn is_empty_volume(data: &Path) -> bool {
 
 /// Whether there are files of a chain in a data directory.
 pub(crate) fn has_chain(data: &Path) -> bool {
-    TRACES.iter().any(|name| data.join(name).exists())
+    CHAIN_FILES.iter().any(|name| data.join(name).exists())
 }
 
-/// Whether the genesis names the consensus key that was made here. It does not name the key of a non-voter.
-pub(super) fn check_named(
+/// Fails unless the genesis names the consensus key on the volume, or the named key is known to be lost.
+pub(super) fn check_consensus_key(
     config: &Config,
     genesis: &Genesis,
     me: ValidatorIndex,
@@ -352,8 +356,8 @@ pub(super) fn check_named(
     ))
 }
 
-/// Writes down that the key which the chain knows is lost, before another one is made: without that,
-/// the other one would be taken for a wrong one at the next start.
+/// Records that the key which the chain knows is lost, before a new key is made. Otherwise the next start
+/// would reject the new key.
 fn record_key_loss(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
     tracing::warn!(
         target: LOG_TARGET,
@@ -365,10 +369,10 @@ fn record_key_loss(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
     replace(&mark, |file| file.write_all(KEY_LOST_TEXT)).map_err(store_failure)
 }
 
-/// Keeps the genesis, so that the validator can start without the file. When the store was
-/// opened: from then on the directory is known to be this chain's.
+/// Copies the genesis into the data directory, so that the validator can start without the file. Call it
+/// after the store was opened, which proves that the directory belongs to this chain.
 pub(super) fn pin(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
-    let pinned = pinned(config);
+    let pinned = pinned_path(config);
     if read_genesis(&pinned).is_ok_and(|kept| kept == *genesis) {
         return Ok(());
     }
@@ -394,10 +398,14 @@ mod tests {
         for bytes in [marked.clone().into_bytes(), wide] {
             fs::write(&path, bytes).unwrap();
             assert_eq!(read_genesis(&path).unwrap().chain(), genesis.chain());
-            assert_eq!(find(&path).unwrap(), GenesisFile::Whole);
+            assert_eq!(inspect_genesis_file(&path).unwrap(), GenesisFile::Complete);
         }
         fs::write(&path, &marked[..marked.len() / 2]).unwrap();
-        assert_eq!(find(&path).unwrap(), GenesisFile::Half, "it is being written");
+        assert_eq!(
+            inspect_genesis_file(&path).unwrap(),
+            GenesisFile::Partial,
+            "it is being written"
+        );
         fs::remove_file(&path).unwrap();
     }
 }

@@ -19,7 +19,11 @@ use crate::config::Config;
 /// # Errors
 /// One sentence, and the exit code for it.
 pub fn genesis_of(config: &Config) -> Result<Genesis, Failure> {
-    if config.create_keys { founding::genesis(config) } else { read_genesis(&config.genesis) }
+    if config.create_keys {
+        founding::read_given_or_pinned(config)
+    } else {
+        read_genesis(&config.genesis)
+    }
 }
 
 pub(super) fn read_genesis(path: &Path) -> Result<Genesis, Failure> {
@@ -30,15 +34,16 @@ pub(super) fn read_genesis(path: &Path) -> Result<Genesis, Failure> {
     Genesis::from_json(&text).map_err(|error| failed(error.to_string()))
 }
 
-pub(super) fn find_me(
+/// The index of this validator in the genesis, which must have its name and its member key.
+pub(super) fn find_own_index(
     genesis: &Genesis,
     config: &Config,
     member_key: &MemberKey,
 ) -> Result<ValidatorIndex, Failure> {
     let failed = |why: String| Failure::new(ExitCode::Genesis, why);
-    let found = genesis.validators().iter().find(|validator| validator.name == config.name);
-    let Some(validator) = found else {
-        let names: Vec<_> = genesis.validators().iter().map(|v| v.name.as_str()).collect();
+    let validators = genesis.validators();
+    let Some(validator) = validators.iter().find(|validator| validator.name == config.name) else {
+        let names: Vec<_> = validators.iter().map(|validator| validator.name.as_str()).collect();
         let name = &config.name;
         let names = names.join(", ");
         return Err(failed(format!(

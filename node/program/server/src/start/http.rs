@@ -47,7 +47,7 @@ impl HttpServices {
     }
 }
 
-pub(super) fn settings(config: &Config, access: Arc<Access>) -> ApiSettings {
+pub(super) fn api_settings(config: &Config, access: Arc<Access>) -> ApiSettings {
     ApiSettings {
         advertised_streams_url: config.api.advertised_streams_url.clone(),
         streams_port: config.listen.api_events.port(),

@@ -1,6 +1,6 @@
 //! Opens genesis, member key, store and signing state, before anything is started.
 
-use std::sync::Arc;
+use std::{path::Path, sync::Arc};
 
 use cairn_base::exit::Failure;
 use cairn_chain::role::Role;
@@ -11,9 +11,9 @@ use cairn_store::{DamagedBlocks, Findings, Store};
 
 use super::{
     Tikv,
-    backends::{LockedStores, StoreLocation},
+    backends::{LockedStores, OpenedStore, StoreLocation},
     founding,
-    genesis::find_me,
+    genesis::find_own_index,
     genesis_of,
     http::HttpServices,
     read_history,
@@ -31,7 +31,7 @@ use crate::{
     recovery::{adopt_spare_key, fork},
 };
 
-/// What was opened before anything was started.
+/// The files of a node, opened and checked. No task runs yet.
 pub(crate) struct OpenedNode {
     pub(crate) genesis: Arc<Genesis>,
     pub(crate) history: Arc<History>,
@@ -57,23 +57,24 @@ impl OpenedNode {
         fork::check_none_recorded(&config.data)?;
         let genesis = Arc::new(genesis_of(config)?);
         if config.create_keys {
-            founding::check_there(config, &genesis)?;
+            founding::check_keys_exist(config, &genesis)?;
         }
         let member_key = MemberKey::read(&config.member_key)?;
         if !founding::may_have_changed(config, &genesis) {
-            let me = find_me(&genesis, config, &member_key)?;
+            let me = find_own_index(&genesis, config, &member_key)?;
             if config.create_keys {
-                founding::check_named(config, &genesis, me)?;
+                founding::check_consensus_key(config, &genesis, me)?;
             }
         }
         let is_validator = config.observer.is_none();
-        if is_validator
-            && !config.data.join("store.json").exists()
-            && !History::was_changed(&config.data)
-        {
+        if is_validator && is_at_genesis(&config.data) {
+            // This check comes early, so that a wrong order creates no store.
             check_order(config, genesis.rules(), genesis.set())?;
         }
-        let http = http.map_or_else(|| HttpServices::open(config), Ok)?;
+        let http = match http {
+            Some(http) => http,
+            None => HttpServices::open(config)?,
+        };
         std::fs::create_dir_all(&config.data)
             .map_err(|error| create_dir_failure(&config.data, error))?;
         let location =
@@ -81,7 +82,7 @@ impl OpenedNode {
         let tikv = location.tikv.clone();
         let has_peers = has_peers(config, &genesis, &member_key);
         let damaged = if has_peers { DamagedBlocks::Fetch } else { DamagedBlocks::Refuse };
-        let (store, stores) = location.open(damaged, findings)?;
+        let OpenedStore { store, stores } = location.open(damaged, findings)?;
         if config.create_keys {
             founding::pin(config, &genesis)?;
         }
@@ -89,19 +90,20 @@ impl OpenedNode {
         if is_validator {
             check_order(config, history.rules(), &history.epoch().set)?;
         }
-        match &tikv {
-            Some(tikv) if history.rules().has_direct_path() || config.order != OrderKind::Tikv => {
-                tikv.try_claim()?
+        if let Some(tikv) = &tikv {
+            let needs_log = config.order == OrderKind::Tikv && !history.rules().has_direct_path();
+            if needs_log {
+                tikv.claim()?;
+            } else {
+                tikv.claim_if_reachable()?;
             }
-            Some(tikv) => drop(tikv.claim()?),
-            None => {}
         }
-        let role = Peers::of(config, &genesis, &history, &member_key)?.role;
+        let role = Peers::new(config, &genesis, &history, &member_key)?.role;
         Ok(Self { genesis, history, role, has_peers, member_key, store, stores, tikv, http })
     }
 
     /// Opens the signing state, and records whether the node has lost its blocks. `None` for an observer.
-    pub(crate) fn signing(
+    pub(crate) fn open_signing(
         &self,
         config: &Config,
         findings: &Findings<Problem>,
@@ -112,12 +114,13 @@ impl OpenedNode {
             _ => Ok(()),
         };
         if config.observer.is_some() {
-            return record_if_empty().map(|()| None);
+            record_if_empty()?;
+            return Ok(None);
         }
         check_not_misplaced(config)?;
         // A directory that was restored from a backup lacks the newest blocks. Opening makes a new key.
         let has_signing_state =
-            ["consensus.key", "journal"].iter().any(|it| config.data.join(it).exists());
+            ["consensus.key", "journal"].iter().any(|name| config.data.join(name).exists());
         if self.has_peers && !has_signing_state {
             CatchingUp::record(&config.data).map_err(store_failure)?;
         }
@@ -141,6 +144,11 @@ impl OpenedNode {
         }
         Ok(Some(signing))
     }
+}
+
+/// Whether the directory has no store yet, and no record of a change of the federation.
+fn is_at_genesis(data: &Path) -> bool {
+    !data.join("store.json").exists() && !History::was_changed(data)
 }
 
 /// Whether another validator exists now, from which the node can fetch what it has lost.

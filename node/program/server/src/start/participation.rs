@@ -14,42 +14,46 @@ use crate::{
     epoch::{EpochOpener, EpochRuntime, LogEnd, Node, signing::Signing},
     failures::fatal_failure,
     observer::RunningObserver,
-    status::LOOK,
+    status::POLL_INTERVAL,
 };
 
 pub(super) enum Participation {
-    /// With the epoch that runs, if one does.
-    Validator(Box<EpochOpener>, Option<EpochRuntime>),
+    Validator {
+        opener: Box<EpochOpener>,
+        /// `None` if the process ends between two epochs.
+        epoch: Option<EpochRuntime>,
+    },
     Observer(RunningObserver),
 }
 
 impl Participation {
-    /// `voting` is the signing state and the mesh port of a validator.
+    /// Only a validator has `signing` and `mesh_port`.
     pub(super) async fn start(
         node: &Arc<Node>,
         history: Arc<History>,
-        voting: Option<(Signing, TcpListener)>,
+        signing: Option<Signing>,
+        mesh_port: Option<TcpListener>,
         status: watch::Sender<NodeStatus>,
     ) -> Result<Self, Failure> {
         if let Some(settings) = node.config.observer {
             return Ok(Self::Observer(RunningObserver::start(node, settings, history, status)));
         }
-        let (signing, mesh) = voting.expect("only an observer lacks them");
-        let epochs = Box::new(EpochOpener::new(Arc::clone(node), mesh, status));
-        let epoch = epochs.begin(history, Some(signing)).await?;
-        Ok(Self::Validator(epochs, Some(epoch)))
+        let mesh_port = mesh_port.expect("a validator has a mesh port");
+        let opener = Box::new(EpochOpener::new(Arc::clone(node), mesh_port, status));
+        let epoch = opener.begin(history, signing).await?;
+        Ok(Self::Validator { opener, epoch: Some(epoch) })
     }
 
     pub(super) fn recovery(&self) -> Option<Arc<dyn Recovery>> {
         match self {
-            Self::Validator(epochs, _) => Some(Arc::clone(&epochs.recovery) as _),
+            Self::Validator { opener, .. } => Some(Arc::clone(&opener.recovery) as _),
             Self::Observer(_) => None,
         }
     }
 
     pub(super) fn quorum_height(&self) -> Arc<dyn QuorumHeight> {
         match self {
-            Self::Validator(epochs, _) => Arc::clone(&epochs.quorum_height) as _,
+            Self::Validator { opener, .. } => Arc::clone(&opener.quorum_height) as _,
             Self::Observer(observer) => Arc::clone(&observer.freshness) as _,
         }
     }
@@ -57,12 +61,7 @@ impl Participation {
     /// Waits for a reason to end. After a signal the chain goes on until [`Self::stop`].
     pub(super) async fn run(&mut self, shutdown: &mut ShutdownSignal) -> Result<(), Failure> {
         match self {
-            Self::Validator(epochs, running) => {
-                let first = running.take().expect("it runs once");
-                let (reason, last) = run_epochs(epochs, first, shutdown).await;
-                *running = last;
-                reason
-            }
+            Self::Validator { opener, epoch } => run_epochs(opener, epoch, shutdown).await,
             Self::Observer(observer) => tokio::select! {
                 () = shutdown.requested() => Ok(()),
                 failure = observer.failed() => Err(failure),
@@ -72,75 +71,78 @@ impl Participation {
 
     pub(super) async fn stop(self) -> Result<(), Failure> {
         match self {
-            Self::Validator(_, Some(epoch)) => _ = epoch.end().await.map_err(fatal_failure)?,
-            Self::Validator(_, None) => {}
+            Self::Validator { epoch: Some(epoch), .. } => {
+                epoch.end().await.map_err(fatal_failure)?;
+            }
+            Self::Validator { epoch: None, .. } => {}
             Self::Observer(observer) => observer.stop().await,
         }
         Ok(())
     }
 }
 
-/// Returns the reason to end, and the epoch that still runs.
+/// Runs one epoch after the other, until the process has to end. An epoch that still runs then is left in `running`.
 async fn run_epochs(
-    epochs: &EpochOpener,
-    mut epoch: EpochRuntime,
+    opener: &EpochOpener,
+    running: &mut Option<EpochRuntime>,
     shutdown: &mut ShutdownSignal,
-) -> (Result<(), Failure>, Option<EpochRuntime>) {
-    loop {
-        if let Some(reason) = reason_to_end(&epoch, shutdown).await {
-            break (reason, Some(epoch));
+) -> Result<(), Failure> {
+    while let Some(epoch) = running.take() {
+        if let Ending::Process(result) = wait_for_ending(&epoch, shutdown).await {
+            *running = Some(epoch);
+            return result;
         }
-        epochs.node.mempool.set_order(None);
+        opener.node.mempool.set_order(None);
         let wants_snapshot = epoch.wants_snapshot.load(Ordering::Relaxed);
-        let next = match epoch.end().await {
-            Ok(_) if wants_snapshot => {
-                let joined = tokio::select! {
-                    () = shutdown.requested() => break (Ok(()), None),
-                    joined = epochs.join() => joined,
-                };
-                match joined {
-                    Ok(history) => epochs.begin(history, None).await,
-                    Err(failure) => Err(failure),
-                }
+        let chain_end = epoch.end().await.map_err(fatal_failure)?;
+        let next = if wants_snapshot {
+            let history = tokio::select! {
+                () = shutdown.requested() => return Ok(()),
+                joined = opener.join_from_snapshot() => joined?,
+            };
+            opener.begin(history, None).await?
+        } else {
+            match chain_end {
+                ChainEnd::ValidatorsChanged => opener.begin_next().await?,
+                ChainEnd::DuplicateGone => opener.restart_without_duplicate().await?,
+                ChainEnd::Stopped => opener.restart_after_log_damage().await?,
             }
-            Ok(ChainEnd::ValidatorsChanged) => epochs.next().await,
-            Ok(ChainEnd::DuplicateGone) => epochs.without_duplicate().await,
-            Ok(ChainEnd::Stopped) => epochs.again().await,
-            Err(fatal) => break (Err(fatal_failure(fatal)), None),
         };
-        match next {
-            Ok(next) => epoch = next,
-            Err(failure) => break (Err(failure), None),
-        }
+        *running = Some(next);
     }
+    Ok(())
 }
 
-/// Why the validator has to end; nothing when only the epoch has ended.
-async fn reason_to_end(
-    epoch: &EpochRuntime,
-    shutdown: &mut ShutdownSignal,
-) -> Option<Result<(), Failure>> {
-    let mut look = tokio::time::interval(LOOK);
+/// What has to end.
+enum Ending {
+    /// The epoch ends, and another begins.
+    Epoch,
+    /// The process ends with this result.
+    Process(Result<(), Failure>),
+}
+
+async fn wait_for_ending(epoch: &EpochRuntime, shutdown: &mut ShutdownSignal) -> Ending {
+    let mut ticks = tokio::time::interval(POLL_INTERVAL);
     loop {
         tokio::select! {
-            () = shutdown.requested() => return Some(Ok(())),
-            () = epoch.chain.ended() => return None,
-            _ = look.tick() => {
+            () = shutdown.requested() => return Ending::Process(Ok(())),
+            () = epoch.chain.ended() => return Ending::Epoch,
+            _ = ticks.tick() => {
                 if let Some(failure) = epoch.fork.get() {
-                    return Some(Err(failure.clone()));
+                    return Ending::Process(Err(failure.clone()));
                 }
                 if epoch.wants_snapshot.load(Ordering::Relaxed) {
-                    return None;
+                    return Ending::Epoch;
                 }
                 match &*epoch.log_ended.borrow() {
                     None => {}
-                    Some(LogEnd::Failed(failure)) => return Some(Err(failure.clone())),
+                    Some(LogEnd::Failed(failure)) => return Ending::Process(Err(failure.clone())),
                     Some(LogEnd::Damaged(why)) => {
                         tracing::warn!(
                             target: LOG_TARGET, why,
                             "the ordered log is damaged: it is opened again"
                         );
-                        return None;
+                        return Ending::Epoch;
                     }
                 }
             }

@@ -9,7 +9,7 @@ use crate::LOG_TARGET;
 pub(super) struct PidFile(PathBuf);
 
 impl PidFile {
-    /// Nothing if the configuration is on a read-only file system, as in a container.
+    /// Returns `None` if the configuration is on a read-only file system, as in a container.
     pub(super) fn write(home: &Path) -> Option<Self> {
         let path = home.join("pid");
         match std::fs::write(&path, format!("{}\n", std::process::id())) {
@@ -24,8 +24,8 @@ impl PidFile {
 
 impl Drop for PidFile {
     fn drop(&mut self) {
-        let own = std::process::id().to_string();
-        if std::fs::read_to_string(&self.0).is_ok_and(|text| text.trim() == own) {
+        let own_id = std::process::id().to_string();
+        if std::fs::read_to_string(&self.0).is_ok_and(|text| text.trim() == own_id) {
             let _ = std::fs::remove_file(&self.0);
         }
     }

@@ -9,35 +9,32 @@ use axum::{
     routing::get,
 };
 use cairn_api::{Serving, serve};
-use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
+use tokio::{sync::watch, task::JoinHandle};
 
-use super::listeners::{clone_listener, listen};
+use super::listeners::{EarlyAdminPort, clone_listener, listen};
 
 const OPENING: &str = "opens the store; the log shows the progress\n";
 
 /// A usual start is faster than this, so scripts that wait for the port to open find a running node.
 const DELAY: Duration = Duration::from_secs(10);
 
-/// The admin port, and a server on it that ends when the sender is dropped.
-type Answering = (TcpListener, watch::Sender<bool>);
-
 /// Answers `/livez` with 200 and everything else with 503, once [`DELAY`] has passed.
-pub(super) struct Probes(JoinHandle<Option<Answering>>);
+pub(super) struct Probes(JoinHandle<Option<EarlyAdminPort>>);
 
 impl Probes {
     pub(super) fn start(address: SocketAddr, serving: Serving) -> Self {
         Self(tokio::spawn(async move {
             tokio::time::sleep(DELAY).await;
             // The start reports a busy port after it has opened the store.
-            let admin = listen(address, "admin").ok()?;
-            let (answering, stop) = watch::channel(false);
-            tokio::spawn(serve(clone_listener(&admin).ok()?, router(), serving, stop));
-            Some((admin, answering))
+            let listener = listen(address, "admin").ok()?;
+            let (stop_server, stop) = watch::channel(false);
+            tokio::spawn(serve(clone_listener(&listener).ok()?, router(), serving, stop));
+            Some(EarlyAdminPort { listener, stop_server })
         }))
     }
 
     /// Hands the port over; `None` if it was not opened.
-    pub(super) async fn end(self) -> Option<Answering> {
+    pub(super) async fn into_port(self) -> Option<EarlyAdminPort> {
         self.0.abort();
         self.0.await.ok().flatten()
     }

@@ -6,18 +6,24 @@ use cairn_accounts::Accounts;
 use cairn_api::{Admin, Api, ApiParts, Identity, NodeStatus, access::read_authorities, serve};
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_erasure::{Eraser, EraserParts};
+use cairn_keys::member::MemberKey;
 use cairn_ledger::genesis::Genesis;
 use cairn_links::{LinkSettings, Linker, LinkerParts};
 use cairn_mempool::Mempool;
+use cairn_mesh::SharedCredential;
+use cairn_query::Query;
 use cairn_search::Search;
 use cairn_sink::SinkHost;
 use cairn_store::{Located, Store};
 use cairn_telemetry::{metrics::Metrics, traces::Traces};
-use tokio::sync::watch;
+use tokio::{
+    sync::watch,
+    task::{JoinHandle, block_in_place},
+};
 
 use super::{
     Listeners, OpenedNode, ShutdownSignal,
-    http::settings,
+    http::api_settings,
     participation::Participation,
     store::{open_accounts, open_search},
 };
@@ -37,7 +43,10 @@ use crate::{
     tiered::{Readers, keep_filling},
 };
 
-/// A running validator.
+/// How long each task may take to finish its work when the node ends.
+const TASK_STOP_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// A running validator or observer.
 pub(super) struct Running {
     node: Arc<Node>,
     participation: Participation,
@@ -45,7 +54,8 @@ pub(super) struct Running {
     accounts: Arc<Accounts>,
     traces: Arc<Traces>,
     stop_serving: watch::Sender<bool>,
-    servers: Vec<tokio::task::JoinHandle<()>>,
+    /// The HTTP servers and the services. They end after `stop_serving`.
+    tasks: Vec<JoinHandle<()>>,
 }
 
 impl Running {
@@ -58,39 +68,19 @@ impl Running {
     ) -> Result<Self, Failure> {
         let OpenedNode { genesis, history, member_key, store, stores, tikv, http, .. } = opened;
         let metrics = Arc::clone(&http.api.metrics);
-        let delegator = Delegator {
-            member: member_key.clone(),
-            chain: genesis.chain(),
-            data: config.data.clone(),
-            metrics: Arc::clone(&metrics),
-        };
-        let credential = tokio::task::block_in_place(|| delegator.start())?;
-        let identity = Identity {
-            validator: config.name.clone(),
-            consensus_key: signing.as_ref().map_or(member_key.public(), |it| it.consensus_key),
-            member_key: member_key.public(),
-        };
+        let credential = start_delegate(&config, &genesis, &member_key, &metrics)?;
+        let identity = build_identity(&config, &member_key, signing.as_ref());
         let highest_stored_height =
-            signing.as_ref().map(|it| it.highest_stored_height).unwrap_or_default();
+            signing.as_ref().map(|signing| signing.highest_stored_height).unwrap_or_default();
         let store = stores.change_to(config.store, store, highest_stored_height)?;
         let traces = open_traces(&config, &genesis, &metrics)?;
         let mempool = open_mempool(&config, &store, &metrics);
         let (status_sender, status) = watch::channel(NodeStatus::default());
-        let sinks_status = status_sender.clone();
+        let services_status = status_sender.clone();
         let Readers { store: readable, query, tiered } =
-            tokio::task::block_in_place(|| Readers::open(&config, &genesis, &store, &metrics))
+            block_in_place(|| Readers::open(&config, &genesis, &store, &metrics))
                 .map_err(store_failure)?;
-        let eraser = tokio::task::block_in_place(|| {
-            Eraser::open(EraserParts {
-                store: Arc::clone(&readable),
-                query: Arc::clone(&query),
-                metrics: Arc::clone(&metrics),
-                data: config.data.clone(),
-                prunes: config.retention.is_some(),
-                scrub_every: config.scrub_every,
-            })
-        })
-        .map_err(store_failure)?;
+        let eraser = open_eraser(&config, &readable, &query, &metrics)?;
         let certifier =
             Certifier::new(Arc::clone(&query), Arc::clone(&metrics), Arc::clone(&eraser));
         let pruner = Arc::new(crate::pruning::open(&config, &genesis, &store, &metrics)?);
@@ -103,7 +93,7 @@ impl Running {
             data: config.data.clone(),
         });
         if let Some(members) = &config.desired_members {
-            // Each comparison with the chain reports the same errors.
+            // Ignore errors: each later comparison of the members with the chain reports them.
             let _ = note_members(members, &config.data, query.height());
         }
         let node = Node {
@@ -125,9 +115,9 @@ impl Running {
             chain_handle: parking_lot::Mutex::default(),
         };
         let node = Arc::new(node);
-        let voting = signing.zip(listeners.mesh);
-        let participation = Participation::start(&node, history, voting, status_sender).await?;
-        let Node { config, genesis, store, tikv, query, mempool, metrics, .. } = &*node;
+        let participation =
+            Participation::start(&node, history, signing, listeners.mesh, status_sender).await?;
+        let Node { config, genesis, store, query, mempool, metrics, .. } = &*node;
         let admin = Admin {
             identity,
             genesis: Some(Arc::clone(genesis)),
@@ -142,7 +132,7 @@ impl Running {
         store.scrub_every(config.scrub_every).map_err(store_failure)?;
         search.scrub_every(config.scrub_every).map_err(store_failure)?;
         if traces.are_on() {
-            tokio::spawn(tell_what_is_searchable(Arc::clone(&search), Arc::clone(&traces)));
+            tokio::spawn(trace_searchable_heights(Arc::clone(&search), Arc::clone(&traces)));
         }
         let api = Api::open(ApiParts {
             query: Arc::clone(query),
@@ -155,68 +145,21 @@ impl Running {
             quorum_height: participation.quorum_height(),
             highest_stored_height,
             pages: &cairn_explorer::Explorer,
-            settings: settings(config, http.access),
+            settings: api_settings(config, http.access),
         });
         node.certifier.attach(&api);
         api.link_with(Arc::clone(&node.linker));
         api.erase_with(Arc::clone(&node.eraser), Arc::clone(&node.certifier) as _);
-        drop(listeners.answering);
+        drop(listeners.stop_early_admin);
         let (stop_serving, stop) = watch::channel(false);
-        let http = [
-            (listeners.api, api.router(), http.api.clone()),
-            (listeners.api_events, api.events_router(), http.api),
-            (listeners.admin, admin.router(), http.admin),
+        let mut tasks = vec![
+            tokio::spawn(serve(listeners.api, api.router(), http.api.clone(), stop.clone())),
+            tokio::spawn(serve(listeners.api_events, api.events_router(), http.api, stop.clone())),
+            tokio::spawn(serve(listeners.admin, admin.router(), http.admin, stop.clone())),
         ];
-        let mut servers = Vec::from(http.map(|(listener, router, serving)| {
-            tokio::spawn(serve(listener, router, serving, stop.clone()))
-        }));
-        if let Some(tiered) = node.tiered.clone() {
-            servers.push(tokio::spawn(keep_filling(tiered, config.scrub_every, stop.clone())));
-        }
-        servers.push(tokio::spawn(keep_refilling(Arc::clone(&node), stop.clone())));
-        servers.push(tokio::spawn(crate::block_tree::maintain(Arc::clone(&node), stop.clone())));
-        let purger = Purger::new(Arc::clone(&node), Arc::clone(&search), api.streams());
-        let host = ErasingNode { node: Arc::clone(&node), purger, status: sinks_status.clone() };
-        servers.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));
-        if config.observer.is_none() {
-            let certifier = Arc::clone(&node.certifier);
-            let member = node.member_key.public();
-            servers.push(tokio::spawn(certifier.keep_taking_expiring(member, stop.clone())));
-        }
-        let links = LinkSettings {
-            file: config.links.clone(),
-            member: config.approves.then(|| node.member_key.clone()),
-            is_observer: config.observer.is_some(),
-        };
-        servers.push(tokio::spawn(Arc::clone(&node.linker).run(links, stop.clone())));
-        let sinks = SinkHost {
-            api: api.router(),
-            genesis: Arc::clone(genesis),
-            data: config.data.clone(),
-            metrics: Arc::clone(metrics),
-            status: sinks_status,
-        };
-        servers.extend(sinks.start(&config.sinks, stop)?);
-        tokio::spawn(volume::keep_measuring(config.data.clone(), Arc::clone(metrics)));
-        tokio::spawn(volume::keep_room(
-            config.data.clone(),
-            Arc::clone(mempool),
-            Arc::clone(metrics),
-        ));
-        if let Some(tikv) = tikv
-            && let Some(section) = config.tikv.as_ref().filter(|it| it.collect_garbage)
-        {
-            tokio::spawn(tikv.clone().collect_garbage(section.replace_collector));
-        }
-        tracing::info!(
-            target: LOG_TARGET,
-            validator = config.name,
-            chain = %genesis.chain(),
-            height = store.tip().height.0,
-            api = %config.listen.api,
-            "serving"
-        );
-        Ok(Self { node, participation, search, accounts, traces, stop_serving, servers })
+        tasks.extend(start_services(&node, &api, &search, services_status, stop)?);
+        log_serving(&node);
+        Ok(Self { node, participation, search, accounts, traces, stop_serving, tasks })
     }
 
     /// Waits for a reason to end, then ends in order.
@@ -224,17 +167,16 @@ impl Running {
         self,
         mut shutdown: ShutdownSignal,
     ) -> Result<(), Failure> {
-        let Self { node, mut participation, search, accounts, traces, stop_serving, servers } =
-            self;
+        let Self { node, mut participation, search, accounts, traces, stop_serving, tasks } = self;
         let reason = participation.run(&mut shutdown).await;
         stop_serving.send_replace(true);
         node.mempool.stop().await;
-        for server in servers {
-            let _ = tokio::time::timeout(Duration::from_secs(6), server).await;
+        for task in tasks {
+            let _ = tokio::time::timeout(TASK_STOP_TIMEOUT, task).await;
         }
         node.store.interrupt();
-        let ended = participation.stop().await;
-        tokio::task::block_in_place(|| {
+        let stopped = participation.stop().await;
+        block_in_place(|| {
             node.certifier.stop();
             search.stop();
             accounts.stop();
@@ -242,7 +184,7 @@ impl Running {
             node.store.stop();
             traces.stop();
         });
-        let ended = reason.and(ended);
+        let ended = reason.and(stopped);
         match &ended {
             Ok(()) => tracing::info!(target: LOG_TARGET, "ended"),
             Err(why) => tracing::error!(target: LOG_TARGET, %why, "ended by a failure"),
@@ -251,7 +193,109 @@ impl Running {
     }
 }
 
-/// Opens the traces of transactions.
+/// Starts the background work that outlives the epochs. Returns the tasks that end after `stop`; the
+/// others end with the runtime.
+fn start_services(
+    node: &Arc<Node>,
+    api: &Arc<Api>,
+    search: &Arc<Search>,
+    status: watch::Sender<NodeStatus>,
+    stop: watch::Receiver<bool>,
+) -> Result<Vec<JoinHandle<()>>, Failure> {
+    let Node { config, genesis, tikv, mempool, metrics, .. } = &**node;
+    let mut tasks = Vec::new();
+    if let Some(tiered) = node.tiered.clone() {
+        tasks.push(tokio::spawn(keep_filling(tiered, config.scrub_every, stop.clone())));
+    }
+    tasks.push(tokio::spawn(keep_refilling(Arc::clone(node), stop.clone())));
+    tasks.push(tokio::spawn(crate::block_tree::maintain(Arc::clone(node), stop.clone())));
+    let purger = Purger::new(Arc::clone(node), Arc::clone(search), api.streams());
+    let host = ErasingNode { node: Arc::clone(node), purger, status: status.clone() };
+    tasks.push(tokio::spawn(Arc::clone(&node.eraser).run(Arc::new(host), stop.clone())));
+    if config.observer.is_none() {
+        let certifier = Arc::clone(&node.certifier);
+        let member = node.member_key.public();
+        tasks.push(tokio::spawn(certifier.keep_taking_expiring(member, stop.clone())));
+    }
+    let links = LinkSettings {
+        file: config.links.clone(),
+        member: config.approves.then(|| node.member_key.clone()),
+        is_observer: config.observer.is_some(),
+    };
+    tasks.push(tokio::spawn(Arc::clone(&node.linker).run(links, stop.clone())));
+    let sinks = SinkHost {
+        api: api.router(),
+        genesis: Arc::clone(genesis),
+        data: config.data.clone(),
+        metrics: Arc::clone(metrics),
+        status,
+    };
+    tasks.extend(sinks.start(&config.sinks, stop)?);
+    tokio::spawn(volume::keep_measuring(config.data.clone(), Arc::clone(metrics)));
+    tokio::spawn(volume::watch_free_space(
+        config.data.clone(),
+        Arc::clone(mempool),
+        Arc::clone(metrics),
+    ));
+    if let Some(tikv) = tikv
+        && let Some(section) = &config.tikv
+        && section.collect_garbage
+    {
+        tokio::spawn(tikv.clone().collect_garbage(section.replace_collector));
+    }
+    Ok(tasks)
+}
+
+fn log_serving(node: &Node) {
+    tracing::info!(
+        target: LOG_TARGET,
+        validator = node.config.name,
+        chain = %node.genesis.chain(),
+        height = node.store.tip().height.0,
+        api = %node.config.listen.api,
+        "serving"
+    );
+}
+
+fn start_delegate(
+    config: &Config,
+    genesis: &Genesis,
+    member_key: &MemberKey,
+    metrics: &Arc<Metrics>,
+) -> Result<SharedCredential, Failure> {
+    let delegator = Delegator {
+        member: member_key.clone(),
+        chain: genesis.chain(),
+        data: config.data.clone(),
+        metrics: Arc::clone(metrics),
+    };
+    block_in_place(|| delegator.start()).map_err(Failure::from)
+}
+
+/// An observer has no consensus key, and shows its member key instead.
+fn build_identity(config: &Config, member_key: &MemberKey, signing: Option<&Signing>) -> Identity {
+    let member_key = member_key.public();
+    let consensus_key = signing.map_or(member_key, |signing| signing.consensus_key);
+    Identity { validator: config.name.clone(), consensus_key, member_key }
+}
+
+fn open_eraser(
+    config: &Config,
+    store: &Arc<dyn Store>,
+    query: &Arc<Query>,
+    metrics: &Arc<Metrics>,
+) -> Result<Arc<Eraser>, Failure> {
+    let parts = EraserParts {
+        store: Arc::clone(store),
+        query: Arc::clone(query),
+        metrics: Arc::clone(metrics),
+        data: config.data.clone(),
+        prunes: config.retention.is_some(),
+        scrub_every: config.scrub_every,
+    };
+    block_in_place(|| Eraser::open(parts)).map_err(store_failure)
+}
+
 fn open_traces(
     config: &Config,
     genesis: &Genesis,
@@ -266,8 +310,8 @@ fn open_traces(
         .map_err(|error| Failure::general(format!("no thread for traces: {error}")))
 }
 
-/// Until the end of the index.
-async fn tell_what_is_searchable(search: Arc<Search>, traces: Arc<Traces>) {
+/// Reports to the traces up to which height searches find transactions, until the index stops.
+async fn trace_searchable_heights(search: Arc<Search>, traces: Arc<Traces>) {
     // Only so many transactions are followed at a time, each until searches find it.
     let _waiting = search.register_waiter();
     let mut heights = search.heights();

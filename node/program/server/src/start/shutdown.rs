@@ -10,8 +10,8 @@ use tokio::{
 
 use super::founding::LOG_TARGET;
 
-/// Kubernetes tells the validator to end before it takes it out of its Services. Until then clients connect, and
-/// are served.
+/// Kubernetes sends SIGTERM before it has removed the pod from its Services. Clients still connect for this long,
+/// so the validator goes on serving them.
 const ENDPOINTS_PAUSE: Duration = Duration::from_secs(3);
 
 /// SIGTERM and Ctrl-C.
@@ -36,7 +36,7 @@ impl ShutdownSignal {
         })
     }
 
-    /// Returns when it is time to end. Callers drop this future and ask again, so what was heard is kept.
+    /// Returns when it is time to end. It is cancel safe: a later call remembers the signal.
     pub(super) async fn requested(&mut self) {
         let ends_at = match self.ends_at {
             Some(ends_at) => ends_at,

@@ -13,7 +13,7 @@ use cairn_store::{Store, StoreError};
 use cairn_telemetry::metrics::Metrics;
 
 use super::trust;
-use crate::{config::Config, purge::SearchPurges, store_failure};
+use crate::{LOG_TARGET, config::Config, purge::SearchPurges, store_failure};
 
 /// Reads the history of the validators, and checks it against the trust file.
 pub(crate) fn read_history(
@@ -28,7 +28,7 @@ pub(crate) fn read_history(
     Ok(Arc::new(history))
 }
 
-/// Lost copies of pruned blocks come from the backup.
+/// Reads the history. If its copies of pruned blocks are lost, restores them from the backup first.
 pub(crate) fn read_or_restore_history(
     config: &Config,
     genesis: &Arc<Genesis>,
@@ -57,9 +57,10 @@ fn check_first_protocol(
     genesis: &Genesis,
     store: &dyn Store,
 ) -> Result<(), Failure> {
-    let earlier = genesis.without_later_protocol();
-    let fits = |earlier: &Genesis| History::read(store, earlier, &config.data).is_ok();
-    let Some(earlier) = earlier.filter(fits) else { return Ok(()) };
+    let Some(earlier) = genesis.without_later_protocol() else { return Ok(()) };
+    if History::read(store, &earlier, &config.data).is_err() {
+        return Ok(());
+    }
     let named = genesis.protocol();
     let actual = earlier.protocol();
     let why = format!(
@@ -69,9 +70,10 @@ fn check_first_protocol(
     Err(Failure::new(ExitCode::Genesis, why))
 }
 
-/// Such a node keeps no index of searches or accounts, because both need all blocks.
+/// Whether the node cannot read some old blocks. It then keeps no index of searches or accounts, because both need all blocks.
 fn lacks_history(config: &Config, store: &dyn Store) -> bool {
-    config.retention.is_some() && config.history_backup().is_none() || store.pruned_to() > Height(0)
+    let prunes_without_backup = config.retention.is_some() && config.history_backup().is_none();
+    prunes_without_backup || store.pruned_to() > Height(0)
 }
 
 pub(super) fn open_accounts(
@@ -106,12 +108,12 @@ pub(super) fn open_search(
     if let Some(off) = off {
         let tip = query.history().tip();
         let is_known = |name: &String| {
-            tip.set().validators().iter().any(|it| it.name == *name)
-                || tip.record().observers().iter().any(|it| it.name == *name)
+            tip.set().validators().iter().any(|validator| validator.name == *name)
+                || tip.record().observers().iter().any(|observer| observer.name == *name)
         };
         if !off.nodes.is_empty() && !off.nodes.iter().any(is_known) {
             let subject = off.nodes.join(",");
-            tracing::warn!(target: "cairn_node::node", subject, "the search index is off, and search_on names no known validator or observer");
+            tracing::warn!(target: LOG_TARGET, subject, "the search index is off, and search_on names no known validator or observer");
         }
         metrics.search_off.set(1);
         return Ok(Arc::new(Search::switched_off(store, off)));

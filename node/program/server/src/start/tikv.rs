@@ -3,18 +3,15 @@
 
 use std::{path::Path, sync::Arc, time::Duration};
 
+use cairn_base::{
+    clock::Stopwatch,
+    exit::{ExitCode, Failure},
+};
 use cairn_ledger::{
     genesis::Genesis,
     ids::{ChainId, Position},
     validator_set::ValidatorSet,
 };
-use cairn_tikv::{
-    CallError, ClaimError, Client, CollectionOptions, CollectionOutcome, FinishedCall, Space,
-};
-
-use crate::{CannotStart, config::TikvConfig, store_failure, tikv_keys::Presence};
-use cairn_base::clock::Stopwatch;
-use cairn_base::exit::{ExitCode, Failure};
 use cairn_mesh::{Channel, Mesh, Peer};
 use cairn_order::{
     Order,
@@ -23,17 +20,22 @@ use cairn_order::{
 };
 use cairn_store::{Findings, StoreError, tikv::TikvStore};
 use cairn_telemetry::metrics::Metrics;
+use cairn_tikv::{
+    CallError, ClaimError, Client, CollectionOptions, CollectionOutcome, FinishedCall, Space,
+};
+
+use crate::{CannotStart, config::TikvConfig, store_failure, tikv_keys::Presence};
 
 const LOG_TARGET: &str = "cairn_node::node::tikv";
 
-/// How long a starting node waits for a cluster that does not answer, before it ends and leaves
-/// it to whoever starts it to try again. After a restart of PD, stores report only once a minute.
+/// How long a starting node waits for a cluster that does not answer, before it ends, so that its
+/// supervisor restarts it. After a restart of PD, stores report only once a minute.
 const START_TIMEOUT: Duration = Duration::from_secs(200);
 /// How long a starting node waits for a cluster that it can do without.
 const BRIEF_TIMEOUT: Duration = Duration::from_secs(1);
-/// Between two attempts.
-const PAUSE: Duration = Duration::from_millis(500);
-/// How often old versions are looked after, by one validator for all.
+/// The pause between two attempts.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// How often one of the validators collects old versions.
 const COLLECT_EVERY: Duration = Duration::from_secs(600);
 /// Versions younger than this stay: no read takes longer.
 const COLLECT_AFTER: Duration = Duration::from_secs(600);
@@ -70,20 +72,23 @@ impl Tikv {
     }
 
     /// Takes the prefix for the chain, if TiKV answers at once. Otherwise the log takes it later.
-    pub(crate) fn try_claim(&self) -> Result<(), Failure> {
+    pub(crate) fn claim_if_reachable(&self) -> Result<(), Failure> {
         let prefix = Arc::clone(&self.prefix);
         let claim = async move {
-            tokio::time::timeout(BRIEF_TIMEOUT, prefix.space()).await.map(|it| it.map(drop))
+            tokio::time::timeout(BRIEF_TIMEOUT, prefix.space())
+                .await
+                .map(|claimed| claimed.map(drop))
         };
         match self.client.wait(|_| claim) {
-            Ok(Ok(()) | Err(ClaimError::Call(CallError::Unreachable(_) | CallError::Bug(_))))
-            | Err(_) => Ok(()),
+            Ok(Ok(())) => Ok(()),
+            Ok(Err(ClaimError::Call(CallError::Unreachable(_) | CallError::Bug(_)))) => Ok(()),
+            Err(_timed_out) => Ok(()),
             Ok(Err(error)) => Err(claim_failure(&error)),
         }
     }
 
     /// Takes the prefix for the chain in one attempt.
-    pub(crate) fn space(&self) -> Result<Space, StoreError> {
+    pub(crate) fn claim_once(&self) -> Result<Space, StoreError> {
         let prefix = Arc::clone(&self.prefix);
         let claimed = self.client.wait(|_| async move { prefix.space().await.cloned() });
         claimed.map_err(|error| StoreError::Unreachable(error.to_string()))
@@ -92,7 +97,7 @@ impl Tikv {
     /// Waits for TiKV, and takes the prefix for the chain.
     pub(crate) fn claim(&self) -> Result<Space, Failure> {
         let started = Stopwatch::start();
-        let mut said = false;
+        let mut has_warned = false;
         loop {
             let prefix = Arc::clone(&self.prefix);
             match self.client.wait(|_| async move { prefix.space().await.cloned() }) {
@@ -100,20 +105,21 @@ impl Tikv {
                 Err(ClaimError::Call(CallError::Unreachable(why)))
                     if started.elapsed() < START_TIMEOUT =>
                 {
-                    if !std::mem::replace(&mut said, true) {
+                    if !has_warned {
+                        has_warned = true;
                         tracing::warn!(
                             target: LOG_TARGET, pd = self.pd, why, "waits for TiKV"
                         );
                     }
-                    std::thread::sleep(PAUSE);
+                    std::thread::sleep(RETRY_PAUSE);
                 }
                 Err(error) => return Err(claim_failure(&error)),
             }
         }
     }
 
-    /// The store of one validator.
-    pub(crate) fn store(
+    /// Waits for TiKV, and opens the store of one validator.
+    pub(crate) fn open_store(
         &self,
         directory: &Path,
         genesis: &Arc<Genesis>,
@@ -122,7 +128,7 @@ impl Tikv {
         findings: &Findings,
     ) -> Result<TikvStore, CannotStart> {
         let space = self.claim()?;
-        let opened = wait_for(|| {
+        let opened = retry_while_unreachable(|| {
             TikvStore::open_recording(
                 space.clone(),
                 directory,
@@ -142,30 +148,30 @@ impl Tikv {
     /// Refuses a store of which TiKV has no key. It would be opened as an empty one.
     pub(super) fn check_has_store(&self, directory: &Path, validator: &str) -> Result<(), Failure> {
         let space = self.claim()?;
-        wait_for(|| TikvStore::check_present(&space, directory, validator)).map_err(|error| {
-            match error {
+        retry_while_unreachable(|| TikvStore::check_present(&space, directory, validator)).map_err(
+            |error| match error {
                 StoreError::Foreign(why) => {
                     Failure::new(ExitCode::Config, why).advise(KEEP_SETTINGS)
                 }
                 other => store_failure(other),
-            }
-        })
+            },
+        )
     }
 
-    /// The log, served on the mesh. `blocks` is its last position in this validator's blocks, or
+    /// Opens the log, and serves it on the mesh. `in_blocks` is its last position in this validator's blocks, or
     /// `None` if it is independent of them.
-    pub(crate) fn order(
+    pub(crate) fn open_log(
         &self,
         set: &Arc<ValidatorSet>,
         me: Peer,
-        blocks: Option<Position>,
+        in_blocks: Option<Position>,
         mesh: &Arc<Mesh>,
     ) -> Result<Arc<dyn Order>, Failure> {
         let transport = Arc::new(MeshTransport { mesh: Arc::clone(mesh), set: Arc::clone(set) });
         let chain = set.chain();
         let validators =
             u16::try_from(set.validators().len()).expect("a chain has at most 128 validators");
-        let (order, service) = match blocks {
+        let (order, service) = match in_blocks {
             Some(after) => {
                 let space = self.claim()?;
                 TikvOrder::open(OrderConfig { space, chain, me, validators, after, transport })
@@ -195,16 +201,19 @@ impl Tikv {
     /// Collects old versions when it is this node's turn. Each obstacle is logged once.
     pub(crate) async fn collect_garbage(self, takes_over: bool) {
         let collection = CollectionOptions { older_than: COLLECT_AFTER, takes_over };
-        let mut last = Some(CollectionOutcome::All);
+        // `None` stands for any error.
+        let mut last_outcome = Some(CollectionOutcome::All);
         loop {
             tokio::time::sleep(COLLECT_EVERY / 10).await;
             let Some(space) = self.prefix.claimed() else { continue };
             let outcome =
                 self.client.collect_garbage_if_due(space, COLLECT_EVERY, collection).await;
             let Some(outcome) = outcome.transpose() else { continue };
-            if std::mem::replace(&mut last, outcome.clone().ok()) == last {
+            let new_outcome = outcome.clone().ok();
+            if new_outcome == last_outcome {
                 continue;
             }
+            last_outcome = new_outcome;
             let error = match outcome {
                 Ok(CollectionOutcome::All) => continue,
                 Ok(CollectionOutcome::UpToService(name)) => format!("the service {name:?} has registered an earlier safe point"),
@@ -219,19 +228,20 @@ impl Tikv {
 }
 
 /// Repeats a call of the start while TiKV does not answer.
-fn wait_for<T>(call: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError> {
+fn retry_while_unreachable<T>(call: impl Fn() -> Result<T, StoreError>) -> Result<T, StoreError> {
     let started = Stopwatch::start();
-    let mut said = false;
+    let mut has_warned = false;
     loop {
         match call() {
             Err(StoreError::Unreachable(why)) if started.elapsed() < START_TIMEOUT => {
-                if !std::mem::replace(&mut said, true) {
+                if !has_warned {
+                    has_warned = true;
                     tracing::warn!(target: LOG_TARGET, why, "waits for TiKV");
                 }
-                // What is known to be away answers at once.
-                std::thread::sleep(PAUSE);
+                // A call fails at once while TiKV is known to be unreachable.
+                std::thread::sleep(RETRY_PAUSE);
             }
-            done => return done,
+            result => return result,
         }
     }
 }

@@ -1,12 +1,15 @@
 //! Reads the trust file of a validator (`join.trust`).
 
-use cairn_base::{files::advise, text};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    files::advise,
+    text,
+};
+use cairn_history::History;
 use cairn_ledger::{planted, trust::Trust};
 use cairn_store::Store;
 
 use crate::config::Config;
-use cairn_base::exit::{ExitCode, Failure};
-use cairn_history::History;
 
 /// The history with the configured trust file, if there is one.
 ///
@@ -26,10 +29,10 @@ pub(super) fn apply(
     };
     let text = text::read(path).map_err(|error| invalid(advise(error).to_string()))?;
     let trust = Trust::from_json(&text).map_err(|error| invalid(error.to_string()))?;
-    let theirs = trust.genesis().chain();
-    let ours = store.tip().chain;
-    if theirs != ours {
-        return Err(invalid(format!("it is of chain {theirs}, and the genesis of chain {ours}")));
+    let trusted = trust.genesis().chain();
+    let own = store.tip().chain;
+    if trusted != own {
+        return Err(invalid(format!("it is of chain {trusted}, and the genesis of chain {own}")));
     }
     history.trusting(trust, store).map_err(|error| {
         let data = config.data.display();

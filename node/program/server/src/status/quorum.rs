@@ -2,12 +2,11 @@
 //! chain were asked before.
 
 use cairn_ledger::{genesis::Validator, validator_set::ValidatorSet, vote::is_quorum};
-
 use cairn_mesh::Peer;
 
-fn power_of(set: &ValidatorSet, some: &[Peer]) -> u64 {
-    let some = (0..).zip(set.validators()).filter(|(peer, _)| some.contains(peer));
-    some.map(|(_, validator)| validator.power).sum()
+fn power_of(set: &ValidatorSet, peers: &[Peer]) -> u64 {
+    let validators = (0..).zip(set.validators()).filter(|(peer, _)| peers.contains(peer));
+    validators.map(|(_, validator)| validator.power).sum()
 }
 
 /// Whether the unreachable validators form a quorum. If they do, the chain may have advanced without this
@@ -19,7 +18,7 @@ pub(super) fn others_may_decide(set: &ValidatorSet, reachable: &[Peer]) -> bool 
 
 /// Adds validators whose votes are relayed, as far as a quorum needs them. They are no margin, because the
 /// validator that stops next may be their only relay.
-pub(super) fn complete(set: &ValidatorSet, voting: &mut Vec<Peer>, relayed: &[Peer]) {
+pub(super) fn add_relayed_voters(set: &ValidatorSet, voting: &mut Vec<Peer>, relayed: &[Peer]) {
     for peer in relayed {
         if !is_quorum(power_of(set, voting), set.total_power()) {
             voting.push(*peer);
@@ -27,12 +26,12 @@ pub(super) fn complete(set: &ValidatorSet, voting: &mut Vec<Peer>, relayed: &[Pe
     }
 }
 
-/// What a validator sees.
+/// One validator's view of the others.
 pub(crate) struct QuorumView<'s> {
     pub(crate) set: &'s ValidatorSet,
-    /// Whom it can reach, itself included.
+    /// The validators that it can reach, itself included.
     pub(crate) reachable: &'s [Peer],
-    /// Those of them that vote, and those whose votes are relayed.
+    /// The reachable validators that vote, and the validators whose votes are relayed.
     pub(crate) voting: &'s [Peer],
     /// Why the log has no leader, if the chain's protocol needs the log for progress.
     pub(crate) no_leader_because: Option<&'s str>,
@@ -45,65 +44,69 @@ impl QuorumView<'_> {
         (0..).zip(self.set.validators())
     }
 
-    /// Voting power of those that vote.
+    /// The power of the voting validators.
     pub(super) fn power(&self) -> u64 {
         power_of(self.set, self.voting)
     }
 
-    /// Names of those that vote.
+    /// The names of the voting validators.
     pub(super) fn voting_names(&self) -> Vec<String> {
         let voting = self.validators().filter(|(peer, _)| self.voting.contains(peer));
         voting.map(|(_, validator)| validator.name.clone()).collect()
     }
 
-    /// How many of those that vote may be lost, the strongest first, before no quorum is left; -1 when
+    /// How many voting validators may be lost, the strongest first, before no quorum is left; -1 when
     /// there is none.
     pub(crate) fn margin(&self) -> i64 {
         let voting = self.validators().filter(|(peer, _)| self.voting.contains(peer));
         let mut powers: Vec<_> = voting.map(|(_, validator)| validator.power).collect();
         powers.sort_unstable_by(|a, b| b.cmp(a));
-        let mut left = powers.iter().sum();
+        let mut remaining_power = powers.iter().sum();
         let total = self.set.total_power();
         let mut margin = -1;
         for power in powers {
-            if !is_quorum(left, total) {
+            if !is_quorum(remaining_power, total) {
                 break;
             }
             margin += 1;
-            left -= power;
+            remaining_power -= power;
         }
         margin
     }
 
-    /// Why the federation cannot decide, in one sentence; nothing when it can.
-    pub(super) fn missing(&self) -> Option<String> {
+    /// Why the federation cannot decide, in one sentence; `None` if it can.
+    pub(super) fn no_quorum_because(&self) -> Option<String> {
         if let Some(why) = self.unavailable_because {
             return Some(format!("the store cannot be reached: {why}"));
         }
         let power = self.power();
         let total = self.set.total_power();
         if !is_quorum(power, total) {
-            let names = |what: &str, those: &dyn Fn(&Peer) -> bool| {
-                let those = self.validators().filter(|(peer, _)| those(peer));
-                let names: Vec<_> = those.map(|(_, validator)| validator.name.as_str()).collect();
-                if names.is_empty() {
-                    String::new()
-                } else {
-                    format!("; {what}: {}", names.join(", "))
+            let mut missing = Vec::new();
+            let mut silent = Vec::new();
+            for (peer, validator) in self.validators() {
+                if self.voting.contains(&peer) {
+                    continue;
                 }
-            };
-            let missing = names("missing", &|peer| {
-                !self.reachable.contains(peer) && !self.voting.contains(peer)
-            });
-            let silent = names("not voting", &|peer| {
-                self.reachable.contains(peer) && !self.voting.contains(peer)
-            });
+                if self.reachable.contains(&peer) {
+                    silent.push(validator.name.as_str());
+                } else {
+                    missing.push(validator.name.as_str());
+                }
+            }
+            let missing = format_names("missing", &missing);
+            let silent = format_names("not voting", &silent);
             return Some(format!(
                 "{power} of {total} voting power votes, more than two thirds are needed{missing}{silent}"
             ));
         }
         self.no_leader_because.map(str::to_owned)
     }
+}
+
+/// A clause that lists names after a label. It is empty without names.
+fn format_names(label: &str, names: &[&str]) -> String {
+    if names.is_empty() { String::new() } else { format!("; {label}: {}", names.join(", ")) }
 }
 
 #[cfg(test)]
@@ -125,7 +128,7 @@ pub(super) mod tests {
     #[test]
     fn relayed_votes_complete_a_quorum_and_give_no_margin() {
         let mut voting = vec![0, 1];
-        complete(&set(&[1; 4]), &mut voting, &[2, 3]);
+        add_relayed_voters(&set(&[1; 4]), &mut voting, &[2, 3]);
         assert_eq!(voting, [0, 1, 2]);
     }
 
@@ -171,10 +174,10 @@ pub(super) mod tests {
                 unavailable_because,
             };
             assert_eq!(view(None).margin(), margin, "{why}");
-            let missing = view(None).missing();
+            let missing = view(None).no_quorum_because();
             assert_eq!(missing.is_some(), !what.is_empty(), "{why}: {missing:?}");
             assert!(missing.as_deref().unwrap_or("").contains(what), "{why}: {missing:?}");
-            let stuck = view(Some("no answer")).missing();
+            let stuck = view(Some("no answer")).no_quorum_because();
             assert!(stuck.is_some_and(|why| why.contains("store")), "{why}");
         }
     }

@@ -9,7 +9,13 @@ const SAMPLE_EVERY: Duration = Duration::from_secs(1);
 #[derive(Debug)]
 pub(super) struct Recent {
     period: Duration,
-    samples: VecDeque<(Duration, [u64; 2])>,
+    samples: VecDeque<Sample>,
+}
+
+#[derive(Debug)]
+struct Sample {
+    time: Duration,
+    totals: [u64; 2],
 }
 
 impl Recent {
@@ -19,32 +25,39 @@ impl Recent {
 
     /// Records the totals at a time, and forgets the samples before the period.
     pub(super) fn record(&mut self, now: Duration, totals: [u64; 2]) {
-        if self.samples.back().is_none_or(|(last, _)| now >= *last + SAMPLE_EVERY) {
-            self.samples.push_back((now, totals));
-            self.samples.retain(|(at, _)| *at + self.period >= now);
+        if self.samples.back().is_none_or(|last| now >= last.time + SAMPLE_EVERY) {
+            self.samples.push_back(Sample { time: now, totals });
+            self.samples.retain(|sample| sample.time + self.period >= now);
         }
     }
 
     /// The increase of each counter per second.
     pub(super) fn rates(&self) -> [u64; 2] {
-        let (time, increases) = self.increases();
-        let ms = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        increases.map(|increase| increase.saturating_mul(1000).checked_div(ms).unwrap_or(0))
+        let ms = u64::try_from(self.sampled_time().as_millis()).unwrap_or(u64::MAX);
+        self.increases().map(|increase| increase.saturating_mul(1000).checked_div(ms).unwrap_or(0))
     }
 
     /// The first counter's share of both increases, in percent; `None` if neither has grown.
     pub(super) fn percent(&self) -> Option<u8> {
-        let (_, [first, second]) = self.increases();
+        let [first, second] = self.increases();
         let all = first + second;
         u8::try_from((100 * first + all / 2).checked_div(all)?).ok()
     }
 
-    fn increases(&self) -> (Duration, [u64; 2]) {
-        let Some(((from, before), (to, now))) = self.samples.front().zip(self.samples.back())
-        else {
-            return (Duration::ZERO, [0, 0]);
+    /// The time between the oldest and the newest sample.
+    fn sampled_time(&self) -> Duration {
+        match (self.samples.front(), self.samples.back()) {
+            (Some(oldest), Some(newest)) => newest.time.saturating_sub(oldest.time),
+            _ => Duration::ZERO,
+        }
+    }
+
+    /// The increase of each counter between the oldest and the newest sample.
+    fn increases(&self) -> [u64; 2] {
+        let (Some(oldest), Some(newest)) = (self.samples.front(), self.samples.back()) else {
+            return [0, 0];
         };
-        (to.saturating_sub(*from), [0, 1].map(|at| now[at].saturating_sub(before[at])))
+        [0, 1].map(|counter| newest.totals[counter].saturating_sub(oldest.totals[counter]))
     }
 }
 

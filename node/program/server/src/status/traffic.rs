@@ -42,8 +42,10 @@ impl Traffic {
         for (peer, validator) in (0..).zip(self.set.validators()) {
             let label = &[&validator.name];
             let traffic = connected.get(&peer);
-            match traffic.and_then(|it| it.round_trip) {
-                Some(it) => metrics.peer_round_trip.with_label_values(label).set(it.as_secs_f64()),
+            match traffic.and_then(|traffic| traffic.round_trip) {
+                Some(time) => {
+                    metrics.peer_round_trip.with_label_values(label).set(time.as_secs_f64())
+                }
                 // The error says that the series is absent already.
                 None => drop(metrics.peer_round_trip.remove_label_values(label)),
             }
@@ -55,7 +57,7 @@ impl Traffic {
             let bytes = self.bytes.entry(peer).or_insert_with(|| Recent::over(RATES_OVER));
             bytes.record(now, [bytes_sent, bytes_received]);
             let [sent_bytes_per_second, received_bytes_per_second] = bytes.rates();
-            let round_trip_us = round_trip.and_then(|it| it.as_micros().try_into().ok());
+            let round_trip_us = round_trip.and_then(|time| time.as_micros().try_into().ok());
             let connection =
                 PeerConnection { round_trip_us, sent_bytes_per_second, received_bytes_per_second };
             connections.insert(validator.name.clone(), connection);

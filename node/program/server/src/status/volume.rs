@@ -9,43 +9,44 @@ use std::{
 };
 
 use cairn_base::files::{RESERVE_BYTES, Space};
-use tokio::time::MissedTickBehavior;
-
 use cairn_mempool::{AdmissionMode, Mempool};
 use cairn_telemetry::metrics::{Metrics, value_of};
+use tokio::time::MissedTickBehavior;
 
-/// How often the size is looked at: that reads the names of all files.
-const LOOK: Duration = Duration::from_secs(15);
+/// How often the size is measured, which reads the names of all files.
+const SIZE_INTERVAL: Duration = Duration::from_secs(15);
 
-/// How often free space is looked at: at full speed, the reserve is written in a few seconds.
-const LOOK_AT_SPACE: Duration = Duration::from_millis(250);
+/// How often the free space is measured. At full speed, the node fills the reserve in a few seconds.
+const FREE_SPACE_INTERVAL: Duration = Duration::from_millis(250);
 
-/// With so much free space transactions are taken again. More than [`RESERVE_BYTES`]: files that are
-/// merged and removed change what is free.
+/// With so much free space transactions are taken again. It exceeds [`RESERVE_BYTES`], because the free
+/// space varies while files are merged and removed.
 const ENOUGH_BYTES: u64 = RESERVE_BYTES + RESERVE_BYTES / 4;
 
 const _: () = assert!(ENOUGH_BYTES == 80 << 20, "the text `DISK_FULL` names this number");
 
-/// Keeps the size in the metrics true.
+/// Keeps the metric of the size of the data directory up to date.
 pub(crate) async fn keep_measuring(data: PathBuf, metrics: Arc<Metrics>) {
-    let mut look = tokio::time::interval(LOOK);
+    let mut ticks = tokio::time::interval(SIZE_INTERVAL);
     loop {
-        look.tick().await;
+        ticks.tick().await;
         let data = data.clone();
-        let Ok(size) = tokio::task::spawn_blocking(move || size_of(&data)).await else { return };
+        let Ok(size) = tokio::task::spawn_blocking(move || directory_bytes(&data)).await else {
+            return;
+        };
         metrics.data_bytes.set(value_of(size));
     }
 }
 
-/// Keeps the free space in the metrics true, and the mempool closed while there is too little.
-pub(crate) async fn keep_room(data: PathBuf, mempool: Arc<Mempool>, metrics: Arc<Metrics>) {
-    let mut look = tokio::time::interval(LOOK_AT_SPACE);
-    look.set_missed_tick_behavior(MissedTickBehavior::Delay);
+/// Keeps the metrics of the free space up to date, and closes the mempool while there is too little.
+pub(crate) async fn watch_free_space(data: PathBuf, mempool: Arc<Mempool>, metrics: Arc<Metrics>) {
+    let mut ticks = tokio::time::interval(FREE_SPACE_INTERVAL);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     loop {
-        look.tick().await;
+        ticks.tick().await;
         let data = data.clone();
         let Ok(space) = tokio::task::spawn_blocking(move || Space::at(&data)).await else { return };
-        // Where the file system does not say, everything stays as it is.
+        // Some file systems report no free space. The admission then stays as it is.
         let Some(Space { free, size }) = space else { continue };
         metrics.data_free_bytes.set(value_of(free));
         metrics.data_size_bytes.set(value_of(size));
@@ -58,13 +59,13 @@ pub(crate) async fn keep_room(data: PathBuf, mempool: Arc<Mempool>, metrics: Arc
     }
 }
 
-/// Bytes of all files below. What comes or goes meanwhile is counted or not.
-fn size_of(directory: &Path) -> u64 {
+/// The size of all files below a directory. Files that are created or removed meanwhile may be missed.
+fn directory_bytes(directory: &Path) -> u64 {
     let Ok(entries) = fs::read_dir(directory) else { return 0 };
     entries
         .flatten()
         .map(|entry| match entry.file_type() {
-            Ok(kind) if kind.is_dir() => size_of(&entry.path()),
+            Ok(kind) if kind.is_dir() => directory_bytes(&entry.path()),
             Ok(kind) if kind.is_file() => entry.metadata().map_or(0, |file| file.len()),
             Ok(_) | Err(_) => 0,
         })
@@ -83,8 +84,8 @@ mod tests {
         fs::create_dir_all(directory.join("a/b")).unwrap();
         fs::write(directory.join("one"), [0; 100]).unwrap();
         fs::write(directory.join("a/b/two"), [0; 23]).unwrap();
-        assert_eq!(size_of(&directory), 123);
+        assert_eq!(directory_bytes(&directory), 123);
         fs::remove_dir_all(&directory).unwrap();
-        assert_eq!(size_of(&directory), 0);
+        assert_eq!(directory_bytes(&directory), 0);
     }
 }

@@ -3,33 +3,33 @@
 
 use cairn_ledger::ids::Height;
 
-/// So many blocks behind its peers a validator fetches them, and votes on none.
-const CATCHING_UP: u64 = 100;
+/// A validator that is further behind its peers only fetches blocks, and votes on none.
+const BLOCKS_BEHIND_MAX: u64 = 100;
 
-/// What decides it.
+/// The facts that decide whether a validator votes.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct VotingFacts<'s> {
     /// Why it has no key that the chain accepts, or must not use it.
-    pub(super) has_no_key: Option<&'s str>,
+    pub(super) no_key_because: Option<&'s str>,
     /// The first height at which it may sign, if it has to wait for that.
     pub(super) signs_from: Option<Height>,
     /// Whether it began with fewer blocks than it had stored before.
     pub(super) has_lost_blocks: bool,
     /// Whether it has approved a recovery of the next block.
     pub(super) has_promised: bool,
-    /// How many blocks its peers have more.
+    /// The number of blocks by which its peers are ahead.
     pub(super) behind: u64,
     /// Whether blocks have had more of the ordered log than this validator's copy for a while.
-    pub(super) log_is_behind: bool,
+    pub(super) is_log_behind: bool,
     /// Whether it took part in deciding the last blocks.
     pub(super) takes_part: bool,
 }
 
 impl VotingFacts<'_> {
-    /// Why it does not vote, in one sentence; nothing when it does. The same as long as the cause is,
-    /// so that whoever writes it down does not write it with each block.
+    /// Why it does not vote, in one sentence; `None` if it does. The text stays the same as long as its cause
+    /// does, so that logs and conditions do not change with each block.
     pub(super) fn not_voting_because(&self) -> Option<String> {
-        if let Some(why) = self.has_no_key {
+        if let Some(why) = self.no_key_because {
             Some(why.to_owned())
         } else if self.has_promised {
             Some(
@@ -43,9 +43,9 @@ impl VotingFacts<'_> {
                 "it is not sure what it signed before its signing state was damaged"
             };
             Some(format!("{cause}, and signs again from height {height}"))
-        } else if self.behind > CATCHING_UP {
+        } else if self.behind > BLOCKS_BEHIND_MAX {
             Some("it is far behind its peers, and votes once it has caught up".to_owned())
-        } else if self.log_is_behind {
+        } else if self.is_log_behind {
             Some(
                 "its copy of the ordered log does not grow, though new blocks are decided"
                     .to_owned(),
@@ -65,23 +65,23 @@ mod tests {
     #[test]
     fn a_validator_that_signs_nothing_says_why() {
         let well = VotingFacts {
-            has_no_key: None,
+            no_key_because: None,
             signs_from: None,
             has_lost_blocks: false,
             has_promised: false,
             behind: 0,
-            log_is_behind: false,
+            is_log_behind: false,
             takes_part: true,
         };
         #[rustfmt::skip]
         let table = [
             (well,                                                          "",                "it votes"),
-            (VotingFacts { has_no_key: Some("no key"), behind: 900, ..well }, "no key",        "for good: said first"),
+            (VotingFacts { no_key_because: Some("no key"), behind: 900, ..well }, "no key",    "for good: said first"),
             (VotingFacts { signs_from: Some(Height(7)), ..well },           "from height 7",   "it may have signed before"),
             (VotingFacts { has_promised: true, ..well },                    "a recovery",      "it has promised not to vote"),
             (VotingFacts { behind: 100, ..well },                           "",                "it is a moment late"),
-            (VotingFacts { behind: 101, log_is_behind: true, ..well },      "caught up",       "it was away"),
-            (VotingFacts { log_is_behind: true, ..well },                   "ordered log",     "it gets blocks, and no log"),
+            (VotingFacts { behind: 101, is_log_behind: true, ..well },      "caught up",       "it was away"),
+            (VotingFacts { is_log_behind: true, ..well },                   "ordered log",     "it gets blocks, and no log"),
             (VotingFacts { takes_part: false, ..well },                     "signed nothing",  "whatever the cause"),
         ];
         for (facts, words, why) in table {

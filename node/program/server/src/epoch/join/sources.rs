@@ -13,9 +13,10 @@ use std::{
 use bytes::Bytes;
 use cairn_chain::{
     fetch::{BlockSource, Fetch},
+    identity::is_more_than_a_third,
     requests::SnapshotRequest,
 };
-use cairn_ledger::{ids::Height, quorum::includes_correct, validator_set::ValidatorSet};
+use cairn_ledger::{ids::Height, validator_set::ValidatorSet};
 use cairn_mesh::{AskError, Peer};
 use cairn_store::{IdRange, SnapshotPart};
 use futures_util::future::{join_all, try_join_all};
@@ -31,8 +32,21 @@ const RETRY_AFTER: Duration = Duration::from_millis(100);
 /// The number of chunks that are fetched at the same time.
 const CHUNKS_AT_ONCE: usize = 4;
 
-/// The ranges that the store has not got yet, in order, with the chunks that were fetched.
-pub(super) type ChunkQueue = VecDeque<(IdRange, Option<Bytes>)>;
+/// The ranges that the store has not got yet, in order.
+pub(super) type ChunkQueue = VecDeque<QueuedRange>;
+
+#[derive(Clone)]
+pub(super) struct QueuedRange {
+    pub(super) range: IdRange,
+    /// `None` until it is fetched.
+    chunk: Option<Bytes>,
+}
+
+impl QueuedRange {
+    pub(super) fn unfetched(range: IdRange) -> Self {
+        Self { range, chunk: None }
+    }
+}
 
 /// Why a chunk was not fetched.
 #[derive(Debug, thiserror::Error)]
@@ -54,18 +68,12 @@ pub(super) enum Unconfirmed {
     Different,
 }
 
-/// Whether these validators have more than a third of the voting power.
-pub(crate) fn has_a_correct_one(set: &ValidatorSet, peers: impl IntoIterator<Item = Peer>) -> bool {
-    let validators = peers.into_iter().filter_map(|peer| set.validators().get(usize::from(peer)));
-    includes_correct(validators.map(|validator| validator.power).sum(), set.total_power())
-}
-
 /// The validators that have the snapshot after a block.
 pub(super) struct Sources<'a> {
     peers: &'a dyn BlockSource,
     set: &'a ValidatorSet,
     height: Height,
-    /// How often each one has failed or disagreed. Those with the fewest are asked first.
+    /// How often each validator has failed or disagreed. Those with the fewest are asked first.
     faults: RefCell<BTreeMap<Peer, u32>>,
 }
 
@@ -80,52 +88,61 @@ impl<'a> Sources<'a> {
         &self,
         queue: &mut ChunkQueue,
     ) -> Result<Vec<SnapshotPart>, ChunkError> {
-        let front = queue.drain(..CHUNKS_AT_ONCE.min(queue.len())).map(async |(range, chunk)| {
-            let chunk = match chunk {
-                Some(chunk) => chunk,
-                None => self.chunk(range, range.partition().into()).await?,
-            };
-            Ok::<_, ChunkError>(if chunk.is_empty() {
-                range.halves().ok_or(ChunkError::TooLarge)?.map(|it| (it, None)).into()
-            } else {
-                vec![(range, Some(chunk))]
-            })
-        });
-        let front = try_join_all(front).await?;
+        let count = CHUNKS_AT_ONCE.min(queue.len());
+        let fetched =
+            try_join_all(queue.drain(..count).map(|queued| self.fetch_or_split(queued))).await?;
+        for queued in fetched.into_iter().flatten().rev() {
+            queue.push_front(queued);
+        }
         let mut parts = Vec::new();
-        front.into_iter().flatten().rev().for_each(|it| queue.push_front(it));
-        while let Some((range, Some(chunk))) = queue.front().cloned() {
+        while let Some(QueuedRange { range, chunk: Some(chunk) }) = queue.front().cloned() {
             parts.extend(range.parts(chunk));
             queue.pop_front();
         }
         Ok(parts)
     }
 
+    /// Returns the range with its chunk, or its two halves if the chunk would be too large.
+    async fn fetch_or_split(&self, queued: QueuedRange) -> Result<Vec<QueuedRange>, ChunkError> {
+        let range = queued.range;
+        let chunk = match queued.chunk {
+            Some(chunk) => chunk,
+            None => self.fetch_chunk(range, range.partition().into()).await?,
+        };
+        // Validators answer with an empty chunk for a range that is too large.
+        if chunk.is_empty() {
+            let halves = range.halves().ok_or(ChunkError::TooLarge)?;
+            return Ok(halves.map(QueuedRange::unfetched).into());
+        }
+        Ok(vec![QueuedRange { range, chunk: Some(chunk) }])
+    }
+
     /// Asks as few validators as suffice; after a failure, all. `turn` spreads the work.
-    async fn chunk(&self, range: IdRange, turn: usize) -> Result<Bytes, ChunkError> {
-        let begun = Instant::now();
+    async fn fetch_chunk(&self, range: IdRange, turn: usize) -> Result<Bytes, ChunkError> {
+        let started = Instant::now();
         let mut attempt = 0;
         loop {
-            let mut peers = self.ranked(turn);
-            let suffice = |count: &usize| has_a_correct_one(self.set, peers[..*count].to_vec());
-            let why = match (1..=peers.len()).find(suffice) {
+            let mut peers = self.rank_peers(turn);
+            let are_enough =
+                |count: &usize| is_more_than_a_third(self.set, peers[..*count].iter().copied());
+            let why = match (1..=peers.len()).find(are_enough) {
                 None => Unconfirmed::TooFew,
                 Some(count) => {
                     match attempt {
                         0 => peers.truncate(count),
-                        // Each one has its turn as the sender.
+                        // Each validator has its turn as the sender.
                         _ => {
                             let sender = (attempt - 1) % peers.len();
                             peers.swap(0, sender);
                         }
                     }
-                    match self.confirmed(range, &peers).await {
+                    match self.fetch_and_confirm(range, &peers).await {
                         Ok(chunk) => return Ok(chunk),
                         Err(why) => why,
                     }
                 }
             };
-            if begun.elapsed() >= STEP_TIMEOUT {
+            if started.elapsed() >= STEP_TIMEOUT {
                 return Err(ChunkError::Unconfirmed(why));
             }
             attempt += 1;
@@ -134,7 +151,7 @@ impl<'a> Sources<'a> {
     }
 
     /// The connected validators, the most reliable first.
-    fn ranked(&self, turn: usize) -> Vec<Peer> {
+    fn rank_peers(&self, turn: usize) -> Vec<Peer> {
         let mut peers = self.peers.reachable();
         let count = self.set.validators().len();
         let faults = self.faults.borrow();
@@ -144,7 +161,11 @@ impl<'a> Sources<'a> {
     }
 
     /// The chunk of the first validator, if enough of the others confirm it.
-    async fn confirmed(&self, range: IdRange, peers: &[Peer]) -> Result<Bytes, Unconfirmed> {
+    async fn fetch_and_confirm(
+        &self,
+        range: IdRange,
+        peers: &[Peer],
+    ) -> Result<Bytes, Unconfirmed> {
         let ask = |peer: &Peer| {
             if *peer == peers[0] {
                 self.peers.fetch(*peer, Fetch::Snapshot(SnapshotRequest::Chunk(self.height, range)))
@@ -157,17 +178,19 @@ impl<'a> Sources<'a> {
         let chunk = hashes[0].clone();
         hashes[0] = chunk.clone().map(|chunk| Sha256::digest(chunk).to_vec().into());
         let is_confirmed = |hash: &&Bytes| {
-            let same = peers.iter().zip(&hashes).filter(|(_, it)| it.as_ref() == Ok(*hash));
-            has_a_correct_one(self.set, same.map(|(peer, _)| *peer))
+            let agreeing =
+                peers.iter().zip(&hashes).filter(|(_, answer)| answer.as_ref() == Ok(*hash));
+            is_more_than_a_third(self.set, agreeing.map(|(peer, _)| *peer))
         };
-        let right = hashes.iter().flatten().find(is_confirmed);
+        let confirmed_hash = hashes.iter().flatten().find(is_confirmed);
         for (peer, hash) in peers.iter().zip(&hashes) {
-            if hash.is_err() || right.is_some() && hash.as_ref().ok() != right {
+            let disagrees = confirmed_hash.is_some() && hash.as_ref().ok() != confirmed_hash;
+            if hash.is_err() || disagrees {
                 *self.faults.borrow_mut().entry(*peer).or_default() += 1;
             }
         }
         match (chunk, hashes.iter().find_map(|hash| hash.as_ref().err())) {
-            (Ok(chunk), _) if hashes[0].as_ref().ok() == right => Ok(chunk),
+            (Ok(chunk), _) if hashes[0].as_ref().ok() == confirmed_hash => Ok(chunk),
             (_, Some(error)) => Err(Unconfirmed::Unanswered(error.clone())),
             (_, None) => Err(Unconfirmed::Different),
         }
@@ -212,7 +235,8 @@ mod tests {
 
     impl Sources<'_> {
         async fn partition(&self, partition: u8) -> Result<Vec<SnapshotPart>, ChunkError> {
-            let mut queue = ChunkQueue::from([(IdRange::of_partition(partition), None)]);
+            let mut queue =
+                ChunkQueue::from([QueuedRange::unfetched(IdRange::of_partition(partition))]);
             let mut parts = Vec::new();
             while !queue.is_empty() {
                 parts.extend(self.advance(&mut queue).await?);

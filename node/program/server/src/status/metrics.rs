@@ -1,0 +1,92 @@
+//! Copies the status into the metrics.
+
+use cairn_api::NodeStatus;
+use cairn_chain::deterministic::ChainStatus;
+use cairn_mesh::Peer;
+use cairn_store::{DamageCounts, Store};
+use cairn_telemetry::metrics::{Metrics, advance_to, value_of};
+
+use super::{
+    quorum::QuorumView,
+    reporter::{PEER_SILENCE_MAX, StatusReporter},
+};
+
+impl StatusReporter {
+    pub(super) fn update_metrics(&self, status: &NodeStatus) {
+        let metrics = &self.metrics;
+        metrics.voting.set(i64::from(status.voting));
+        metrics.ready.set(i64::from(status.ready));
+        metrics.reads_only.set(i64::from(status.reads_only_because.is_some()));
+        metrics.quorum.set(i64::from(status.quorum));
+        metrics.protocol.set(i64::from(status.protocol));
+        for name in status.voting_power.keys() {
+            let is_in = |names: &[String]| i64::from(names.contains(name));
+            metrics
+                .passed_over
+                .with_label_values(&[name])
+                .set(is_in(&status.passed_over_proposers));
+            metrics.order_deposed.with_label_values(&[name]).set(is_in(&status.deposed_leaders));
+        }
+        metrics.order_absent.set(i64::from(status.without_log));
+        metrics.order_leader.set(i64::from(status.leads));
+        metrics.order_term.set(value_of(self.order.term()));
+        metrics.pending_transactions.set(value_of(self.mempool.pending_count()));
+        metrics.pending_bytes.set(value_of(self.mempool.pending_bytes()));
+        count_damage(&*self.store, metrics);
+        let mesh = self.mesh.counters();
+        advance_to(&metrics.mesh_connects, mesh.connects);
+        advance_to(&metrics.mesh_sent_bytes, mesh.bytes_sent);
+        advance_to(&metrics.mesh_received_bytes, mesh.bytes_received);
+        metrics.mesh_queue_bytes.set(value_of(self.mesh.queued_bytes()));
+        for (reason, total) in [
+            ("queue_full", mesh.dropped),
+            ("malformed", mesh.frames_malformed),
+            ("overloaded", mesh.overloaded),
+            ("unauthenticated", mesh.unauthenticated),
+        ] {
+            advance_to(&metrics.frames_dropped.with_label_values(&[reason]), total);
+        }
+    }
+
+    /// `last_leader` is the last known leader of the log. Returns the value for the next call.
+    pub(super) fn update_leader_metrics(&self, last_leader: Option<Peer>) -> Option<Peer> {
+        let leader = self.leader_of(&self.order.lead(&self.mesh.active_within(PEER_SILENCE_MAX)));
+        self.metrics.order_has_leader.set(i64::from(leader.is_some()));
+        // Neither the first leader nor a time without a leader counts as a change.
+        if last_leader.is_some() && leader.is_some() && last_leader != leader {
+            self.metrics.order_leader_changes.inc();
+        }
+        leader.or(last_leader)
+    }
+
+    pub(super) fn update_quorum_metrics(&self, chain: &ChainStatus, view: &QuorumView<'_>) {
+        let metrics = &self.metrics;
+        metrics.store_reachable.set(i64::from(view.unavailable_because.is_none()));
+        metrics.quorum_margin.set(view.margin());
+        metrics.voting_power_reachable.set(value_of(view.power()));
+        metrics.voting_power.set(value_of(self.set.total_power()));
+        metrics.validators.set(value_of(self.set.validators().len()));
+        metrics.recoveries.set(value_of(self.history.recoveries().len()));
+        metrics.order_backlog.set(if self.needs_log() {
+            value_of(self.order.end().borrow().0.saturating_sub(chain.tip.order.0))
+        } else {
+            value_of(chain.ordered_batches)
+        });
+        if let Some(offset) = self.reports.clock_offset() {
+            #[expect(clippy::cast_precision_loss, reason = "2^53 ms are 285,000 years")]
+            metrics.clock_offset.set(offset.ms as f64 / 1000.0);
+        }
+    }
+}
+
+/// Updates the metrics of damage in the store and the search index, and returns their sums.
+pub(crate) fn count_damage(store: &dyn Store, metrics: &Metrics) -> DamageCounts {
+    let DamageCounts { blocks, damaged, repaired, read_ms } = store.damage_counts();
+    advance_to(&metrics.store_scrubbed, blocks);
+    // The search index is built again by itself.
+    let search = metrics.search_repairs.get();
+    advance_to(&metrics.store_damaged, damaged + search);
+    advance_to(&metrics.store_repaired, repaired + search);
+    metrics.store_read.set(value_of(read_ms.unwrap_or(0) / 1000));
+    DamageCounts { blocks, damaged: damaged + search, repaired: repaired + search, read_ms }
+}
