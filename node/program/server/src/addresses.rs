@@ -48,25 +48,32 @@ pub(crate) fn listed_addresses(path: &Path) -> Result<Addresses, String> {
 pub(crate) struct AddressFile {
     path: PathBuf,
     listed: Addresses,
-    logged: Option<String>,
+    logged_problem: Option<String>,
 }
 
 impl AddressFile {
-    pub(crate) fn of(config: &Config) -> Self {
-        Self { path: config.addresses_file(), listed: Addresses::new(), logged: None }
+    pub(crate) fn new(config: &Config) -> Self {
+        Self { path: config.addresses_file(), listed: Addresses::new(), logged_problem: None }
     }
 
     pub(crate) fn read(&mut self) -> &Addresses {
-        let problem = listed_addresses(&self.path).map(|read| self.listed = read).err();
-        if let Some(why) = problem.as_ref().filter(|_| problem != self.logged) {
-            tracing::warn!(target: LOG_TARGET, why, "the file of addresses is ignored");
+        match listed_addresses(&self.path) {
+            Ok(listed) => {
+                self.listed = listed;
+                self.logged_problem = None;
+            }
+            Err(why) => {
+                if self.logged_problem.as_ref() != Some(&why) {
+                    tracing::warn!(target: LOG_TARGET, why, "the file of addresses is ignored");
+                }
+                self.logged_problem = Some(why);
+            }
         }
-        self.logged = problem;
         &self.listed
     }
 }
 
-/// Keeps the addresses of one epoch's mesh current, and those that the observers are told.
+/// Keeps the addresses of one epoch's mesh current, and those that are sent to observers.
 pub(crate) struct AddressUpdater {
     file: AddressFile,
     configured: Addresses,
@@ -83,7 +90,7 @@ impl AddressUpdater {
         let remembered_file = config.data.join(REMEMBERED_FILE);
         let remembered = serde_json::from_slice(&fs::read(&remembered_file).unwrap_or_default());
         let mut updater = Self {
-            file: AddressFile::of(config),
+            file: AddressFile::new(config),
             configured: config.peers.clone(),
             remembered: remembered.unwrap_or_default(),
             remembered_file,
@@ -125,5 +132,5 @@ impl AddressUpdater {
 /// equal members can introduce the other two.
 fn is_at_least_a_third(set: &ValidatorSet, peers: &[Peer]) -> bool {
     let validators = peers.iter().filter_map(|peer| set.validators().get(usize::from(*peer)));
-    validators.map(|it| it.power).sum::<u64>() >= set.total_power().div_ceil(3)
+    validators.map(|validator| validator.power).sum::<u64>() >= set.total_power().div_ceil(3)
 }

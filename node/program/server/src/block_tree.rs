@@ -98,10 +98,12 @@ async fn repair_from_backup(node: &Node) {
         let before = size();
         sleep(2 * ROUND_EVERY).await;
         // Validators that have the ids send them much faster.
-        let is_stuck = size().is_some_and(|it| Some(it) <= before && it < node.store.pruned_to().0);
-        let Some(mut repair) = is_stuck.then(|| tiered::tree_repair(node)).flatten() else {
+        let is_stuck =
+            size().is_some_and(|after| Some(after) <= before && after < node.store.pruned_to().0);
+        if !is_stuck {
             continue;
-        };
+        }
+        let Some(mut repair) = tiered::tree_repair(node) else { continue };
         tracing::warn!(target: LOG_TARGET, "lacks the ids of pruned blocks, and reads them from the backup");
         let mut backoff = Backoff::new(ROUND_EVERY, RETRY_MAX);
         loop {
@@ -149,19 +151,23 @@ pub(crate) async fn complete(
     if tree.size()? >= height.0 {
         return Ok(());
     }
-    let own = store.tip_and_state().state.blocks().map(|it| (it.size(), it.root()));
-    let (size, root) = match own.filter(|(size, _)| *size >= height.0) {
-        Some(own) => own,
-        None => (height.0, agreed_root(source, set, height).await?),
+    let in_state = store.tip_and_state().state.blocks().map(|tree| (tree.size(), tree.root()));
+    let (size, root) = match in_state {
+        Some((size, root)) if size >= height.0 => (size, root),
+        _ => (height.0, fetch_agreed_root(source, set, height).await?),
     };
     for peer in source.reachable() {
-        while let Some(known) = Some(tree.size()?).filter(|known| *known < size) {
+        loop {
+            let known = tree.size()?;
+            if known >= size {
+                break;
+            }
             let request = SnapshotRequest::BlockIds { after: Height(known), up_to: Height(size) };
             let page = source.fetch(peer, Fetch::Snapshot(request)).await;
             // The ids after a damaged one need not be fetched.
             let add =
                 |page: &[u8]| tree.add_page(page, size, root).and_then(|()| tree.catch_up(store));
-            if !page.is_ok_and(|it| block_in_place(|| add(&it)).is_ok()) {
+            if !page.is_ok_and(|page| block_in_place(|| add(&page)).is_ok()) {
                 break;
             }
         }
@@ -169,7 +175,8 @@ pub(crate) async fn complete(
     block_in_place(|| tree.sync().and_then(|()| tree.frontier(height))).map(drop)
 }
 
-async fn agreed_root(
+/// The root that validators with more than a third of the voting power report for a height.
+async fn fetch_agreed_root(
     source: &dyn BlockSource,
     set: &ValidatorSet,
     height: Height,

@@ -91,7 +91,7 @@ impl Heights {
             // Either its journal knows what it had, or it has the block that registered its key after the loss.
             Role::Voter(..) => self.tip >= self.highest_stored,
             Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {
-                let has_reached = self.target.is_some_and(|it| self.tip >= it);
+                let has_reached = self.target.is_some_and(|target| self.tip >= target);
                 self.is_near_best && (has_reached || self.is_level())
             }
         }
@@ -102,7 +102,7 @@ impl Heights {
         let reported = Vec::from_iter(self.reported.iter().flatten());
         let have_all_reported = reported.len() == self.reported.len() && self.tip > Height(0);
         let are_enough = !reported.is_empty() && (self.has_quorum || have_all_reported);
-        are_enough && reported.iter().all(|it| **it <= self.tip)
+        are_enough && reported.iter().all(|height| **height <= self.tip)
     }
 }
 

@@ -37,7 +37,7 @@ const RENEW_AFTER_SECONDS: u64 = 3600;
 const ATTEMPT_EVERY: Duration = Duration::from_millis(500);
 
 /// How long a first start waits for a signer that starts beside it.
-const SIGNER_WITHIN: Duration = Duration::from_secs(20);
+const SIGNER_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Gets and renews the credential of a validator.
 pub(crate) struct Delegator {
@@ -54,11 +54,14 @@ impl Delegator {
             MemberKey::Local(key) => return Ok(SharedCredential::from_member_key(key)),
             MemberKey::External(signer) => Arc::clone(signer),
         };
-        let stored = self.stored();
-        let is_untried = stored.is_some();
-        let first = || retrying(|| signer.check().and_then(|()| self.certify()));
-        let credential = SharedCredential::new(stored.map_or_else(first, Ok)?);
-        tokio::spawn(self.keep_renewing(signer, credential.clone(), is_untried));
+        let stored = self.read_stored();
+        // A stored credential does not show that the signer works, so it is renewed at once.
+        let is_renewal_due = stored.is_some();
+        let credential = SharedCredential::new(match stored {
+            Some(stored) => stored,
+            None => retry_transient(|| signer.check().and_then(|()| self.certify()))?,
+        });
+        tokio::spawn(self.keep_renewing(signer, credential.clone(), is_renewal_due));
         Ok(credential)
     }
 
@@ -67,14 +70,14 @@ impl Delegator {
         loop {
             let problem = signer.problem();
             let metrics = &self.metrics;
-            let expires = shared.current().delegation.map_or(0, |it| it.expires);
+            let expires = shared.current().delegation.map_or(0, |delegation| delegation.expires);
             metrics.signer_failing.set(i64::from(problem.is_some()));
             metrics.delegation_expiry.set(value_of(expires));
             advance_to(&metrics.signer_requests, signer.requests());
             if problem != logged {
-                log(problem.as_ref());
+                log_signer_state(problem.as_ref());
             }
-            // Also after the clock was set back.
+            // The difference is absolute, because the clock may have been set back.
             is_due |= problem.is_some() || next_expiry().abs_diff(expires) >= RENEW_AFTER_SECONDS;
             logged = problem;
             if is_due && let Ok(renewed) = block_in_place(|| self.certify()) {
@@ -102,32 +105,33 @@ impl Delegator {
         Ok(Credential { key, delegation: Some(delegation) })
     }
 
-    /// It may have expired: then the validator serves reads until its signer is back.
-    fn stored(&self) -> Option<Credential> {
+    /// The credential may have expired. The validator then serves reads until its signer is back.
+    fn read_stored(&self) -> Option<Credential> {
         let content = fs::read(self.data.join(FILE)).ok()?;
         let mut reader = Reader::new(FILE, &content);
         let key = SigningKey::from_seed(reader.array().ok()?);
         let delegation = Delegation::read(&mut reader).ok()?;
-        let fits = delegation.member_key == self.member.public()
+        let is_valid = delegation.member_key == self.member.public()
             && delegation.delegate == key.public()
             && delegation.holds(self.chain);
-        fits.then_some(Credential { key, delegation: Some(delegation) })
+        is_valid.then_some(Credential { key, delegation: Some(delegation) })
     }
 }
 
 /// Checks a signer before its public key is shown, which a genesis would name for ever.
 pub(crate) fn check_signer(member: &MemberKey) -> Result<(), SignerError> {
-    member.signer().map_or(Ok(()), |signer| retrying(|| signer.check()))
+    member.signer().map_or(Ok(()), |signer| retry_transient(|| signer.check()))
 }
 
-fn retrying<T>(ask: impl Fn() -> Result<T, SignerError>) -> Result<T, SignerError> {
+fn retry_transient<T>(ask: impl Fn() -> Result<T, SignerError>) -> Result<T, SignerError> {
     let started = Stopwatch::start();
-    let mut logged = None;
+    let mut has_warned = false;
     loop {
         match ask() {
-            Err(error) if error.is_transient() && started.elapsed() < SIGNER_WITHIN => {
-                if logged.replace(error.clone()).is_none() {
-                    log(Some(&error));
+            Err(error) if error.is_transient() && started.elapsed() < SIGNER_TIMEOUT => {
+                if !has_warned {
+                    has_warned = true;
+                    log_signer_state(Some(&error));
                 }
                 std::thread::sleep(ATTEMPT_EVERY);
             }
@@ -140,7 +144,7 @@ fn next_expiry() -> u64 {
     clock::unix_ms() / 1000 + VALID_SECONDS
 }
 
-fn log(problem: Option<&SignerError>) {
+fn log_signer_state(problem: Option<&SignerError>) {
     match problem.map(SignerError::detailed) {
         Some(why) => tracing::warn!(target: LOG_TARGET, why, "the signer of the member key fails"),
         None => tracing::info!(target: LOG_TARGET, "the signer of the member key works again"),

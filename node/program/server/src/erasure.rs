@@ -27,7 +27,7 @@ impl ErasureHost for ErasingNode {
         erasures: &[CommittedErasure],
         copies: &[(TransactionId, Place)],
     ) -> Result<(), String> {
-        let newest = erasures.last().map_or(Height(0), |it| it.mark.height);
+        let newest = erasures.last().map_or(Height(0), |erasure| erasure.mark.height);
         let purged =
             self.purger.erase_pruned(erasures).and_then(|()| self.purger.purge(newest, copies));
         purged.map_err(|error| error.to_string())
@@ -51,14 +51,19 @@ impl ErasureHost for ErasingNode {
         let status = self.status.borrow();
         let can_write =
             status.ready && status.voting && status.quorum && status.reads_only_because.is_none();
+        if !can_write {
+            return None;
+        }
+        let own_key = self.node.member_key.public();
         let mut validators = (0..).zip(history.epoch().set.validators());
-        let me = validators.find(|(_, it)| it.member_key == self.node.member_key.public());
-        me.filter(|_| can_write).map(|(index, _)| index)
+        let (index, _) = validators.find(|(_, validator)| validator.member_key == own_key)?;
+        Some(index)
     }
 
     fn validator_key(&self) -> Option<SigningKey> {
         let key = cairn_keys::read(&self.node.config.data.join("consensus.key")).ok()?;
-        self.node.query.history().epoch().set.index_of(&key.public()).map(|_| key)
+        let is_registered = self.node.query.history().epoch().set.index_of(&key.public()).is_some();
+        is_registered.then_some(key)
     }
 
     fn submit(&self, transaction: Vec<u8>) {

@@ -5,6 +5,10 @@ use std::time::Duration;
 
 use cairn_api::server::Expiry;
 use cairn_api_types::attention::{Attention, Cause};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    files::{RESERVE_BYTES, Space},
+};
 use cairn_ledger::ids::Height;
 use cairn_order::raft;
 use cairn_query::Query;
@@ -19,10 +23,6 @@ use crate::{
     refill::not_in_backup,
     start::{OpenedNode, founding},
     store_failure,
-};
-use cairn_base::{
-    exit::{ExitCode, Failure},
-    files::{RESERVE_BYTES, Space},
 };
 
 /// The result of [`examine`].
@@ -103,8 +103,7 @@ pub struct Examined {
     pub irreparable: Option<Failure>,
 }
 
-/// The findings of each part.
-struct Found {
+struct FindingsByPart {
     store: Findings,
     search: Findings<IndexProblem>,
     others: Findings<Problem>,
@@ -115,37 +114,37 @@ pub fn examine(config: &Config) -> Examination {
     let store = Findings::recorded();
     let search = Findings::recorded();
     let others = Findings::recorded();
-    let found = Found { store, search, others };
-    let outcome = check(config, &found);
-    let store = found.store.take().into_iter().map(|it| it.map(Problem::Store));
-    let search = found.search.take().into_iter().map(|it| it.map(Problem::Search));
-    Examination { findings: store.chain(search).chain(found.others.take()).collect(), outcome }
+    let findings = FindingsByPart { store, search, others };
+    let outcome = check(config, &findings);
+    let store = findings.store.take().into_iter().map(|finding| finding.map(Problem::Store));
+    let search = findings.search.take().into_iter().map(|finding| finding.map(Problem::Search));
+    Examination { findings: store.chain(search).chain(findings.others.take()).collect(), outcome }
 }
 
-fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
+fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotStart> {
     if !founding::has_chain(&config.data) {
         let data = config.data.display();
         return Err(Failure::new(ExitCode::DataDirectory, format!("{data} holds no ledger")).into());
     }
     let runtime = tokio::runtime::Runtime::new().map_err(Failure::general)?;
-    let _within = runtime.enter();
-    let opened = OpenedNode::open(config, None, &found.store)?;
+    let _runtime_guard = runtime.enter();
+    let opened = OpenedNode::open(config, None, &findings.store)?;
     if let Some(tls) = &opened.http.api.tls
         && let Some(expiry) = tls.expiry()
     {
-        found.others.add(Problem::Certificate(expiry), &tls.files().certificates, "");
+        findings.others.add(Problem::Certificate(expiry), &tls.files().certificates, "");
     }
     let store = &opened.store;
-    let irreparable = scrub_store(config, &opened, &found.store)?;
+    let irreparable = scrub_store(config, &opened, &findings.store)?;
     let height = store.tip().height;
     let damaged = store.damaged();
     if config.search_off.is_none() && store.pruned_to().0 == 0 {
         let directory = config.data.join("search");
         let metrics = opened.http.api.metrics.clone();
-        let search = Search::open_recording(&directory, store.clone(), metrics, &found.search)?;
+        let search = Search::open_recording(&directory, store.clone(), metrics, &findings.search)?;
         // A missing block delays the search index, but not the check of its files.
-        let has_all = damaged.is_empty() && store.incomplete_because().is_none();
-        while search.read_height().is_none() || search.height().is_err() && has_all {
+        let has_all_blocks = damaged.is_empty() && store.incomplete_because().is_none();
+        while search.read_height().is_none() || (search.height().is_err() && has_all_blocks) {
             std::thread::sleep(Duration::from_millis(20));
         }
         search.stop();
@@ -155,8 +154,8 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
     if store.pruned_to().0 == 0
         && let Some(why) = cairn_accounts::remove_if_unusable(&directory, &**store)?
     {
-        found.others.add(Problem::UnusableAccounts, directory, why);
-        found.others.mark_repaired(Problem::UnusableAccounts);
+        findings.others.add(Problem::UnusableAccounts, directory, why);
+        findings.others.mark_repaired(Problem::UnusableAccounts);
     }
     if config.order == OrderKind::Raft {
         let RaftIdentity { directory: name, chain } =
@@ -165,25 +164,29 @@ fn check(config: &Config, found: &Found) -> Result<Examined, CannotStart> {
         let repaired = raft::repair(&directory, chain);
         let repaired = repaired.map_err(|error| Failure::new(ExitCode::StorageFailed, error))?;
         if let Some(why) = repaired {
-            found.others.add(Problem::DamagedOrderedLog, directory, why);
+            findings.others.add(Problem::DamagedOrderedLog, directory, why);
         }
     }
-    let signing = opened.open_signing(config, &found.others)?;
-    if let Some(why) = signing.as_ref().and_then(|it| it.not_voting_because.as_ref()) {
-        found.others.add(Problem::CannotSign, &config.data, why);
+    let signing = opened.open_signing(config, &findings.others)?;
+    if let Some(why) = signing.as_ref().and_then(|signing| signing.not_voting_because.as_ref()) {
+        findings.others.add(Problem::CannotSign, &config.data, why);
     }
-    let highest = signing.as_ref().map_or(height, |it| it.highest_stored_height);
+    let highest = signing.as_ref().map_or(height, |signing| signing.highest_stored_height);
     if !opened.has_peers && highest > height {
         let why = lost_blocks_because(height, highest, false);
         return Err(Failure::new(ExitCode::Corrupt, why).into());
     }
-    let not_voting_because = signing.map_or(Some(NO_VOTE.to_owned()), |it| {
-        let has_lost_state = config.retention.is_some() && it.highest_stored_height > height;
-        let next = it.highest_stored_height.next();
-        it.not_voting_because.or_else(|| {
-            has_lost_state.then(|| format!("it has lost its state, and signs again once the others have decided block {next}"))
-        })
-    });
+    let has_lost_state = config.retention.is_some() && highest > height;
+    let not_voting_because = match signing.map(|signing| signing.not_voting_because) {
+        None => Some(NO_VOTE.to_owned()),
+        Some(None) if has_lost_state => {
+            let next = highest.next();
+            Some(format!(
+                "it has lost its state, and signs again once the others have decided block {next}"
+            ))
+        }
+        Some(why) => why,
+    };
     let needs_attention = needs_attention(config, &opened);
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
@@ -226,11 +229,14 @@ fn lost_blocks(config: &Config, opened: &OpenedNode) -> Option<Failure> {
 }
 
 fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {
-    let is_full = Space::at(&config.data).is_some_and(|it| it.free < RESERVE_BYTES);
+    let is_full = Space::at(&config.data).is_some_and(|space| space.free < RESERVE_BYTES);
     let query = Query::new(opened.store.clone(), opened.genesis.clone());
     let frozen = query.in_registry(|registry, view| {
         let links = registry.links(view);
-        links.iter().filter_map(|it| Attention::of_link(&it.name, it.state)).collect::<Vec<_>>()
+        links
+            .iter()
+            .filter_map(|link| Attention::of_link(&link.name, link.state))
+            .collect::<Vec<_>>()
     });
     let ids = cairn_pruning::lacks_ids_because(&*opened.store);
     let blocks = crate::tiered::unreadable_because(config, &*opened.store);

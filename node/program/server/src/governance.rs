@@ -10,6 +10,7 @@ mod upgrade;
 use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::{ids::Height, json::Strictness, transaction};
+use cairn_mempool::{ClientId, Mempool};
 use parking_lot::Mutex;
 use tokio::{task::block_in_place, time::sleep};
 
@@ -22,7 +23,7 @@ pub(crate) use self::{
     registration::Registration,
     upgrade::{ConsentSigner, Upgrader},
 };
-use cairn_mempool::{ClientId, Mempool};
+use crate::LOG_TARGET;
 
 /// The interval between two attempts.
 const ATTEMPT_EVERY: Duration = Duration::from_secs(1);
@@ -36,27 +37,34 @@ pub(super) async fn run(
     upgrader: Option<Upgrader>,
     shown: ElectionProblem,
 ) {
+    // The problem of each part. The status shows the first.
+    const ELECTIONS: usize = 0;
+    const UPGRADE: usize = 1;
     let problems = Mutex::new([None, None]);
     let report = |part: usize, problem: Option<String>| {
         let mut problems = problems.lock();
-        if let Some(why) = problem.as_ref().filter(|_| !problems.contains(&problem)) {
-            tracing::warn!(target: "cairn_node::node", why, "a change of the federation cannot go on");
+        if let Some(why) = &problem
+            && !problems.contains(&problem)
+        {
+            tracing::warn!(target: LOG_TARGET, why, "a change of the federation cannot go on");
         }
         problems[part] = problem;
         *shown.lock() = problems.iter().flatten().next().cloned();
     };
     let elect = async {
-        let (Some(elections), mut progress) = (&elections, Progress::default()) else { return };
+        let Some(elections) = &elections else { return };
+        let mut progress = Progress::default();
         loop {
             sleep(ATTEMPT_EVERY).await;
-            report(0, block_in_place(|| elections.compare(&mut progress)).err());
+            report(ELECTIONS, block_in_place(|| elections.compare(&mut progress)).err());
         }
     };
     let upgrade = async {
-        let (Some(upgrader), mut unapproved_at) = (&upgrader, Height(0)) else { return };
+        let Some(upgrader) = &upgrader else { return };
+        let mut unapproved_at = Height(0);
         loop {
             sleep(ATTEMPT_EVERY).await;
-            report(1, upgrader.attempt(&mut unapproved_at).await.err());
+            report(UPGRADE, upgrader.attempt(&mut unapproved_at).await.err());
         }
     };
     tokio::join!(elect, upgrade);

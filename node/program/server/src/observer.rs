@@ -105,7 +105,7 @@ impl RunningObserver {
     }
 
     /// Continues from a snapshot, because the validators have pruned the next block.
-    async fn join(&mut self) -> Result<(), Failure> {
+    async fn join_from_snapshot(&mut self) -> Result<(), Failure> {
         self.vital.shutdown().await;
         let node = &*self.node;
         let upstream = &self.freshness.upstream;
@@ -113,15 +113,15 @@ impl RunningObserver {
             node.query.set_history(Arc::clone(history));
             Ok(Arc::clone(upstream) as _)
         };
-        node.query
-            .set_history(SnapshotFetch { node, connect: &connect, report: &|_| {} }.run().await?);
+        let history = SnapshotFetch { node, connect: &connect, report: &|_| {} }.run().await?;
+        node.query.set_history(history);
         upstream.skip_to_tip();
         self.start_following();
         Ok(())
     }
 
     /// Returns when the observer must not continue.
-    pub(crate) async fn failed(&mut self) -> Failure {
+    pub(crate) async fn wait_for_failure(&mut self) -> Failure {
         let bug = |error| Failure::general(format!("a task has ended, which is a bug: {error}"));
         loop {
             tokio::select! {
@@ -131,7 +131,7 @@ impl RunningObserver {
                     return bug(error);
                 },
             }
-            if let Err(failure) = self.join().await {
+            if let Err(failure) = self.join_from_snapshot().await {
                 return failure;
             }
         }
@@ -164,15 +164,19 @@ impl std::fmt::Debug for Freshness {
 impl QuorumHeight for Freshness {
     async fn highest(&self) -> Option<Height> {
         // Heights alone do not show that the blocks here are of the validators' branch.
-        self.status.borrow().ready.then_some(())?;
+        let is_ready = self.status.borrow().ready;
+        if !is_ready {
+            return None;
+        }
         self.upstream.quorum_height().await
     }
 
     async fn stale_because(&self) -> Option<String> {
         let not_ready = || self.status.borrow().not_ready_because.clone();
-        if self.settings.stale_reads && self.catching_up.pending_because().is_none()
-            || not_ready().is_none()
-                && self.upstream.confirm_current(self.settings.max_staleness).await
+        if self.settings.stale_reads && self.catching_up.pending_because().is_none() {
+            return None;
+        }
+        if not_ready().is_none() && self.upstream.confirm_current(self.settings.max_staleness).await
         {
             return None;
         }
@@ -196,7 +200,7 @@ impl ValidatorConnections for Upstream {
 /// `[peers]`, and the file of addresses beside the configuration, which may change.
 fn address_book(config: &Config) -> SourceAddresses {
     let peers = config.peers.clone();
-    let mut file = AddressFile::of(config);
+    let mut file = AddressFile::new(config);
     SourceAddresses::open(&config.data, move || {
         let configured = peers.clone().into_iter().chain(file.read().clone());
         configured.map(|(name, address)| NamedAddress { name, address }).collect()
@@ -211,7 +215,7 @@ async fn follow(node: Arc<Node>, upstream: Arc<Upstream>, store: Arc<dyn Store>)
         if let Err(failure) = require_protocol(&history) {
             return failure;
         }
-        if let Err(failure) = Past::of(&node, &history).add(&*upstream, drop).await {
+        if let Err(failure) = Past::new(&node, &history).add(&*upstream, drop).await {
             return failure;
         }
         if let Err(fatal) = cursor.follow_epoch().await {
@@ -226,16 +230,16 @@ async fn check_branches(node: Arc<Node>, upstream: Arc<Upstream>) -> Failure {
         sleep(COMPARE_EVERY).await;
         let doubtful = upstream.doubtful_sources().into_iter();
         let mut compared: FuturesUnordered<_> =
-            doubtful.map(|it| compare(&node, &upstream, it)).collect();
-        while let Some(found) = compared.next().await {
-            if let Some(failure) = found {
+            doubtful.map(|address| compare_with_source(&node, &upstream, address)).collect();
+        while let Some(outcome) = compared.next().await {
+            if let Some(failure) = outcome {
                 return failure;
             }
         }
     }
 }
 
-async fn compare(node: &Node, upstream: &Upstream, address: String) -> Option<Failure> {
+async fn compare_with_source(node: &Node, upstream: &Upstream, address: String) -> Option<Failure> {
     let ask = |height| upstream.certified_header(&address, height);
     let last = ask(node.query.height()).await?;
     let (own, other) = first_difference(&node.store, last, ask).await?;

@@ -25,14 +25,19 @@ pub(crate) struct Past<'a> {
     history: &'a History,
     /// Whether this node is the only validator.
     is_alone: bool,
-    /// Set if it takes lost ids from a backup. It has the last failure of that.
+    /// Set if the node takes lost ids from a backup. The pruner has the last failure of that.
     pruner: Option<&'a Pruner>,
 }
 
 impl<'a> Past<'a> {
-    pub(crate) fn of(node: &'a Node, history: &'a History) -> Self {
-        let own = node.member_key.public();
-        let is_alone = history.epoch().set.validators().iter().all(|it| it.member_key == own);
+    pub(crate) fn new(node: &'a Node, history: &'a History) -> Self {
+        let own_key = node.member_key.public();
+        let is_alone = history
+            .epoch()
+            .set
+            .validators()
+            .iter()
+            .all(|validator| validator.member_key == own_key);
         let pruner = node.config.pruning_backup().map(|_| &*node.pruner);
         Self { store: &*node.store, history, is_alone, pruner }
     }
@@ -44,12 +49,14 @@ impl<'a> Past<'a> {
         if !self.history.rules().commits_to_past() || state.blocks().is_some() {
             return Ok(None);
         }
+        // The result is false while ids of old blocks are missing.
         let add = || -> Result<bool, StoreError> {
             let tree = store.block_tree();
             tree.catch_up(store)?;
             match tree.frontier(tip.height) {
                 Err(StoreError::Unreachable(_)) => Ok(false),
-                found => found.and_then(|_| cairn_store::add_past(store)).map(|()| true),
+                Err(error) => Err(error),
+                Ok(_) => cairn_store::add_past(store).map(|()| true),
             }
         };
         match block_in_place(add) {
@@ -78,9 +85,10 @@ impl<'a> Past<'a> {
         source: &dyn BlockSource,
         report: impl Fn(String),
     ) -> Result<(), Failure> {
-        let mut is_logged = false;
+        let mut has_warned = false;
         while let Some(why) = self.try_add()? {
-            if !std::mem::replace(&mut is_logged, true) {
+            if !has_warned {
+                has_warned = true;
                 tracing::warn!(target: LOG_TARGET, %why, "protocol 4 cannot begin here yet");
             }
             report(why);
@@ -93,7 +101,7 @@ impl<'a> Past<'a> {
         Ok(())
     }
 
-    /// The same for a validator, whose own repairs begin only with its chain.
+    /// Does [`Self::add`] while it runs a repair, because a validator's own repairs begin only with its chain.
     pub(crate) async fn add_while_repairing(
         &self,
         repair: Repair,

@@ -31,15 +31,18 @@ use crate::{config::Config, epoch::Node, store_failure};
 
 const ROUND_EVERY: Duration = Duration::from_secs(1);
 
-const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The rounds without a new block after which a node that is left behind takes a snapshot: if no connected
-/// validator has its next block, and if one claims to.
-const STUCK_ROUNDS: (u32, u32) = (2, 30);
+/// A node that is left behind takes a snapshot after so many rounds without a new block, if no connected
+/// validator has its next block.
+const STUCK_ROUNDS_MAX: u32 = 2;
 
-/// The same for rounds in which only validators that may be faulty offer its next block. They could send blocks
-/// so slowly that it never catches up.
-const SCARCE_ROUNDS: u32 = 30;
+/// It waits for so many rounds if a validator claims to have that block.
+const STUCK_ROUNDS_WITH_OFFER_MAX: u32 = 30;
+
+/// A node also takes a snapshot after so many rounds in which only validators that may be faulty offer its
+/// next block. They could send blocks so slowly that it never catches up.
+const SCARCE_ROUNDS_MAX: u32 = 30;
 
 pub(crate) fn open(
     config: &Config,
@@ -64,30 +67,32 @@ pub(crate) async fn run(
 ) {
     let takes_snapshots =
         node.config.snapshot_min_outputs.is_some() && node.store.snapshots().is_some();
-    let mut stuck = 0;
-    let mut scarce = 0;
+    let mut stuck_rounds = 0;
+    let mut scarce_rounds = 0;
     loop {
         let before = node.query.height();
         sleep(ROUND_EVERY).await;
         let tip = node.query.height();
         let history = node.query.history();
-        stuck = if tip == before && status.borrow().best_peer > tip.0 { stuck + 1 } else { 0 };
-        let is_behind = stuck > 0
-            || history.rules().has_erasure() && status.borrow().best_peer > tip.0 + KEPT_BLOCKS;
+        let best_peer = status.borrow().best_peer;
+        let is_stuck = tip == before && best_peer > tip.0;
+        stuck_rounds = if is_stuck { stuck_rounds + 1 } else { 0 };
+        let is_far_behind = history.rules().has_erasure() && best_peer > tip.0 + KEPT_BLOCKS;
+        let is_behind = is_stuck || is_far_behind;
         if !is_behind && !node.pruner.is_concerned() && status.borrow().pruning.is_none() {
             continue;
         }
         let others = (0..)
             .zip(history.epoch().set.validators())
-            .filter(|(_, it)| it.member_key != node.member_key.public());
+            .filter(|(_, validator)| validator.member_key != node.member_key.public());
         let others: Vec<Peer> = others.map(|(peer, _)| peer).collect();
-        let answers = join_all(others.iter().map(|peer| ask(&*source, *peer, tip))).await;
+        let answers = join_all(others.iter().map(|peer| ask_for_range(&*source, *peer, tip))).await;
         // The indexes of another epoch stand for other validators.
         if node.query.history().epoch().made != history.epoch().made {
             continue;
         }
         let ranges: Vec<_> = answers.into_iter().flatten().collect();
-        let is_offered = ranges.iter().any(|(_, it)| it.after <= tip);
+        let is_offered = ranges.iter().any(|(_, range)| range.after <= tip);
         let Round { status: pruning, is_left_behind, is_next_scarce } = block_in_place(|| {
             let all_answered = ranges.len() == others.len();
             let sinks = status.borrow().sinks.clone();
@@ -97,17 +102,24 @@ pub(crate) async fn run(
                 all_answered,
                 is_observer: node.config.observer.is_some(),
                 takes_snapshots,
-                unreadable_because: node.tiered.as_ref().and_then(|it| it.unreadable_because()),
-                holds: &|to| holds(&node, &sinks, to),
+                unreadable_because: node
+                    .tiered
+                    .as_ref()
+                    .and_then(|tiered| tiered.unreadable_because()),
+                holds: &|to| collect_holds(&node, &sinks, to),
             })
         });
-        scarce = if is_next_scarce { scarce + 1 } else { 0 };
-        if takes_snapshots && scarce >= SCARCE_ROUNDS {
-            return wants_snapshot.store(true, Ordering::Relaxed);
+        scarce_rounds = if is_next_scarce { scarce_rounds + 1 } else { 0 };
+        if takes_snapshots && scarce_rounds >= SCARCE_ROUNDS_MAX {
+            wants_snapshot.store(true, Ordering::Relaxed);
+            return;
         }
-        if is_left_behind && takes_snapshots && stuck > 0 {
-            if stuck >= if is_offered { STUCK_ROUNDS.1 } else { STUCK_ROUNDS.0 } {
-                return wants_snapshot.store(true, Ordering::Relaxed);
+        if is_left_behind && takes_snapshots && is_stuck {
+            let rounds_max =
+                if is_offered { STUCK_ROUNDS_WITH_OFFER_MAX } else { STUCK_ROUNDS_MAX };
+            if stuck_rounds >= rounds_max {
+                wants_snapshot.store(true, Ordering::Relaxed);
+                return;
             }
             continue;
         }
@@ -119,20 +131,24 @@ pub(crate) async fn run(
     }
 }
 
-async fn ask(source: &dyn BlockSource, peer: Peer, tip: Height) -> Option<(Peer, StoredRange)> {
+async fn ask_for_range(
+    source: &dyn BlockSource,
+    peer: Peer,
+    tip: Height,
+) -> Option<(Peer, StoredRange)> {
     let answer =
-        timeout(ANSWER_WITHIN, source.fetch(peer, Fetch::Snapshot(SnapshotRequest::Stored(tip))))
+        timeout(ANSWER_TIMEOUT, source.fetch(peer, Fetch::Snapshot(SnapshotRequest::Stored(tip))))
             .await;
     Some((peer, StoredRange::decode(&answer.ok()?.ok()?).ok()?))
 }
 
 /// The blocks that the eraser, the links and the node's own sinks still need.
-fn holds(node: &Node, sinks: &[SinkStatus], wanted: Height) -> Vec<Hold> {
+fn collect_holds(node: &Node, sinks: &[SinkStatus], wanted: Height) -> Vec<Hold> {
     let scanned = node.eraser.scanned(wanted);
     let mut holds = vec![(scanned, format!("erasures are known only up to block {scanned}"))];
     let indexed = node.linker.prunable_to();
     holds.extend(indexed.map(|to| (to, format!("open moves are recorded only up to block {to}"))));
-    let listed = node.tiered.as_ref().map(|it| it.prunable_to(wanted));
+    let listed = node.tiered.as_ref().map(|tiered| tiered.prunable_to(wanted));
     holds.extend(
         listed.map(|to| (to, format!("erasures and times are listed only up to block {to}"))),
     );
@@ -148,9 +164,10 @@ fn holds(node: &Node, sinks: &[SinkStatus], wanted: Height) -> Vec<Hold> {
         holds.extend(node.config.sinks.needing_history().map(|name| (Height(0), why(name))));
     }
     // The resolver has no position. Every other sink compares its last block with the node's.
-    let reading = sinks.iter().filter(|it| it.name != "resolve" || it.state != SinkState::Running);
+    let reading =
+        sinks.iter().filter(|sink| sink.name != "resolve" || sink.state != SinkState::Running);
     holds.extend(
-        reading.map(|it| (Height(it.height.unwrap_or(0).saturating_sub(1)), it.to_string())),
+        reading.map(|sink| (Height(sink.height.unwrap_or(0).saturating_sub(1)), sink.to_string())),
     );
     holds
 }

@@ -16,7 +16,7 @@ use tokio::{
 use crate::{LOG_TARGET, config::Config, epoch::Node, start::OpenedNode};
 
 /// The interval at which the store is asked for damaged blocks. Peers have so long to send them first.
-const LOOK_EVERY: Duration = Duration::from_secs(3);
+const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// The longest pause after a failure. Each attempt downloads a file.
 const RETRY_MAX: Duration = Duration::from_secs(300);
@@ -33,18 +33,18 @@ pub(crate) async fn keep_refilling(node: Arc<Node>, mut stop: watch::Receiver<bo
 }
 
 async fn watch_damage(node: &Node, backup: &BackupBlocks) {
-    let mut backoff = Backoff::new(LOOK_EVERY, RETRY_MAX);
+    let mut backoff = Backoff::new(POLL_INTERVAL, RETRY_MAX);
     let mut failed: Option<FailedAttempt> = None;
     loop {
         let before = BTreeSet::from_iter(node.store.damaged());
-        sleep(LOOK_EVERY).await;
+        sleep(POLL_INTERVAL).await;
         let damaged = &before & &BTreeSet::from_iter(node.store.damaged());
         if damaged.is_empty() {
             backoff.reset();
             failed = None;
             continue;
         }
-        if failed.as_ref().is_some_and(|it| it.defers(&damaged)) {
+        if failed.as_ref().is_some_and(|attempt| attempt.defers(&damaged)) {
             continue;
         }
         let Refilled { blocks, failure } = refill(node, backup.clone(), &damaged).await;
@@ -84,7 +84,8 @@ async fn refill(node: &Node, backup: BackupBlocks, heights: &BTreeSet<Height>) -
     let heights = Vec::from_iter(heights.iter().copied());
     // A bucket may take minutes to answer, and the end of the process must not wait for it.
     let download = move || {
-        if let Err(why) = backup.read_each(&heights, |_, it| sender.blocking_send(it).is_ok()) {
+        if let Err(why) = backup.read_each(&heights, |_, block| sender.blocking_send(block).is_ok())
+        {
             // Ignore errors: the receiver is gone only when the node stops.
             let _ = sender.blocking_send(Err(why));
         }
@@ -99,7 +100,7 @@ async fn refill(node: &Node, backup: BackupBlocks, heights: &BTreeSet<Height>) -
             .map_err(|error| error.to_string())
     };
     while let Some(block) = blocks.recv().await {
-        match block.and_then(|it| block_in_place(|| replace(it))) {
+        match block.and_then(|block| block_in_place(|| replace(block))) {
             Ok(()) => refilled.blocks += 1,
             Err(why) => refilled.failure = refilled.failure.or(Some(why)),
         }
@@ -118,7 +119,7 @@ pub(crate) fn not_in_backup(
     let heights = Vec::from_iter(lacking.iter().copied());
     // Ignore errors: a backup that cannot be opened has none of the remaining blocks.
     let _ = blocks_at(place, &node.genesis).read_each(&heights, |height, block| {
-        if block.is_ok_and(|it| check_copy(&*node.store, &node.history, &it).is_ok()) {
+        if block.is_ok_and(|block| check_copy(&*node.store, &node.history, &block).is_ok()) {
             lacking.remove(&height);
         }
         true

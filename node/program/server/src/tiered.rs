@@ -18,8 +18,9 @@ use tokio::{sync::watch, task::block_in_place, time::sleep};
 
 use crate::{LOG_TARGET, config::Config, epoch::Node, store_failure};
 
-/// How long a request waits for a file of the backup, and how long a command does.
+/// How long a request waits for a file of the backup.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long a command waits for a file of the backup.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(3600);
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
@@ -34,7 +35,7 @@ const FILL_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct Readers {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) query: Arc<Query>,
-    /// The same as `store`, if that reads from the backup.
+    /// `store` with its own type, if it reads from the backup.
     pub(crate) tiered: Option<Arc<TieredStore>>,
 }
 
@@ -55,12 +56,14 @@ impl Readers {
                     store: Arc::clone(own),
                     genesis: Arc::clone(genesis),
                     data: config.data.clone(),
-                    history: Box::new(move || query.upgrade().map(|it| it.history())),
-                    backup: access(place, REQUEST_TIMEOUT, Arc::clone(metrics)),
+                    history: Box::new(move || query.upgrade().map(|query| query.history())),
+                    backup: backup_access(place, REQUEST_TIMEOUT, Arc::clone(metrics)),
                 });
-                if let Ok(opened) = tiered.insert(opened.map(Arc::new)) {
+                let opened = opened.map(Arc::new);
+                if let Ok(opened) = &opened {
                     store = Arc::<TieredStore>::clone(opened);
                 }
+                tiered = Some(opened);
             }
             Query::new(Arc::clone(&store) as _, Arc::clone(genesis))
         });
@@ -85,7 +88,7 @@ pub(crate) fn open_for_command(
     };
     let backup = || BackupAccess {
         on_event: Box::new(on_event.clone()),
-        ..access(place, COMMAND_TIMEOUT, Arc::default())
+        ..backup_access(place, COMMAND_TIMEOUT, Arc::default())
     };
     let mut repair = TreeRepair::new(Arc::clone(&store), genesis.chain(), backup());
     let tiered = TieredStore::new(TieredParts {
@@ -108,13 +111,17 @@ pub(crate) fn open_for_command(
 
 /// Which of its dropped blocks a node that does not run could not read, and why.
 pub(crate) fn unreadable_because(config: &Config, store: &dyn Store) -> Option<String> {
-    let dropped_to = Some(store.pruned_to()).filter(|it| *it > Height(0))?;
+    let dropped_to = store.pruned_to();
+    if dropped_to == Height(0) {
+        return None;
+    }
     unreadable_in(config.history_backup()?, store.tip().chain, dropped_to)
 }
 
 /// The repair of a running node's tree of blocks, if the node may read a backup.
 pub(crate) fn tree_repair(node: &Node) -> Option<TreeRepair> {
-    let backup = access(&node.config.pruning_backup()?, REQUEST_TIMEOUT, Arc::clone(&node.metrics));
+    let backup =
+        backup_access(&node.config.pruning_backup()?, REQUEST_TIMEOUT, Arc::clone(&node.metrics));
     Some(TreeRepair::new(Arc::clone(&node.store), node.genesis.chain(), backup))
 }
 
@@ -159,7 +166,7 @@ pub(crate) async fn keep_filling(
     }
 }
 
-fn access(place: &Path, timeout: Duration, metrics: Arc<Metrics>) -> BackupAccess {
+fn backup_access(place: &Path, timeout: Duration, metrics: Arc<Metrics>) -> BackupAccess {
     let logged = Mutex::new(String::new());
     let on_event = move |event: BackupEvent<'_>| match event {
         BackupEvent::Read(result) => metrics.history_reads.with_label_values(&[result]).inc(),

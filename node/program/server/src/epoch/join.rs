@@ -189,7 +189,7 @@ impl Joiner<'_> {
 
     /// Gives the state its past if protocol 4 begins, because the chain starts with its root.
     pub(super) async fn add_past(&self, history: &Arc<History>) -> Result<(), Failure> {
-        let past = Past::of(self.node, history);
+        let past = Past::new(self.node, history);
         if past.try_add()?.is_none() {
             return Ok(());
         }

@@ -22,7 +22,7 @@ pub(crate) const NO_VOTE: &str = "it is an observer";
 const POLL_INTERVAL_WHILE_NOT_READY: Duration = Duration::from_millis(50);
 
 /// Metrics whose value 0 would look like a failed validator.
-const OF_VALIDATORS: &[&str] = &[
+const VALIDATOR_METRICS: &[&str] = &[
     "cairn_voting",
     "cairn_quorum",
     "cairn_validators",
@@ -35,7 +35,7 @@ const OF_VALIDATORS: &[&str] = &[
 
 /// Makes the metrics those of an observer, before they are served.
 pub(crate) fn mark_metrics(metrics: &Metrics) {
-    metrics.omit(OF_VALIDATORS);
+    metrics.omit(VALIDATOR_METRICS);
     metrics.observer.set(1);
     metrics.observer_admitted.set(1);
 }
@@ -50,10 +50,10 @@ pub(super) fn publish(
     let mut reporter =
         ObserverReporter::new(upstream, settings.max_staleness, settings.forward_writes);
     node.metrics.height.set(value_of(node.query.height().0));
-    sender.send_replace(complete(&node, reporter.status()));
+    sender.send_replace(complete_status(&node, reporter.status()));
     async move {
         loop {
-            let status = complete(&node, reporter.status());
+            let status = complete_status(&node, reporter.status());
             let pause = if status.ready { POLL_INTERVAL } else { POLL_INTERVAL_WHILE_NOT_READY };
             sender.send_modify(|old| {
                 *old = NodeStatus {
@@ -71,7 +71,7 @@ pub(super) fn publish(
 }
 
 /// Adds what the store and the chain say to what the sources say.
-fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
+fn complete_status(node: &Node, status: NodeStatus) -> NodeStatus {
     let Node { store, metrics, .. } = node;
     let tip = node.query.tip();
     let history = node.query.history();
@@ -94,9 +94,10 @@ fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
     metrics.reads_only.set(is_full.into());
     metrics.protocol.set(history.protocol().into());
     metrics.recoveries.set(value_of(history.recoveries().len()));
-    let voters =
-        (0..).zip(set.validators()).filter(|it| status.voting_validators.contains(&it.1.name));
-    let voting = &voters.map(|it| it.0).collect::<Vec<_>>();
+    let voters = (0..)
+        .zip(set.validators())
+        .filter(|(_, validator)| status.voting_validators.contains(&validator.name));
+    let voting = &voters.map(|(peer, _)| peer).collect::<Vec<_>>();
     let view = QuorumView {
         set,
         reachable: voting,
@@ -116,7 +117,11 @@ fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
         not_ready_because,
         reads_only_because: is_full.then(|| DISK_FULL.to_owned()).or(status.reads_only_because),
         quorum_margin: view.margin(),
-        voting_power: set.validators().iter().map(|it| (it.name.clone(), it.power)).collect(),
+        voting_power: set
+            .validators()
+            .iter()
+            .map(|validator| (validator.name.clone(), validator.power))
+            .collect(),
         members: MemberEntry::all(record),
         member_key_unelected: true,
         protocol: history.protocol(),
@@ -126,7 +131,11 @@ fn complete(node: &Node, status: NodeStatus) -> NodeStatus {
         order: "none".to_owned(),
         certificate_expiry: metrics.tls_certificate_expiry.get(),
         rejected_files: cairn_api::rejected_files(),
-        signer_problem: node.member_key.signer().and_then(|it| it.problem()).map(String::from),
+        signer_problem: node
+            .member_key
+            .signer()
+            .and_then(|signer| signer.problem())
+            .map(String::from),
         store: store.name.map(String::from),
         store_change: store.change,
         scrubbed_at: damage.read_ms.map(|ms| ms / 1000),

@@ -64,7 +64,7 @@ impl Participation {
             Self::Validator { opener, epoch } => run_epochs(opener, epoch, shutdown).await,
             Self::Observer(observer) => tokio::select! {
                 () = shutdown.requested() => Ok(()),
-                failure = observer.failed() => Err(failure),
+                failure = observer.wait_for_failure() => Err(failure),
             },
         }
     }
