@@ -59,7 +59,6 @@ pub(super) struct Running {
 }
 
 impl Running {
-    #[expect(clippy::too_many_lines, reason = "the order in which a node starts, in one place")]
     pub(super) async fn start(
         config: Config,
         opened: OpenedNode,
