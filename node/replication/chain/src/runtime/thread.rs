@@ -57,17 +57,17 @@ impl ChainThread {
                 Some(timeout) => deliveries.recv_timeout(timeout),
                 None => deliveries.recv().map_err(|_| RecvTimeoutError::Disconnected),
             };
-            let event = match delivery {
+            match delivery {
                 Ok(Delivery::Event(event, permit)) => {
-                    drop(permit);
                     self.uncount_messages(&event);
-                    Some(event)
+                    self.chain.turn(Some(event))?;
+                    // The event's bytes count against its sender's quota until they are handled.
+                    drop(permit);
                 }
+                Err(RecvTimeoutError::Timeout) => self.chain.turn(None)?,
                 Ok(Delivery::End(reason)) => return self.end(reason),
                 Err(RecvTimeoutError::Disconnected) => return self.end(ChainEnd::Stopped),
-                Err(RecvTimeoutError::Timeout) => None,
-            };
-            self.chain.turn(event)?;
+            }
             self.publish_status();
         }
         Ok(ChainEnd::ValidatorsChanged)
