@@ -1,24 +1,38 @@
 //! Access control: authentication, authorization and rate limits.
 //!
-//! Read in this order: `rights` defines what a request needs; `keys` checks API keys; `tokens`
-//! checks tokens of an issuer, whose keys `issuer` fetches; `address` finds the client's address;
-//! `rates` limits requests; `origins` implements CORS; `log` writes the access log.
-//! [`Access::admit`] applies the checks, the cheapest first.
+//! [`Access::admit`] applies the checks, the cheapest first. Read its parts in this order:
+//!
+//! * `rights` defines the right that a request needs.
+//! * `credentials` finds the key or token in a request.
+//! * `keys` checks API keys.
+//! * `tokens` checks the tokens of an issuer, whose keys `issuer` fetches.
+//! * `address` finds the client's address.
+//! * `rates` limits requests and transactions.
+//! * `origins` implements CORS.
+//! * `log` writes the access log.
 
 use std::{net::IpAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use axum::{
     extract::Request,
-    http::{HeaderMap, HeaderName, Uri, header},
+    http::{Extensions, HeaderMap, HeaderName},
 };
+use cairn_base::clock::Stopwatch;
+use cairn_mempool::ClientId;
 use sha2::{Digest, Sha256};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::{error::ApiError, guard::Credential, pages::Pages, server::PeerAddress};
-use cairn_base::clock::Stopwatch;
-use cairn_mempool::ClientId;
+use self::{
+    issuer::{Issuer, TokenRejection},
+    keys::{KeyEntry, Keys},
+    log::RequestLog,
+    rates::client_network,
+    rights::required_right,
+};
+use crate::{error::ApiError, guard::Credential, pages::Pages, server::PeerAddress};
 
 mod address;
+mod credentials;
 mod issuer;
 mod keys;
 pub(super) mod log;
@@ -32,18 +46,14 @@ mod tokens;
 mod tests;
 
 pub use address::{Network, NotANetwork};
-pub use issuer::{KeySource, OidcSettings, is_safe, read_authorities};
-pub use keys::{generate_key, is_key_name};
+pub use issuer::{KeySource, OidcSettings, is_secure_url, read_authorities};
+pub use keys::{GeneratedKey, generate_key, is_key_name};
 pub use origins::{Origins, is_origin};
 pub use rates::Rate;
 pub use rights::Rights;
 pub use tokens::{ALGORITHMS, TokenRules};
 
-use issuer::{Issuer, TokenRejection};
-use keys::{Keys, Owner};
 pub(crate) use rates::Buckets;
-use rates::network_of;
-use rights::needed;
 
 /// A header for an API key, besides `Authorization`.
 pub(super) const KEY_HEADER: HeaderName = HeaderName::from_static("cairn-key");
@@ -90,7 +100,7 @@ pub struct AccessSettings {
     pub log: bool,
     /// Whether the explorer is served.
     pub explorer: bool,
-    /// Whether it has the page on which people sign and send transactions.
+    /// Whether the explorer has the page on which people sign and send transactions.
     pub explorer_try: bool,
 }
 
@@ -115,19 +125,22 @@ impl Default for AccessSettings {
     }
 }
 
-/// Checks requests.
+/// Authenticates clients, and checks their rights and rates.
 #[derive(Debug)]
 pub struct Access {
     settings: AccessSettings,
     keys: Option<Arc<Keys>>,
     issuer: Option<Arc<Issuer>>,
-    buckets: AllBuckets,
-    places: Arc<Semaphore>,
-    since: Stopwatch,
+    buckets: RateBuckets,
+    /// Has a permit for each request that may be in progress.
+    request_permits: Arc<Semaphore>,
+    /// The clock of the rate limits.
+    uptime: Stopwatch,
 }
 
+/// The token buckets of all clients: by [`client_network`], and by [`ClientIdentity::credential_hash`].
 #[derive(Debug)]
-struct AllBuckets {
+struct RateBuckets {
     requests_by_address: Buckets<u128>,
     requests_by_key: Buckets<[u8; 32]>,
     transactions_by_address: Buckets<u128>,
@@ -138,83 +151,99 @@ struct AllBuckets {
 #[derive(Clone, Debug)]
 enum ClientIdentity {
     Anonymous,
-    Key(Arc<Owner>),
+    Key(Arc<KeyEntry>),
     Token { subject: String, rights: Rights },
 }
 
 impl ClientIdentity {
-    fn rights(&self, anonymous: Rights) -> Rights {
+    fn rights(&self, anonymous_rights: Rights) -> Rights {
         match self {
-            Self::Anonymous => anonymous,
-            Self::Key(owner) => owner.rights,
+            Self::Anonymous => anonymous_rights,
+            Self::Key(entry) => entry.rights,
             Self::Token { rights, .. } => *rights,
         }
     }
 
-    /// The key of the client's rate limit, unless only its address counts.
-    fn bucket(&self) -> Option<[u8; 32]> {
+    /// The rate limits that replace the general ones for this client.
+    fn own_rates(&self) -> Rates {
+        match self {
+            Self::Key(entry) => entry.rates,
+            Self::Anonymous | Self::Token { .. } => Rates::default(),
+        }
+    }
+
+    /// Identifies the client in rate limits and queues; `None` if only its address identifies it.
+    fn credential_hash(&self) -> Option<[u8; 32]> {
         let (kind, name) = match self {
             Self::Anonymous => return None,
-            Self::Key(owner) => ("key", &owner.name),
+            Self::Key(entry) => ("key", &entry.name),
             Self::Token { subject, .. } => ("token", subject),
         };
         Some(Sha256::new().chain_update(kind).chain_update(name).finalize().into())
     }
 }
 
-/// Added to the extensions of an admitted request: whose rate limits its transactions count for.
+/// The client of an admitted request. It is in the request's extensions, so that the handler can charge
+/// transactions to the client's rate limits.
 #[derive(Clone, Debug)]
 struct AdmittedClient {
     access: Arc<Access>,
     address: IpAddr,
-    client: ClientIdentity,
+    identity: ClientIdentity,
 }
 
-/// Counts transactions towards the client's rate limit. Requests that did not pass
-/// [`Access::admit`], as in tests of single routes, have none.
-pub(super) fn charge(head: &axum::http::Extensions, transactions: usize) -> Result<(), ApiError> {
-    match head.get::<AdmittedClient>() {
-        Some(admitted) => admitted.charge(transactions),
+/// Counts transactions towards the client's rate limits. Requests that did not pass
+/// [`Access::admit`], as in tests of single routes, have no limits.
+pub(super) fn charge_transactions(
+    extensions: &Extensions,
+    transactions: usize,
+) -> Result<(), ApiError> {
+    match extensions.get::<AdmittedClient>() {
+        Some(client) => client.charge_transactions(transactions),
         None => Ok(()),
     }
 }
 
 /// The key or token with which a request was admitted.
-pub(super) fn credential_of(head: &axum::http::Extensions) -> Option<Credential> {
-    match &head.get::<AdmittedClient>()?.client {
+pub(super) fn admitted_credential(extensions: &Extensions) -> Option<Credential> {
+    match &extensions.get::<AdmittedClient>()?.identity {
         ClientIdentity::Anonymous => None,
-        ClientIdentity::Key(owner) => Some(Credential::Key(owner.name.clone())),
+        ClientIdentity::Key(entry) => Some(Credential::Key(entry.name.clone())),
         ClientIdentity::Token { subject, .. } => Some(Credential::Subject(subject.clone())),
     }
 }
 
 /// The client in whose turn the transactions of a request wait: its key or token, or else its address. A request
 /// without a socket comes from this process.
-pub(super) fn client_of(request: &Request) -> ClientId {
-    let Some(AdmittedClient { address, client, .. }) = request.extensions().get() else {
+pub(super) fn client_id(request: &Request) -> ClientId {
+    let Some(client) = request.extensions().get::<AdmittedClient>() else {
         return ClientId::Node;
     };
-    let credential = client.bucket().map(|hash| ClientId::from_credential(&hash));
-    credential.unwrap_or_else(|| ClientId::Network(network_of(*address)))
+    match client.identity.credential_hash() {
+        Some(hash) => ClientId::from_credential(&hash),
+        None => ClientId::Network(client_network(client.address)),
+    }
 }
 
 impl Access {
     /// Reads the files and starts to fetch the issuer's keys. Must be called within a tokio runtime
-    /// if `settings` has any.
+    /// if `settings` has a key file or an issuer.
     ///
     /// # Errors
     /// A sentence that names the invalid file.
     pub fn open(settings: AccessSettings) -> Result<Arc<Self>, String> {
         let keys = settings.keys.as_deref().map(Keys::open).transpose()?;
         let issuer = settings.oidc.clone().map(Issuer::open).transpose()?;
-        let buckets = AllBuckets {
+        let buckets = RateBuckets {
             requests_by_address: Buckets::new(settings.tracked),
             requests_by_key: Buckets::new(settings.tracked),
             transactions_by_address: Buckets::new(settings.tracked),
             transactions_by_key: Buckets::new(settings.tracked),
         };
-        let places = Arc::new(Semaphore::new(settings.requests.min(Semaphore::MAX_PERMITS)));
-        Ok(Arc::new(Self { settings, keys, issuer, buckets, places, since: Stopwatch::start() }))
+        let request_permits =
+            Arc::new(Semaphore::new(settings.requests.min(Semaphore::MAX_PERMITS)));
+        let uptime = Stopwatch::start();
+        Ok(Arc::new(Self { settings, keys, issuer, buckets, request_permits, uptime }))
     }
 
     /// Allows all requests.
@@ -222,20 +251,14 @@ impl Access {
         Self::open(AccessSettings::default()).expect("there are no files to read")
     }
 
-    /// The settings.
+    /// The settings with which it was opened.
     pub fn settings(&self) -> &AccessSettings {
         &self.settings
     }
 
     /// The names of the API keys that are valid now, in no order.
     pub fn key_names(&self) -> Vec<String> {
-        self.keys.as_ref().map(|it| it.names()).unwrap_or_default()
-    }
-
-    /// The client's address; `None` for a request without a socket.
-    fn address_of(&self, request: &Request) -> Option<IpAddr> {
-        let PeerAddress(peer) = request.extensions().get()?;
-        Some(address::client(peer.ip(), request.headers(), &self.settings.proxies))
+        self.keys.as_ref().map(|keys| keys.names()).unwrap_or_default()
     }
 
     /// Checks a request, and adds the client to its log. The request counts as concurrent until the
@@ -246,162 +269,139 @@ impl Access {
     pub(super) async fn admit(
         self: &Arc<Self>,
         request: &mut Request,
-        request_log: &mut log::RequestLog,
+        request_log: &mut RequestLog,
         pages: Option<&dyn Pages>,
     ) -> Result<OwnedSemaphorePermit, ApiError> {
-        let address = self.address_of(request);
-        request_log.from(address);
-        if let (Some(rate), Some(address)) = (self.settings.address_rates.requests, address) {
-            let now = self.since.elapsed();
-            let taken = self.buckets.requests_by_address.take(network_of(address), 1, rate, now);
-            taken.map_err(too_early)?;
+        let address = self.client_address(request);
+        request_log.set_address(address);
+        if let Some(address) = address {
+            self.charge_request_to_address(address)?;
         }
-        // Removed from the query in any case, because routes reject unknown parameters and logs
+
+        // The token always leaves the query, because routes reject unknown parameters and logs
         // must not contain it.
-        let in_query = token_in_query(request);
-        let shown = in_query.or_else(|| pages?.credential(request));
-        let client = self.client(request.headers(), shown).await?;
-        request_log.is(&client);
-        self.charge_request(&client)?;
-        let path = request.uri().path().trim_end_matches('/');
-        let is_allowed = request.extensions().get::<InProcess>().is_some()
-            || client.rights(self.settings.anonymous).allow(needed(request.method(), path));
-        if !is_allowed && !pages.is_some_and(|it| it.is_public(path)) {
-            return Err(match client {
-                ClientIdentity::Anonymous => ApiError::Unauthorized(
-                    "an API key or a token is needed, as Authorization: Bearer …",
-                ),
-                ClientIdentity::Key(_) | ClientIdentity::Token { .. } => {
-                    ApiError::Forbidden("your key or token does not give the right to do that")
-                }
-            });
+        let mut fallback_credential = credentials::take_token_from_query(request);
+        if fallback_credential.is_none()
+            && let Some(pages) = pages
+        {
+            fallback_credential = pages.credential(request);
         }
+        let identity = self.authenticate(request.headers(), fallback_credential).await?;
+        request_log.set_client(&identity);
+        self.charge_request_to_credential(&identity)?;
+        self.authorize(request, &identity, pages)?;
+
         if let Some(address) = address {
             let access = Arc::clone(self);
-            request.extensions_mut().insert(AdmittedClient { access, address, client });
+            request.extensions_mut().insert(AdmittedClient { access, address, identity });
         }
-        Arc::clone(&self.places).try_acquire_owned().map_err(|_| ApiError::Overloaded)
+        Arc::clone(&self.request_permits).try_acquire_owned().map_err(|_| ApiError::Overloaded)
     }
 
-    async fn client(
+    /// `None` for a request without a socket.
+    fn client_address(&self, request: &Request) -> Option<IpAddr> {
+        let PeerAddress(peer) = request.extensions().get()?;
+        Some(address::client_address(peer.ip(), request.headers(), &self.settings.proxies))
+    }
+
+    /// Identifies the client by the credential in the headers, or else by `fallback_credential`.
+    async fn authenticate(
         &self,
         headers: &HeaderMap,
-        in_query: Option<String>,
+        fallback_credential: Option<String>,
     ) -> Result<ClientIdentity, ApiError> {
         if self.keys.is_none() && self.issuer.is_none() {
             // BigchainDB's clients may send keys although none are configured.
             return Ok(ClientIdentity::Anonymous);
         }
-        let Some(shown) = credential(headers, in_query)? else {
+        let Some(credential) = credentials::find_in_headers(headers)?.or(fallback_credential)
+        else {
             return Ok(ClientIdentity::Anonymous);
         };
-        match (&self.keys, &self.issuer) {
-            (Some(keys), _) if keys::is_key(&shown) => {
-                let owner = keys.owner(&shown);
-                owner.map(ClientIdentity::Key).ok_or(ApiError::BadToken("unknown API key"))
+        if let Some(keys) = &self.keys
+            && keys::is_key(&credential)
+        {
+            let entry = keys.find(&credential).ok_or(ApiError::BadToken("unknown API key"))?;
+            return Ok(ClientIdentity::Key(entry));
+        }
+        let Some(issuer) = &self.issuer else {
+            return Err(ApiError::BadToken("it is not an API key"));
+        };
+        match issuer.check_token(&credential).await {
+            Ok(bearer) => {
+                Ok(ClientIdentity::Token { subject: bearer.subject, rights: bearer.rights })
             }
-            (_, Some(issuer)) => match issuer.check_token(&shown).await {
-                Ok(bearer) => {
-                    Ok(ClientIdentity::Token { subject: bearer.subject, rights: bearer.rights })
-                }
-                Err(TokenRejection::InvalidToken(why)) => Err(ApiError::BadToken(why)),
-                Err(TokenRejection::KeysUnavailable) => Err(ApiError::IssuerAway),
-            },
-            _ => Err(ApiError::BadToken("it is not an API key")),
+            Err(TokenRejection::InvalidToken(reason)) => Err(ApiError::BadToken(reason)),
+            Err(TokenRejection::KeysUnavailable) => Err(ApiError::IssuerUnreachable),
         }
     }
 
-    fn charge_request(&self, client: &ClientIdentity) -> Result<(), ApiError> {
-        let own = if let ClientIdentity::Key(owner) = client { owner.requests } else { None };
-        let rate = own.or(self.settings.key_rates.requests);
-        let (Some(rate), Some(key)) = (rate, client.bucket()) else { return Ok(()) };
-        let now = self.since.elapsed();
-        self.buckets.requests_by_key.take(key, 1, rate, now).map_err(too_early)
+    fn authorize(
+        &self,
+        request: &Request,
+        identity: &ClientIdentity,
+        pages: Option<&dyn Pages>,
+    ) -> Result<(), ApiError> {
+        let path = request.uri().path().trim_end_matches('/');
+        let is_allowed = request.extensions().get::<InProcess>().is_some()
+            || identity
+                .rights(self.settings.anonymous)
+                .includes(required_right(request.method(), path))
+            || pages.is_some_and(|pages| pages.is_public(path));
+        if is_allowed {
+            return Ok(());
+        }
+        match identity {
+            ClientIdentity::Anonymous => Err(ApiError::Unauthorized(
+                "an API key or a token is needed, as Authorization: Bearer …",
+            )),
+            ClientIdentity::Key(_) | ClientIdentity::Token { .. } => {
+                Err(ApiError::Forbidden("your key or token does not give the right to do that"))
+            }
+        }
+    }
+
+    fn charge_request_to_address(&self, address: IpAddr) -> Result<(), ApiError> {
+        let Some(rate) = self.settings.address_rates.requests else { return Ok(()) };
+        let network = client_network(address);
+        let now = self.uptime.elapsed();
+        self.buckets.requests_by_address.take(network, 1, rate, now).map_err(rate_limited)
+    }
+
+    fn charge_request_to_credential(&self, identity: &ClientIdentity) -> Result<(), ApiError> {
+        let rate = identity.own_rates().requests.or(self.settings.key_rates.requests);
+        let Some(rate) = rate else { return Ok(()) };
+        let Some(hash) = identity.credential_hash() else { return Ok(()) };
+        let now = self.uptime.elapsed();
+        self.buckets.requests_by_key.take(hash, 1, rate, now).map_err(rate_limited)
     }
 }
 
 impl AdmittedClient {
-    fn charge(&self, transactions: usize) -> Result<(), ApiError> {
-        let Self { access, address, client } = self;
+    fn charge_transactions(&self, transactions: usize) -> Result<(), ApiError> {
         let count = u32::try_from(transactions).unwrap_or(u32::MAX);
-        let now = access.since.elapsed();
-        let settings = &access.settings;
-        let buckets = &access.buckets;
+        let now = self.access.uptime.elapsed();
+        let settings = &self.access.settings;
+        let buckets = &self.access.buckets;
         if let Some(rate) = settings.address_rates.transactions {
-            let taken =
-                buckets.transactions_by_address.take(network_of(*address), count, rate, now);
-            taken.map_err(too_early)?;
+            let network = client_network(self.address);
+            buckets
+                .transactions_by_address
+                .take(network, count, rate, now)
+                .map_err(rate_limited)?;
         }
-        let own = if let ClientIdentity::Key(owner) = client { owner.transactions } else { None };
-        let rate = own.or(settings.key_rates.transactions);
-        let (Some(rate), Some(key)) = (rate, client.bucket()) else { return Ok(()) };
-        buckets.transactions_by_key.take(key, count, rate, now).map_err(too_early)
+        let key_rate = self.identity.own_rates().transactions.or(settings.key_rates.transactions);
+        if let Some(rate) = key_rate
+            && let Some(hash) = self.identity.credential_hash()
+        {
+            buckets.transactions_by_key.take(hash, count, rate, now).map_err(rate_limited)?;
+        }
+        Ok(())
     }
 }
 
 /// The wait is rounded up to whole seconds, so that a retry after it succeeds.
-fn too_early(wait: Duration) -> ApiError {
+fn rate_limited(wait: Duration) -> ApiError {
     let seconds = wait.as_secs() + u64::from(wait.subsec_nanos() > 0);
     ApiError::RateLimited { retry_after_s: seconds.max(1) }
-}
-
-/// The key or token of a request.
-fn credential(headers: &HeaderMap, in_query: Option<String>) -> Result<Option<String>, ApiError> {
-    if let Some(value) = headers.get(header::AUTHORIZATION) {
-        let text = value.to_str().unwrap_or_default();
-        let (scheme, shown) = text.split_once(' ').unwrap_or((text, ""));
-        return if scheme.eq_ignore_ascii_case("bearer") {
-            Ok(Some(shown.trim().to_owned()))
-        } else {
-            Err(ApiError::Unauthorized("Authorization: Bearer … is what is understood"))
-        };
-    }
-    let key = headers.get(KEY_HEADER).map(|key| key.to_str().unwrap_or_default().to_owned());
-    Ok(key.or(in_query))
-}
-
-/// Removes `access_token` from the query of a stream's request. Browsers cannot set headers there.
-fn token_in_query(request: &mut Request) -> Option<String> {
-    let uri = request.uri();
-    let query = uri.query().filter(|query| query.contains("access_token="))?;
-    if !rights::is_stream(uri.path()) {
-        return None;
-    }
-    let mut token = None;
-    let mut rest = Vec::new();
-    for pair in query.split('&') {
-        match pair.strip_prefix("access_token=") {
-            Some(value) => token = Some(value.to_owned()),
-            None => rest.push(pair),
-        }
-    }
-    let path = uri.path();
-    let target =
-        if rest.is_empty() { path.to_owned() } else { format!("{path}?{}", rest.join("&")) };
-    // A valid target stays valid without a parameter. Otherwise the token is ignored.
-    *request.uri_mut() = target.parse::<Uri>().ok()?;
-    token
-}
-
-impl Rate {
-    /// Parses a rate from the two fields of a file.
-    ///
-    /// # Errors
-    /// The field, and its valid values.
-    pub fn written(
-        name: &str,
-        per_second: Option<u32>,
-        burst: Option<u32>,
-    ) -> Result<Option<Self>, String> {
-        match (per_second, burst) {
-            (None, None) => Ok(None),
-            (Some(0), _) | (None, Some(_)) => Err(format!("{name}_per_s: must be at least 1")),
-            (_, Some(0)) => {
-                Err(format!("{name}_burst: must be at least 1, because 0 rejects all requests"))
-            }
-            (Some(per_second), burst) => {
-                Ok(Some(Self { per_second, burst: burst.unwrap_or(per_second) }))
-            }
-        }
-    }
 }

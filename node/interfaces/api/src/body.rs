@@ -11,126 +11,148 @@ use cairn_base::text::without_mark;
 use flate2::read::MultiGzDecoder;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
-use super::error::ApiError;
+use crate::error::ApiError;
 
 /// The first bytes of gzip data. JSON never begins with them.
-const GZIP: &[u8] = b"\x1f\x8b";
+const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 
 /// Time limit for a body if the server did not set one.
-const BODY_TIMEOUT: Duration = Duration::from_secs(10);
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// Maximum memory for all bodies together, in KiB.
+const ALL_BODIES_KIB: usize = 256 * 1024;
 
 /// Time limit for a request's body. The server adds it to the request's extensions.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct BodyTimeout(pub(super) Duration);
 
-/// Maximum memory for all bodies together, in KiB.
-const ALL_BODIES_KIB: usize = 256 * 1024;
-
 /// The memory for bodies, shared by all requests.
 #[derive(Clone, Debug)]
 pub(super) struct BodyBudget {
-    kib: Arc<Semaphore>,
+    /// Has a permit for each free KiB.
+    free_kib: Arc<Semaphore>,
     /// Maximum size of any body in bytes; routes may have lower limits.
-    most: usize,
-}
-
-impl Default for BodyBudget {
-    fn default() -> Self {
-        Self::of(usize::MAX)
-    }
+    body_bytes_max: usize,
 }
 
 /// A complete body. Its memory counts towards the limit until it is dropped.
 #[derive(Debug)]
-pub(super) struct Received {
+pub(super) struct ReceivedBody {
     pub(super) bytes: Vec<u8>,
-    memory: Option<OwnedSemaphorePermit>,
+    reserved_kib: Option<OwnedSemaphorePermit>,
 }
 
 impl BodyBudget {
-    /// For bodies of at most `most` bytes each.
-    pub(super) fn of(most: usize) -> Self {
-        Self { kib: Arc::new(Semaphore::new(ALL_BODIES_KIB)), most }
+    pub(super) fn new(body_bytes_max: usize) -> Self {
+        Self { free_kib: Arc::new(Semaphore::new(ALL_BODIES_KIB)), body_bytes_max }
     }
 
-    /// Reads the body of a request, at most `most` bytes, also after decompression.
+    /// Reads the body of a request. It may have at most `bytes_max` bytes, also after decompression.
     pub(super) async fn read(
         &self,
         head: &Parts,
         body: Body,
-        most: usize,
-    ) -> Result<Received, ApiError> {
-        let most = most.min(self.most);
-        let said = head.headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok());
-        let said = said.and_then(|value| value.parse::<u64>().ok()).unwrap_or(0);
-        if said > most as u64 {
-            return Err(ApiError::BodyTooLarge(most));
+        bytes_max: usize,
+    ) -> Result<ReceivedBody, ApiError> {
+        let bytes_max = bytes_max.min(self.body_bytes_max);
+        if content_length(&head.headers).is_some_and(|length| length > bytes_max as u64) {
+            return Err(ApiError::BodyTooLarge(bytes_max));
         }
-        let timeout = head.extensions.get().map_or(BODY_TIMEOUT, |BodyTimeout(said)| *said);
-        let too_slow = ApiError::BodyTimeout(timeout.as_secs());
-        let compressed = is_compressed(&head.headers)?;
-        let gathered = tokio::time::timeout(timeout, self.gather(body, most)).await;
-        let mut received = gathered.unwrap_or(Err(too_slow))?;
+        let is_declared_gzip = declares_gzip(&head.headers)?;
+        let timeout = match head.extensions.get::<BodyTimeout>() {
+            Some(BodyTimeout(timeout)) => *timeout,
+            None => DEFAULT_TIMEOUT,
+        };
+        let mut received = match tokio::time::timeout(timeout, self.receive(body, bytes_max)).await
+        {
+            Ok(received) => received?,
+            Err(_) => return Err(ApiError::BodyTimeout(timeout.as_secs())),
+        };
         // Some clients compress a file and do not say so.
-        if compressed || received.bytes.starts_with(GZIP) {
+        if is_declared_gzip || received.bytes.starts_with(GZIP_MAGIC) {
             let compressed = std::mem::take(&mut received.bytes);
-            let bytes = tokio::task::spawn_blocking(move || decompressed(&compressed, most)).await;
-            received.bytes = bytes.map_err(|_| ApiError::ContentEncoding)??;
-            self.account(&mut received)?;
+            let decompression =
+                tokio::task::spawn_blocking(move || decompress(&compressed, bytes_max));
+            received.bytes = decompression.await.map_err(|_| ApiError::ContentEncoding)??;
+            self.reserve_memory(&mut received)?;
         }
         received.bytes = without_mark(received.bytes);
         Ok(received)
     }
 
-    async fn gather(&self, mut body: Body, most: usize) -> Result<Received, ApiError> {
-        let mut received = Received { bytes: Vec::new(), memory: None };
+    async fn receive(&self, mut body: Body, bytes_max: usize) -> Result<ReceivedBody, ApiError> {
+        let mut received = ReceivedBody { bytes: Vec::new(), reserved_kib: None };
         loop {
             let frame = std::future::poll_fn(|cx| Pin::new(&mut body).poll_frame(cx)).await;
             let Some(frame) = frame else { return Ok(received) };
             let frame = frame.map_err(|_| ApiError::BodyBroken)?;
             // Trailers are ignored.
             let Ok(data) = frame.into_data() else { continue };
-            if received.bytes.len() + data.len() > most {
-                return Err(ApiError::BodyTooLarge(most));
+            if received.bytes.len() + data.len() > bytes_max {
+                return Err(ApiError::BodyTooLarge(bytes_max));
             }
             received.bytes.extend_from_slice(&data);
-            self.account(&mut received)?;
+            self.reserve_memory(&mut received)?;
         }
     }
 
-    fn account(&self, received: &mut Received) -> Result<(), ApiError> {
-        let have = received.memory.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
-        let more = received.bytes.len().div_ceil(1024).saturating_sub(have);
-        let Ok(more) = u32::try_from(more) else { return Err(ApiError::Overloaded) };
-        let permit = Arc::clone(&self.kib).try_acquire_many_owned(more);
-        let permit = permit.map_err(|_| ApiError::Overloaded)?;
-        match &mut received.memory {
-            Some(memory) => memory.merge(permit),
-            none => *none = Some(permit),
+    /// Raises the reservation of a body to its present size.
+    fn reserve_memory(&self, received: &mut ReceivedBody) -> Result<(), ApiError> {
+        let reserved_kib =
+            received.reserved_kib.as_ref().map_or(0, OwnedSemaphorePermit::num_permits);
+        let missing_kib = received.bytes.len().div_ceil(1024).saturating_sub(reserved_kib);
+        let missing_kib = u32::try_from(missing_kib).map_err(|_| ApiError::Overloaded)?;
+        let permit = Arc::clone(&self.free_kib)
+            .try_acquire_many_owned(missing_kib)
+            .map_err(|_| ApiError::Overloaded)?;
+        match &mut received.reserved_kib {
+            Some(reserved) => reserved.merge(permit),
+            None => received.reserved_kib = Some(permit),
         }
         Ok(())
     }
 }
 
-/// Whether `Content-Encoding` names gzip. Any other compression is an error.
-fn is_compressed(headers: &HeaderMap) -> Result<bool, ApiError> {
-    let mut compressed = false;
+/// The value of `Content-Type` without its parameters, in the client's case.
+pub(super) fn media_type(headers: &HeaderMap) -> Option<&str> {
+    let content_type = headers.get(header::CONTENT_TYPE)?.to_str().ok()?;
+    content_type.split(';').next().map(str::trim)
+}
+
+/// Fails unless `Content-Type` is `application/json`.
+pub(super) fn require_json(headers: &HeaderMap) -> Result<(), ApiError> {
+    match media_type(headers) {
+        Some(name) if name.eq_ignore_ascii_case("application/json") => Ok(()),
+        _ => Err(ApiError::MediaTypeJson),
+    }
+}
+
+fn content_length(headers: &HeaderMap) -> Option<u64> {
+    headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
+}
+
+/// Whether `Content-Encoding` names gzip. Any other compression is an error, and so is gzip twice.
+fn declares_gzip(headers: &HeaderMap) -> Result<bool, ApiError> {
+    let mut has_gzip = false;
     for value in headers.get_all(header::CONTENT_ENCODING) {
         for name in value.to_str().map_err(|_| ApiError::ContentEncoding)?.split(',') {
             match name.trim().to_ascii_lowercase().as_str() {
                 "" | "identity" => {}
-                "gzip" | "x-gzip" if !compressed => compressed = true,
+                "gzip" | "x-gzip" if !has_gzip => has_gzip = true,
                 _ => return Err(ApiError::ContentEncoding),
             }
         }
     }
-    Ok(compressed)
+    Ok(has_gzip)
 }
 
-/// Decompresses gzip data. Stops after `most` bytes, because a small body can expand to any size.
-fn decompressed(compressed: &[u8], most: usize) -> Result<Vec<u8>, ApiError> {
+/// Decompresses gzip data. Stops after `bytes_max` bytes, because a small body can expand to any size.
+fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, ApiError> {
     let mut bytes = Vec::new();
-    let mut reader = MultiGzDecoder::new(compressed).take(most as u64 + 1);
+    let mut reader = MultiGzDecoder::new(compressed).take(bytes_max as u64 + 1);
     reader.read_to_end(&mut bytes).map_err(|_| ApiError::ContentEncoding)?;
-    if bytes.len() > most { Err(ApiError::BodyTooLarge(most)) } else { Ok(bytes) }
+    if bytes.len() > bytes_max {
+        return Err(ApiError::BodyTooLarge(bytes_max));
+    }
+    Ok(bytes)
 }

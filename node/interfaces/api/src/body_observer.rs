@@ -11,25 +11,25 @@ use hyper::body::{Frame, SizeHint};
 /// Observes a body. It is dropped with the body, whether that was sent completely or not.
 pub(super) trait BodyObserver: Send + Unpin + 'static {
     /// Called for each chunk with its size in bytes.
-    fn sent(&mut self, _bytes: usize) {}
+    fn on_chunk(&mut self, _bytes: usize) {}
     /// Called when the body is complete.
-    fn whole(&mut self) {}
+    fn on_complete(&mut self) {}
 }
 
-/// Wraps a body, so that `body_observer` observes it.
-pub(super) fn observed<W: BodyObserver>(body: Body, mut body_observer: W) -> Body {
+/// Wraps a body, so that `observer` observes it.
+pub(super) fn observe_body<O: BodyObserver>(body: Body, mut observer: O) -> Body {
     if body.is_end_stream() {
-        body_observer.whole();
+        observer.on_complete();
     }
-    Body::new(ObservedBody { body, body_observer })
+    Body::new(ObservedBody { body, observer })
 }
 
-struct ObservedBody<W> {
+struct ObservedBody<O> {
     body: Body,
-    body_observer: W,
+    observer: O,
 }
 
-impl<W: BodyObserver> HttpBody for ObservedBody<W> {
+impl<O: BodyObserver> HttpBody for ObservedBody<O> {
     type Data = Bytes;
     type Error = axum::Error;
 
@@ -37,14 +37,14 @@ impl<W: BodyObserver> HttpBody for ObservedBody<W> {
         self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, axum::Error>>> {
-        let Self { body, body_observer } = self.get_mut();
+        let Self { body, observer } = self.get_mut();
         let frame = ready!(Pin::new(&mut *body).poll_frame(cx));
         if let Some(Ok(frame)) = &frame {
-            body_observer.sent(frame.data_ref().map_or(0, Bytes::len));
+            observer.on_chunk(frame.data_ref().map_or(0, Bytes::len));
         }
         // A body with a known length is not polled again after its last chunk.
         if frame.is_none() || body.is_end_stream() {
-            body_observer.whole();
+            observer.on_complete();
         }
         Poll::Ready(frame)
     }

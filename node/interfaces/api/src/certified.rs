@@ -119,7 +119,7 @@ impl ReadResults {
         question: &Question,
         latest: Height,
     ) -> Result<At<Option<String>>, Box<Response>> {
-        let failed = |error: ApiError| Box::new(error.v2());
+        let failed = |error: ApiError| Box::new(error.to_v2_response());
         let mut request = Request::new(Body::empty());
         *request.uri_mut() = uri_of(question).map_err(failed)?;
         let mut router = self.0.clone();
@@ -149,7 +149,9 @@ impl Api {
         let routes = described().into_iter().filter(|(path, _)| ROUTES.contains(path));
         let router = routes.fold(Router::new(), |router, (path, it)| router.route(path, it));
         // The default of 404 would be signed as an absence.
-        ReadResults(router.fallback(async || other_route().v2()).with_state(Arc::clone(self)))
+        ReadResults(
+            router.fallback(async || other_route().to_v2_response()).with_state(Arc::clone(self)),
+        )
     }
 
     /// The height of a read that names none: the last block, or that of a certified read.
@@ -167,7 +169,7 @@ pub(crate) fn pinned() -> Option<Height> {
 pub(crate) fn select(wanted: Height) -> Result<(), ApiError> {
     let checked = PINNED.try_with(|Pinned { latest, selected }| {
         selected.set(wanted);
-        let error = ApiError::HeightNotReached { wanted, stands: *latest };
+        let error = ApiError::HeightNotReached { wanted, reached: *latest };
         if wanted <= *latest { Ok(()) } else { Err(error) }
     });
     checked.unwrap_or(Ok(()))
@@ -205,7 +207,7 @@ pub(crate) async fn intercept(
 }
 
 /// Keeps a request that [`intercept`] refuses from its handler. It runs only for methods that the route has.
-pub(crate) async fn guard(request: Request) -> Result<Request, StatusCode> {
+pub(crate) async fn stop_uncertifiable(request: Request) -> Result<Request, StatusCode> {
     match request.extensions().get::<Uncertifiable>() {
         Some(_) => Err(StatusCode::BAD_REQUEST),
         None => Ok(request),

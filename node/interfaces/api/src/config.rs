@@ -2,18 +2,20 @@
 
 use std::{
     collections::BTreeSet,
+    ops::RangeInclusive,
     path::{Path, PathBuf},
     str::FromStr,
     time::Duration,
 };
 
+use jsonwebtoken::Algorithm;
 use serde::Deserialize;
 
 use crate::{
     ServerLimits,
     access::{
         ALGORITHMS, AccessSettings, KeySource, Network, OidcSettings, Origins, Rate, Rates, Rights,
-        TokenRules, is_origin, is_safe,
+        TokenRules, is_origin, is_secure_url,
     },
     server::TlsFiles,
 };
@@ -198,50 +200,55 @@ impl ApiSection {
             rates,
             tls,
         } = self;
-        let usual = AccessSettings::default();
-        // When keys or tokens are configured, anonymous clients have no rights by default.
-        let unsaid = if keys.is_some() || oidc.is_some() { Rights::NONE } else { Rights::ALL };
+        let defaults = AccessSettings::default();
         let anonymous = match &anonymous {
-            None => unsaid,
-            Some(names) => Rights::named(names.iter().map(String::as_str)).map_err(|other| {
-                format!("api.anonymous: {other:?} is unknown: use read or write")
-            })?,
+            // When keys or tokens are configured, anonymous clients have no rights by default.
+            None if keys.is_some() || oidc.is_some() => Rights::NONE,
+            None => Rights::ALL,
+            Some(names) => {
+                Rights::from_names(names.iter().map(String::as_str)).map_err(|unknown| {
+                    format!("api.anonymous: {unknown:?} is unknown: use read or write")
+                })?
+            }
         };
-        let most = |field, given, usual| within(field, given, usual, 1, usize::MAX);
         let access = AccessSettings {
             keys: keys.map(|keys| base.join(keys.file)),
             oidc: oidc.map(|oidc| oidc.checked(base)).transpose()?,
             anonymous,
             address_rates: rates.address.checked("address")?,
             key_rates: rates.key.checked("key")?,
-            tracked: most("rates.tracked", rates.tracked, usual.tracked)?,
-            proxies: proxies(trusted_proxies.unwrap_or_default())?,
+            tracked: check_positive("rates.tracked", rates.tracked, defaults.tracked)?,
+            proxies: parse_proxies(trusted_proxies.unwrap_or_default())?,
             origins: cors.checked()?,
-            requests: most("limits.requests", limits.requests, usual.requests)?,
-            request_timeout: seconds(
+            requests: check_positive("limits.requests", limits.requests, defaults.requests)?,
+            request_timeout: check_seconds(
                 "limits.request_timeout_s",
                 limits.request_timeout_s,
-                usual.request_timeout,
+                defaults.request_timeout,
             )?,
-            body_bytes: most("limits.body_bytes", limits.body_bytes, usual.body_bytes)?,
-            log: access_log.unwrap_or(usual.log),
-            explorer: explorer.unwrap_or(usual.explorer),
-            explorer_try: explorer_try.unwrap_or(usual.explorer_try),
+            body_bytes: check_positive(
+                "limits.body_bytes",
+                limits.body_bytes,
+                defaults.body_bytes,
+            )?,
+            log: access_log.unwrap_or(defaults.log),
+            explorer: explorer.unwrap_or(defaults.explorer),
+            explorer_try: explorer_try.unwrap_or(defaults.explorer_try),
         };
         let admin_tls = tls.as_ref().is_some_and(|tls| tls.admin.unwrap_or(false));
         let tls = tls.map(|TlsSection { certificates, key, admin: _ }| TlsFiles {
             certificates: base.join(certificates),
             key: base.join(key),
         });
-        let advertised_streams_url = advertised_streams_url.map(streams_url).transpose()?;
+        let advertised_streams_url = advertised_streams_url.map(check_streams_url).transpose()?;
         Ok(ApiConfig { limits: limits.checked()?, access, tls, admin_tls, advertised_streams_url })
     }
 }
 
-fn streams_url(url: String) -> Result<String, String> {
-    let rest = url.strip_prefix("ws://").or_else(|| url.strip_prefix("wss://"));
-    let whole = rest.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/'));
-    if whole && url.bytes().all(|byte| byte.is_ascii_graphic()) {
+fn check_streams_url(url: String) -> Result<String, String> {
+    let after_scheme = url.strip_prefix("ws://").or_else(|| url.strip_prefix("wss://"));
+    let has_host = after_scheme.is_some_and(|rest| !rest.is_empty() && !rest.starts_with('/'));
+    if has_host && url.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Ok(url);
     }
     let example = "wss://ledger.example/api/v1/streams/valid_transactions";
@@ -252,46 +259,44 @@ fn streams_url(url: String) -> Result<String, String> {
 
 impl LimitsSection {
     fn checked(self) -> Result<ServerLimits, String> {
-        let usual = ServerLimits::default();
+        let defaults = ServerLimits::default();
         Ok(ServerLimits {
-            connections: within(
+            connections: check_range(
                 "limits.connections",
                 self.connections,
-                usual.connections,
-                1,
-                1_000_000,
+                defaults.connections,
+                1..=1_000_000,
             )?,
             // hyper rejects smaller values. With much larger ones, idle connections use more memory
             // than request bodies.
-            head_bytes: within(
+            head_bytes: check_range(
                 "limits.head_bytes",
                 self.head_bytes,
-                usual.head_bytes,
-                8192,
-                1024 * 1024,
+                defaults.head_bytes,
+                8192..=1024 * 1024,
             )?,
-            headers: within("limits.headers", self.headers, usual.headers, 10, 10_000)?,
-            head_timeout: seconds(
+            headers: check_range("limits.headers", self.headers, defaults.headers, 10..=10_000)?,
+            head_timeout: check_seconds(
                 "limits.head_timeout_s",
                 self.head_timeout_s,
-                usual.head_timeout,
+                defaults.head_timeout,
             )?,
-            idle_timeout: seconds(
+            idle_timeout: check_seconds(
                 "limits.idle_timeout_s",
                 self.idle_timeout_s,
-                usual.idle_timeout,
+                defaults.idle_timeout,
             )?,
-            body_timeout: seconds(
+            body_timeout: check_seconds(
                 "limits.body_timeout_s",
                 self.body_timeout_s,
-                usual.body_timeout,
+                defaults.body_timeout,
             )?,
-            write_timeout: seconds(
+            write_timeout: check_seconds(
                 "limits.write_timeout_s",
                 self.write_timeout_s,
-                usual.write_timeout,
+                defaults.write_timeout,
             )?,
-            shutdown_timeout: usual.shutdown_timeout,
+            shutdown_timeout: defaults.shutdown_timeout,
         })
     }
 }
@@ -314,7 +319,7 @@ impl CorsSection {
 impl OidcSection {
     fn checked(self, base: &Path) -> Result<OidcSettings, String> {
         for (field, url) in [("issuer", Some(&self.issuer)), ("jwks_url", self.jwks_url.as_ref())] {
-            if url.is_some_and(|url| !is_safe(url)) {
+            if url.is_some_and(|url| !is_secure_url(url)) {
                 return Err(format!(
                     "api.oidc.{field}: must begin with https://, or with http:// on this machine"
                 ));
@@ -339,7 +344,10 @@ impl OidcSection {
         if leeway_s > 600 {
             return Err(format!("api.oidc.leeway_s: {leeway_s} must be from 0 to 600"));
         }
-        let algorithms = self.algorithms.map_or(Ok(ALGORITHMS.to_vec()), algorithms)?;
+        let algorithms = match &self.algorithms {
+            Some(names) => parse_algorithms(names)?,
+            None => ALGORITHMS.to_vec(),
+        };
         let rules = TokenRules {
             issuer: self.issuer,
             audience: self.audience,
@@ -350,68 +358,86 @@ impl OidcSection {
             read: self.read.unwrap_or_default(),
             write: self.write.unwrap_or_default(),
         };
-        let refresh = seconds("oidc.refresh_s", self.refresh_s, Duration::from_secs(600))?;
+        let refresh = check_seconds("oidc.refresh_s", self.refresh_s, Duration::from_secs(600))?;
         let authorities = self.ca_file.map(|file| base.join(file));
         Ok(OidcSettings { rules, keys, authorities, refresh })
     }
 }
 
-fn algorithms(names: Vec<String>) -> Result<Vec<jsonwebtoken::Algorithm>, String> {
-    let known = |name: &String| {
-        let found = jsonwebtoken::Algorithm::from_str(name).ok();
-        found.filter(|algorithm| ALGORITHMS.contains(algorithm)).ok_or_else(|| {
-            format!("api.oidc.algorithms: {name:?} is not supported: use RS256 or ES256")
-        })
-    };
-    let algorithms: Result<Vec<_>, _> = names.iter().map(known).collect();
-    let algorithms = algorithms?;
-    if algorithms.is_empty() {
+fn parse_algorithms(names: &[String]) -> Result<Vec<Algorithm>, String> {
+    if names.is_empty() {
         return Err("api.oidc.algorithms: must not be empty; if it is not set, all secure algorithms are allowed".to_owned());
+    }
+    let mut algorithms = Vec::with_capacity(names.len());
+    for name in names {
+        match Algorithm::from_str(name) {
+            Ok(algorithm) if ALGORITHMS.contains(&algorithm) => algorithms.push(algorithm),
+            _ => {
+                return Err(format!(
+                    "api.oidc.algorithms: {name:?} is not supported: use RS256 or ES256"
+                ));
+            }
+        }
     }
     Ok(algorithms)
 }
 
 impl RateSection {
-    fn checked(self, of: &str) -> Result<Rates, String> {
-        let named = |why: String| format!("api.rates.{of}.{why}");
-        let requests =
-            Rate::written("requests", self.requests_per_s, self.requests_burst).map_err(named)?;
+    /// `section` is `address` or `key`.
+    fn checked(self, section: &str) -> Result<Rates, String> {
+        let in_section = |reason: String| format!("api.rates.{section}.{reason}");
+        let requests = Rate::from_fields("requests", self.requests_per_s, self.requests_burst);
         let transactions =
-            Rate::written("transactions", self.transactions_per_s, self.transactions_burst)
-                .map_err(named)?;
-        Ok(Rates { requests, transactions })
+            Rate::from_fields("transactions", self.transactions_per_s, self.transactions_burst);
+        Ok(Rates {
+            requests: requests.map_err(in_section)?,
+            transactions: transactions.map_err(in_section)?,
+        })
     }
 }
 
-fn proxies(written: Vec<String>) -> Result<Vec<Network>, String> {
-    let read =
-        |text: &String| text.parse().map_err(|why| format!("api.trusted_proxies: {text:?}: {why}"));
-    let unique: BTreeSet<_> = written.into_iter().collect();
-    unique.iter().map(read).collect()
+fn parse_proxies(texts: Vec<String>) -> Result<Vec<Network>, String> {
+    let mut networks = Vec::new();
+    for text in BTreeSet::from_iter(texts) {
+        let network = text.parse::<Network>();
+        networks.push(network.map_err(|error| format!("api.trusted_proxies: {text:?}: {error}"))?);
+    }
+    Ok(networks)
 }
 
-fn within(
+/// The value of a field, which must be at least 1, or else its default.
+fn check_positive(field: &str, value: Option<usize>, default: usize) -> Result<usize, String> {
+    match value {
+        None => Ok(default),
+        Some(0) => Err(format!("api.{field}: 0 must be at least 1")),
+        Some(value) => Ok(value),
+    }
+}
+
+/// The value of a field, which must be in the `allowed` range, or else its default.
+fn check_range(
     field: &str,
-    given: Option<usize>,
-    usual: usize,
-    least: usize,
-    most: usize,
+    value: Option<usize>,
+    default: usize,
+    allowed: RangeInclusive<usize>,
 ) -> Result<usize, String> {
-    match given {
-        None => Ok(usual),
-        Some(given) if (least..=most).contains(&given) => Ok(given),
-        Some(given) if most == usize::MAX => {
-            Err(format!("api.{field}: {given} must be at least {least}"))
-        }
-        Some(given) => Err(format!("api.{field}: {given} must be from {least} to {most}")),
+    match value {
+        None => Ok(default),
+        Some(value) if allowed.contains(&value) => Ok(value),
+        Some(value) => Err(format!(
+            "api.{field}: {value} must be from {} to {}",
+            allowed.start(),
+            allowed.end()
+        )),
     }
 }
 
-fn seconds(field: &str, given: Option<u64>, usual: Duration) -> Result<Duration, String> {
-    match given {
-        None => Ok(usual),
-        Some(given @ 1..=86_400) => Ok(Duration::from_secs(given)),
-        Some(given) => Err(format!("api.{field}: {given} must be from 1 to 86400")),
+/// The value of a field in seconds, which must be at most a day, or else its default.
+fn check_seconds(field: &str, seconds: Option<u64>, default: Duration) -> Result<Duration, String> {
+    match seconds {
+        None => Ok(default),
+        Some(seconds @ 1..=86_400) => Ok(Duration::from_secs(seconds)),
+        Some(seconds) => Err(format!("api.{field}: {seconds} must be from 1 to 86400")),
     }
 }
 

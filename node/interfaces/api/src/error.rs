@@ -1,29 +1,22 @@
-//! Maps failures to HTTP responses, for both versions of the API.
-//!
-//! v1 responds like BigchainDB 2.2.2: `{"message":"…","status":400}`, and
-//! `{"message":{"mode":"…"}}` for parameters. v2 responds with `application/problem+json` and a
-//! stable `code`.
+//! The failures of requests, and their stable codes. `response` turns a failure into a response of API v1 or v2.
 
 use std::time::Duration;
 
-use axum::{
-    http::{HeaderValue, StatusCode, header},
-    response::{IntoResponse, Response},
-};
-use cairn_api_types::{
-    ErrorCode, Problem, Reason, SearchOff, TransactionStatus, codes::Code, time::with_dates,
-};
+use axum::http::StatusCode;
+use cairn_api_types::{ErrorCode, Reason, SearchOff, codes::Code, time::with_dates};
 use cairn_ledger::{
     ids::{Height, OutputReference, TransactionId},
     refusal::{RecordedRefusal, Refusal},
     transaction::RespelledNumber,
 };
-use parking_lot::Mutex;
-use serde_json::{Value, json};
-
-use super::{Api, access::log::request_id, admission::Behind};
 use cairn_mempool::{Busy, GroupError};
 use cairn_query::StoreError;
+use cairn_search::SearchError;
+use parking_lot::Mutex;
+
+use crate::{Api, pruned::history_holders};
+
+mod response;
 
 const LOG_TARGET: &str = "cairn_node::api::error";
 
@@ -33,8 +26,8 @@ const RETRY_DAMAGED_S: u64 = 2;
 /// `Retry-After` in seconds while the issuer of tokens does not respond.
 const RETRY_ISSUER_S: u64 = 10;
 
-/// `Retry-After` in seconds for a transaction without a decision.
-const RETRY_UNDECIDED_S: u64 = 5;
+/// `Retry-After` in seconds at the limit of streams. They stay open for long, so an immediate retry would fail too.
+const RETRY_STREAMS_S: u64 = 10;
 
 /// The advice for a caller who sends plain JSON.
 const HOW_TO_SIGN: &str = "Validators take only signed transactions: docs/reference/signing.md says how \
@@ -48,15 +41,16 @@ pub enum ApiError {
     Refused(Refusal),
     /// Like [`Refusal::SignatureInvalid`], with the index of the input.
     #[error("{} The signature of input {input} does not hold.", Refusal::SignatureInvalid)]
-    Unsigned { input: usize },
+    SignatureInvalid { input: usize },
     /// Like [`Refusal::ConditionMismatch`], when signatures are missing.
     #[error(
         "{} Input {input} has {have} of the {need} signatures that its output asks for.",
         Refusal::SignatureInvalid
     )]
-    Unmet { input: usize, have: usize, need: usize },
+    TooFewSignatures { input: usize, have: usize, need: usize },
+    /// A block has refused the transaction, after admission had accepted it.
     #[error("the transaction was decided and refused: {}", .1.text)]
-    Decided(TransactionId, RecordedRefusal),
+    RefusedInBlock(TransactionId, RecordedRefusal),
     #[error("no decision on transaction {id}: {why}; it may still be committed: query its id")]
     Undecided { id: TransactionId, why: String },
     #[error("transaction {0} waits for a decision")]
@@ -121,15 +115,15 @@ pub enum ApiError {
     #[error("the request is not valid HTTP/1.1: {0}")]
     Http(&'static str),
     #[error("the page's origin {0} must be listed in `api.cors.origins`")]
-    ForeignPage(String),
+    OriginForbidden(String),
     #[error("the body did not arrive within {0} s")]
     BodyTimeout(u64),
     #[error("the body ended before it was whole")]
     BodyBroken,
     #[error("the body is empty: send a transaction as JSON")]
     BodyEmpty,
-    #[error("the body is not a list of transactions: {what} at byte {at}")]
-    BatchSyntax { what: &'static str, at: usize },
+    #[error("the body is not a list of transactions: {problem} at byte {offset}")]
+    BatchSyntax { problem: &'static str, offset: usize },
     #[error("more than {0} transactions in one request: send several")]
     BatchLimit(usize),
     #[error("the body must be application/json or application/x-ndjson, as Content-Type says")]
@@ -146,10 +140,10 @@ pub enum ApiError {
     Filter { at: usize, wanted: String },
     #[error("the cursor belongs to another query or is damaged: repeat the query without it")]
     Cursor,
-    #[error("height {wanted} is not stored here yet: this validator stands at {stands}")]
-    HeightNotReached { wanted: Height, stands: Height },
-    #[error("the index of accounts is being built: it has {stands} of {wanted} blocks")]
-    IndexBehind { wanted: Height, stands: Height },
+    #[error("height {wanted} is not stored here yet: this validator stands at {reached}")]
+    HeightNotReached { wanted: Height, reached: Height },
+    #[error("the index of accounts is being built: it has {reached} of {wanted} blocks")]
+    IndexBehind { wanted: Height, reached: Height },
     #[error("this validator may be behind the others: {0}; try again in 1 s, or ask another one")]
     NotCurrent(String),
     #[error("{0}")]
@@ -157,9 +151,9 @@ pub enum ApiError {
     #[error("{0}")]
     BadToken(&'static str),
     #[error("the keys of the token's issuer cannot be fetched; try again in {RETRY_ISSUER_S} s")]
-    IssuerAway,
+    IssuerUnreachable,
     #[error("no result within {0} s; the request may still be executed")]
-    TookTooLong(u64),
+    RequestTimeout(u64),
     #[error("{0}")]
     Forbidden(&'static str),
     #[error("too many requests; try again in {retry_after_s} s")]
@@ -172,15 +166,15 @@ pub enum ApiError {
     SearchEmpty,
     #[error("{0}")]
     SearchOff(SearchOff),
-    #[error("{0}; {holders}", holders = crate::pruned::holders())]
+    #[error("{0}; {holders}", holders = history_holders())]
     Pruned(String),
-    #[error("this node prunes, and keeps no index of accounts; {}", crate::pruned::holders())]
+    #[error("this node prunes, and keeps no index of accounts; {}", history_holders())]
     NoAccounts,
     #[error(
         "this path is a WebSocket: connect as in RFC 6455, version 13, with `Upgrade: websocket`"
     )]
     NoUpgrade,
-    #[error("{0} streams are open, which is the maximum; try again in {STREAMS_RETRY_S} s")]
+    #[error("{0} streams are open, which is the maximum; try again in {RETRY_STREAMS_S} s")]
     TooManyStreams(usize),
     #[error("Unknown arguments: {0}")]
     UnknownArguments(String),
@@ -206,13 +200,13 @@ impl From<StoreError> for ApiError {
             )),
             StoreError::Damaged { height } => Self::BlockDamaged(height),
             StoreError::Unreachable(why) => Self::StoreUnavailable(why),
-            // These name files of the server.
+            // The texts of these errors name files of the server, so only the log gets them.
             StoreError::Io { .. }
             | StoreError::Corrupt { .. }
             | StoreError::InUse { .. }
             | StoreError::FormatTooNew { .. }
             | StoreError::Foreign(_) => {
-                log_new(&error.to_string());
+                log_unless_repeated(&error.to_string());
                 Self::Internal(
                     "the store of this validator failed; its log has the reason".to_owned(),
                 )
@@ -221,8 +215,18 @@ impl From<StoreError> for ApiError {
     }
 }
 
+impl From<SearchError> for ApiError {
+    fn from(error: SearchError) -> Self {
+        match error {
+            SearchError::Store(error) => error.into(),
+            SearchError::PageToken => Self::Cursor,
+            SearchError::TooMuch(advice) => Self::TooMuch(advice),
+        }
+    }
+}
+
 /// Logs an error of the store, unless it is the one that was logged last.
-fn log_new(error: &str) {
+fn log_unless_repeated(error: &str) {
     static LAST: Mutex<String> = Mutex::new(String::new());
     let mut last = LAST.lock();
     if *last != error {
@@ -237,21 +241,15 @@ impl ApiError {
         Self::Missing { kind, name: name.to_string(), as_of }
     }
 
-    /// The failure for a transaction whose input is unknown here while this validator may be
-    /// behind.
-    pub(super) fn behind(why: Behind) -> Self {
-        Self::NotCurrent(format!("what is spent is not known here, and {why}"))
-    }
-
     /// The failure for a transaction without a decision within the time limit.
     pub(super) fn undecided(api: &Api, id: TransactionId, waited: Duration) -> Self {
-        let why = match &api.status.borrow().no_quorum_because {
-            _ if api.mempool.is_held(&id) => {
-                "it waits for the other members of its group, which must reach this validator"
-                    .to_owned()
-            }
-            Some(why) => format!("there is no quorum: {why}"),
-            None => format!("none came within {} s", waited.as_secs()),
+        let why = if api.mempool.is_held(&id) {
+            "it waits for the other members of its group, which must reach this validator"
+                .to_owned()
+        } else if let Some(reason) = &api.status.borrow().no_quorum_because {
+            format!("there is no quorum: {reason}")
+        } else {
+            format!("none came within {} s", waited.as_secs())
         };
         Self::Undecided { id, why }
     }
@@ -267,9 +265,9 @@ impl ApiError {
     pub fn code(&self) -> ErrorCode {
         match self {
             Self::Refused(refusal) => ErrorCode::named(refusal.code()),
-            Self::Unsigned { .. } => ErrorCode::SigInvalid,
-            Self::Unmet { .. } => ErrorCode::ConditionUnmet,
-            Self::Decided(_, why) => ErrorCode::named(why.code()),
+            Self::SignatureInvalid { .. } => ErrorCode::SigInvalid,
+            Self::TooFewSignatures { .. } => ErrorCode::ConditionUnmet,
+            Self::RefusedInBlock(_, refusal) => ErrorCode::named(refusal.code()),
             Self::Undecided { .. } => ErrorCode::NoQuorum,
             Self::StillPending(_) => ErrorCode::TxNotDecided,
             Self::Group(GroupError::TooLarge { .. } | GroupError::TooManySteps(_)) => {
@@ -295,7 +293,7 @@ impl ApiError {
             Self::ContentEncoding => ErrorCode::ContentEncoding,
             Self::HeadTooLarge { .. } => ErrorCode::HeadTooLarge,
             Self::Http(_) => ErrorCode::HttpSyntax,
-            Self::ForeignPage(_) => ErrorCode::OriginForbidden,
+            Self::OriginForbidden(_) => ErrorCode::OriginForbidden,
             Self::BodyTimeout(_) => ErrorCode::BodyTimeout,
             Self::BodyBroken => ErrorCode::BodyBroken,
             Self::BodyEmpty => ErrorCode::JsonEmpty,
@@ -313,8 +311,8 @@ impl ApiError {
             Self::IndexBehind { .. } => ErrorCode::IndexBehind,
             Self::NotCurrent(_) | Self::ObserverBehind(_) => ErrorCode::NotCurrent,
             Self::Unauthorized(_) | Self::BadToken(_) => ErrorCode::Unauthorized,
-            Self::IssuerAway => ErrorCode::IssuerUnreachable,
-            Self::TookTooLong(_) => ErrorCode::RequestTimeout,
+            Self::IssuerUnreachable => ErrorCode::IssuerUnreachable,
+            Self::RequestTimeout(_) => ErrorCode::RequestTimeout,
             Self::Forbidden(_) => ErrorCode::Forbidden,
             Self::TooMuch(_) => ErrorCode::QueryTooMuch,
             Self::NoUpgrade => ErrorCode::UpgradeRequired,
@@ -323,92 +321,6 @@ impl ApiError {
             Self::NotFound | Self::Missing { .. } | Self::NotAnAsset { .. } => ErrorCode::NotFound,
             Self::MethodNotAllowed | Self::NotWritable => ErrorCode::Method,
         }
-    }
-
-    /// The response of API v1, in the format of BigchainDB 2.2.2.
-    pub(super) fn v1(&self) -> Response {
-        let (status, message) = match self {
-            // BigchainDB's parser of parameters has its own format of errors.
-            Self::Parameter { name, text } => {
-                return self.json(StatusCode::BAD_REQUEST, &json!({"message": {*name: text}}));
-            }
-            Self::Value { name, wanted } => {
-                return self.json(StatusCode::BAD_REQUEST, &json!({"message": {*name: wanted}}));
-            }
-            // So does BigchainDB's router.
-            Self::MethodNotAllowed => {
-                let body = json!({"message": "The method is not allowed for the requested URL."});
-                return self.json(StatusCode::METHOD_NOT_ALLOWED, &body);
-            }
-            Self::UnknownArguments(_) => {
-                let body = json!({"message": self.to_string()});
-                return self.json(StatusCode::BAD_REQUEST, &body);
-            }
-            Self::Refused(refusal) => (StatusCode::BAD_REQUEST, refusal_v1(refusal)),
-            Self::Respelled { refusal, .. } => {
-                let message = format!("Invalid transaction ({}): {self}", refusal.class());
-                (StatusCode::BAD_REQUEST, message)
-            }
-            Self::OutputIndex { .. } => {
-                let message = format!("Invalid transaction (InputDoesNotExist): {self}");
-                (StatusCode::BAD_REQUEST, message)
-            }
-            Self::Unsigned { .. } | Self::Unmet { .. } => {
-                (StatusCode::BAD_REQUEST, refusal_v1(&Refusal::SignatureInvalid))
-            }
-            Self::Decided(_, why) => {
-                let (class, reason) = why.text.split_once(": ").unwrap_or(("", &why.text));
-                (StatusCode::BAD_REQUEST, format!("Invalid transaction ({class}): {reason}"))
-            }
-            // BigchainDB's clients expect 429 for back-pressure of any kind.
-            Self::Busy(_) | Self::Group(GroupError::Busy(_) | GroupError::Crowded) => {
-                (StatusCode::TOO_MANY_REQUESTS, self.to_string())
-            }
-            other => (other.status(), other.to_string()),
-        };
-        self.json(status, &json!({"message": message, "status": status.as_u16()}))
-    }
-
-    /// The response of API v2, as `application/problem+json`.
-    pub fn v2(&self) -> Response {
-        let (status, problem) = self.problem();
-        let mut response = self.json(status, &problem);
-        let kind = HeaderValue::from_static("application/problem+json");
-        response.headers_mut().insert(header::CONTENT_TYPE, kind);
-        response
-    }
-
-    /// The status and the problem document (RFC 9457).
-    pub(super) fn problem(&self) -> (StatusCode, Value) {
-        let status = self.status();
-        let mut problem = Problem {
-            // With this type, the title is that of the status (RFC 9457, section 4.2.1).
-            r#type: "about:blank".to_owned(),
-            title: status.canonical_reason().unwrap_or_default().to_owned(),
-            cause: self.description().cause.to_owned(),
-            status: status.as_u16(),
-            code: self.code(),
-            detail: self.detail(),
-            field: self.field(),
-            request_id: request_id().to_string(),
-            outcome: None,
-            id: None,
-            spent_by: None,
-            wanted_height: None,
-            height: None,
-        };
-        if let Self::Undecided { id, .. } = self {
-            (problem.outcome, problem.id) = (Some(TransactionStatus::Unknown), Some(*id));
-        }
-        if let Self::Refused(Refusal::DoubleSpend { by, .. }) = self {
-            problem.spent_by = Some(*by);
-        }
-        if let Self::HeightNotReached { wanted, stands } | Self::IndexBehind { wanted, stands } =
-            self
-        {
-            (problem.wanted_height, problem.height) = (Some(*wanted), Some(*stands));
-        }
-        (status, json!(problem))
     }
 
     /// The failure as the reason in a report.
@@ -421,7 +333,7 @@ impl ApiError {
         match self {
             Self::Refused(Refusal::Rule { field, .. }) => Some(field.clone()),
             Self::Refused(refusal @ Refusal::Certified(_)) => Reason::of(&refusal.record()).field,
-            Self::Decided(_, why) => Reason::of(why).field,
+            Self::RefusedInBlock(_, refusal) => Reason::of(refusal).field,
             _ => None,
         }
     }
@@ -431,11 +343,11 @@ impl ApiError {
         self.code().description().expect("a test finds every refusal in the list")
     }
 
-    fn status(&self) -> StatusCode {
+    pub(super) fn status(&self) -> StatusCode {
         StatusCode::from_u16(self.description().status).expect("the list has HTTP statuses")
     }
 
-    /// The `detail` of API v2. v1's texts are incomplete without their context.
+    /// The `detail` of a problem document. It adds the advice and the dates that the texts of API v1 lack.
     pub fn detail(&self) -> String {
         match self {
             Self::Refused(refusal @ (Refusal::IdMissing | Refusal::IdMismatch { .. })) => {
@@ -443,85 +355,9 @@ impl ApiError {
             }
             Self::Refused(refusal @ Refusal::Fulfillment) => format!("{refusal}. {HOW_TO_SIGN}"),
             Self::Refused(refusal) => with_dates(&refusal.detail()),
-            Self::Decided(..) => with_dates(&self.to_string()),
+            Self::RefusedInBlock(..) => with_dates(&self.to_string()),
             other => other.to_string(),
         }
-    }
-
-    fn json(&self, status: StatusCode, body: &Value) -> Response {
-        let mut response = (status, axum::Json(body)).into_response();
-        let headers = response.headers_mut();
-        // Behind a load balancer, only a new connection leads to another validator.
-        if matches!(self, Self::StorageFull | Self::NotAValidator | Self::Undecided { .. })
-            || matches!(self, Self::ObserverBehind(_) | Self::ObserverReadsOnly(_))
-            || matches!(self, Self::SearchOff(_) | Self::Pruned(_) | Self::NoAccounts)
-        {
-            headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
-        }
-        match self {
-            Self::Busy(busy) => {
-                headers.insert(header::RETRY_AFTER, HeaderValue::from(busy.retry_after_s));
-            }
-            Self::RateLimited { retry_after_s } => {
-                headers.insert(header::RETRY_AFTER, HeaderValue::from(*retry_after_s));
-            }
-            Self::TooManyStreams(_) => {
-                headers.insert(header::RETRY_AFTER, HeaderValue::from(STREAMS_RETRY_S));
-            }
-            Self::Undecided { .. } => {
-                headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_UNDECIDED_S));
-            }
-            Self::ContentEncoding => {
-                headers.insert(header::ACCEPT_ENCODING, HeaderValue::from_static("gzip"));
-            }
-            Self::NoUpgrade => {
-                headers.insert(header::CONNECTION, HeaderValue::from_static("upgrade"));
-                headers.insert(header::UPGRADE, HeaderValue::from_static("websocket"));
-                headers.insert(header::SEC_WEBSOCKET_VERSION, HeaderValue::from_static("13"));
-            }
-            Self::Unauthorized(_) => {
-                headers.insert(
-                    header::WWW_AUTHENTICATE,
-                    HeaderValue::from_static("Bearer realm=\"cairn\""),
-                );
-            }
-            Self::BadToken(_) => {
-                let text = "Bearer realm=\"cairn\", error=\"invalid_token\"";
-                headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(text));
-            }
-            Self::Forbidden(_) => {
-                let text = "Bearer realm=\"cairn\", error=\"insufficient_scope\"";
-                headers.insert(header::WWW_AUTHENTICATE, HeaderValue::from_static(text));
-            }
-            Self::IssuerAway => {
-                headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_ISSUER_S));
-            }
-            Self::BlockDamaged(_) => {
-                headers.insert(header::RETRY_AFTER, HeaderValue::from(RETRY_DAMAGED_S));
-            }
-            // The rest of the body is not read, so the connection cannot be used again.
-            Self::BodyTooLarge(_) | Self::BodyTimeout(_) | Self::BodyBroken => {
-                headers.insert(header::CONNECTION, HeaderValue::from_static("close"));
-            }
-            _ => {}
-        }
-        // Load balancers and clients may rely on it.
-        if matches!(status, StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE) {
-            headers.entry(header::RETRY_AFTER).or_insert(HeaderValue::from_static("1"));
-        }
-        response
-    }
-}
-
-/// Streams stay open for long, so an immediate retry would fail too.
-const STREAMS_RETRY_S: u64 = 10;
-
-/// BigchainDB's text around a refusal's reason.
-fn refusal_v1(refusal: &Refusal) -> String {
-    match refusal.class() {
-        _ if matches!(refusal, Refusal::Json(_)) => refusal.to_string(),
-        "SchemaValidationError" => format!("Invalid transaction schema: {refusal}"),
-        class => format!("Invalid transaction ({class}): {refusal}"),
     }
 }
 

@@ -14,16 +14,19 @@ const FAILURE_BYTES_MAX: usize = 16 * 1024;
 
 /// Whether a request is that of an `EventSource`: it accepts nothing but events. Clients that also
 /// accept `application/problem+json` get the status.
-pub(super) fn is_one(request: &Request) -> bool {
+pub(super) fn is_event_source(request: &Request) -> bool {
     let accept = request.headers().get(header::ACCEPT).and_then(|accept| accept.to_str().ok());
     request.method() == Method::GET
         && accept.is_some_and(|accept| accept.trim().eq_ignore_ascii_case("text/event-stream"))
 }
 
-/// The response itself, or a stream without events if it is a transient failure.
-pub(super) async fn keep(response: Response) -> Response {
-    if !matches!(response.status(), StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE)
-    {
+/// Replaces a transient failure by a stream without events. Other responses pass unchanged.
+pub(super) async fn turn_failure_into_retry(response: Response) -> Response {
+    let is_transient = matches!(
+        response.status(),
+        StatusCode::TOO_MANY_REQUESTS | StatusCode::SERVICE_UNAVAILABLE
+    );
+    if !is_transient {
         return response;
     }
     let (head, body) = response.into_parts();
@@ -33,9 +36,9 @@ pub(super) async fn keep(response: Response) -> Response {
     let failure = String::from_utf8_lossy(&failure).replace(['\r', '\n'], " ");
     // Lines that begin with a colon are comments.
     let text = format!("retry: {}\n: {failure}\n\n", retry_s.saturating_mul(1000));
-    let mut kept = (StatusCode::OK, text).into_response();
-    let headers = kept.headers_mut();
+    let mut stream = (StatusCode::OK, text).into_response();
+    let headers = stream.headers_mut();
     headers.insert(header::CONTENT_TYPE, HeaderValue::from_static("text/event-stream"));
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    kept
+    stream
 }

@@ -1,4 +1,4 @@
-//! Watches files that operators replace while a validator runs, such as certificates and API keys.
+//! Reads and watches files that operators replace while a validator runs, such as certificates and API keys.
 
 use std::{
     collections::BTreeMap,
@@ -11,87 +11,103 @@ use std::{
 use parking_lot::Mutex;
 use tokio::time::sleep;
 
-/// Interval at which files are checked.
-const LOOK: Duration = Duration::from_secs(2);
+const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// What is wrong with watched files, by path. Like the files, it belongs to the process.
+/// The error of each watched file that is invalid. It is global, because the files belong to the process.
 static REJECTED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
 
-/// Why files that were replaced are not in force as they are. The next start would fail for them.
+/// The errors of the files that were replaced by invalid ones. The next start would fail for these files.
 pub fn rejected_files() -> Vec<String> {
     REJECTED.lock().values().cloned().collect()
 }
 
-/// Records the result of reading a file again.
-pub(super) fn set_rejected(file: &Path, why: Option<String>) {
-    match why {
-        Some(why) => REJECTED.lock().insert(file.to_owned(), why),
-        None => REJECTED.lock().remove(file),
+/// Records the result of reading a file again; `None` if the file is valid.
+pub(super) fn set_rejected(path: &Path, reason: Option<String>) {
+    match reason {
+        Some(reason) => REJECTED.lock().insert(path.to_owned(), reason),
+        None => REJECTED.lock().remove(path),
     };
 }
 
-/// Metadata that changes when a file is replaced.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Stamp {
-    modified: (i64, i64),
-    bytes: u64,
-    inode: u64,
-}
-
-/// `None` if the file does not exist.
-fn stamp(path: &Path) -> Option<Stamp> {
-    let found = std::fs::metadata(path).ok()?;
-    let modified = (found.mtime(), found.mtime_nsec());
-    Some(Stamp { modified, bytes: found.size(), inode: found.ino() })
+/// Reads a text file of at most `bytes_max` bytes. The error does not name the file.
+pub(super) fn read_text(path: &Path, bytes_max: u64) -> Result<String, String> {
+    let size = std::fs::metadata(path).map_err(|error| error.to_string())?.len();
+    if size > bytes_max {
+        return Err(format!("has {size} bytes, at most {bytes_max} are read"));
+    }
+    cairn_base::text::read(path).map_err(|error| error.to_string())
 }
 
 /// Detects replaced files.
-pub(super) struct Watcher {
-    files: Vec<PathBuf>,
-    seen: Vec<Option<Stamp>>,
+pub(super) struct FileWatcher {
+    paths: Vec<PathBuf>,
+    /// The version of each file at the last poll.
+    versions: Vec<Option<FileVersion>>,
 }
 
-impl Watcher {
+impl FileWatcher {
     /// Starts with the current versions. It must be created before the files are read, so that no
     /// change in between is missed.
-    pub(super) fn of(files: Vec<PathBuf>) -> Self {
-        let seen = files.iter().map(|file| stamp(file)).collect();
-        Self { files, seen }
+    pub(super) fn new(paths: Vec<PathBuf>) -> Self {
+        let versions = paths.iter().map(|path| FileVersion::read(path)).collect();
+        Self { paths, versions }
     }
 
-    /// Whether a file was replaced since the last call.
-    pub(super) fn look(&mut self) -> bool {
-        let now: Vec<_> = self.files.iter().map(|file| stamp(file)).collect();
-        let changed = now != self.seen;
-        self.seen = now;
-        changed
-    }
-
-    /// Calls `reload` whenever a file changes, until all other references to `of` are dropped.
-    pub(super) fn follow<T, F>(mut self, of: &Arc<T>, reload: F)
+    /// Starts a task that calls `reload` whenever a file changes. The task ends when `owner` is dropped.
+    pub(super) fn spawn<T, F>(mut self, owner: &Arc<T>, reload: F)
     where
         T: Send + Sync + 'static,
         F: Fn(&T) + Send + Sync + Clone + 'static,
     {
-        let of = Arc::downgrade(of);
+        let owner = Arc::downgrade(owner);
         tokio::spawn(async move {
             loop {
-                sleep(LOOK).await;
-                let Some(of) = of.upgrade() else { return };
+                sleep(POLL_INTERVAL).await;
+                let Some(owner) = owner.upgrade() else { return };
                 let reload = reload.clone();
-                // Runs on another thread, because a disk may block.
-                let looked = tokio::task::spawn_blocking(move || {
-                    if self.look() {
-                        reload(&of);
+                // The poll runs on another thread, because a disk may block.
+                let poll = tokio::task::spawn_blocking(move || {
+                    if self.detect_change() {
+                        reload(&owner);
                     }
                     self
                 });
-                match looked.await {
+                match poll.await {
                     Ok(watcher) => self = watcher,
                     Err(_) => return,
                 }
             }
         });
+    }
+
+    /// Returns whether a file was replaced since the last call.
+    fn detect_change(&mut self) -> bool {
+        let versions: Vec<_> = self.paths.iter().map(|path| FileVersion::read(path)).collect();
+        let has_changed = versions != self.versions;
+        self.versions = versions;
+        has_changed
+    }
+}
+
+/// Metadata that changes when a file is replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct FileVersion {
+    modified_s: i64,
+    modified_ns: i64,
+    bytes: u64,
+    inode: u64,
+}
+
+impl FileVersion {
+    /// `None` if the file does not exist.
+    fn read(path: &Path) -> Option<Self> {
+        let metadata = std::fs::metadata(path).ok()?;
+        Some(Self {
+            modified_s: metadata.mtime(),
+            modified_ns: metadata.mtime_nsec(),
+            bytes: metadata.size(),
+            inode: metadata.ino(),
+        })
     }
 }
 
@@ -103,15 +119,18 @@ mod tests {
     fn a_replaced_file_is_detected_once() {
         let path = std::env::temp_dir().join(format!("cairn-watched-{}", std::process::id()));
         let _ = std::fs::remove_file(&path);
-        let mut watcher = Watcher::of(vec![path.clone()]);
-        assert!(!watcher.look());
+        let mut watcher = FileWatcher::new(vec![path.clone()]);
+        assert!(!watcher.detect_change());
         std::fs::write(&path, "one").unwrap();
-        assert!(watcher.look() && !watcher.look(), "it is there now");
+        assert!(watcher.detect_change() && !watcher.detect_change(), "it is there now");
         let other = path.with_extension("new");
         std::fs::write(&other, "two").unwrap();
         std::fs::rename(&other, &path).unwrap();
-        assert!(watcher.look() && !watcher.look(), "another file of the same size is in its place");
+        assert!(
+            watcher.detect_change() && !watcher.detect_change(),
+            "another file of the same size is in its place"
+        );
         std::fs::remove_file(&path).unwrap();
-        assert!(watcher.look() && !watcher.look(), "it is gone");
+        assert!(watcher.detect_change() && !watcher.detect_change(), "it is gone");
     }
 }

@@ -9,9 +9,9 @@ use tokio::sync::OwnedSemaphorePermit;
 use crate::{
     access::{
         self, Access,
-        log::{RequestLog, within_now},
+        log::{self, RequestLog},
     },
-    body::{BodyBudget, Received},
+    body::{BodyBudget, ReceivedBody},
     error::ApiError,
 };
 
@@ -23,7 +23,7 @@ pub struct Guard {
     metrics: Arc<Metrics>,
 }
 
-/// Who has sent a request.
+/// The credential with which a client has authenticated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Credential {
     /// The name of an API key.
@@ -41,18 +41,18 @@ pub struct Exchange<'a> {
 /// A request that has passed the checks. It counts towards the limits until it is dropped.
 #[derive(Debug)]
 pub struct AdmittedRequest {
-    /// Its method, target and headers.
+    /// The method, the target and the headers.
     pub head: Parts,
-    /// `None` if it has shown none, or if none are configured.
+    /// `None` if the client has sent no credential, or if the service has neither keys nor an issuer.
     pub credential: Option<Credential>,
-    body: Received,
-    _place: OwnedSemaphorePermit,
+    body: ReceivedBody,
+    _permit: OwnedSemaphorePermit,
 }
 
 impl Guard {
-    /// A guard with a budget for bodies of its own.
+    /// Creates a guard with its own memory budget for bodies.
     pub fn new(access: Arc<Access>, metrics: Arc<Metrics>) -> Self {
-        let bodies = BodyBudget::of(access.settings().body_bytes);
+        let bodies = BodyBudget::new(access.settings().body_bytes);
         Self { access, bodies, metrics }
     }
 
@@ -63,9 +63,9 @@ impl Guard {
 }
 
 impl Exchange<'_> {
-    /// The id of the request.
+    /// The id that the response and the access log carry.
     pub fn request_id(&self) -> Arc<str> {
-        self.log.current().id()
+        self.log.context().id()
     }
 
     /// Checks credential, rates and rights, and then reads a body of at most `bytes_max` bytes. `GET` and `HEAD` need
@@ -78,16 +78,16 @@ impl Exchange<'_> {
         mut request: Request,
         bytes_max: usize,
     ) -> Result<AdmittedRequest, ApiError> {
-        let place = self.guard.access.admit(&mut request, &mut self.log, None).await?;
+        let permit = self.guard.access.admit(&mut request, &mut self.log, None).await?;
         let (head, body) = request.into_parts();
         let body = self.guard.bodies.read(&head, body, bytes_max).await?;
-        let credential = access::credential_of(&head.extensions);
-        Ok(AdmittedRequest { head, credential, body, _place: place })
+        let credential = access::admitted_credential(&head.extensions);
+        Ok(AdmittedRequest { head, credential, body, _permit: permit })
     }
 
     /// The problem document of a failure, with the id of this request.
     pub fn problem(&self, failure: &ApiError) -> Response {
-        within_now(self.log.current(), || failure.v2())
+        log::sync_scope(self.log.context(), || failure.to_v2_response())
     }
 
     /// Counts and logs the response.
@@ -97,7 +97,7 @@ impl Exchange<'_> {
 }
 
 impl AdmittedRequest {
-    /// Its body, decompressed.
+    /// The body after decompression.
     pub fn body(&self) -> &[u8] {
         &self.body.bytes
     }
@@ -105,9 +105,9 @@ impl AdmittedRequest {
     /// Counts transactions towards the rates of its client.
     ///
     /// # Errors
-    /// When the client exceeds one.
+    /// [`ApiError::RateLimited`] when the client exceeds a rate.
     pub fn charge(&self, transactions: usize) -> Result<(), ApiError> {
-        access::charge(&self.head.extensions, transactions)
+        access::charge_transactions(&self.head.extensions, transactions)
     }
 }
 

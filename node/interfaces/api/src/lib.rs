@@ -3,9 +3,10 @@
 //! Read in this order:
 //!
 //! * [`server`]: sockets, connections and their limits.
+//! * `dispatch`: the steps that every request passes, before and after its handler.
 //! * [`access`]: authentication, authorization and rate limits.
 //! * [`config`]: the section `[api]` of a configuration file.
-//! * [`guard`]: the same access control, limits and log for the routes of another service.
+//! * [`guard`]: offers access control, limits and the access log to the routes of another service.
 //! * `body`: reads request bodies within limits.
 //! * `admission`: checks transactions before they enter the mempool.
 //! * `submit`: submits admitted transactions and waits for their decision.
@@ -23,38 +24,35 @@
 //!
 //! # The HTTP server
 //!
-//! * **Connections** are bounded. When all places are taken, the connection that has been idle for
+//! * **Connections** are bounded. When all slots are taken, the connection that has been idle for
 //!   longest is closed for a new one. Up to 4,096 connections wait to be accepted.
 //! * **The last response** of a connection is often sent while the client still sends, as when a body is
 //!   too large. Closing the socket then would reset the connection, and the client could lose the
 //!   response. So the rest is read and discarded for up to five seconds.
-//! * **Access** is checked in this order: rate of the
-//!   address, key or token, rate of the key, right.
-//! * **Admission** parses transactions and checks signatures. All requests share one queue: whatever
-//!   arrives while a batch is checked is the next batch, because a signature in a batch of a hundred
-//!   costs a third of one alone. Under load, single transactions also wait shortly (`docs/internals/consensus.md`) for others.
+//! * **Access** is checked in this order: the rate of the address, the key or token, the rate of the key,
+//!   and the right.
+//! * **Admission** parses transactions and checks signatures. All requests share one queue. The requests
+//!   that arrive while a batch is checked form the next batch, because a signature in a batch of a hundred
+//!   costs a third of one alone. Under load, single transactions also wait shortly for others
+//!   (`docs/internals/consensus.md`).
 //! * **Errors** have one table that maps each cause to an answer in both API versions.
 
 use std::{
-    collections::HashMap,
     convert::Infallible,
-    sync::{Arc, LazyLock, OnceLock},
+    sync::{Arc, OnceLock},
     time::Duration,
 };
 
 use axum::{
     Router,
-    extract::{FromRequestParts, MatchedPath, Path, Request, State},
-    http::{HeaderName, HeaderValue, Method, StatusCode, header, request::Parts},
-    middleware::{self, Next},
+    extract::{FromRequestParts, Path, Request, State},
+    http::{HeaderName, HeaderValue, StatusCode, header, request::Parts},
+    middleware,
     response::{IntoResponse, Response},
     routing::{MethodRouter, get},
 };
-use cairn_ledger::ids::Height;
-use parking_lot::RwLock;
-use tokio::{sync::watch, time::timeout};
-
 use cairn_accounts::{Accounts, AccountsAt, NotIndexed};
+use cairn_ledger::ids::Height;
 use cairn_mempool::Mempool;
 use cairn_query::{
     At, Query, StoreError,
@@ -62,6 +60,11 @@ use cairn_query::{
 };
 use cairn_search::Search;
 use cairn_telemetry::{metrics::Metrics, traces::Traces};
+use tokio::sync::watch;
+
+use crate::{
+    access::Access, admission::Admission, body::BodyBudget, error::ApiError, pages::Pages,
+};
 
 pub mod access;
 mod admin;
@@ -71,6 +74,7 @@ mod body;
 mod body_observer;
 pub mod certified;
 pub mod config;
+mod dispatch;
 mod error;
 mod event_source;
 mod files;
@@ -102,16 +106,6 @@ pub use files::rejected_files;
 pub use recovery::Recovery;
 pub use server::{ServerLimits, Serving, serve};
 
-use access::{
-    Access,
-    log::{RequestLog, within},
-    origins::preflight,
-};
-use admission::Admission;
-use body::BodyBudget;
-use error::ApiError;
-use pages::Pages;
-
 /// The height at which a response is valid.
 const HEIGHT: HeaderName = HeaderName::from_static("cairn-height");
 
@@ -132,13 +126,13 @@ pub struct ApiSettings {
     pub input_timeout: Duration,
     /// How long `mode=commit` and `wait=committed` wait for the decision.
     pub commit_timeout: Duration,
-    /// After this time without a quorum they wait no longer.
+    /// How long such a request still waits for the decision while there is no quorum.
     pub outage_timeout: Duration,
-    /// Access control.
+    /// Authenticates clients, and checks their rights and rates.
     pub access: Arc<Access>,
     /// Limits of event streams.
     pub streams: StreamLimits,
-    /// The most unspent outputs in a list without pages.
+    /// Maximum number of unspent outputs in a list without pages.
     pub unspent_outputs_max: usize,
 }
 
@@ -181,43 +175,43 @@ pub trait QuorumHeight: std::fmt::Debug + Send + Sync {
 /// The parts of a validator that the API uses.
 #[derive(Debug)]
 pub struct ApiParts {
-    /// Reads of the store.
+    /// Reads the store.
     pub query: Arc<Query>,
-    /// The search index.
+    /// Answers filters and text searches.
     pub search: Arc<Search>,
-    /// The index of accounts.
+    /// The index of balances and movements.
     pub accounts: Arc<Accounts>,
-    /// The mempool.
+    /// Takes admitted transactions, and reports their outcomes.
     pub mempool: Arc<Mempool>,
-    /// The validator's metrics.
+    /// The validator's metrics, in which the API counts requests and refusals.
     pub metrics: Arc<Metrics>,
     /// Traces of single transactions.
     pub traces: Arc<Traces>,
-    /// The validator's status.
+    /// The status that the validator has published last.
     pub status: watch::Receiver<NodeStatus>,
     /// Reads the height of a quorum.
     pub quorum_height: Arc<dyn QuorumHeight>,
     /// The greatest height that was ever stored here. While the store has fewer blocks, reads fail:
     /// a client must not get an older answer than before.
     pub highest_stored_height: Height,
-    /// The pages for people.
+    /// The web pages that are served on the API's port.
     pub pages: &'static dyn Pages,
-    /// Settings.
+    /// Timeouts, limits and access control.
     pub settings: ApiSettings,
 }
 
 /// The state that all routes share.
 #[derive(Debug)]
 pub struct Api {
-    /// Reads of the store.
+    /// Reads the store. Its reads may block, so handlers call them through [`Api::read`].
     pub query: Arc<Query>,
-    /// The search index.
+    /// Answers filters and text searches.
     pub search: Arc<Search>,
-    /// The mempool.
+    /// Takes admitted transactions, and reports their outcomes.
     pub mempool: Arc<Mempool>,
-    /// The validator's status.
+    /// The status that the validator has published last.
     pub status: watch::Receiver<NodeStatus>,
-    /// Settings.
+    /// Timeouts, limits and access control.
     pub settings: ApiSettings,
     accounts: Arc<Accounts>,
     metrics: Arc<Metrics>,
@@ -228,9 +222,9 @@ pub struct Api {
     quorum_height: Arc<dyn QuorumHeight>,
     bodies: BodyBudget,
     streams: Arc<Streams>,
-    /// Transactions for whose decision a client of API v1 waits.
-    awaited: v1::Awaited,
+    awaited: v1::AwaitedTransactions,
     certify_limit: v2::certify::CertifyLimit,
+    // The server sets the next three services after it has opened the API.
     certifier: OnceLock<Arc<dyn certified::Certify>>,
     erasing: OnceLock<v2::erasures::Erasing>,
     linker: OnceLock<Arc<cairn_links::Linker>>,
@@ -246,17 +240,14 @@ pub struct PathSegment(pub String);
 impl<S: Send + Sync> FromRequestParts<S> for PathSegment {
     type Rejection = Infallible;
     async fn from_request_parts(parts: &mut Parts, state: &S) -> Result<Self, Infallible> {
-        let read = Path::<String>::from_request_parts(parts, state).await;
-        Ok(Self(read.map(|Path(text)| text).unwrap_or_default()))
+        match Path::<String>::from_request_parts(parts, state).await {
+            Ok(Path(segment)) => Ok(Self(segment)),
+            Err(_) => Ok(Self(String::new())),
+        }
     }
 }
 
 impl Api {
-    /// The streams of events.
-    pub fn streams(&self) -> Arc<Streams> {
-        Arc::clone(&self.streams)
-    }
-
     /// Creates the API. Must be called within a tokio runtime.
     pub fn open(parts: ApiParts) -> Arc<Self> {
         let ApiParts {
@@ -280,7 +271,7 @@ impl Api {
             status.clone(),
             settings.input_timeout,
         );
-        let bodies = BodyBudget::of(settings.access.settings().body_bytes);
+        let bodies = BodyBudget::new(settings.access.settings().body_bytes);
         let streams = Streams::new(Arc::clone(&query), Arc::clone(&metrics), settings.streams);
         Arc::new(Self {
             query,
@@ -297,7 +288,7 @@ impl Api {
             quorum_height,
             bodies,
             streams,
-            awaited: v1::Awaited::default(),
+            awaited: v1::AwaitedTransactions::default(),
             certify_limit: v2::certify::CertifyLimit::default(),
             certifier: OnceLock::new(),
             erasing: OnceLock::new(),
@@ -305,28 +296,35 @@ impl Api {
         })
     }
 
+    /// The event streams of all clients.
+    pub fn streams(&self) -> Arc<Streams> {
+        Arc::clone(&self.streams)
+    }
+
     /// The routes of the API's port.
     pub fn router(self: &Arc<Self>) -> Router {
-        let router = v2::routes(v1::routes(Router::new()));
+        let router = v1::routes(Router::new());
+        let router = v2::routes(router);
         let access = self.settings.access.settings();
-        self.finish(if access.explorer {
+        let router = if access.explorer {
             self.pages.routes(router, access)
         } else {
             router.route("/", get(v1::root))
-        })
+        };
+        self.add_dispatch(router)
     }
 
     /// The routes of the second port: BigchainDB's stream, and `/`.
     pub fn events_router(self: &Arc<Self>) -> Router {
-        self.finish(v1::event_routes(Router::new()))
+        self.add_dispatch(v1::event_routes(Router::new()))
     }
 
-    /// Adds access control, logs and metrics to all routes.
-    fn finish(self: &Arc<Self>, router: Router<Arc<Self>>) -> Router {
+    /// Adds access control, logs and metrics to all routes, and answers requests that match none.
+    fn add_dispatch(self: &Arc<Self>, router: Router<Arc<Self>>) -> Router {
         router
-            .fallback(not_found)
-            .method_not_allowed_fallback(method_not_allowed)
-            .layer(middleware::from_fn_with_state(Arc::clone(self), observe))
+            .fallback(dispatch::not_found)
+            .method_not_allowed_fallback(dispatch::method_not_allowed)
+            .layer(middleware::from_fn_with_state(Arc::clone(self), dispatch::handle_request))
             .with_state(Arc::clone(self))
     }
 
@@ -343,29 +341,41 @@ impl Api {
         read: impl FnOnce(&AccountsAt) -> Result<T, StoreError> + Send + 'static,
     ) -> Result<T, ApiError> {
         self.require_history()?;
-        let accounts = self.accounts.at(height, self.settings.height_timeout).await;
-        let accounts = accounts.map_err(|why| match why {
-            NotIndexed::Behind(stands) => ApiError::IndexBehind { wanted: height, stands },
-            NotIndexed::Pruned => ApiError::NoAccounts,
-            NotIndexed::Blocked(why) => ApiError::StoreUnavailable(why),
-        })?;
-        Ok(self.read(move |_| Ok(At { height, found: read(&accounts)? })).await?.found)
+        let accounts = match self.accounts.at(height, self.settings.height_timeout).await {
+            Ok(accounts) => accounts,
+            Err(NotIndexed::Behind(reached)) => {
+                return Err(ApiError::IndexBehind { wanted: height, reached });
+            }
+            Err(NotIndexed::Pruned) => return Err(ApiError::NoAccounts),
+            Err(NotIndexed::Blocked(reason)) => return Err(ApiError::StoreUnavailable(reason)),
+        };
+        self.read_blocking(move |_| Ok(read(&accounts)?)).await
     }
 
-    /// Runs a read of the store on a thread that may block.
+    /// Runs a read of the store on a thread that may block. The read reports the height of its result.
     pub async fn read<T: Send + 'static>(
         self: &Arc<Self>,
         read: impl FnOnce(&Query) -> Result<At<T>, StoreError> + Send + 'static,
     ) -> Result<At<T>, ApiError> {
+        self.read_blocking(move |query| Ok(read(query)?)).await
+    }
+
+    /// Runs a read with any result on a thread that may block.
+    async fn read_blocking<T: Send + 'static>(
+        &self,
+        read: impl FnOnce(&Query) -> Result<T, ApiError> + Send + 'static,
+    ) -> Result<T, ApiError> {
         let query = Arc::clone(&self.query);
-        let answer = tokio::task::spawn_blocking(move || read(&query)).await;
-        Ok(answer.map_err(|_| ApiError::Internal("a read was given up".to_owned()))??)
+        match tokio::task::spawn_blocking(move || read(&query)).await {
+            Ok(result) => result,
+            Err(_) => Err(ApiError::Internal("a read was given up".to_owned())),
+        }
     }
 }
 
 /// The OpenAPI document of API v2, as stored in `docs/openapi.json`.
 pub fn openapi() -> String {
-    v2::openapi::text()
+    v2::openapi::document_text()
 }
 
 /// Adds a route with and without a trailing slash, as BigchainDB does.
@@ -374,163 +384,19 @@ pub fn add_route(
     path: &str,
     routes: MethodRouter<Arc<Api>>,
 ) -> Router<Arc<Api>> {
-    let routes = routes.route_layer(middleware::map_request(certified::guard));
+    let routes = routes.route_layer(middleware::map_request(certified::stop_uncertifiable));
     router.route(&format!("{path}/"), routes.clone()).route(path, routes)
 }
 
-/// Adds the height at which a response is valid.
-pub fn with_height(height: Height, answer: impl IntoResponse) -> Response {
-    let mut response = answer.into_response();
+/// Adds the header `Cairn-Height`: the height at which the response is valid.
+pub fn with_height(height: Height, response: impl IntoResponse) -> Response {
+    let mut response = response.into_response();
     response.headers_mut().insert(HEIGHT, HeaderValue::from(height.0));
     response
 }
 
 /// A response whose body is JSON already.
 fn json_text(status: StatusCode, text: impl Into<axum::body::Body>) -> Response {
-    let kind = [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))];
-    (status, kind, text.into()).into_response()
-}
-
-async fn not_found(State(api): ApiState, request: Request) -> Response {
-    Dialect::of(&api, request.uri().path()).respond(&api, &ApiError::NotFound)
-}
-
-async fn method_not_allowed(State(api): ApiState, request: Request) -> Response {
-    let path = request.uri().path();
-    let is_write = request.method() == Method::POST && path.starts_with("/api/v2/");
-    let error = if is_write { ApiError::NotWritable } else { ApiError::MethodNotAllowed };
-    Dialect::of(&api, path).respond(&api, &error)
-}
-
-/// The format of failures.
-#[derive(Clone, Copy)]
-enum Dialect {
-    V1,
-    V2,
-    /// A page for people.
-    Page,
-}
-
-impl Dialect {
-    /// The format that a path belongs to.
-    fn of(api: &Api, path: &str) -> Self {
-        match path {
-            _ if path.starts_with("/api/v2") => Self::V2,
-            _ if api.pages.is_page(path) => Self::Page,
-            _ => Self::V1,
-        }
-    }
-
-    fn respond(self, api: &Api, failure: &ApiError) -> Response {
-        match self {
-            Self::Page if api.settings.access.settings().explorer => {
-                api.pages.failure(api, failure)
-            }
-            Self::V1 | Self::Page => failure.v1(),
-            Self::V2 => failure.v2(),
-        }
-    }
-}
-
-/// Handles every request: checks access, answers CORS preflights, counts and logs responses, and
-/// adds the common headers.
-async fn observe(State(api): ApiState, request: Request, next: Next) -> Response {
-    let settings = api.settings.access.settings();
-    let route = route_of(&request);
-    let mut request_log = RequestLog::begin(&request, route, settings.log);
-    let origin = request.headers().get(header::ORIGIN).cloned();
-    let is_event_source = event_source::is_one(&request);
-    let dialect = Dialect::of(&api, request.uri().path());
-    let page = matches!(dialect, Dialect::Page).then(|| request.uri().clone());
-    let answered = within(request_log.current(), answer(&api, &mut request_log, request, next));
-    let mut response = pruned::ANSWERING.scope(Arc::clone(&api), answered).await;
-    if is_event_source {
-        response = event_source::keep(response).await;
-    }
-    if let Some(page) = page {
-        response = api.pages.finish(page.path(), response).await;
-    }
-    let headers = response.headers_mut();
-    settings.origins.say(origin.as_ref(), headers);
-    headers.entry(HEIGHT).or_insert_with(|| HeaderValue::from(api.query.height().0));
-    if let Dialect::V1 = dialect {
-        v1::set_reason_phrase(&mut response);
-    }
-    request_log.end(response, &api.metrics)
-}
-
-async fn answer(
-    api: &Arc<Api>,
-    request_log: &mut RequestLog,
-    mut request: Request,
-    next: Next,
-) -> Response {
-    if request.method() == Method::OPTIONS {
-        return preflight(&request);
-    }
-    let dialect = Dialect::of(api, request.uri().path());
-    let access = &api.settings.access;
-    let answered = async {
-        access.settings().origins.check(&request)?;
-        let _place = access.admit(&mut request, request_log, Some(api.pages)).await?;
-        let stands = api.query.height();
-        let route = request_log.current().route();
-        if depends_on_height(route)
-            && !api.pages.is_public(request.uri().path().trim_end_matches('/'))
-        {
-            if stands < api.highest_stored_height {
-                return Err(ApiError::rolled_back(stands, api.highest_stored_height));
-            }
-            if let Some(why) = api.quorum_height.lacks_blocks_because() {
-                return Err(ApiError::NotCurrent(why));
-            }
-            // Readers of the feed verify its blocks, and compare several sources.
-            if route != "v2/feed"
-                && let Some(why) = api.quorum_height.stale_because().await
-            {
-                return Err(ApiError::ObserverBehind(why));
-            }
-        }
-        let request_timeout = access.settings().request_timeout;
-        let answer = timeout(request_timeout, certified::intercept(api, request, next)).await;
-        answer.map_err(|_| ApiError::TookTooLong(request_timeout.as_secs()))?
-    };
-    answered.await.unwrap_or_else(|failure: ApiError| dialect.respond(api, &failure))
-}
-
-/// Whether the responses of a route depend on the height of the ledger.
-fn depends_on_height(route: &str) -> bool {
-    let fixed = [
-        "root",
-        "other",
-        "v1",
-        "v1/validators",
-        "v2",
-        "v2/docs",
-        "v2/openapi.json",
-        "v2/receipts/verify",
-        "v2/status",
-        "v2/validators",
-    ];
-    !fixed.contains(&route)
-}
-
-/// The label of a route in metrics, logs and traces: its pattern without `/api/` and braces.
-/// Requests without a matching route have the label `other`, so that clients cannot create labels.
-fn route_of(request: &Request) -> &'static str {
-    static LABELS: LazyLock<RwLock<HashMap<String, &'static str>>> = LazyLock::new(RwLock::default);
-    let Some(matched) = request.extensions().get::<MatchedPath>() else { return "other" };
-    let pattern = matched.as_str();
-    if let Some(label) = LABELS.read().get(pattern) {
-        return label;
-    }
-    let label = match pattern.trim_matches('/').trim_start_matches("api/") {
-        "" => "root",
-        "v1/streams/valid_transactions" => "v1/streams",
-        "v2/docs/{*file}" => "v2/docs",
-        // Leaked once for each route.
-        other => other.replace(['{', '}'], "").leak(),
-    };
-    LABELS.write().insert(pattern.to_owned(), label);
-    label
+    let headers = [(header::CONTENT_TYPE, HeaderValue::from_static("application/json"))];
+    (status, headers, text.into()).into_response()
 }

@@ -21,7 +21,7 @@ pub use crate::{
             QueryParameters, parse_key_in_path, parse_moment, parse_number, parse_public_key,
         },
         select::outputs as find_outputs,
-        transactions::read_status,
+        transactions::{KnownStatus, read_status},
     },
 };
 

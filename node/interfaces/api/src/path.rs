@@ -1,17 +1,17 @@
-//! Paths as clients write them: with doubled slashes, or with an API key.
+//! Normalizes the paths that clients write with doubled slashes, or with an API key.
 
 use axum::{
     extract::Request,
     http::{HeaderValue, Uri},
 };
 
-use super::access::KEY_HEADER;
+use crate::access::KEY_HEADER;
 
 /// `/key/KEY/api/…` is for clients that cannot send headers, such as BigchainDB's JavaScript driver.
 const KEY_PREFIX: &str = "/key/";
 
 /// Removes doubled slashes from the path, which BigchainDB's drivers send after a URL that ends with
-/// one, and moves an API key from the path to its header.
+/// a slash. Moves an API key from the path to its header.
 pub(super) fn normalize(request: &mut Request) {
     let path = request.uri().path();
     if !path.contains("//") && !path.starts_with(KEY_PREFIX) {
@@ -21,20 +21,21 @@ pub(super) fn normalize(request: &mut Request) {
     while path.contains("//") {
         path = path.replace("//", "/");
     }
-    let keyed = path.strip_prefix(KEY_PREFIX).and_then(|rest| rest.split_once('/'));
-    if let Some((key, rest)) = keyed.map(|(key, rest)| (key.to_owned(), format!("/{rest}"))) {
-        if let Ok(mut key) = HeaderValue::from_str(&key) {
+    if let Some(after_prefix) = path.strip_prefix(KEY_PREFIX)
+        && let Some((key, rest)) = after_prefix.split_once('/')
+    {
+        if let Ok(mut key) = HeaderValue::from_str(key) {
             key.set_sensitive(true);
             request.headers_mut().insert(KEY_HEADER, key);
         }
-        path = rest;
+        path = format!("/{rest}");
     }
     if let Some(query) = request.uri().query() {
         path = format!("{path}?{query}");
     }
-    // Parts of a valid path are valid.
-    if let Ok(path) = path.parse::<Uri>() {
-        *request.uri_mut() = path;
+    // Parsing cannot fail, because the parts of a valid path are valid.
+    if let Ok(uri) = path.parse::<Uri>() {
+        *request.uri_mut() = uri;
     }
 }
 

@@ -1,38 +1,47 @@
-//! Lets every failure name who has the history that this node has pruned.
+//! Rejects reads that need history or a search index that this node does not keep. Each such failure names the
+//! nodes that have the history.
 
 use std::sync::Arc;
 
 use cairn_api_types::HistoryHolders;
+use cairn_ledger::ids::Height;
+use cairn_query::StoreError;
 
-use crate::{Api, StoreError, error::ApiError};
+use crate::{Api, error::ApiError};
 
 tokio::task_local! {
-    /// The API that answers the current request.
-    pub(crate) static ANSWERING: Arc<Api>;
+    /// The API that answers the current request. The text of a failure has no other access to it.
+    pub(crate) static CURRENT_API: Arc<Api>;
 }
 
-/// Who has the history, for the current request.
-pub(crate) fn holders() -> HistoryHolders {
-    ANSWERING.try_with(|api| api.holders()).unwrap_or_default()
+/// The nodes that have the pruned history. Outside of a request there are none.
+pub(crate) fn history_holders() -> HistoryHolders {
+    CURRENT_API.try_with(|api| api.history_holders()).unwrap_or_default()
 }
 
 impl Api {
-    fn holders(&self) -> HistoryHolders {
-        self.status.borrow().pruning.as_ref().map(|it| it.history.clone()).unwrap_or_default()
-    }
-
     /// Fails if this node has pruned any block.
     pub(crate) fn require_history(&self) -> Result<(), ApiError> {
-        let to = self.query.pruned_to();
-        if to.0 == 0 { Ok(()) } else { Err(StoreError::Pruned { to }.into()) }
+        let pruned_to = self.query.pruned_to();
+        if pruned_to > Height(0) {
+            return Err(StoreError::Pruned { to: pruned_to }.into());
+        }
+        Ok(())
     }
 
-    /// Fails if this node keeps no search index.
+    /// Fails if this node keeps no search index, or has pruned any block.
     pub(crate) fn require_search(&self) -> Result<(), ApiError> {
-        let Some(mut off) = self.search.off().cloned() else { return self.require_history() };
-        if off.nodes.is_empty() && off.url.is_none() {
-            off.nodes = self.holders().validators;
+        let Some(mut search_off) = self.search.off().cloned() else {
+            return self.require_history();
+        };
+        if search_off.nodes.is_empty() && search_off.url.is_none() {
+            search_off.nodes = self.history_holders().validators;
         }
-        Err(ApiError::SearchOff(off))
+        Err(ApiError::SearchOff(search_off))
+    }
+
+    fn history_holders(&self) -> HistoryHolders {
+        let status = self.status.borrow();
+        status.pruning.as_ref().map(|pruning| pruning.history.clone()).unwrap_or_default()
     }
 }

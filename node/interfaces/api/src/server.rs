@@ -21,6 +21,7 @@ use axum::{
     http::{StatusCode, Version, header, request::Parts},
     response::Response,
 };
+use cairn_telemetry::metrics::Metrics;
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::{
@@ -32,13 +33,16 @@ use tokio::{
 use tokio_rustls::TlsAcceptor;
 use tower::Service as _;
 
-use super::{
+use self::{
+    slots::{ActiveRequest, ConnectionSlot},
+    socket::{Socket, Wire},
+};
+use crate::{
     body::BodyTimeout,
-    body_observer::{BodyObserver, observed},
+    body_observer::{BodyObserver, observe_body},
     error::ApiError,
     path,
 };
-use cairn_telemetry::metrics::Metrics;
 
 mod certificate;
 pub mod descriptors;
@@ -49,9 +53,6 @@ mod tls;
 
 pub use slots::ConnectionSlots;
 pub use tls::{Expiry, Tls, TlsFiles};
-
-use slots::{ActiveRequest, ConnectionSlot};
-use socket::{Socket, Wire};
 
 const LOG_TARGET: &str = "cairn_node::api::server";
 
@@ -366,7 +367,7 @@ async fn answer(
     // RFC 9112, section 3.2. Without this check, a proxy and this server may see different hosts.
     let hosts = request.headers().get_all(header::HOST).iter().count();
     if hosts > 1 || (hosts == 0 && request.version() == Version::HTTP_11) {
-        return Ok(ApiError::Http("it must have exactly one `Host`").v2());
+        return Ok(ApiError::Http("it must have exactly one `Host`").to_v2_response());
     }
     let mut request: Request = request.map(Body::new);
     path::normalize(&mut request);
@@ -376,7 +377,7 @@ async fn answer(
         active.keep_busy();
         return Ok(response);
     }
-    Ok(response.map(|body| observed(body, active)))
+    Ok(response.map(|body| observe_body(body, active)))
 }
 
 impl BodyObserver for ActiveRequest {}

@@ -8,31 +8,30 @@
 use std::sync::Arc;
 
 use axum::{extract::Request, http::HeaderValue};
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::{Height, TransactionId};
+use cairn_mempool::{ClientId, SubmitOutcome};
+use cairn_telemetry::traces::{TraceStage, TransactionTrace};
 use tokio::sync::oneshot;
 
-use super::{
+use crate::{
     Api,
     access::{
-        client_of,
-        log::{Current, current},
+        client_id,
+        log::{RequestContext, current_context},
     },
     error::ApiError,
 };
-use cairn_base::clock::Stopwatch;
-use cairn_mempool::{ClientId, SubmitOutcome};
-use cairn_telemetry::traces::{TraceStage, TransactionTrace};
 
 /// The target of the two lines at level debug, so that they can be enabled separately.
-const TARGET: &str = "cairn::requests";
+const LOG_TARGET: &str = "cairn::requests";
 
 /// A request that submits transactions.
 pub(super) struct SubmissionTrace {
-    /// The client that has sent it.
     pub(super) client: ClientId,
-    /// Its header `Cairn-Group-Members`, which is read only if a member of a group comes alone.
+    /// The header `Cairn-Group-Members`, which is read only if a member of a group comes alone.
     pub(super) group_members: Option<HeaderValue>,
-    request: Arc<Current>,
+    context: Arc<RequestContext>,
     trace: Option<Arc<TransactionTrace>>,
 }
 
@@ -42,20 +41,22 @@ struct OutcomeSummary {
     committed: usize,
     refused: usize,
     unknown: usize,
+    /// The highest block that decided one of them.
     height: Option<Height>,
 }
 
 impl SubmissionTrace {
-    /// For the request that is being answered.
-    pub(super) fn begin(api: &Api, http: &Request) -> Self {
-        let request = current();
+    /// Begins the trace of the request that this task answers.
+    pub(super) fn begin(api: &Api, request: &Request) -> Self {
+        let context = current_context();
+        let headers = request.headers();
         let trace =
-            api.traces.begin(http.headers(), request.since(), request.route(), &request.id());
+            api.traces.begin(headers, context.since_arrival(), context.route(), &context.id());
         if let Some(trace) = &trace {
-            request.is_followed(trace);
+            context.set_trace(trace);
         }
-        let group_members = http.headers().get("cairn-group-members").cloned();
-        Self { client: client_of(http), group_members, request, trace }
+        let group_members = headers.get("cairn-group-members").cloned();
+        Self { client: client_id(request), group_members, context, trace }
     }
 
     /// The trace of the request's first transaction, if it is sampled.
@@ -64,38 +65,34 @@ impl SubmissionTrace {
     }
 
     /// Records that the request, or its transactions, reached a stage.
-    pub(super) fn reach(&self, step: TraceStage) {
+    pub(super) fn reach(&self, stage: TraceStage) {
         if let Some(trace) = &self.trace {
-            trace.reach(step);
+            trace.reach(stage);
         }
     }
 
-    /// Records the failure of the request, if it failed.
-    pub(super) fn finish<T>(&self, answer: Result<T, ApiError>) -> Result<T, ApiError> {
-        answer.inspect_err(|failure| {
-            if let Some(trace) = &self.trace {
-                trace.failed(failure.description().name);
-            }
-        })
+    /// Records that the request has failed.
+    pub(super) fn record_failure(&self, failure: &ApiError) {
+        if let Some(trace) = &self.trace {
+            trace.failed(failure.description().name);
+        }
     }
 
     /// Sets the number of transactions that are about to be submitted.
     pub(super) fn set_transactions(&self, first: TransactionId, transactions: usize) {
-        self.request.brings(transactions);
+        self.context.set_transaction_count(transactions);
         if let Some(trace) = &self.trace {
             trace.set_transaction(first, transactions);
         }
     }
 
-    /// Records that all transactions were rejected.
-    pub(super) fn rejected(&self) {
+    pub(super) fn record_all_rejected(&self) {
         if let Some(trace) = &self.trace {
             trace.rejected();
         }
     }
 
-    /// Records that its transaction is committed already.
-    pub(super) fn joined(&self) {
+    pub(super) fn record_already_committed(&self) {
         if let Some(trace) = &self.trace {
             trace.joined();
         }
@@ -103,62 +100,67 @@ impl SubmissionTrace {
 
     /// Logs that the transactions are in the mempool.
     pub(super) fn log_admitted(&self, first: TransactionId, transactions: usize) {
-        let request_id = &*self.request.id();
-        tracing::debug!(target: TARGET, request_id, transactions, %first, "taken in");
+        let request_id = &*self.context.id();
+        tracing::debug!(target: LOG_TARGET, request_id, transactions, %first, "taken in");
     }
 
     /// Whether the decision is logged, which needs the outcomes even if the client does not wait
     /// for them.
     pub(super) fn logs_decision(&self) -> bool {
-        tracing::enabled!(target: TARGET, tracing::Level::DEBUG)
+        tracing::enabled!(target: LOG_TARGET, tracing::Level::DEBUG)
     }
 
     /// Logs when the last transaction is decided. Starts a task that waits for the outcomes.
-    pub(super) fn log_when_decided(&self, outcomes: Vec<oneshot::Receiver<SubmitOutcome>>) {
-        let request_id = self.request.id();
-        let since = self.request.since();
+    pub(super) fn log_when_decided(&self, receivers: Vec<oneshot::Receiver<SubmitOutcome>>) {
+        let request_id = self.context.id();
+        let since_arrival = self.context.since_arrival();
         tokio::spawn(async move {
-            let mut sum = OutcomeSummary::default();
-            for outcome in outcomes {
-                sum.add(&outcome.await.unwrap_or(SubmitOutcome::Unknown));
+            let mut summary = OutcomeSummary::default();
+            for receiver in receivers {
+                summary.add(&receiver.await.unwrap_or(SubmitOutcome::Unknown));
             }
-            sum.log(&request_id, since);
+            summary.log(&request_id, since_arrival);
         });
     }
 
-    /// Logs the decision of outcomes that the request has waited for, and adds the height to the
-    /// access log.
-    pub(super) fn log_decided<'a>(&self, outcomes: impl IntoIterator<Item = &'a SubmitOutcome>) {
-        let mut sum = OutcomeSummary::default();
-        outcomes.into_iter().for_each(|outcome| sum.add(outcome));
-        if let Some(height) = sum.height {
-            self.request.decided(height);
+    /// Logs the outcomes that the request has waited for, and adds their height to the access log.
+    pub(super) fn log_decided(&self, outcomes: &[SubmitOutcome]) {
+        let mut summary = OutcomeSummary::default();
+        for outcome in outcomes {
+            summary.add(outcome);
         }
-        sum.log(&self.request.id(), self.request.since());
+        if let Some(height) = summary.height {
+            self.context.record_decision(height);
+        }
+        summary.log(&self.context.id(), self.context.since_arrival());
     }
 }
 
 impl OutcomeSummary {
     fn add(&mut self, outcome: &SubmitOutcome) {
-        let (count, place) = match outcome {
-            SubmitOutcome::Committed(place) => (&mut self.committed, Some(place)),
-            SubmitOutcome::Refused(place, _) => (&mut self.refused, Some(place)),
-            SubmitOutcome::Unknown => (&mut self.unknown, None),
-        };
-        *count += 1;
-        self.height = self.height.max(place.map(|place| place.height));
+        match outcome {
+            SubmitOutcome::Committed(place) => {
+                self.committed += 1;
+                self.height = self.height.max(Some(place.height));
+            }
+            SubmitOutcome::Refused(place, _) => {
+                self.refused += 1;
+                self.height = self.height.max(Some(place.height));
+            }
+            SubmitOutcome::Unknown => self.unknown += 1,
+        }
     }
 
-    fn log(&self, request_id: &str, since: Stopwatch) {
+    fn log(&self, request_id: &str, since_arrival: Stopwatch) {
         let Self { committed, refused, unknown, height } = self;
         tracing::debug!(
-            target: TARGET,
+            target: LOG_TARGET,
             request_id,
             committed,
             refused,
             unknown,
             height = height.map(|height| height.0),
-            ms = u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX),
+            ms = u64::try_from(since_arrival.elapsed().as_millis()).unwrap_or(u64::MAX),
             "decided"
         );
     }

@@ -68,9 +68,10 @@ impl World {
         Self::open(Federation::new(4), MempoolLimits::default(), settings, Traces::off(), pages)
     }
 
-    /// The same with default settings, on a chain of the newest protocol.
+    /// A ledger of the newest protocol without blocks, with these pages and default settings.
     pub fn newest(pages: &'static dyn Pages) -> Self {
-        let (limits, settings) = Default::default();
+        let limits = MempoolLimits::default();
+        let settings = ApiSettings::default();
         Self::open(Federation::newest(4), limits, settings, Traces::off(), pages)
     }
 
@@ -232,12 +233,13 @@ pub struct KeyFile {
 impl KeyFile {
     /// Writes the file, which is named after the test.
     pub fn new(test: &str) -> Self {
-        let [(reader, reads), (writer, writes)] = ["reader", "writer"].map(generate_key);
-        let reads = reads.replace(" }", ", rights = ['read'] }");
+        let reader = generate_key("reader");
+        let writer = generate_key("writer");
+        let reader_line = reader.line.replace(" }", ", rights = ['read'] }");
         let name = format!("cairn-access-{test}-{}", std::process::id());
         let path = std::env::temp_dir().join(name);
-        std::fs::write(&path, format!("{reads}\n{writes}\n")).unwrap();
-        Self { path, reader, writer }
+        std::fs::write(&path, format!("{reader_line}\n{}\n", writer.line)).unwrap();
+        Self { path, reader: reader.key, writer: writer.key }
     }
 
     /// Settings that admit only these keys.

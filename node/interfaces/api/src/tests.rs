@@ -48,7 +48,7 @@ impl Pages for NoPages {
         None
     }
     fn failure(&self, _: &Api, failure: &ApiError) -> Response {
-        failure.v1()
+        failure.to_v1_response()
     }
     async fn finish(&self, _: &str, response: Response) -> Response {
         response
@@ -838,7 +838,7 @@ async fn errors_of_the_store_have_codes_and_name_no_file_of_the_server() {
     for (error, code, status, retry_after) in table {
         let failure = ApiError::from(error);
         assert_eq!(failure.code().as_str(), code);
-        for answer in [failure.v1(), failure.v2()] {
+        for answer in [failure.to_v1_response(), failure.to_v2_response()] {
             let retry = answer
                 .headers()
                 .get(axum::http::header::RETRY_AFTER)

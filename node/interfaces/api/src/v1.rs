@@ -1,9 +1,9 @@
 //! `/api/v1`: the API of BigchainDB 2.2.2 with the same messages, so that its drivers work.
 //!
 //! `parameters` parses queries, `links` serves the root documents, `transactions` submits and reads
-//! transactions, `reads` serves outputs, blocks and validators, `streams` the event stream, and
-//! `texts` the search in assets and metadata, which `raw_json` copies from stored transactions. The
-//! reference is BigchainDB's `bigchaindb/web/views`.
+//! transactions, and `awaited` tracks those for which a client waits. `reads` serves outputs, blocks and
+//! validators, `streams` the event stream, and `texts` the search in assets and metadata, which `raw_json`
+//! copies from stored transactions. The reference is BigchainDB's `bigchaindb/web/views`.
 //!
 //! Differences to BigchainDB, and their reasons:
 //! * Bodies are compact JSON, and transactions are returned byte for byte as they were submitted;
@@ -27,8 +27,9 @@ use std::sync::Arc;
 use axum::{Router, response::Response, routing::get};
 use hyper::ext::ReasonPhrase;
 
-use super::{Api, add_route, error::ApiError};
+use crate::{Api, add_route, error::ApiError};
 
+mod awaited;
 mod links;
 mod parameters;
 mod raw_json;
@@ -37,8 +38,8 @@ pub(super) mod streams;
 mod texts;
 mod transactions;
 
+pub(super) use awaited::AwaitedTransactions;
 pub use links::{origin, root};
-pub(super) use transactions::Awaited;
 
 /// The version of BigchainDB with the same API.
 pub(super) const UPSTREAM_VERSION: &str = "2.2.2";
@@ -46,8 +47,8 @@ pub(super) const UPSTREAM_VERSION: &str = "2.2.2";
 /// Adds the routes.
 pub(super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
     let router = add_route(router, "/api/v1", get(links::index));
-    let many = get(transactions::list).post(transactions::post);
-    let router = add_route(router, "/api/v1/transactions", many);
+    let transaction_routes = get(transactions::list).post(transactions::post);
+    let router = add_route(router, "/api/v1/transactions", transaction_routes);
     let router = add_route(router, "/api/v1/transactions/{id}", get(transactions::one));
     let router = add_route(router, "/api/v1/outputs", get(reads::outputs));
     let router = add_route(router, "/api/v1/assets", get(texts::assets));
@@ -64,8 +65,8 @@ pub(super) fn event_routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
 }
 
 /// The response or the failure, in BigchainDB's format.
-fn respond(answer: Result<Response, ApiError>) -> Response {
-    answer.unwrap_or_else(|failure| failure.v1())
+fn respond(result: Result<Response, ApiError>) -> Response {
+    result.unwrap_or_else(|failure| failure.to_v1_response())
 }
 
 /// Writes the phrase of the status as BigchainDB does: `404 NOT FOUND`. Its drivers show it.

@@ -16,7 +16,7 @@ use axum::{
     routing::{MethodRouter, get, post},
 };
 
-use super::{Api, add_route, error::ApiError};
+use crate::{Api, add_route, error::ApiError};
 
 pub(crate) mod accounts;
 mod assets;
@@ -45,7 +45,6 @@ mod receipts;
 mod records;
 mod related;
 pub(super) mod select;
-mod slices;
 mod standing;
 mod state_outputs;
 mod stream;
@@ -132,7 +131,7 @@ pub(super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
 
 /// The response, or the failure as a problem document.
 fn respond(answer: Result<Response, ApiError>) -> Response {
-    answer.unwrap_or_else(|failure| failure.v2())
+    answer.unwrap_or_else(|failure| failure.to_v2_response())
 }
 
 /// A response as JSON.

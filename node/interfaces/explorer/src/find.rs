@@ -12,7 +12,9 @@ use axum::{
 };
 use cairn_api::{
     Api, ApiState,
-    pages::{ApiError, QueryParameters, newest_searchable_height, parse_number, read_status},
+    pages::{
+        ApiError, KnownStatus, QueryParameters, newest_searchable_height, parse_number, read_status,
+    },
     reads::stored::StoredTransaction,
 };
 use cairn_api_types::address::{AddressError, parse_key};
@@ -202,9 +204,9 @@ fn creates_asset(stored: &StoredTransaction) -> bool {
 
 /// The page of an id: of the asset, if it is one.
 async fn path_of(api: &Arc<Api>, id: TransactionId) -> Result<Option<String>, ApiError> {
-    let (pending, decision) = read_status(api, id).await?;
+    let KnownStatus { is_pending, decision } = read_status(api, id).await?;
     let Some(Decision::Committed(place)) = decision.found else {
-        let known = pending || decision.found.is_some();
+        let known = is_pending || decision.found.is_some();
         let moved = api
             .read(move |query| Ok(At { height: query.height(), found: path_across(query, id)? }));
         return Ok(moved.await?.found.or(known.then(|| format!("{PATH}/transactions/{id}"))));

@@ -245,7 +245,7 @@ fn respond(api: &Api, page: Result<Page, ApiError>) -> Response {
 
 /// A page about a failure, with the status and headers that API v2 gives it.
 fn respond_failure(api: &Api, failure: &ApiError) -> Response {
-    let (mut head, _) = failure.v2().into_parts();
+    let (mut head, _) = failure.to_v2_response().into_parts();
     let text = layout::failure(api, failure).into_string();
     let page = html(head.status, text, HeaderValue::from_static(POLICY));
     let (page, body) = page.into_parts();
@@ -279,7 +279,7 @@ fn csv_file(name: &str, height: Height, text: String) -> Response {
 
 async fn file(PathSegment(name): PathSegment) -> Response {
     let Some((_, kind, text)) = FILES.iter().find(|(known, ..)| *known == name) else {
-        return ApiError::NotFound.v2();
+        return ApiError::NotFound.to_v2_response();
     };
     let headers = [(header::CONTENT_TYPE, *kind), (header::CACHE_CONTROL, "max-age=300")];
     (headers, *text).into_response()

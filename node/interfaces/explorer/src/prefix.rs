@@ -35,7 +35,7 @@ pub(crate) async fn with_relative_links(path: &str, response: Response) -> Respo
         return Response::from_parts(head, body);
     }
     let Ok(page) = to_bytes(body, usize::MAX).await else {
-        return ApiError::Internal("a page could not be read".to_owned()).v2();
+        return ApiError::Internal("a page could not be read".to_owned()).to_v2_response();
     };
     // Quotation marks in the text of clients are escaped, so these are always attributes.
     let mut page = String::from_utf8_lossy(&page).into_owned();

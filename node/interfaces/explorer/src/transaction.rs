@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{extract::State, response::Response};
 use cairn_api::{
     Api, ApiState, PathSegment,
-    pages::{ApiError, read_status},
+    pages::{ApiError, KnownStatus, read_status},
     reads::stored::StoredTransaction,
 };
 use cairn_api_types::AssetKind;
@@ -34,7 +34,8 @@ pub(super) async fn page(State(api): ApiState, PathSegment(id): PathSegment) -> 
 
 async fn transaction(api: &Arc<Api>, id: &str) -> Result<Page, ApiError> {
     let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
-    let (pending, At { height, found }) = read_status(api, id).await?;
+    let KnownStatus { is_pending: pending, decision: At { height, found } } =
+        read_status(api, id).await?;
     let page = |title: &str, content| Page::new(title, height, content);
     match found {
         Some(Decision::Committed(place)) => {

@@ -105,7 +105,7 @@ fn api(name: &str) -> Result<Printed, Failure> {
             "{name:?} is not a valid name: it must be 1 to 64 letters, digits, - and _"
         )));
     }
-    let (key, line) = access::generate_key(name);
+    let access::GeneratedKey { key, line } = access::generate_key(name);
     let json = json!({ "key": key, "line": line });
     Ok(Printed::fields(&[("key", key), ("line for the file of api.keys", line)], json))
 }

@@ -1,6 +1,10 @@
 //! Finds the address of a client behind trusted proxies.
 
-use std::{fmt, net::IpAddr, str::FromStr};
+use std::{
+    fmt,
+    net::{IpAddr, SocketAddr},
+    str::FromStr,
+};
 
 use axum::http::HeaderMap;
 
@@ -8,7 +12,7 @@ use axum::http::HeaderMap;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Network {
     address: IpAddr,
-    prefix: u32,
+    prefix_bits: u32,
 }
 
 /// The text is not a network.
@@ -24,29 +28,35 @@ impl FromStr for Network {
             None => (text, None),
         };
         let address: IpAddr = address.parse().map_err(|_| NotANetwork)?;
-        let most = if address.is_ipv4() { 32 } else { 128 };
-        let prefix = prefix.map_or(Ok(most), str::parse).map_err(|_| NotANetwork)?;
-        if prefix > most {
+        let address_bits = if address.is_ipv4() { 32 } else { 128 };
+        let prefix_bits: u32 = match prefix {
+            Some(digits) => digits.parse().map_err(|_| NotANetwork)?,
+            None => address_bits,
+        };
+        if prefix_bits > address_bits {
             return Err(NotANetwork);
         }
-        Ok(Self { address, prefix })
+        Ok(Self { address, prefix_bits })
     }
 }
 
 impl fmt::Display for Network {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}/{}", self.address, self.prefix)
+        write!(f, "{}/{}", self.address, self.prefix_bits)
     }
 }
 
 impl Network {
     fn contains(&self, address: IpAddr) -> bool {
+        // With a prefix of 0 bits the shift overflows, and every address of the family matches.
         match (self.address, address) {
-            (IpAddr::V4(own), IpAddr::V4(other)) => {
-                (own.to_bits() ^ other.to_bits()).checked_shr(32 - self.prefix).unwrap_or(0) == 0
+            (IpAddr::V4(network), IpAddr::V4(address)) => {
+                let differing_bits = network.to_bits() ^ address.to_bits();
+                differing_bits.checked_shr(32 - self.prefix_bits).unwrap_or(0) == 0
             }
-            (IpAddr::V6(own), IpAddr::V6(other)) => {
-                (own.to_bits() ^ other.to_bits()).checked_shr(128 - self.prefix).unwrap_or(0) == 0
+            (IpAddr::V6(network), IpAddr::V6(address)) => {
+                let differing_bits = network.to_bits() ^ address.to_bits();
+                differing_bits.checked_shr(128 - self.prefix_bits).unwrap_or(0) == 0
             }
             (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => false,
         }
@@ -55,16 +65,16 @@ impl Network {
 
 /// The last address in `X-Forwarded-For` that is not a trusted proxy's. Clients can forge
 /// everything before it.
-pub(super) fn client(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> IpAddr {
-    let trusted = |address: IpAddr| proxies.iter().any(|network| network.contains(address));
+pub(super) fn client_address(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> IpAddr {
+    let is_trusted = |address: IpAddr| proxies.iter().any(|network| network.contains(address));
     let mut client = peer.to_canonical();
     let forwarded = headers.get_all("x-forwarded-for").iter().rev();
     let hops = forwarded.flat_map(|value| value.to_str().unwrap_or("").rsplit(','));
     for hop in hops {
-        if !trusted(client) {
+        if !is_trusted(client) {
             return client;
         }
-        match read(hop.trim()) {
+        match parse_hop(hop.trim()) {
             Some(address) => client = address,
             // A trusted proxy wrote an invalid address, so its own is the last known one.
             None => return client,
@@ -73,11 +83,15 @@ pub(super) fn client(peer: IpAddr, headers: &HeaderMap, proxies: &[Network]) -> 
     client
 }
 
-/// Some proxies append a port.
-fn read(text: &str) -> Option<IpAddr> {
-    let bare = text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
-    let socket = || text.parse().ok().map(|socket: std::net::SocketAddr| socket.ip());
-    bare.parse().ok().or_else(socket).map(|address: IpAddr| address.to_canonical())
+/// Parses an address in `X-Forwarded-For`. Some proxies write brackets, or append a port.
+fn parse_hop(text: &str) -> Option<IpAddr> {
+    let unbracketed =
+        text.strip_prefix('[').and_then(|text| text.strip_suffix(']')).unwrap_or(text);
+    let address = match unbracketed.parse::<IpAddr>() {
+        Ok(address) => address,
+        Err(_) => text.parse::<SocketAddr>().ok()?.ip(),
+    };
+    Some(address.to_canonical())
 }
 
 #[cfg(test)]
@@ -106,7 +120,7 @@ mod tests {
             for value in forwarded {
                 headers.append("x-forwarded-for", value.parse().unwrap());
             }
-            let found = client(peer.parse().unwrap(), &headers, &proxies);
+            let found = client_address(peer.parse().unwrap(), &headers, &proxies);
             assert_eq!(found, wanted.parse::<IpAddr>().unwrap(), "{why}");
         }
     }

@@ -1,8 +1,7 @@
-//! Fetches and caches the public keys of the issuer of tokens.
+//! Caches the public keys of the issuer of tokens.
 //!
-//! One task fetches the keys on its own thread, with limits on time and size; requests only use the
-//! cache. A token with an unknown key triggers an earlier fetch, at a limited rate. If the issuer
-//! does not respond, the cached keys stay valid for a day.
+//! One task fetches the keys with a [`KeyFetcher`]; requests only use the cache. A token with an unknown key
+//! triggers an earlier fetch, at a limited rate. If the issuer does not respond, the cached keys stay valid for a day.
 
 use std::{
     fmt,
@@ -11,44 +10,40 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::{clock::Stopwatch, http};
+use cairn_base::clock::Stopwatch;
 use parking_lot::{Mutex, RwLock};
-use serde_json::Value;
 use tokio::{
-    sync::{Notify, oneshot, watch},
+    sync::{Notify, watch},
     time::{sleep, timeout},
 };
 
-use super::{
-    super::files::Watcher,
-    tokens::{Bearer, InvalidToken, KeySet, TokenRules, check_token},
-};
+use self::fetcher::{DOCUMENT_BYTES_MAX, KeyFetcher, REQUEST_TIMEOUT};
+use super::tokens::{Bearer, InvalidToken, KeySet, TokenRules, check_token};
+use crate::files::{FileWatcher, read_text};
+
+mod fetcher;
+
+pub use fetcher::{is_secure_url, read_authorities};
 
 const LOG_TARGET: &str = "cairn_node::api::access::issuer";
 
-/// Timeout of a request to the issuer.
-const FETCH_WITHIN: Duration = Duration::from_secs(5);
-
-/// Maximum size of an issuer's document in bytes.
-const DOCUMENT_BYTES_MAX: u64 = 512 * 1024;
-
 /// Minimum time between two fetches that tokens with unknown keys trigger.
-const PAUSE: Duration = Duration::from_secs(10);
+const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
 /// Pause after a failed fetch.
-const RETRY: Duration = Duration::from_secs(30);
+const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
 /// How long keys are valid after the last successful fetch.
-const GOOD_FOR: Duration = Duration::from_secs(24 * 60 * 60);
+const KEYS_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Source of an issuer's keys.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum KeySource {
     /// The URL in the issuer's discovery document.
     Discovery,
-    /// A URL.
+    /// The URL of a JWKS.
     Url(String),
-    /// A file, which is read again when it changes.
+    /// A file with a JWKS, which is read again when it changes.
     File(PathBuf),
 }
 
@@ -77,25 +72,27 @@ pub(super) enum TokenRejection {
 /// An issuer of tokens.
 pub(super) struct Issuer {
     rules: TokenRules,
-    cached: RwLock<Option<CachedKeys>>,
-    since: Stopwatch,
-    /// How long keys are valid after a fetch; `None` for keys from a file.
-    good_for: Option<Duration>,
+    cache: RwLock<Option<CachedKeys>>,
+    /// The clock for the times of fetches.
+    uptime: Stopwatch,
+    /// Keys from a file never expire, and no token triggers a fetch of them.
+    has_key_file: bool,
     fetches: Arc<FetchState>,
 }
 
 struct CachedKeys {
     keys: Arc<KeySet>,
-    at: Duration,
+    fetched_at: Duration,
 }
 
 /// Coordinates requests with the task that fetches keys.
 struct FetchState {
-    wake: Notify,
-    /// Number of completed fetches.
-    done: watch::Sender<u64>,
-    /// Time of the last completed fetch; `None` before the first is complete.
-    last: Mutex<Option<Duration>>,
+    /// Makes the task fetch now.
+    trigger: Notify,
+    /// The number of fetches that have ended, with or without success.
+    ended: watch::Sender<u64>,
+    /// When the last fetch ended; `None` before the first has.
+    last_ended_at: Mutex<Option<Duration>>,
 }
 
 impl fmt::Debug for Issuer {
@@ -107,110 +104,122 @@ impl fmt::Debug for Issuer {
 impl Issuer {
     /// Starts to fetch keys. A key file must be valid already.
     pub(super) fn open(settings: OidcSettings) -> Result<Arc<Self>, String> {
-        let OidcSettings { rules, keys, authorities, refresh } = settings;
-        let fetches =
-            FetchState { wake: Notify::new(), done: watch::Sender::new(0), last: Mutex::new(None) };
+        let OidcSettings { rules, keys: source, authorities, refresh } = settings;
+        let fetches = FetchState {
+            trigger: Notify::new(),
+            ended: watch::Sender::new(0),
+            last_ended_at: Mutex::new(None),
+        };
         let issuer = Arc::new(Self {
             rules,
-            cached: RwLock::new(None),
-            since: Stopwatch::start(),
-            good_for: (!matches!(keys, KeySource::File(_))).then_some(GOOD_FOR),
+            cache: RwLock::new(None),
+            uptime: Stopwatch::start(),
+            has_key_file: matches!(source, KeySource::File(_)),
             fetches: Arc::new(fetches),
         });
-        let url = match keys {
-            KeySource::File(file) => {
-                let watcher = Watcher::of(vec![file.clone()]);
-                issuer.cache(read_file(&file)?);
-                watcher.follow(&issuer, move |issuer| match read_file(&file) {
-                    Ok(keys) => issuer.cache(keys),
-                    Err(why) => tracing::warn!(
-                        target: LOG_TARGET, why, "the issuer's keys stay as they were"
-                    ),
-                });
+        let keys_url = match source {
+            KeySource::File(path) => {
+                issuer.watch_key_file(path)?;
                 return Ok(issuer);
             }
             KeySource::Url(url) => Some(url),
             KeySource::Discovery => None,
         };
-        let authorities = authorities.map(|file| read_authorities(&file)).transpose()?;
-        let source = Source { issuer: issuer.rules.issuer.clone(), url, authorities };
+        let authorities = authorities.as_deref().map(read_authorities).transpose()?;
+        let fetcher = KeyFetcher { issuer: issuer.rules.issuer.clone(), keys_url, authorities };
         let fetches = Arc::clone(&issuer.fetches);
-        tokio::spawn(keep_fetching(Arc::downgrade(&issuer), fetches, source, refresh));
+        tokio::spawn(fetch_periodically(Arc::downgrade(&issuer), fetches, fetcher, refresh));
         Ok(issuer)
     }
 
-    fn cache(&self, keys: KeySet) {
-        let cached = CachedKeys { keys: Arc::new(keys), at: self.since.elapsed() };
-        *self.cached.write() = Some(cached);
-    }
-
-    /// Makes the last fetch appear old enough for another one.
-    #[cfg(test)]
-    pub(super) fn expire_last_fetch(&self) {
-        *self.fetches.last.lock() = None;
-    }
-
-    fn keys(&self) -> Option<Arc<KeySet>> {
-        let cached = self.cached.read();
-        let cached = cached.as_ref()?;
-        let age = self.since.elapsed().saturating_sub(cached.at);
-        let good = self.good_for.is_none_or(|most| age < most);
-        good.then(|| Arc::clone(&cached.keys))
-    }
-
-    /// Checks a token. Fetches newer keys if its key is unknown.
+    /// Checks a token. If its key is unknown, it is checked once more after a fetch.
     pub(super) async fn check_token(&self, token: &str) -> Result<Bearer, TokenRejection> {
-        let mut may_ask = true;
+        let mut has_fetched = false;
         loop {
-            let keys = self.keys();
-            let checked = keys.map(|keys| check_token(token, &keys, &self.rules));
-            let failure = match checked {
+            let checked = self.cached_keys().map(|keys| check_token(token, &keys, &self.rules));
+            let rejection = match checked {
                 Some(Ok(bearer)) => return Ok(bearer),
-                Some(Err(InvalidToken::Because(why))) => {
-                    return Err(TokenRejection::InvalidToken(why));
+                Some(Err(InvalidToken::Because(reason))) => {
+                    return Err(TokenRejection::InvalidToken(reason));
                 }
                 Some(Err(InvalidToken::KeyUnknown)) => TokenRejection::InvalidToken(
                     "the token is signed with a key that its issuer does not publish",
                 ),
                 None => TokenRejection::KeysUnavailable,
             };
-            if !may_ask || !self.newer_keys().await {
-                return Err(failure);
+            if has_fetched || !self.fetch_early().await {
+                return Err(rejection);
             }
-            may_ask = false;
+            has_fetched = true;
         }
     }
 
-    /// Waits for a fetch of the keys, unless the last one was a moment ago.
-    async fn newer_keys(&self) -> bool {
-        if self.good_for.is_none() {
+    /// Makes the last fetch appear old enough for another one.
+    #[cfg(test)]
+    pub(super) fn expire_last_fetch(&self) {
+        *self.fetches.last_ended_at.lock() = None;
+    }
+
+    /// Reads the keys from a file, and reads it again whenever it changes.
+    fn watch_key_file(self: &Arc<Self>, path: PathBuf) -> Result<(), String> {
+        let watcher = FileWatcher::new(vec![path.clone()]);
+        self.cache_keys(read_key_file(&path)?);
+        watcher.spawn(self, move |issuer| match read_key_file(&path) {
+            Ok(keys) => issuer.cache_keys(keys),
+            Err(why) => tracing::warn!(
+                target: LOG_TARGET, why, "the issuer's keys stay as they were"
+            ),
+        });
+        Ok(())
+    }
+
+    fn cache_keys(&self, keys: KeySet) {
+        let cached = CachedKeys { keys: Arc::new(keys), fetched_at: self.uptime.elapsed() };
+        *self.cache.write() = Some(cached);
+    }
+
+    /// `None` if no fetch has succeeded yet, or if the keys have expired.
+    fn cached_keys(&self) -> Option<Arc<KeySet>> {
+        let cache = self.cache.read();
+        let cached = cache.as_ref()?;
+        let age = self.uptime.elapsed().saturating_sub(cached.fetched_at);
+        let is_valid = self.has_key_file || age < KEYS_LIFETIME;
+        is_valid.then(|| Arc::clone(&cached.keys))
+    }
+
+    /// Triggers a fetch and waits for it, unless the last one was a moment ago. Returns whether a fetch has ended.
+    async fn fetch_early(&self) -> bool {
+        if self.has_key_file {
             return false;
         }
-        let mut done = self.fetches.done.subscribe();
-        let last = *self.fetches.last.lock();
-        if last.is_some_and(|last| self.since.elapsed().saturating_sub(last) < PAUSE) {
+        let mut ended = self.fetches.ended.subscribe();
+        let last_ended_at = *self.fetches.last_ended_at.lock();
+        if let Some(last_ended_at) = last_ended_at
+            && self.uptime.elapsed().saturating_sub(last_ended_at) < FETCH_INTERVAL_MIN
+        {
             return false;
         }
-        self.fetches.wake.notify_one();
+        self.fetches.trigger.notify_one();
         // A fetch in progress serves this request too. A fetch makes at most two requests to the
         // issuer.
-        timeout(2 * FETCH_WITHIN, done.changed()).await.is_ok_and(|changed| changed.is_ok())
+        timeout(2 * REQUEST_TIMEOUT, ended.changed()).await.is_ok_and(|changed| changed.is_ok())
     }
 }
 
-async fn keep_fetching(
+/// Fetches the keys every `refresh`, and when a request triggers it, until the issuer is dropped.
+async fn fetch_periodically(
     issuer: Weak<Issuer>,
     fetches: Arc<FetchState>,
-    source: Source,
+    fetcher: KeyFetcher,
     refresh: Duration,
 ) {
-    let source = Arc::new(source);
+    let fetcher = Arc::new(fetcher);
     loop {
-        let fetched = source.fetch_elsewhere().await;
+        let fetched = fetcher.fetch().await;
         let Some(issuer) = issuer.upgrade() else { return };
         let pause = match fetched {
             Ok(keys) => {
-                issuer.cache(keys);
+                issuer.cache_keys(keys);
                 refresh
             }
             Err(why) => {
@@ -220,109 +229,20 @@ async fn keep_fetching(
                     why,
                     "the issuer's keys cannot be fetched"
                 );
-                refresh.min(RETRY)
+                refresh.min(RETRY_PAUSE)
             }
         };
-        *fetches.last.lock() = Some(issuer.since.elapsed());
+        *fetches.last_ended_at.lock() = Some(issuer.uptime.elapsed());
         drop(issuer);
-        fetches.done.send_modify(|done| *done += 1);
+        fetches.ended.send_modify(|count| *count += 1);
         tokio::select! {
             () = sleep(pause) => {}
-            () = fetches.wake.notified() => {}
+            () = fetches.trigger.notified() => {}
         }
     }
 }
 
-/// Where and how keys are fetched.
-struct Source {
-    issuer: String,
-    url: Option<String>,
-    authorities: Option<http::Authorities>,
-}
-
-impl Source {
-    /// Runs on a thread of its own that is not joined: a blocking DNS lookup must not delay the
-    /// shutdown.
-    async fn fetch_elsewhere(self: &Arc<Self>) -> Result<KeySet, String> {
-        let (reply, fetched) = oneshot::channel();
-        let this = Arc::clone(self);
-        let thread = std::thread::Builder::new().name("issuer-keys".to_owned());
-        thread.spawn(move || reply.send(this.fetch())).map_err(|error| error.to_string())?;
-        fetched.await.map_err(|_| "the thread that asks has ended".to_owned())?
-    }
-
-    fn fetch(&self) -> Result<KeySet, String> {
-        let agent = self.agent();
-        let url = match &self.url {
-            Some(url) => url.clone(),
-            None => {
-                let issuer = self.issuer.trim_end_matches('/');
-                let url = format!("{issuer}/.well-known/openid-configuration");
-                let text = get(&agent, &url)?;
-                keys_url(&text, &self.issuer).map_err(|why| format!("{url}: {why}"))?
-            }
-        };
-        KeySet::parse(&get(&agent, &url)?).map_err(|why| format!("{url}: {why}"))
-    }
-
-    fn agent(&self) -> ureq::Agent {
-        http::settings(http::tls(self.authorities.as_ref()))
-            .timeout_global(Some(FETCH_WITHIN))
-            .build()
-            .into()
-    }
-}
-
-fn get(agent: &ureq::Agent, url: &str) -> Result<String, String> {
-    let read = || {
-        let mut answer = agent.get(url).call()?;
-        if answer.status() != 200 {
-            return Err(ureq::Error::StatusCode(answer.status().as_u16()));
-        }
-        answer.body_mut().with_config().limit(DOCUMENT_BYTES_MAX).read_to_string()
-    };
-    read().map_err(|error: ureq::Error| format!("{url}: {error}"))
-}
-
-/// The URL of the keys in a discovery document, whose `issuer` must match (OpenID Connect
-/// Discovery, 4.3).
-fn keys_url(text: &str, issuer: &str) -> Result<String, String> {
-    let document: Value = serde_json::from_str(text).map_err(|error| error.to_string())?;
-    let field = |name: &str| {
-        let value = document.get(name).and_then(Value::as_str);
-        value.map(str::to_owned).ok_or_else(|| format!("lacks {name}"))
-    };
-    if field("issuer")? != issuer {
-        return Err(format!("is of another issuer than {issuer}"));
-    }
-    let url = field("jwks_uri")?;
-    if is_safe(&url) { Ok(url) } else { Err("its jwks_uri is not https".to_owned()) }
-}
-
-/// Whether the URL uses TLS or a loopback address, so that the response is authentic.
-pub fn is_safe(url: &str) -> bool {
-    let Ok(url) = url.parse::<axum::http::Uri>() else { return false };
-    match (url.scheme_str(), url.host()) {
-        (Some("https"), Some(_)) => true,
-        (Some("http"), Some(host)) => matches!(host, "localhost" | "127.0.0.1" | "[::1]"),
-        _ => false,
-    }
-}
-
-fn read_file(file: &PathBuf) -> Result<KeySet, String> {
-    let fail = |why: String| format!("{}: {why}", file.display());
-    let size = std::fs::metadata(file).map_err(|error| fail(error.to_string()))?.len();
-    if size > DOCUMENT_BYTES_MAX {
-        return Err(fail(format!("has {size} bytes, at most {DOCUMENT_BYTES_MAX} are read")));
-    }
-    let text = cairn_base::text::read(file).map_err(|error| fail(error.to_string()))?;
-    KeySet::parse(&text).map_err(fail)
-}
-
-/// Reads the certificates of authorities from a PEM file.
-///
-/// # Errors
-/// A sentence that names the file.
-pub fn read_authorities(file: &Path) -> Result<http::Authorities, String> {
-    http::read_authorities(file).map_err(|fault| format!("{}: {fault}", file.display()))
+fn read_key_file(path: &Path) -> Result<KeySet, String> {
+    let keys = read_text(path, DOCUMENT_BYTES_MAX).and_then(|text| KeySet::parse(&text));
+    keys.map_err(|reason| format!("{}: {reason}", path.display()))
 }

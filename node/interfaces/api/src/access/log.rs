@@ -18,14 +18,12 @@ use axum::{
     http::{HeaderName, HeaderValue, Method},
     response::Response,
 };
-use cairn_ledger::ids::Height;
-
-use super::{
-    super::body_observer::{BodyObserver, observed},
-    ClientIdentity,
-};
 use cairn_base::clock::{self, Stopwatch};
+use cairn_ledger::ids::Height;
 use cairn_telemetry::{metrics::Metrics, traces::TransactionTrace};
+
+use super::ClientIdentity;
+use crate::body_observer::{BodyObserver, observe_body};
 
 /// The header with the request's id, in requests and responses.
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
@@ -37,85 +35,82 @@ const ID_BYTES_MAX: usize = 64;
 const SUBJECT_BYTES_MAX: usize = 64;
 
 tokio::task_local! {
-    static CURRENT: Arc<Current>;
+    static CURRENT_CONTEXT: Arc<RequestContext>;
 }
 
-/// A request that is being answered: its id, and what its handler adds to the log.
+/// A request that is being answered: its id, and the values that its handler adds to the log.
 #[derive(Debug)]
-pub(in super::super) struct Current {
+pub(crate) struct RequestContext {
     id: Arc<str>,
     route: &'static str,
-    since: Stopwatch,
+    since_arrival: Stopwatch,
     transactions: AtomicUsize,
-    /// 0 if there is none.
-    height: AtomicU64,
+    /// The highest block that decided one of its transactions; 0 if there is none.
+    decided_height: AtomicU64,
     trace: OnceLock<Arc<TransactionTrace>>,
 }
 
-impl Current {
-    fn of(id: Arc<str>, route: &'static str) -> Arc<Self> {
+impl RequestContext {
+    fn new(id: Arc<str>, route: &'static str) -> Arc<Self> {
         Arc::new(Self {
             id,
             route,
-            since: Stopwatch::start(),
+            since_arrival: Stopwatch::start(),
             transactions: AtomicUsize::new(0),
-            height: AtomicU64::new(0),
+            decided_height: AtomicU64::new(0),
             trace: OnceLock::new(),
         })
     }
 
-    /// The request's id.
-    pub(in super::super) fn id(&self) -> Arc<str> {
+    pub(crate) fn id(&self) -> Arc<str> {
         Arc::clone(&self.id)
     }
 
-    /// The label of its route.
-    pub(in super::super) fn route(&self) -> &'static str {
+    /// The label of the request's route.
+    pub(crate) fn route(&self) -> &'static str {
         self.route
     }
 
-    /// When the request arrived.
-    pub(in super::super) fn since(&self) -> Stopwatch {
-        self.since
+    pub(crate) fn since_arrival(&self) -> Stopwatch {
+        self.since_arrival
     }
 
-    /// Sets the number of its transactions.
-    pub(in super::super) fn brings(&self, transactions: usize) {
+    pub(crate) fn set_transaction_count(&self, transactions: usize) {
         self.transactions.store(transactions, Relaxed);
     }
 
-    /// Sets the height of the block that decided one of its transactions.
-    pub(in super::super) fn decided(&self, height: Height) {
-        self.height.fetch_max(height.0, Relaxed);
+    /// Records the height of a block that decided one of the request's transactions.
+    pub(crate) fn record_decision(&self, height: Height) {
+        self.decided_height.fetch_max(height.0, Relaxed);
     }
 
-    /// Sets the trace of one of its transactions.
-    pub(in super::super) fn is_followed(&self, trace: &Arc<TransactionTrace>) {
+    /// Sets the trace of one of the request's transactions. Only the first call has an effect.
+    pub(crate) fn set_trace(&self, trace: &Arc<TransactionTrace>) {
         let _ = self.trace.set(Arc::clone(trace));
     }
 }
 
-/// The request that is being answered; outside of one, a new value.
-pub(in super::super) fn current() -> Arc<Current> {
-    CURRENT.try_with(Arc::clone).unwrap_or_else(|_| Current::of(new_id(), ""))
+/// The context of the request that this task answers. Outside of a request, it is a new context.
+pub(crate) fn current_context() -> Arc<RequestContext> {
+    CURRENT_CONTEXT.try_with(Arc::clone).unwrap_or_else(|_| RequestContext::new(new_id(), ""))
 }
 
-/// The id of the request that is being answered.
-pub(in super::super) fn request_id() -> Arc<str> {
-    CURRENT.try_with(|current| current.id()).unwrap_or_else(|_| new_id())
+/// The id of the request that this task answers. Outside of a request, it is a new id.
+pub(crate) fn request_id() -> Arc<str> {
+    CURRENT_CONTEXT.try_with(|context| context.id()).unwrap_or_else(|_| new_id())
 }
 
-/// Runs `work` as part of that request.
-pub(in super::super) async fn within<T>(current: Arc<Current>, work: impl Future<Output = T>) -> T {
-    CURRENT.scope(current, work).await
+/// Runs a future with `context` as the current context.
+pub(crate) async fn scope<T>(context: Arc<RequestContext>, work: impl Future<Output = T>) -> T {
+    CURRENT_CONTEXT.scope(context, work).await
 }
 
-/// The same for work that does not wait.
-pub(in super::super) fn within_now<T>(current: Arc<Current>, work: impl FnOnce() -> T) -> T {
-    CURRENT.sync_scope(current, work)
+/// Runs a function with `context` as the current context.
+pub(crate) fn sync_scope<T>(context: Arc<RequestContext>, work: impl FnOnce() -> T) -> T {
+    CURRENT_CONTEXT.sync_scope(context, work)
 }
 
-/// Unique in this process, and most likely everywhere.
+/// Ids are unique in this process. They start at a random number, so they most likely differ between processes.
 fn new_id() -> Arc<str> {
     static NEXT: LazyLock<AtomicU64> =
         LazyLock::new(|| AtomicU64::new(u64::from_be_bytes(clock::random())));
@@ -123,114 +118,118 @@ fn new_id() -> Arc<str> {
 }
 
 /// The client's request id, if it is short and has only characters that are safe in logs.
-fn given_id(request: &Request) -> Option<Arc<str>> {
-    let given = request.headers().get(REQUEST_ID)?.to_str().ok()?;
-    let clean = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    let fine = (1..=ID_BYTES_MAX).contains(&given.len()) && given.bytes().all(clean);
-    fine.then(|| given.into())
+fn client_request_id(request: &Request) -> Option<Arc<str>> {
+    let id = request.headers().get(REQUEST_ID)?.to_str().ok()?;
+    let is_safe = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    let is_valid = (1..=ID_BYTES_MAX).contains(&id.len()) && id.bytes().all(is_safe);
+    is_valid.then(|| id.into())
 }
 
-/// A request from its head to the last byte of its response.
-pub(in super::super) struct RequestLog {
-    current: Arc<Current>,
+/// Follows a request from its head to the last byte of its response. Dropping it writes the line.
+pub(crate) struct RequestLog {
+    context: Arc<RequestContext>,
     method: Method,
     address: Option<IpAddr>,
-    key: String,
+    /// The name of the API key, or the subject of the token.
+    credential_name: String,
     /// 0 if the client disconnected before there was a response.
     status: u16,
-    bytes: u64,
+    sent_bytes: u64,
     /// Whether the response was passed to the connection completely.
-    whole: bool,
-    log: bool,
+    is_complete: bool,
+    /// Whether the line is written. Metrics and traces do not depend on it.
+    is_enabled: bool,
 }
 
 impl RequestLog {
-    /// Begins a request with the label of its route. It is logged if `log`.
-    pub(in super::super) fn begin(request: &Request, route: &'static str, log: bool) -> Self {
+    /// Begins a request with the label of its route.
+    pub(crate) fn begin(request: &Request, route: &'static str, is_enabled: bool) -> Self {
+        let id = client_request_id(request).unwrap_or_else(new_id);
         Self {
-            current: Current::of(given_id(request).unwrap_or_else(new_id), route),
+            context: RequestContext::new(id, route),
             method: request.method().clone(),
             address: None,
-            key: String::new(),
+            credential_name: String::new(),
             status: 0,
-            bytes: 0,
-            whole: false,
-            log,
+            sent_bytes: 0,
+            is_complete: false,
+            is_enabled,
         }
     }
 
-    pub(super) fn from(&mut self, address: Option<IpAddr>) {
+    pub(super) fn set_address(&mut self, address: Option<IpAddr>) {
         self.address = address;
     }
 
-    pub(super) fn is(&mut self, client: &ClientIdentity) {
-        self.key = match client {
+    pub(super) fn set_client(&mut self, identity: &ClientIdentity) {
+        self.credential_name = match identity {
             ClientIdentity::Anonymous => String::new(),
-            ClientIdentity::Key(owner) => owner.name.clone(),
+            ClientIdentity::Key(entry) => entry.name.clone(),
             ClientIdentity::Token { subject, .. } => {
-                let shown = subject.chars().filter(|c| c.is_ascii_graphic());
-                shown.take(SUBJECT_BYTES_MAX).collect()
+                let printable = subject.chars().filter(char::is_ascii_graphic);
+                printable.take(SUBJECT_BYTES_MAX).collect()
             }
         };
     }
 
-    /// The request, for its handler.
-    pub(in super::super) fn current(&self) -> Arc<Current> {
-        Arc::clone(&self.current)
+    pub(crate) fn context(&self) -> Arc<RequestContext> {
+        Arc::clone(&self.context)
     }
 
     /// Counts the response and adds the request's id. The line is logged once the response was
     /// sent.
-    pub(in super::super) fn end(mut self, mut response: Response, metrics: &Metrics) -> Response {
+    pub(crate) fn end(mut self, mut response: Response, metrics: &Metrics) -> Response {
         let status = response.status();
-        let Current { id, route, since, trace, .. } = &*self.current;
+        let RequestContext { id, route, since_arrival, trace, .. } = &*self.context;
         metrics.http_requests.with_label_values(&[*route, status.as_str()]).inc();
-        metrics.http_request.with_label_values(&[*route]).observe(since.seconds());
+        metrics.http_request.with_label_values(&[*route]).observe(since_arrival.seconds());
         // All characters of an id are valid in a header.
         if let Ok(id) = HeaderValue::from_str(id) {
             response.headers_mut().insert(REQUEST_ID, id);
         }
-        if !self.log && trace.get().is_none() {
+        if !self.is_enabled && trace.get().is_none() {
             return response;
         }
         self.status = status.as_u16();
         // The response to a HEAD request has no body, so it is complete.
-        self.whole = self.method == Method::HEAD;
-        response.map(|body: Body| observed(body, self))
+        self.is_complete = self.method == Method::HEAD;
+        response.map(|body: Body| observe_body(body, self))
     }
 }
 
 impl BodyObserver for RequestLog {
-    fn sent(&mut self, bytes: usize) {
-        self.bytes += bytes as u64;
+    fn on_chunk(&mut self, bytes: usize) {
+        self.sent_bytes += bytes as u64;
     }
-    fn whole(&mut self) {
-        self.whole = true;
+
+    fn on_complete(&mut self) {
+        self.is_complete = true;
     }
 }
 
 impl Drop for RequestLog {
     fn drop(&mut self) {
-        let Current { id, route, since, transactions, height, trace } = &*self.current;
+        let RequestContext { id, route, since_arrival, transactions, decided_height, trace } =
+            &*self.context;
         if let Some(trace) = trace.get() {
             trace.answered(self.status);
         }
-        if !self.log {
+        if !self.is_enabled {
             return;
         }
         let client = self.address.map_or_else(String::new, |address| address.to_string());
         let transactions = transactions.load(Relaxed);
-        let height = height.load(Relaxed);
+        let height = decided_height.load(Relaxed);
         tracing::info!(
             target: "cairn::access",
             method = self.method.as_str(),
             route,
             status = self.status,
-            bytes = self.bytes,
-            whole = self.whole,
-            ms = u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX),
+            bytes = self.sent_bytes,
+            whole = self.is_complete,
+            ms = u64::try_from(since_arrival.elapsed().as_millis()).unwrap_or(u64::MAX),
             client,
-            key = self.key,
+            key = self.credential_name,
             request_id = &**id,
             // Fields without a value are omitted.
             transactions = (transactions > 0).then_some(transactions),

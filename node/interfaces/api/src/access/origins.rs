@@ -6,13 +6,13 @@ use axum::{
     response::{IntoResponse, Response},
 };
 
-use super::super::error::ApiError;
+use crate::error::ApiError;
 
 /// Maximum bytes of an origin in an error.
 const ECHO_BYTES_MAX: usize = 100;
 
 /// How long browsers may cache a preflight response, in seconds.
-const REMEMBERED_S: u64 = 600;
+const PREFLIGHT_MAX_AGE_S: u64 = 600;
 
 /// Origins that may read responses.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,51 +27,48 @@ pub enum Origins {
 /// Whether the text is an origin as browsers spell it: scheme, host, a port unless it is the
 /// default, and no trailing slash.
 pub fn is_origin(text: &str) -> bool {
-    let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
-    rest.is_some_and(|rest| {
-        let fine = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-:[]_".contains(c);
-        !rest.is_empty() && rest.chars().all(fine)
-    })
+    let Some(authority) = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"))
+    else {
+        return false;
+    };
+    let is_allowed = |c: char| c.is_ascii_lowercase() || c.is_ascii_digit() || ".-:[]_".contains(c);
+    !authority.is_empty() && authority.chars().all(is_allowed)
 }
 
 impl Origins {
-    /// Whether a page may send this request. Browsers send forms and open WebSockets for any page
-    /// without asking first, so the headers of the response come too late for them.
+    /// Checks that a page may send this request. Browsers send forms and open WebSockets for any page
+    /// without a preflight, so the headers of the response come too late for them.
     ///
     /// # Errors
-    /// When the request is one of these, and comes from another origin than this server's that is not
-    /// on the list.
-    pub(in super::super) fn check(&self, request: &Request) -> Result<(), ApiError> {
-        let Self::Only(list) = self else { return Ok(()) };
+    /// When a `POST` or an upgrade comes from an origin that is neither listed nor this server's own.
+    pub(crate) fn check(&self, request: &Request) -> Result<(), ApiError> {
+        let Self::Only(listed_origins) = self else { return Ok(()) };
         let headers = request.headers();
         let Some(origin) = headers.get(header::ORIGIN) else { return Ok(()) };
         if request.method() != Method::POST && !headers.contains_key(header::UPGRADE) {
             return Ok(());
         }
-        let origin = origin.as_bytes();
-        let host = headers.get(header::HOST).map(HeaderValue::as_bytes);
-        let schemes = [&b"https://"[..], b"http://"];
-        let own = schemes.iter().find_map(|scheme| origin.strip_prefix(*scheme));
-        if own.is_some() && own == host || list.iter().any(|known| known.as_bytes() == origin) {
+        if is_own_origin(origin, headers) || is_listed(origin, listed_origins) {
             return Ok(());
         }
-        let shown = origin.iter().take(ECHO_BYTES_MAX).map(|byte| char::from(*byte)).collect();
-        Err(ApiError::ForeignPage(shown))
+        let echo = origin.as_bytes().iter().take(ECHO_BYTES_MAX).map(|byte| char::from(*byte));
+        Err(ApiError::OriginForbidden(echo.collect()))
     }
 
-    /// Adds the headers that allow the requesting page to read the response.
-    pub(in super::super) fn say(&self, asks: Option<&HeaderValue>, headers: &mut HeaderMap) {
-        let allowed = match self {
-            Self::Any => Some(HeaderValue::from_static("*")),
-            Self::Only(list) => {
+    /// Adds the headers that allow a page of `origin` to read the response.
+    pub(crate) fn add_headers(&self, origin: Option<&HeaderValue>, headers: &mut HeaderMap) {
+        let allowed_origin = match self {
+            Self::Any => HeaderValue::from_static("*"),
+            Self::Only(listed_origins) => {
                 // Caches must not return this response to a page of another origin.
                 headers.append(header::VARY, HeaderValue::from_static("origin"));
-                asks.filter(|origin| list.iter().any(|known| known.as_bytes() == origin.as_bytes()))
-                    .cloned()
+                match origin {
+                    Some(origin) if is_listed(origin, listed_origins) => origin.clone(),
+                    _ => return,
+                }
             }
         };
-        let Some(allowed) = allowed else { return };
-        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
+        headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed_origin);
         headers.insert(
             header::ACCESS_CONTROL_EXPOSE_HEADERS,
             HeaderValue::from_static("cairn-height, retry-after, x-request-id, cairn-incomplete"),
@@ -79,18 +76,30 @@ impl Origins {
     }
 }
 
-/// Responds to a preflight request.
-pub(in super::super) fn preflight(request: &Request) -> Response {
+/// Allows all methods of the API, and all headers that the page asks for.
+pub(crate) fn answer_preflight(request: &Request) -> Response {
     let mut response = StatusCode::OK.into_response();
     let headers = response.headers_mut();
     let methods = HeaderValue::from_static("GET, HEAD, OPTIONS, POST");
     headers.insert(header::ALLOW, methods.clone());
     headers.insert(header::ACCESS_CONTROL_ALLOW_METHODS, methods);
-    headers.insert(header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from(REMEMBERED_S));
-    if let Some(asked) = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS) {
-        headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, asked.clone());
+    headers.insert(header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from(PREFLIGHT_MAX_AGE_S));
+    if let Some(requested_headers) = request.headers().get(header::ACCESS_CONTROL_REQUEST_HEADERS) {
+        headers.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, requested_headers.clone());
     }
     response
+}
+
+fn is_listed(origin: &HeaderValue, listed_origins: &[String]) -> bool {
+    listed_origins.iter().any(|listed| listed.as_bytes() == origin.as_bytes())
+}
+
+/// Whether the origin has the host to which the request was sent.
+fn is_own_origin(origin: &HeaderValue, headers: &HeaderMap) -> bool {
+    let Some(host) = headers.get(header::HOST) else { return false };
+    let origin = origin.as_bytes();
+    let authority = origin.strip_prefix(b"https://").or_else(|| origin.strip_prefix(b"http://"));
+    authority == Some(host.as_bytes())
 }
 
 #[cfg(test)]
@@ -140,7 +149,7 @@ mod tests {
         ];
         for (origins, asks, allowed, varies, why) in table {
             let mut headers = HeaderMap::new();
-            origins.say(asks.map(HeaderValue::from_static).as_ref(), &mut headers);
+            origins.add_headers(asks.map(HeaderValue::from_static).as_ref(), &mut headers);
             let said = headers.get(header::ACCESS_CONTROL_ALLOW_ORIGIN);
             assert_eq!(said.map(|value| value.to_str().unwrap()), allowed, "{why}");
             assert_eq!(headers.contains_key(header::VARY), varies, "{why}");

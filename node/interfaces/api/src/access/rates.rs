@@ -18,38 +18,61 @@ pub struct Rate {
 }
 
 impl Rate {
+    /// Makes a rate from the fields `NAME_per_s` and `NAME_burst` of a file; `None` if neither is set.
+    ///
+    /// # Errors
+    /// A sentence with the field and its valid values.
+    pub fn from_fields(
+        name: &str,
+        per_second: Option<u32>,
+        burst: Option<u32>,
+    ) -> Result<Option<Self>, String> {
+        match (per_second, burst) {
+            (None, None) => Ok(None),
+            (Some(0), _) | (None, Some(_)) => Err(format!("{name}_per_s: must be at least 1")),
+            (_, Some(0)) => {
+                Err(format!("{name}_burst: must be at least 1, because 0 rejects all requests"))
+            }
+            (Some(per_second), burst) => {
+                Ok(Some(Self { per_second, burst: burst.unwrap_or(per_second) }))
+            }
+        }
+    }
+
     /// Time to refill one token, in nanoseconds.
     fn interval_ns(self) -> u64 {
         (1_000_000_000 / u64::from(self.per_second.max(1))).max(1)
     }
 }
 
-/// Interval at which full buckets are removed.
-const SWEEP_NS: u64 = 1_000_000_000;
+/// Minimum time between two removals of the full buckets.
+const SWEEP_INTERVAL_NS: u64 = 1_000_000_000;
 
 /// The buckets of many clients. Full buckets are removed, because a new one is full too.
 #[derive(Debug)]
 pub(crate) struct Buckets<K> {
-    most: usize,
-    state: Mutex<State<K>>,
+    clients_max: usize,
+    state: Mutex<BucketTimes<K>>,
 }
 
 #[derive(Debug)]
-struct State<K> {
-    full_again: HashMap<K, u64>,
-    /// The bucket that all further clients share once there are `most` buckets.
-    others: u64,
-    swept: u64,
+struct BucketTimes<K> {
+    /// When the bucket of each client is full again.
+    full_at_ns: HashMap<K, u64>,
+    /// When the bucket is full again that all further clients share, once there are `clients_max` buckets.
+    shared_full_at_ns: u64,
+    last_sweep_ns: u64,
 }
 
 impl<K: Eq + Hash> Buckets<K> {
-    /// With buckets for at most `most` clients.
-    pub(crate) fn new(most: usize) -> Self {
-        let state = State { full_again: HashMap::new(), others: 0, swept: 0 };
-        Self { most, state: Mutex::new(state) }
+    /// Tracks at most `clients_max` clients separately.
+    pub(crate) fn new(clients_max: usize) -> Self {
+        let state =
+            BucketTimes { full_at_ns: HashMap::new(), shared_full_at_ns: 0, last_sweep_ns: 0 };
+        Self { clients_max, state: Mutex::new(state) }
     }
 
-    /// Takes tokens.
+    /// Takes tokens from the bucket of a client.
     ///
     /// # Errors
     /// How long the client has to wait until there is a token.
@@ -61,33 +84,39 @@ impl<K: Eq + Hash> Buckets<K> {
         now: Duration,
     ) -> Result<(), Duration> {
         // `u64` holds more than 500 years in nanoseconds.
-        let now = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX / 2);
+        let now_ns = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX / 2);
         let mut state = self.state.lock();
         let state = &mut *state;
-        if state.full_again.len() >= self.most && now.saturating_sub(state.swept) >= SWEEP_NS {
-            state.full_again.retain(|_, full| *full > now);
-            state.swept = now;
+
+        let is_sweep_due = now_ns.saturating_sub(state.last_sweep_ns) >= SWEEP_INTERVAL_NS;
+        if state.full_at_ns.len() >= self.clients_max && is_sweep_due {
+            state.full_at_ns.retain(|_, full_at_ns| *full_at_ns > now_ns);
+            state.last_sweep_ns = now_ns;
         }
-        let full = if state.full_again.contains_key(&client) || state.full_again.len() < self.most {
-            state.full_again.entry(client).or_insert(now)
+        let has_own_bucket =
+            state.full_at_ns.contains_key(&client) || state.full_at_ns.len() < self.clients_max;
+        let full_at_ns = if has_own_bucket {
+            state.full_at_ns.entry(client).or_insert(now_ns)
         } else {
-            &mut state.others
+            &mut state.shared_full_at_ns
         };
-        let from = (*full).max(now);
-        let interval = rate.interval_ns();
-        let bucket = interval.saturating_mul(rate.burst.into());
-        let too_early = (from + interval).saturating_sub(now + bucket);
-        if too_early > 0 {
-            return Err(Duration::from_nanos(too_early));
+
+        // The bucket has a token if it would refill within `capacity_ns` after one more is taken.
+        let refilled_at_ns = (*full_at_ns).max(now_ns);
+        let interval_ns = rate.interval_ns();
+        let capacity_ns = interval_ns.saturating_mul(rate.burst.into());
+        let wait_ns = (refilled_at_ns + interval_ns).saturating_sub(now_ns + capacity_ns);
+        if wait_ns > 0 {
+            return Err(Duration::from_nanos(wait_ns));
         }
-        *full = from.saturating_add(interval.saturating_mul(tokens.into()));
+        *full_at_ns = refilled_at_ns.saturating_add(interval_ns.saturating_mul(tokens.into()));
         Ok(())
     }
 }
 
 /// The part of an address that has a rate limit: an IPv4 address, or the /64 network that one IPv6
 /// customer gets.
-pub(super) fn network_of(address: IpAddr) -> u128 {
+pub(super) fn client_network(address: IpAddr) -> u128 {
     match address.to_canonical() {
         IpAddr::V4(address) => address.to_ipv6_mapped().to_bits(),
         IpAddr::V6(address) => address.to_bits() >> 64 << 64,
@@ -152,11 +181,11 @@ mod tests {
         for client in 0..1000 {
             let _ = buckets.take(client, 1, RATE, ms(0));
         }
-        assert_eq!(buckets.state.lock().full_again.len(), 100);
+        assert_eq!(buckets.state.lock().full_at_ns.len(), 100);
         assert!(buckets.take(5000, 1, RATE, ms(0)).is_err(), "the rest share one bucket");
         assert_eq!(buckets.take(5, 1, RATE, ms(0)), Ok(()), "those known keep theirs");
         assert_eq!(buckets.take(5000, 1, RATE, ms(2000)), Ok(()));
-        assert_eq!(buckets.state.lock().full_again.len(), 1, "full buckets are forgotten");
+        assert_eq!(buckets.state.lock().full_at_ns.len(), 1, "full buckets are forgotten");
     }
 
     #[test]
@@ -169,7 +198,7 @@ mod tests {
             ("2001:db8::1", "2001:db8:0:1::1",    false, "two /64"),
         ];
         for (one, other, same, why) in table {
-            let [one, other] = [one, other].map(|text| network_of(text.parse().unwrap()));
+            let [one, other] = [one, other].map(|text| client_network(text.parse().unwrap()));
             assert_eq!(one == other, same, "{why}");
         }
     }

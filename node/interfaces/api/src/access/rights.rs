@@ -2,6 +2,17 @@
 
 use axum::http::Method;
 
+/// The routes that take a `POST` and change nothing.
+const READS_BY_POST: &[&str] = &[
+    "/api/v2/lookups",
+    "/api/v2/receipts/verify",
+    "/api/v2/claims",
+    "/api/v2/unique-values",
+    "/api/v2/erasure-plans",
+    "/api/v2/link-votes",
+    "/api/v2/notices",
+];
+
 /// The rights of a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Rights {
@@ -21,7 +32,7 @@ impl Rights {
     ///
     /// # Errors
     /// The unknown name.
-    pub fn named<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<Self, &'a str> {
+    pub fn from_names<'a>(names: impl IntoIterator<Item = &'a str>) -> Result<Self, &'a str> {
         let mut rights = Self::NONE;
         for name in names {
             match name {
@@ -33,8 +44,8 @@ impl Rights {
         Ok(rights)
     }
 
-    pub(super) fn allow(self, needed: Right) -> bool {
-        match needed {
+    pub(super) fn includes(self, right: Right) -> bool {
+        match right {
             Right::None => true,
             Right::Read => self.read,
             Right::Write => self.write,
@@ -51,26 +62,15 @@ pub(super) enum Right {
 }
 
 /// Requests that are not known to be reads need the right to write.
-pub(super) fn needed(method: &Method, path: &str) -> Right {
+pub(super) fn required_right(method: &Method, path: &str) -> Right {
     let path = path.trim_end_matches('/');
-    let reading = method == Method::GET || method == Method::HEAD;
-    let about_the_api = matches!(path, "" | "/api/v1" | "/api/v2" | "/api/v2/openapi.json")
+    let is_read_method = method == Method::GET || method == Method::HEAD;
+    let describes_api = matches!(path, "" | "/api/v1" | "/api/v2" | "/api/v2/openapi.json")
         || path == "/api/v2/docs"
         || path.starts_with("/api/v2/docs/");
-    if method == Method::OPTIONS || (reading && about_the_api) {
+    if method == Method::OPTIONS || (is_read_method && describes_api) {
         Right::None
-    } else if reading
-        || matches!(
-            path,
-            "/api/v2/lookups"
-                | "/api/v2/receipts/verify"
-                | "/api/v2/claims"
-                | "/api/v2/unique-values"
-                | "/api/v2/erasure-plans"
-                | "/api/v2/link-votes"
-                | "/api/v2/notices"
-        )
-    {
+    } else if is_read_method || READS_BY_POST.contains(&path) {
         Right::Read
     } else {
         Right::Write
@@ -112,14 +112,18 @@ mod tests {
             ("DELETE",  "/api/v2/docs",                    Right::Write, "not known to be harmless"),
         ];
         for (method, path, right, why) in table {
-            assert_eq!(needed(&method.parse().unwrap(), path), right, "{method} {path} {why}");
+            assert_eq!(
+                required_right(&method.parse().unwrap(), path),
+                right,
+                "{method} {path} {why}"
+            );
         }
     }
 
     #[test]
     fn rights_have_names() {
-        assert_eq!(Rights::named(["write", "read"]), Ok(Rights::ALL));
-        assert_eq!(Rights::named([]), Ok(Rights::NONE));
-        assert_eq!(Rights::named(["read", "admin"]), Err("admin"));
+        assert_eq!(Rights::from_names(["write", "read"]), Ok(Rights::ALL));
+        assert_eq!(Rights::from_names([]), Ok(Rights::NONE));
+        assert_eq!(Rights::from_names(["read", "admin"]), Err("admin"));
     }
 }

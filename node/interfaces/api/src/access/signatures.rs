@@ -14,17 +14,17 @@ use ring::signature::{
 /// A validator only verifies tokens.
 static PROVIDER: CryptoProvider = CryptoProvider {
     signer_factory: |_, _| Err(ErrorKind::InvalidAlgorithm.into()),
-    verifier_factory: verifier,
+    verifier_factory: new_verifier,
     key_utils: KeyUtils::new_unimplemented(),
 };
 
 /// Makes `jsonwebtoken` use `ring`. It must be called before a token is verified.
 pub(super) fn install() {
-    // Every call but the first fails, and changes nothing.
+    // Ignore the error: it only says that an earlier call has installed the provider.
     let _ = PROVIDER.install_default();
 }
 
-fn verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerifier>> {
+fn new_verifier(algorithm: &Algorithm, key: &DecodingKey) -> Result<Box<dyn JwtVerifier>> {
     let scheme = match algorithm {
         Algorithm::ES256 => Scheme::Curve(&signature::ECDSA_P256_SHA256_FIXED),
         Algorithm::ES384 => Scheme::Curve(&signature::ECDSA_P384_SHA384_FIXED),
@@ -56,13 +56,17 @@ struct KeyVerifier {
 }
 
 impl Verifier<Vec<u8>> for KeyVerifier {
-    fn verify(&self, message: &[u8], signed: &Vec<u8>) -> std::result::Result<(), SignatureError> {
+    fn verify(
+        &self,
+        message: &[u8],
+        signature_bytes: &Vec<u8>,
+    ) -> std::result::Result<(), SignatureError> {
         let verified = match (&self.scheme, self.key.kind()) {
             (Scheme::Curve(curve), DecodingKeyKind::SecretOrDer(point)) => {
-                UnparsedPublicKey::new(*curve, point).verify(message, signed)
+                UnparsedPublicKey::new(*curve, point).verify(message, signature_bytes)
             }
             (Scheme::Rsa(parameters), DecodingKeyKind::RsaModulusExponent { n, e }) => {
-                RsaPublicKeyComponents { n, e }.verify(parameters, message, signed)
+                RsaPublicKeyComponents { n, e }.verify(parameters, message, signature_bytes)
             }
             _ => return Err(SignatureError::new()),
         };

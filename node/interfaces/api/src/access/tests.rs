@@ -356,6 +356,6 @@ fn issuers_need_tls_or_a_loopback_address() {
         ("issuer.example", false),
         ("", false),
     ] {
-        assert_eq!(is_safe(url), safe, "{url}");
+        assert_eq!(is_secure_url(url), safe, "{url}");
     }
 }

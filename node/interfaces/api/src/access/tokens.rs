@@ -33,7 +33,7 @@ pub const ALGORITHMS: [Algorithm; 9] = [
 /// The requirements for tokens.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TokenRules {
-    /// The issuer.
+    /// The value that the claim `iss` must have.
     pub issuer: String,
     /// The accepted audiences; a token needs one of them.
     pub audience: Vec<String>,
@@ -47,7 +47,7 @@ pub struct TokenRules {
     pub scopes_claim: String,
     /// Scopes that allow reads; a token needs one of them. If empty, all tokens allow reads.
     pub read: Vec<String>,
-    /// The same for submitting transactions.
+    /// Scopes that allow submitting transactions; a token needs one of them. If empty, all tokens allow it.
     pub write: Vec<String>,
 }
 
@@ -70,7 +70,7 @@ pub(super) enum InvalidToken {
 pub(super) struct KeySet(Vec<IssuerKey>);
 
 struct IssuerKey {
-    name: Option<String>,
+    id: Option<String>,
     /// The only algorithm of the key, if the issuer specifies one.
     algorithm: Option<Algorithm>,
     key: DecodingKey,
@@ -90,54 +90,55 @@ impl KeySet {
         if keys.len() > KEYS_MAX {
             return Err(format!("lists {} keys, at most {KEYS_MAX} are read", keys.len()));
         }
-        let known: Vec<_> = keys.iter().filter_map(IssuerKey::read).collect();
-        if known.is_empty() {
+        let signing_keys: Vec<_> = keys.iter().filter_map(IssuerKey::from_jwk).collect();
+        if signing_keys.is_empty() {
             return Err("lists no key that could sign a token".to_owned());
         }
-        Ok(Self(known))
+        Ok(Self(signing_keys))
     }
 
-    /// The key that the token names. A token without a key id is accepted only if there is a single
-    /// key, so that its check costs one verification.
+    /// The key that the token names. A token without a key id is accepted only if a single key fits its
+    /// algorithm, so that its check costs one verification.
     fn find(&self, header: &Header) -> Result<&DecodingKey, InvalidToken> {
-        let fits = |known: &&IssuerKey| {
-            known.key.family() == header.alg.family()
-                && known.algorithm.is_none_or(|algorithm| algorithm == header.alg)
-        };
-        let mut fitting = self.0.iter().filter(fits);
-        match &header.kid {
-            Some(name) => {
-                let mut named = fitting.filter(|known| known.name.as_ref() == Some(name));
-                named.next().map(|known| &known.key).ok_or(InvalidToken::KeyUnknown)
-            }
-            None => match (fitting.next(), fitting.next()) {
-                (Some(only), None) => Ok(&only.key),
-                (None, _) => Err(InvalidToken::KeyUnknown),
-                (Some(_), Some(_)) => {
-                    Err(InvalidToken::Because("the token does not name its signing key"))
-                }
-            },
+        let mut candidates = self.0.iter().filter(|key| key.supports(header.alg));
+        if let Some(id) = &header.kid {
+            let named = candidates.find(|key| key.id.as_ref() == Some(id));
+            return named.map(|named| &named.key).ok_or(InvalidToken::KeyUnknown);
         }
+        let first = candidates.next().ok_or(InvalidToken::KeyUnknown)?;
+        if candidates.next().is_some() {
+            return Err(InvalidToken::Because("the token does not name its signing key"));
+        }
+        Ok(&first.key)
     }
 }
 
 impl IssuerKey {
-    fn read(written: &Value) -> Option<Self> {
-        let jwk: Jwk = serde_json::from_value(written.clone()).ok()?;
+    /// `None` for a key that is not for signatures, or of an unsupported type.
+    fn from_jwk(json: &Value) -> Option<Self> {
+        let jwk: Jwk = serde_json::from_value(json.clone()).ok()?;
         if !matches!(jwk.common.public_key_use, None | Some(PublicKeyUse::Signature)) {
             return None;
         }
         let algorithm = match jwk.common.key_algorithm {
             None => None,
-            Some(named) => Some(Algorithm::try_from(named).ok()?),
+            Some(algorithm) => Some(Algorithm::try_from(algorithm).ok()?),
         };
         let key = DecodingKey::from_jwk(&jwk).ok()?;
-        let families = ALGORITHMS.map(Algorithm::family);
-        families.contains(&key.family()).then_some(Self { name: jwk.common.key_id, algorithm, key })
+        let supported_families = ALGORITHMS.map(Algorithm::family);
+        if !supported_families.contains(&key.family()) {
+            return None;
+        }
+        Some(Self { id: jwk.common.key_id, algorithm, key })
+    }
+
+    fn supports(&self, algorithm: Algorithm) -> bool {
+        self.key.family() == algorithm.family()
+            && self.algorithm.is_none_or(|only| only == algorithm)
     }
 }
 
-/// Checks a token.
+/// Checks the signature and the claims of a token, and returns its client.
 pub(super) fn check_token(
     token: &str,
     keys: &KeySet,
@@ -153,29 +154,38 @@ pub(super) fn check_token(
         return Err(unreadable);
     }
     let key = keys.find(&header)?;
-    let needs_aud = rules.audience_claim == "aud";
+
+    let requires_aud = rules.audience_claim == "aud";
+    let required_claims: &[&str] =
+        if requires_aud { &["exp", "iss", "aud"] } else { &["exp", "iss"] };
     let mut validation = Validation::new(header.alg);
-    validation.set_required_spec_claims(if needs_aud {
-        &["exp", "iss", "aud"][..]
-    } else {
-        &["exp", "iss"][..]
-    });
+    validation.set_required_spec_claims(required_claims);
     validation.set_issuer(std::slice::from_ref(&rules.issuer));
     // A token whose `aud` names only other services is refused, whatever its other claims say.
     validation.set_audience(&rules.audience);
     validation.validate_nbf = true;
     validation.leeway = rules.leeway_s;
     signatures::install();
-    let read = decode::<Map<String, Value>>(token, key, &validation);
-    let claims = read.map_err(|error| InvalidToken::Because(reason(error.kind())))?.claims;
-    let named = claims.get(&rules.audience_claim).and_then(Value::as_str);
-    if !needs_aud && !rules.audience.iter().any(|it| Some(it.as_str()) == named) {
-        return Err(InvalidToken::Because(reason(&ErrorKind::InvalidAudience)));
+    let claims = match decode::<Map<String, Value>>(token, key, &validation) {
+        Ok(decoded) => decoded.claims,
+        Err(error) => return Err(InvalidToken::Because(describe_error(error.kind()))),
+    };
+
+    // The library checks only `aud`.
+    if !requires_aud && !has_accepted_audience(&claims, rules) {
+        return Err(InvalidToken::Because(describe_error(&ErrorKind::InvalidAudience)));
     }
-    Ok(Bearer { subject: subject(&claims), rights: rights(&claims, rules) })
+    Ok(Bearer { subject: subject(&claims), rights: granted_rights(&claims, rules) })
 }
 
-fn reason(kind: &ErrorKind) -> &'static str {
+fn has_accepted_audience(claims: &Map<String, Value>, rules: &TokenRules) -> bool {
+    let Some(audience) = claims.get(&rules.audience_claim).and_then(Value::as_str) else {
+        return false;
+    };
+    rules.audience.iter().any(|accepted| accepted == audience)
+}
+
+fn describe_error(kind: &ErrorKind) -> &'static str {
     match kind {
         ErrorKind::InvalidSignature => "the token's signature is invalid",
         ErrorKind::ExpiredSignature => "the token has expired",
@@ -194,31 +204,37 @@ fn reason(kind: &ErrorKind) -> &'static str {
 
 /// The token's subject; the client id if there is no user.
 fn subject(claims: &Map<String, Value>) -> String {
-    let named = ["sub", "client_id", "azp"].iter().filter_map(|name| claims.get(*name)?.as_str());
-    named.map(str::to_owned).next().unwrap_or_else(|| "unnamed".to_owned())
+    let subject = ["sub", "client_id", "azp"].iter().find_map(|name| claims.get(*name)?.as_str());
+    subject.unwrap_or("unnamed").to_owned()
 }
 
-fn rights(claims: &Map<String, Value>, rules: &TokenRules) -> Rights {
-    let has = |wanted: &[String]| {
-        wanted.is_empty() || {
-            let listed = listed(claims, &rules.scopes_claim);
-            wanted.iter().any(|scope| listed.contains(&scope.as_str()))
+fn granted_rights(claims: &Map<String, Value>, rules: &TokenRules) -> Rights {
+    let is_granted = |granting_scopes: &[String]| {
+        if granting_scopes.is_empty() {
+            return true;
         }
+        let token_scopes = claim_values(claims, &rules.scopes_claim);
+        granting_scopes.iter().any(|scope| token_scopes.contains(&scope.as_str()))
     };
-    Rights { read: has(&rules.read), write: has(&rules.write) }
+    Rights { read: is_granted(&rules.read), write: is_granted(&rules.write) }
 }
 
 /// The values of a claim: the words of a text, or the texts of a list.
-fn listed<'a>(claims: &'a Map<String, Value>, path: &str) -> Vec<&'a str> {
-    let inside = || {
-        let mut names = path.split('.');
-        let first = claims.get(names.next()?)?;
-        names.try_fold(first, |value, name| value.get(name))
-    };
-    // Some issuers use URLs, which contain dots, as names of claims.
-    match claims.get(path).or_else(inside) {
+fn claim_values<'a>(claims: &'a Map<String, Value>, path: &str) -> Vec<&'a str> {
+    // The whole path is tried first, because some issuers use URLs, which contain dots, as names of claims.
+    match claims.get(path).or_else(|| nested_claim(claims, path)) {
         Some(Value::String(text)) => text.split_whitespace().collect(),
         Some(Value::Array(list)) => list.iter().filter_map(Value::as_str).collect(),
         _ => Vec::new(),
     }
+}
+
+/// The claim at a path of names that are separated by dots.
+fn nested_claim<'a>(claims: &'a Map<String, Value>, path: &str) -> Option<&'a Value> {
+    let mut names = path.split('.');
+    let mut value = claims.get(names.next()?)?;
+    for name in names {
+        value = value.get(name)?;
+    }
+    Some(value)
 }

@@ -12,9 +12,14 @@ use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-use super::{AdmissionRequest, ApiError, examination::examine, queue::RequestQueue};
+use super::{
+    AdmissionRequest,
+    examination::examine,
+    queue::{RequestQueue, TakenRequests},
+};
+use crate::error::ApiError;
 
-/// The waiting requests, and what they are checked against.
+/// The waiting requests, and the state that they are checked against.
 #[derive(Clone)]
 pub(super) struct Checker {
     pub(super) queue: Arc<Mutex<RequestQueue>>,
@@ -30,57 +35,80 @@ impl WorkSource for Checker {
     }
 
     fn take(&self, room: usize) -> Vec<Work> {
-        let (suspects, others) = self.queue.lock().take(room);
-        let parts = [(others, false), (suspects, true)].into_iter();
-        let parts = parts.filter(|(requests, _)| !requests.is_empty());
-        parts.map(|(requests, is_suspect)| self.work(requests, is_suspect)).collect()
+        let TakenRequests { ordinary, suspect } = self.queue.lock().take(room);
+        let mut works = Vec::new();
+        if !ordinary.is_empty() {
+            works.push(self.make_work(ordinary, false));
+        }
+        if !suspect.is_empty() {
+            works.push(self.make_work(suspect, true));
+        }
+        works
     }
 }
 
 impl Checker {
-    fn work(&self, requests: Vec<AdmissionRequest>, is_suspect: bool) -> Work {
-        let texts = requests.iter().flat_map(|it| it.items.as_slice()).cloned().collect();
+    fn make_work(&self, requests: Vec<AdmissionRequest>, is_suspect: bool) -> Work {
+        let texts = requests.iter().flat_map(|request| request.items.as_slice()).cloned().collect();
         let checker = self.clone();
         let finish: Finish =
-            Box::new(move |verdicts, seconds| checker.answer(requests, verdicts, seconds));
+            Box::new(move |verdicts, seconds| checker.finish_check(requests, verdicts, seconds));
         Work { texts, is_suspect, finish }
     }
 
     /// Checks the transactions of several requests against the state, and sends each request its results.
-    fn answer(&self, requests: Vec<AdmissionRequest>, verdicts: Vec<Verdict>, seconds: f64) {
-        let watch = Stopwatch::start();
-        let count = verdicts.len();
-        let senders = requests
-            .iter()
-            .flat_map(|it| std::iter::repeat_n(it.client, it.items.as_slice().len()));
-        for (client, verdict) in senders.zip(&verdicts) {
-            if matches!(verdict, Verdict::Unsigned(_)) {
-                self.queue.lock().suspect(client);
-            }
-        }
-        let answers =
+    /// `verification_s` is the time that their signatures took.
+    fn finish_check(
+        &self,
+        requests: Vec<AdmissionRequest>,
+        verdicts: Vec<Verdict>,
+        verification_s: f64,
+    ) {
+        let stopwatch = Stopwatch::start();
+        let transaction_count = verdicts.len();
+        self.suspect_senders_of_invalid_signatures(&requests, &verdicts);
+        let examined =
             examine(&self.query, &self.mempool, &requests, verdicts).map_err(ApiError::from);
-        for (request, results) in requests.iter().zip(answers.iter().flatten()) {
-            if results.len() < request.items.as_slice().len() {
-                self.queue.lock().suspect(request.client);
+        if let Ok(results_by_request) = &examined {
+            for (request, results) in requests.iter().zip(results_by_request) {
+                let has_run_out_of_steps = results.len() < request.items.as_slice().len();
+                if has_run_out_of_steps {
+                    self.queue.lock().mark_suspect(request.client);
+                }
             }
         }
-        let waiting = Vec::from_iter(requests.into_iter().map(|request| request.reply));
-        self.metrics.checked("door", count, seconds + watch.seconds());
+        let replies: Vec<_> = requests.into_iter().map(|request| request.reply).collect();
+        self.metrics.checked("door", transaction_count, verification_s + stopwatch.seconds());
         // A task sends the results: this thread would need a system call to wake each request.
         self.runtime.spawn(async move {
-            match answers {
-                Ok(answers) => {
-                    for (reply, answers) in waiting.into_iter().zip(answers) {
-                        let _ = reply.send(Ok(answers));
+            match examined {
+                Ok(results_by_request) => {
+                    for (reply, results) in replies.into_iter().zip(results_by_request) {
+                        let _ = reply.send(Ok(results));
                     }
                 }
                 Err(failure) => {
-                    for reply in waiting {
+                    for reply in replies {
                         let _ = reply.send(Err(failure.clone()));
                     }
                 }
             }
         });
+    }
+
+    /// `verdicts` has an element for each transaction of the requests, in their order.
+    fn suspect_senders_of_invalid_signatures(
+        &self,
+        requests: &[AdmissionRequest],
+        verdicts: &[Verdict],
+    ) {
+        let senders = requests.iter().flat_map(|request| {
+            std::iter::repeat_n(request.client, request.items.as_slice().len())
+        });
+        for (client, verdict) in senders.zip(verdicts) {
+            if matches!(verdict, Verdict::Unsigned(_)) {
+                self.queue.lock().mark_suspect(client);
+            }
+        }
     }
 }

@@ -1,5 +1,6 @@
-//! Checks the transactions of some requests against the state, each alone or as a whole group. Their signatures
-//! have been verified before.
+//! Checks the transactions of some requests against the state. Their signatures have been verified before.
+//!
+//! A *unit* is one transaction, or all members of a group. It is admitted or rejected as a whole.
 //!
 //! BigchainDB reports a missing input or a double spend before an invalid signature, so the state is checked
 //! for transactions with invalid signatures too.
@@ -17,29 +18,64 @@ use cairn_ledger::{
     transaction::{self, Admitted, Parsed, group},
     work::StepSum,
 };
-
-use super::{
-    AdmissionRequest, AdmissionResult, FaultDetail, Items, Missing, RejectedTransaction,
-    undecided::Undecided,
-};
 use cairn_mempool::{ClientId, Mempool, Prerequisite, checks::Verdict};
 use cairn_query::{Checks, Query, StoreError};
+
+use super::{
+    AdmissionRequest, AdmissionResult, Items,
+    rejection::{FaultDetail, Missing, RejectedTransaction},
+    undecided::UndecidedTransactions,
+};
+
+/// Returns the results of each request. `verdicts` has an element for each transaction of the requests, in their
+/// order.
+///
+/// Each client gets the steps of one block, so that it cannot hold up the others. Its further transactions get no
+/// result.
+pub(super) fn examine(
+    query: &Query,
+    mempool: &Mempool,
+    requests: &[AdmissionRequest],
+    verdicts: Vec<Verdict>,
+) -> Result<Vec<Vec<AdmissionResult>>, StoreError> {
+    let items: Vec<_> =
+        verdicts.into_iter().map(|verdict| Item::from_verdict(query, verdict)).collect();
+    query.with_checks(items.iter().filter_map(Item::parsed), |view, checks| {
+        let undecided = UndecidedTransactions::new(mempool);
+        let mut examination = Examination { query, view, checks, undecided };
+        let mut steps_by_client = HashMap::<ClientId, StepSum>::new();
+        let mut results_by_request = Vec::with_capacity(requests.len());
+        let mut remaining_items = items.as_slice();
+        for request in requests {
+            let (request_items, rest) = remaining_items.split_at(request.items.as_slice().len());
+            remaining_items = rest;
+            for admitted in &request.earlier {
+                examination.undecided.add(admitted);
+            }
+            let is_single = matches!(request.items, Items::Single(_));
+            let steps = steps_by_client.entry(request.client).or_default();
+            results_by_request.push(examination.check_request(request_items, is_single, steps));
+        }
+        results_by_request
+    })
+}
 
 /// A transaction after the checks that need no state.
 enum Item {
     Signed(Arc<Admitted>),
+    /// It has an invalid signature.
     Unsigned(Box<Parsed>),
     Unparsed(Box<RejectedTransaction>),
 }
 
 impl Item {
-    fn of(query: &Query, verdict: Verdict) -> Self {
+    fn from_verdict(query: &Query, verdict: Verdict) -> Self {
         match verdict {
             Verdict::Signed(admitted) => Self::Signed(admitted),
             Verdict::Unsigned(parsed) => Self::Unsigned(parsed),
             Verdict::Unparsed(bytes, refusal) => {
                 let refusal = rules::refusal_of(&bytes, refusal, &query.electorate());
-                let fault = respelled(&bytes, &refusal);
+                let fault = find_respelled_number(&bytes, &refusal);
                 let rejected = RejectedTransaction { id: None, refusal, fault, missing: None };
                 Self::Unparsed(Box::new(rejected))
             }
@@ -55,72 +91,56 @@ impl Item {
     }
 
     fn signed(&self) -> Option<&Arc<Admitted>> {
-        if let Self::Signed(admitted) = self { Some(admitted) } else { None }
+        match self {
+            Self::Signed(admitted) => Some(admitted),
+            Self::Unsigned(_) | Self::Unparsed(_) => None,
+        }
     }
 }
 
-/// The results of each request, from the verdicts on all their transactions. The members of a whole group are all admitted, or none.
-///
-/// Each client gets the steps of one block, so that it cannot hold up the others. Its further transactions get no result.
-pub(super) fn examine(
-    query: &Query,
-    mempool: &Mempool,
-    requests: &[AdmissionRequest],
-    verdicts: Vec<Verdict>,
-) -> Result<Vec<Vec<AdmissionResult>>, StoreError> {
-    let items: Vec<_> = verdicts.into_iter().map(|verdict| Item::of(query, verdict)).collect();
-    query.with_checks(items.iter().filter_map(Item::parsed), |view, checks| {
-        let undecided = Undecided::new(mempool);
-        let mut examination = Examination { query, view, checks, undecided };
-        let mut rest = items.as_slice();
-        let mut steps = HashMap::<ClientId, StepSum>::new();
-        let results = requests.iter().map(|request| {
-            let own = rest.split_off(..request.items.as_slice().len()).expect("an item for each");
-            request.earlier.iter().for_each(|it| examination.undecided.add(it));
-            let may_hold = matches!(request.items, Items::One(_));
-            examination.request(own, may_hold, steps.entry(request.client).or_default())
-        });
-        results.collect()
-    })
-}
-
+/// The state that all requests of one check share.
 struct Examination<'a, 'c, 'r> {
     query: &'a Query,
+    /// The stored rows that the transactions read.
     view: &'a View,
     checks: &'a mut Checks<'c, 'r>,
-    undecided: Undecided<'a>,
+    undecided: UndecidedTransactions<'a>,
 }
 
 impl Examination<'_, '_, '_> {
-    /// With `may_hold`, a member of a group passes without the others.
-    fn request(
+    /// Checks the units of a request until its client has used all its `steps`. If the request `is_single`, a member
+    /// of a group passes without the other members.
+    fn check_request(
         &mut self,
         items: &[Item],
-        may_hold: bool,
+        is_single: bool,
         steps: &mut StepSum,
     ) -> Vec<AdmissionResult> {
         let mut results = Vec::with_capacity(items.len());
-        while let rest @ [next, ..] = &items[results.len()..]
-            && steps.total() <= BLOCK_STEPS_MAX
-        {
-            if let Item::Unparsed(rejected) = next {
+        while results.len() < items.len() && steps.total() <= BLOCK_STEPS_MAX {
+            let unchecked = &items[results.len()..];
+            let first = &unchecked[0];
+            if let Item::Unparsed(rejected) = first {
                 results.push(Err((**rejected).clone()));
                 continue;
             }
-            let group = group::leading(rest.iter().map_while(Item::parsed));
-            let alone = next.parsed();
-            let members = group.as_deref().unwrap_or(alone.as_slice());
-            let unit = &rest[..members.len()];
-            let checked = self.check_after_undecided(unit, members, may_hold, steps);
-            if checked.iter().any(Result::is_err) {
-                results.extend(self.rejections(members, &checked).into_iter().map(Err));
+            let whole_group = group::leading(unchecked.iter().map_while(Item::parsed));
+            let first_alone = first.parsed();
+            let members = whole_group.as_deref().unwrap_or(first_alone.as_slice());
+            let unit = &unchecked[..members.len()];
+
+            let member_results = self.check_unit(unit, members, is_single, steps);
+            if member_results.iter().any(Result::is_err) {
+                results.extend(self.reject_unit(members, &member_results).into_iter().map(Err));
                 continue;
             }
-            if let Some(first) = next.signed() {
+            if let Some(first) = first.signed() {
                 first.note_steps(self.checks.steps());
             }
             for admitted in unit.iter().filter_map(Item::signed) {
-                if group.is_some() || admitted.group().is_none() {
+                // Later transactions must not depend on a member whose group may never be complete.
+                let awaits_other_members = whole_group.is_none() && admitted.group().is_some();
+                if !awaits_other_members {
                     self.undecided.add(admitted);
                 }
                 results.push(Ok(Arc::clone(admitted)));
@@ -129,108 +149,132 @@ impl Examination<'_, '_, '_> {
         results
     }
 
-    /// Checks one transaction, or the members of a whole group.
-    fn check_after_undecided(
+    /// Returns a result for each member of a unit. `members` has the parsed transaction of each item of `unit`.
+    fn check_unit(
         &mut self,
         unit: &[Item],
         members: &[&Parsed],
-        may_hold: bool,
+        is_single: bool,
         steps: &mut StepSum,
     ) -> Vec<Result<(), Refusal>> {
-        let mut checked = self.check(self.view, members, may_hold, steps);
-        if refusals(&checked).any(|refusal| Prerequisite::may_cause(refusal.number()))
-            && unit.iter().all(|item| item.signed().is_some())
-        {
+        let mut results = self.apply_rules(self.view, members, is_single, steps);
+        let may_need_undecided =
+            refusals(&results).any(|refusal| Prerequisite::may_cause(refusal.number()));
+        if may_need_undecided && unit.iter().all(|item| item.signed().is_some()) {
             let view = self.undecided.view_for(members, self.view, self.checks.rules.electorate);
-            checked = self.check(&view, members, may_hold, steps);
+            results = self.apply_rules(&view, members, is_single, steps);
             self.checks.rules.registry.forget(&view);
         }
-        for ((result, item), member) in checked.iter_mut().zip(unit).zip(members) {
+        for ((result, member), item) in results.iter_mut().zip(members).zip(unit) {
             if result.is_ok() {
-                let signatures = item.signed().map(|_| ()).ok_or(Refusal::SignatureInvalid);
-                *result = self.checks.check_admissible(member).and(signatures);
+                *result = self.checks.check_admissible(member);
+            }
+            if result.is_ok() && item.signed().is_none() {
+                *result = Err(Refusal::SignatureInvalid);
             }
         }
-        checked
+        results
     }
 
-    fn check(
+    /// Applies the rules of the ledger to the members of a unit, and adds their cost to `steps`.
+    fn apply_rules(
         &mut self,
         view: &View,
         members: &[&Parsed],
-        may_hold: bool,
+        is_single: bool,
         steps: &mut StepSum,
     ) -> Vec<Result<(), Refusal>> {
-        let checked = self.checks.within_steps(|rules| match members {
-            [one] if may_hold => vec![rules.check_member(view, one)],
-            [one] => vec![rules.check(view, one)],
+        let results = self.checks.within_steps(|rules| match members {
+            [member] if is_single => vec![rules.check_member(view, member)],
+            [transaction] => vec![rules.check(view, transaction)],
             group => rules.check_group(view, group),
         });
         steps.add(self.checks.steps());
-        checked.unwrap_or_else(|refusal| vec![Err(refusal); members.len()])
+        results.unwrap_or_else(|too_many_steps| vec![Err(too_many_steps); members.len()])
     }
 
-    /// Rejects all members because one has failed. They lack the same, so they are checked again together.
-    fn rejections(
+    /// Rejects all members of a unit in which one has failed. All get the same [`Missing`], so that they are checked
+    /// again together.
+    fn reject_unit(
         &self,
         members: &[&Parsed],
-        checked: &[Result<(), Refusal>],
+        results: &[Result<(), Refusal>],
     ) -> Vec<RejectedTransaction> {
-        let are_signed = members.iter().all(|member| member.unsigned_input().is_none());
-        let lacks_upgrade = || {
-            let refusal =
-                |it: &&Parsed| rules::refusal_until_upgrade(it, self.checks.rules.electorate);
-            members.iter().find_map(refusal).map(|_| Missing::Upgrade)
-        };
-        let missing =
-            refusals(checked).find_map(Missing::of).or_else(lacks_upgrade).filter(|_| are_signed);
-        let because_of_another = || {
-            let cause = checked.iter().take_while(|result| result.is_ok()).count();
-            let why =
-                format_args!("is committed whole or not at all, and member {cause} is refused");
-            Rule::GroupRefused.at("metadata.$cairn.group", why)
-        };
-        let rejections = members.iter().zip(checked).map(|(member, result)| {
-            let refusal = result.clone().err().unwrap_or_else(because_of_another);
-            let fault = fault_of(self.query, member, &refusal);
-            RejectedTransaction { id: Some(member.id()), refusal, fault, missing }
+        let missing = self.find_missing_state(members, results);
+        let first_refused = results.iter().take_while(|result| result.is_ok()).count();
+        let mut rejections = Vec::with_capacity(members.len());
+        for (member, result) in members.iter().zip(results) {
+            let refusal = match result {
+                Err(refusal) => refusal.clone(),
+                Ok(()) => group_refusal(first_refused),
+            };
+            let fault = find_fault_detail(self.query, member, &refusal);
+            rejections.push(RejectedTransaction { id: Some(member.id()), refusal, fault, missing });
+        }
+        rejections
+    }
+
+    /// The state whose absence may be the only reason why a unit has failed.
+    fn find_missing_state(
+        &self,
+        members: &[&Parsed],
+        results: &[Result<(), Refusal>],
+    ) -> Option<Missing> {
+        // No block makes an invalid signature valid.
+        if members.iter().any(|member| member.unsigned_input().is_some()) {
+            return None;
+        }
+        if let Some(missing) = refusals(results).find_map(Missing::from_refusal) {
+            return Some(missing);
+        }
+        let needs_upgrade = members.iter().any(|member| {
+            rules::refusal_until_upgrade(member, self.checks.rules.electorate).is_some()
         });
-        rejections.collect()
+        needs_upgrade.then_some(Missing::Upgrade)
     }
 }
 
-fn refusals(checked: &[Result<(), Refusal>]) -> impl Iterator<Item = &Refusal> {
-    checked.iter().filter_map(|result| result.as_ref().err())
+fn refusals(results: &[Result<(), Refusal>]) -> impl Iterator<Item = &Refusal> {
+    results.iter().filter_map(|result| result.as_ref().err())
 }
 
-fn fault_of(query: &Query, asked: &Parsed, refusal: &Refusal) -> Option<FaultDetail> {
+/// The refusal of a valid member, when the member with the index `refused_member` is refused.
+fn group_refusal(refused_member: usize) -> Refusal {
+    Rule::GroupRefused.at(
+        "metadata.$cairn.group",
+        format_args!("is committed whole or not at all, and member {refused_member} is refused"),
+    )
+}
+
+fn find_fault_detail(query: &Query, refused: &Parsed, refusal: &Refusal) -> Option<FaultDetail> {
     match *refusal {
         Refusal::SignatureInvalid => {
-            asked.unsigned_input().map(|input| FaultDetail::Signature { input })
+            refused.unsigned_input().map(|input| FaultDetail::Signature { input })
         }
-        Refusal::OutputUnknown { transaction, index: index @ u32::MAX } => {
-            let spent = OutputReference { transaction, index };
-            let written = transaction::written_output_index(asked.bytes(), spent);
-            written.map(|index| FaultDetail::OutputIndex { transaction, index })
+        // The parser reads a larger index as `u32::MAX`.
+        Refusal::OutputUnknown { transaction, index: u32::MAX } => {
+            let spent = OutputReference { transaction, index: u32::MAX };
+            let index = transaction::written_output_index(refused.bytes(), spent)?;
+            Some(FaultDetail::OutputIndex { transaction, index })
         }
-        Refusal::ConditionMismatch { input } => too_few_signatures(query, asked, input),
-        _ => respelled(asked.bytes(), refusal),
+        Refusal::ConditionMismatch { input } => find_too_few_signatures(query, refused, input),
+        _ => find_respelled_number(refused.bytes(), refusal),
     }
 }
 
-/// The number because of which the id does not match, if that is the reason.
-fn respelled(bytes: &[u8], refusal: &Refusal) -> Option<FaultDetail> {
+/// The number whose spelling makes the id differ from the hash, if that is the reason for the refusal.
+fn find_respelled_number(bytes: &[u8], refusal: &Refusal) -> Option<FaultDetail> {
     let Refusal::IdMismatch { .. } = refusal else { return None };
     transaction::respelled_number(bytes).map(|number| FaultDetail::Respelled(Box::new(number)))
 }
 
-/// Whether an input fails only because signatures are missing. The state has just the condition's
-/// fingerprint; the condition is read from the transaction that made the output.
-fn too_few_signatures(query: &Query, spender: &Parsed, input: usize) -> Option<FaultDetail> {
+/// Counts the signatures of an input that fails only because some are missing. The state has just the condition's
+/// fingerprint, so the condition is read from the transaction that created the output.
+fn find_too_few_signatures(query: &Query, spender: &Parsed, input: usize) -> Option<FaultDetail> {
     let spent = spender.inputs().get(input)?.spends?;
-    let bytes = query.transaction(&spent.transaction).ok()?.found?;
-    let made = transaction::parse_stored(bytes).ok()?;
-    let condition = &made.outputs().get(usize::try_from(spent.index).ok()?)?.condition;
+    let creator_bytes = query.transaction(&spent.transaction).ok()?.found?;
+    let creator = transaction::parse_stored(creator_bytes).ok()?;
+    let condition = &creator.outputs().get(usize::try_from(spent.index).ok()?)?.condition;
     let keys = condition.keys();
     let signers: BTreeSet<_> = spender.signers(input).filter(|key| keys.contains(key)).collect();
     let have = signers.len();

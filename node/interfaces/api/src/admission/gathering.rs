@@ -17,34 +17,39 @@ use super::AdmissionRequest;
 /// The wait ends at the latest with this many transactions.
 const TRANSACTIONS_MAX: usize = 512;
 
-/// The wait ends with one in so many of the transactions that were pending at the last block. A proposer
+/// The wait ends when it has the transactions that were pending at the last block, divided by this. A proposer
 /// waits for three quarters of them, so the rest does not delay it. Up to four clients never wait.
-const PART_OF_PENDING: usize = 4;
+const PENDING_DIVISOR: usize = 4;
 
-/// The wait ends after this part of the time that the last commit took, and after [`WAIT_MAX`].
-const PART_OF_LATENCY: u32 = 4;
+/// The wait ends after the time that the last commit took, divided by this, and at the latest after [`WAIT_MAX`].
+const LATENCY_DIVISOR: u32 = 4;
 const WAIT_MAX: Duration = Duration::from_millis(10);
 
-/// The requests that are queued together, in the order of their arrival.
+/// Returns the requests that are queued together, in the order of their arrival.
 pub(super) async fn gather(
     first: AdmissionRequest,
-    queue: &mut Receiver<AdmissionRequest>,
+    arriving: &mut Receiver<AdmissionRequest>,
     load: Load,
 ) -> Vec<AdmissionRequest> {
-    let until = Instant::now() + (load.latency / PART_OF_LATENCY).min(WAIT_MAX);
-    let enough = load.pending.div_ceil(PART_OF_PENDING);
+    let deadline = Instant::now() + (load.latency / LATENCY_DIVISOR).min(WAIT_MAX);
+    let enough_transactions = load.pending.div_ceil(PENDING_DIVISOR);
     let mut requests = Vec::new();
     let mut transactions = 0;
     let mut may_wait = true;
     let mut next = Some(first);
     while let Some(request) = next {
         transactions += request.items.as_slice().len();
-        may_wait &= request.may_wait && transactions < enough;
+        if !request.may_wait || transactions >= enough_transactions {
+            may_wait = false;
+        }
         requests.push(request);
-        next = match may_wait {
-            _ if transactions >= TRANSACTIONS_MAX => None,
-            true => timeout_at(until, queue.recv()).await.ok().flatten(),
-            false => queue.try_recv().ok(),
+        if transactions >= TRANSACTIONS_MAX {
+            break;
+        }
+        next = if may_wait {
+            timeout_at(deadline, arriving.recv()).await.unwrap_or(None)
+        } else {
+            arriving.try_recv().ok()
         };
     }
     requests
@@ -74,7 +79,7 @@ mod tests {
         for (pending, latency_ms, requests, count, waited_ms, why) in table {
             let (sender, mut queue) = mpsc::channel(requests.len());
             for &may_wait in requests {
-                let items = Items::One([0].into());
+                let items = Items::Single([0].into());
                 let reply = oneshot::channel().0;
                 let request = AdmissionRequest {
                     client: ClientId::Node,

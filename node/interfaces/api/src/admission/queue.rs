@@ -1,16 +1,17 @@
-//! The requests that wait for their check, and the places of lists. Clients take turns at both.
+//! The requests that wait for their check, and the limit of concurrent lists. Clients share both fairly.
 
 use std::collections::{HashMap, HashSet};
 
 use cairn_mempool::{ClientId, FairQueue, Turn, checks::load_of, has_room};
 use parking_lot::Mutex;
 
-use super::{AdmissionRequest, ApiError};
+use super::AdmissionRequest;
+use crate::error::ApiError;
 
 /// Maximum number of requests that wait for their check.
 pub(super) const QUEUE_MAX: usize = 16_384;
 
-/// The limit of concurrent requests with more than one transaction.
+/// Maximum number of lists that are in admission at once.
 const LISTS_MAX: usize = 64;
 
 /// When there are more suspects, all are forgotten.
@@ -19,23 +20,31 @@ const SUSPECTS_MAX: usize = 4096;
 /// The waiting requests, in the turns of their clients.
 #[derive(Default)]
 pub(super) struct RequestQueue {
-    ordered: FairQueue<AdmissionRequest>,
+    requests: FairQueue<AdmissionRequest>,
+    /// The sum of [`load_of`] over all waiting requests.
     load: usize,
-    /// The clients that have sent an invalid signature, or more steps than one check has. They are checked after the others.
+    /// The clients that have sent an invalid signature, or more steps than one check has. They are checked after the
+    /// others.
     suspects: HashSet<ClientId>,
 }
 
+/// The requests of one check, by the kind of their client.
+pub(super) struct TakenRequests {
+    pub(super) ordinary: Vec<AdmissionRequest>,
+    pub(super) suspect: Vec<AdmissionRequest>,
+}
+
 impl RequestQueue {
-    /// Adds requests, and answers those for which there is no room.
+    /// Adds requests, and rejects those that exceed [`QUEUE_MAX`].
     pub(super) fn extend(&mut self, requests: Vec<AdmissionRequest>) {
         for request in requests {
-            if self.ordered.len() >= QUEUE_MAX {
+            if self.requests.len() >= QUEUE_MAX {
                 let _ = request.reply.send(Err(ApiError::Overloaded));
                 continue;
             }
             let cost = request.items.as_slice().len();
             self.load += load_of(request.items.as_slice());
-            self.ordered.push(request.client, cost, Turn::default(), request);
+            self.requests.push(request.client, cost, Turn::default(), request);
         }
     }
 
@@ -43,20 +52,25 @@ impl RequestQueue {
         self.load
     }
 
-    /// Removes requests until they have the load `room`. Returns those of suspects, and the others.
-    pub(super) fn take(&mut self, room: usize) -> (Vec<AdmissionRequest>, Vec<AdmissionRequest>) {
-        let mut taken = Vec::new();
-        let before = self.load;
-        while before - self.load < room
-            && let Some(request) = self.ordered.pop()
+    /// Removes requests until their load reaches `wanted_load`, or none is left.
+    pub(super) fn take(&mut self, wanted_load: usize) -> TakenRequests {
+        let mut taken = TakenRequests { ordinary: Vec::new(), suspect: Vec::new() };
+        let mut taken_load = 0;
+        while taken_load < wanted_load
+            && let Some(request) = self.requests.pop()
         {
-            self.load -= load_of(request.items.as_slice());
-            taken.push(request);
+            taken_load += load_of(request.items.as_slice());
+            if self.suspects.contains(&request.client) {
+                taken.suspect.push(request);
+            } else {
+                taken.ordinary.push(request);
+            }
         }
-        taken.into_iter().partition(|request| self.suspects.contains(&request.client))
+        self.load -= taken_load;
+        taken
     }
 
-    pub(super) fn suspect(&mut self, client: ClientId) {
+    pub(super) fn mark_suspect(&mut self, client: ClientId) {
         if self.suspects.len() >= SUSPECTS_MAX {
             self.suspects.clear();
         }
@@ -64,31 +78,40 @@ impl RequestQueue {
     }
 }
 
-/// The number of lists that each client has in admission.
+/// Limits the lists that are in admission.
 #[derive(Debug, Default)]
-pub(super) struct ListPlaces(Mutex<HashMap<ClientId, usize>>);
+pub(super) struct ListPermits {
+    /// A client without lists has no entry.
+    lists_by_client: Mutex<HashMap<ClientId, usize>>,
+}
 
-/// The place of one list. Dropping it frees the place.
-pub(super) struct ListPlace<'a>(&'a ListPlaces, ClientId);
+/// Counts one list of a client until it is dropped.
+pub(super) struct ListPermit<'a> {
+    permits: &'a ListPermits,
+    client: ClientId,
+}
 
-impl ListPlaces {
-    /// `None` if there is no room for a further list of this client.
-    pub(super) fn take(&self, client: ClientId) -> Option<ListPlace<'_>> {
-        let mut taken = self.0.lock();
-        let own = taken.get(&client).copied().unwrap_or(0);
-        has_room(LISTS_MAX, taken.values().sum(), own, 1).then(|| {
-            taken.insert(client, own + 1);
-            ListPlace(self, client)
-        })
+impl ListPermits {
+    /// `None` if this client may have no further list now.
+    pub(super) fn try_acquire(&self, client: ClientId) -> Option<ListPermit<'_>> {
+        let mut lists_by_client = self.lists_by_client.lock();
+        let own_lists = lists_by_client.get(&client).copied().unwrap_or(0);
+        let all_lists = lists_by_client.values().sum();
+        if !has_room(LISTS_MAX, all_lists, own_lists, 1) {
+            return None;
+        }
+        lists_by_client.insert(client, own_lists + 1);
+        Some(ListPermit { permits: self, client })
     }
 }
 
-impl Drop for ListPlace<'_> {
+impl Drop for ListPermit<'_> {
     fn drop(&mut self) {
-        let Self(ListPlaces(taken), client) = self;
-        let mut taken = taken.lock();
-        if let Some(own @ 2..) = taken.remove(client) {
-            taken.insert(*client, own - 1);
+        let mut lists_by_client = self.permits.lists_by_client.lock();
+        if let Some(own_lists) = lists_by_client.remove(&self.client)
+            && own_lists > 1
+        {
+            lists_by_client.insert(self.client, own_lists - 1);
         }
     }
 }
@@ -122,31 +145,31 @@ mod tests {
     #[test]
     fn a_single_transaction_is_checked_before_the_lists_of_another_client() {
         let mut queue = queue_of(&[(GREEDY, 9), (GREEDY, 9), (POLITE, 1)]);
-        assert_eq!(clients(&queue.take(CHECK_LOAD).1), [POLITE, GREEDY, GREEDY]);
+        assert_eq!(clients(&queue.take(CHECK_LOAD).ordinary), [POLITE, GREEDY, GREEDY]);
     }
 
     #[test]
     fn a_check_takes_1024_queued_transactions() {
         let mut queue = queue_of(&[(GREEDY, 64); 48]);
-        let lists: Vec<_> = (0..4).map(|_| queue.take(CHECK_LOAD).1.len()).collect();
+        let lists: Vec<_> = (0..4).map(|_| queue.take(CHECK_LOAD).ordinary.len()).collect();
         assert_eq!((lists, queue.load()), (vec![16, 16, 16, 0], 0));
     }
 
     #[test]
     fn a_client_that_has_sent_an_invalid_signature_is_checked_apart() {
         let mut queue = queue_of(&[(GREEDY, 9), (POLITE, 1)]);
-        queue.suspect(GREEDY);
-        let (suspects, others) = queue.take(CHECK_LOAD);
-        assert_eq!((clients(&suspects), clients(&others)), (vec![GREEDY], vec![POLITE]));
+        queue.mark_suspect(GREEDY);
+        let TakenRequests { ordinary, suspect } = queue.take(CHECK_LOAD);
+        assert_eq!((clients(&suspect), clients(&ordinary)), (vec![GREEDY], vec![POLITE]));
     }
 
     #[test]
     fn one_client_cannot_take_all_places_for_lists() {
-        let places = ListPlaces::default();
-        let taken: Vec<_> = std::iter::from_fn(|| places.take(GREEDY)).collect();
+        let permits = ListPermits::default();
+        let taken: Vec<_> = std::iter::from_fn(|| permits.try_acquire(GREEDY)).collect();
         assert_eq!(taken.len(), LISTS_MAX);
-        assert!(places.take(POLITE).is_some());
+        assert!(permits.try_acquire(POLITE).is_some());
         drop(taken);
-        assert!(places.0.lock().is_empty());
+        assert!(permits.lists_by_client.lock().is_empty());
     }
 }

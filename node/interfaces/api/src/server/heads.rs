@@ -1,11 +1,12 @@
-//! Answers to requests with an invalid head. hyper rejects them before there is a request, with a
+//! Responses to requests with an invalid head. hyper rejects them before there is a request, with a
 //! status and no body, so a client would not learn the cause.
 
-use super::{super::error::ApiError, ServerLimits};
+use super::ServerLimits;
+use crate::error::ApiError;
 
-/// The answer that replaces `bytes`, if these are hyper's answer to an invalid head. All answers of
-/// routes with these statuses have a body.
-pub(super) fn answer(bytes: &[u8], limits: &ServerLimits) -> Option<Vec<u8>> {
+/// The response that replaces `bytes`, if these are hyper's response to an invalid head. Only that response has
+/// one of these statuses and no body.
+pub(super) fn replacement_response(bytes: &[u8], limits: &ServerLimits) -> Option<Vec<u8>> {
     let status = bytes.strip_prefix(b"HTTP/1.1 ")?.first_chunk::<3>()?;
     let failure = match status {
         b"431" | b"414" => {
@@ -15,16 +16,16 @@ pub(super) fn answer(bytes: &[u8], limits: &ServerLimits) -> Option<Vec<u8>> {
         _ => return None,
     };
     let head = std::str::from_utf8(bytes.strip_suffix(b"\r\n\r\n")?).ok()?;
-    let is_empty = |line: &str| line.eq_ignore_ascii_case("content-length: 0");
-    if !head.lines().any(is_empty) {
+    let has_empty_body = head.lines().any(|line| line.eq_ignore_ascii_case("content-length: 0"));
+    if !has_empty_body {
         return None;
     }
-    let (status, problem) = failure.problem();
-    let problem = problem.to_string();
-    let answer = format!(
+    let status = failure.status();
+    let problem = failure.problem_document().to_string();
+    let response = format!(
         "HTTP/1.1 {status}\r\ncontent-type: application/problem+json\r\ncontent-length: {}\r\n\
          connection: close\r\n\r\n{problem}",
         problem.len()
     );
-    Some(answer.into_bytes())
+    Some(response.into_bytes())
 }

@@ -138,7 +138,7 @@ impl Socket {
 
     /// Replaces hyper's answer to an invalid head, which has no body, by one that names the cause.
     fn replaces(&mut self, bytes: &[u8]) -> bool {
-        let answer = heads::answer(bytes, &self.limits);
+        let answer = heads::replacement_response(bytes, &self.limits);
         let replaces = answer.is_some();
         self.answer.extend(answer.into_iter().flatten());
         replaces

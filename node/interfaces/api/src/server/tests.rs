@@ -46,7 +46,7 @@ async fn start(limits: ServerLimits) -> Running {
 }
 
 async fn start_with(limits: ServerLimits, tls: Option<Arc<Tls>>) -> Running {
-    let bodies = BodyBudget::default();
+    let bodies = BodyBudget::new(usize::MAX);
     let reading = Arc::new(AtomicUsize::new(0));
     let begun = Arc::clone(&reading);
     let read = async move |request: Request| {
@@ -54,7 +54,7 @@ async fn start_with(limits: ServerLimits, tls: Option<Arc<Tls>>) -> Running {
         let (head, body) = request.into_parts();
         match bodies.read(&head, body, 1024).await {
             Ok(received) => format!("{} bytes", received.bytes.len()).into_response(),
-            Err(failure) => failure.v2(),
+            Err(failure) => failure.to_v2_response(),
         }
     };
     let large = "a".repeat(32 << 20);

@@ -9,6 +9,8 @@ use std::{
     },
 };
 
+use cairn_base::clock;
+use cairn_telemetry::metrics::Metrics;
 use parking_lot::RwLock;
 use rustls::{
     ServerConfig,
@@ -19,12 +21,8 @@ use rustls::{
     version::{TLS12, TLS13},
 };
 
-use super::{
-    super::files::{Watcher, set_rejected},
-    certificate,
-};
-use cairn_base::clock;
-use cairn_telemetry::metrics::Metrics;
+use super::certificate;
+use crate::files::{FileWatcher, set_rejected};
 
 const LOG_TARGET: &str = "cairn_node::api::server::tls";
 
@@ -73,7 +71,7 @@ impl Tls {
     /// # Errors
     /// A sentence that says what is wrong with the files.
     pub fn open(files: TlsFiles, metrics: Arc<Metrics>) -> Result<Arc<Self>, String> {
-        let watcher = Watcher::of(vec![files.certificates.clone(), files.key.clone()]);
+        let watcher = FileWatcher::new(vec![files.certificates.clone(), files.key.clone()]);
         let provider = Arc::new(ring::default_provider());
         let (certified, ends) = load(&files, &provider)?;
         let shown = Arc::new(Shown(RwLock::new(Arc::new(certified))));
@@ -86,7 +84,7 @@ impl Tls {
         let tls =
             Arc::new(Self { files, shown, ends: ends.into(), config: Arc::new(config), metrics });
         tls.tell(ends);
-        watcher.follow(&tls, Self::reload);
+        watcher.spawn(&tls, Self::reload);
         Ok(tls)
     }
 

@@ -93,10 +93,10 @@ async fn every_503_and_429_says_when_to_try_again() {
         (undecided,                                  "5"),
         (ApiError::Stopping,                         "1"),
         (ApiError::Overloaded,                       "1"),
-        (ApiError::TookTooLong(60),                  "1"),
+        (ApiError::RequestTimeout(60),                  "1"),
         (ApiError::StoreUnavailable(String::new()),  "1"),
         (ApiError::NotCurrent(String::new()),        "1"),
-        (ApiError::IssuerAway,                       "10"),
+        (ApiError::IssuerUnreachable,                       "10"),
         (ApiError::TooManyStreams(1),                "10"),
         (ApiError::Busy(busy),                       "3"),
         (ApiError::RateLimited { retry_after_s: 7 }, "7"),
@@ -104,7 +104,7 @@ async fn every_503_and_429_says_when_to_try_again() {
         (ApiError::StorageFull,                      ""),
     ];
     for (failure, wanted) in table {
-        for answer in [failure.v1(), failure.v2()] {
+        for answer in [failure.to_v1_response(), failure.to_v2_response()] {
             let header = answer.headers().get("retry-after").map(|value| value.to_str().unwrap());
             assert_eq!(header.unwrap_or_default(), wanted, "{failure}");
         }

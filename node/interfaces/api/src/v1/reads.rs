@@ -10,16 +10,16 @@ use axum::{
 };
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use cairn_ledger::ids::{Height, TransactionId};
+use cairn_query::{At, Spent};
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
-    super::{Api, ApiState, PathSegment, error::ApiError, json_text, with_height},
     parameters::{Parameters, exact_id},
     respond,
-    transactions::array,
+    transactions::json_array,
 };
-use cairn_query::{At, Spent};
+use crate::{Api, ApiState, PathSegment, error::ApiError, json_text, with_height};
 
 /// `GET /api/v1/outputs?public_key&spent`.
 pub(super) async fn outputs(State(api): ApiState, uri: Uri) -> Response {
@@ -76,7 +76,7 @@ async fn block_at(api: &Arc<Api>, height: &str) -> Result<Response, ApiError> {
         found => found.ok_or(ApiError::NotFound)?,
     };
     let mut text = format!("{{\"height\":{height},\"transactions\":").into_bytes();
-    text.extend_from_slice(&array(&transactions));
+    text.extend_from_slice(&json_array(&transactions));
     text.push(b'}');
     Ok(with_height(answer.height, json_text(StatusCode::OK, text)))
 }

@@ -1,6 +1,6 @@
 //! Routes that submit and read transactions.
 
-use std::{collections::HashSet, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use axum::{
     extract::{Request, State},
@@ -8,28 +8,28 @@ use axum::{
     response::Response,
 };
 use cairn_ledger::{ids::TransactionId, json::Strictness, refusal::Refusal, transaction};
-use parking_lot::Mutex;
+use cairn_mempool::SubmitOutcome;
+use cairn_query::{At, ROWS_BYTES_MAX};
+use cairn_telemetry::traces::TraceStage;
 
 use super::{
-    super::{
-        Api, ApiState, PathSegment,
-        access::charge,
-        admission::RejectedTransaction,
-        error::ApiError,
-        json_text,
-        submission_trace::SubmissionTrace,
-        submit::{Wait, submit},
-        with_height,
-    },
+    awaited::AlreadyAwaited,
     parameters::{Mode, Parameters, exact_id},
     respond,
 };
-use cairn_mempool::SubmitOutcome;
-use cairn_query::ROWS_BYTES_MAX;
-use cairn_telemetry::traces::TraceStage;
+use crate::{
+    Api, ApiState, PathSegment,
+    access::charge_transactions,
+    admission::RejectedTransaction,
+    error::ApiError,
+    json_text,
+    submission_trace::SubmissionTrace,
+    submit::{Wait, submit},
+    with_height,
+};
 
-/// Larger than the maximum size of a transaction, so that a slightly larger one gets a specific
-/// message.
+/// Maximum size of a body. It is larger than the maximum size of a transaction, so that a slightly larger
+/// transaction gets a specific message.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
 
 /// How long `mode=commit` waits, as in BigchainDB. Its drivers wait for 20 s.
@@ -38,128 +38,112 @@ const COMMIT_TIMEOUT: Duration = Duration::from_secs(10);
 /// `POST /api/v1/transactions`: the response is 202 with the request's body.
 pub(super) async fn post(State(api): ApiState, request: Request) -> Response {
     let submission = SubmissionTrace::begin(&api, &request);
-    respond(submission.finish(take(&api, request, &submission).await))
+    let result = submit_body(&api, request, &submission).await;
+    respond(result.inspect_err(|failure| submission.record_failure(failure)))
 }
 
-async fn take(
+async fn submit_body(
     api: &Arc<Api>,
     request: Request,
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
     let mode = Parameters::of(request.uri()).mode()?;
     let (head, body) = request.into_parts();
-    charge(&head.extensions, 1)?;
-    let received = api.bodies.read(&head, body, BODY_BYTES_MAX).await?;
-    let bytes: Arc<[u8]> = Arc::from(received.bytes.as_slice());
+    charge_transactions(&head.extensions, 1)?;
+    let body = api.bodies.read(&head, body, BODY_BYTES_MAX).await?;
+    let bytes: Arc<[u8]> = Arc::from(body.bytes.as_slice());
     submission.reach(TraceStage::Received);
+
     let timeout = api.settings.commit_timeout.min(COMMIT_TIMEOUT);
-    let (wait, _awaited) = match mode {
-        Mode::Async | Mode::Sync => (Wait::Accepted, None),
-        Mode::Commit => {
-            let awaited =
-                api.awaited.enter(&bytes).map_err(|by| sent_again(by, Arc::clone(&bytes)))?;
-            (Wait::Committed(timeout), awaited)
-        }
+    let wait = match mode {
+        Mode::Async | Mode::Sync => Wait::Accepted,
+        Mode::Commit => Wait::Committed(timeout),
     };
-    let answer = api.admission.one(submission.client, Arc::clone(&bytes), wait).await?;
+    let _registration = if mode == Mode::Commit {
+        match api.awaited.register(&bytes) {
+            Ok(registration) => registration,
+            Err(AlreadyAwaited(id)) => {
+                let refusal = double_spend_by_itself(id, bytes).unwrap_or(Refusal::Duplicate(id));
+                return Err(ApiError::Refused(refusal));
+            }
+        }
+    } else {
+        None
+    };
+
+    let result = api.admission.check_single(submission.client, Arc::clone(&bytes), wait).await?;
     submission.reach(TraceStage::Checked);
-    let admitted = answer.map_err(|rejected| failure(rejected, bytes))?;
+    let admitted = result.map_err(|rejected| rejection_error(rejected, bytes))?;
     let id = admitted.id();
-    let height = match submit(api, vec![admitted], wait, submission).await?.pop() {
+    let outcome = submit(api, vec![admitted], wait, submission).await?.pop();
+    let height = match outcome {
         None => api.query.height(),
         Some(SubmitOutcome::Committed(place)) => place.height,
-        Some(SubmitOutcome::Refused(_, why)) => return Err(ApiError::Decided(id, why)),
+        Some(SubmitOutcome::Refused(_, refusal)) => {
+            return Err(ApiError::RefusedInBlock(id, refusal));
+        }
         Some(SubmitOutcome::Unknown) => return Err(ApiError::undecided(api, id, timeout)),
     };
-    Ok(with_height(height, json_text(StatusCode::ACCEPTED, received.bytes)))
+    Ok(with_height(height, json_text(StatusCode::ACCEPTED, body.bytes)))
 }
 
-fn failure(rejected: RejectedTransaction, bytes: Arc<[u8]>) -> ApiError {
-    match rejected.refusal {
-        Refusal::Duplicate(by) => {
-            spent_by_itself(by, bytes).map_or_else(|| rejected.into(), ApiError::Refused)
-        }
-        _ => rejected.into(),
+fn rejection_error(rejected: RejectedTransaction, bytes: Arc<[u8]>) -> ApiError {
+    if let Refusal::Duplicate(id) = rejected.refusal
+        && let Some(double_spend) = double_spend_by_itself(id, bytes)
+    {
+        return ApiError::Refused(double_spend);
     }
+    rejected.into()
 }
 
-fn sent_again(id: TransactionId, bytes: Arc<[u8]>) -> ApiError {
-    ApiError::Refused(spent_by_itself(id, bytes).unwrap_or(Refusal::Duplicate(id)))
-}
-
-/// BigchainDB looks at inputs first: those of a TRANSFER that is sent again are spent, by itself.
-fn spent_by_itself(by: TransactionId, bytes: Arc<[u8]>) -> Option<Refusal> {
+/// BigchainDB checks inputs before ids, so it refuses a TRANSFER that is sent again as a double spend. `None` for a
+/// transaction that spends nothing.
+fn double_spend_by_itself(id: TransactionId, bytes: Arc<[u8]>) -> Option<Refusal> {
     let parsed = transaction::parse(bytes, Strictness::Strict).ok()?;
     let spent = parsed.inputs().iter().find_map(|input| input.spends)?;
-    Some(Refusal::DoubleSpend { spent: spent.transaction, by })
-}
-
-/// Transactions for whose decision a client waits. Of two clients that send the same one at the same
-/// time with `mode=commit`, one fails, as in BigchainDB.
-#[derive(Debug, Default)]
-pub(in super::super) struct Awaited(Mutex<HashSet<TransactionId>>);
-
-/// Ends the wait for a transaction.
-struct AwaitedEntry<'a>(&'a Awaited, TransactionId);
-
-impl Awaited {
-    /// The error is the id of a transaction that is awaited already.
-    fn enter(&self, bytes: &[u8]) -> Result<Option<AwaitedEntry<'_>>, TransactionId> {
-        let Some(id) = transaction::claimed_id(bytes) else { return Ok(None) };
-        if !self.0.lock().insert(id) {
-            // Other parties have a member of a group too, and must not make its sender fail.
-            let parsed = transaction::parse(bytes.into(), Strictness::Strict);
-            return if parsed.is_ok_and(|it| it.group().is_some()) { Ok(None) } else { Err(id) };
-        }
-        Ok(Some(AwaitedEntry(self, id)))
-    }
-}
-
-impl Drop for AwaitedEntry<'_> {
-    fn drop(&mut self) {
-        self.0.0.lock().remove(&self.1);
-    }
+    Some(Refusal::DoubleSpend { spent: spent.transaction, by: id })
 }
 
 /// `GET /api/v1/transactions/{id}`.
 pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment) -> Response {
-    respond(find(&api, &id).await)
+    respond(get_transaction(&api, &id).await)
 }
 
-async fn find(api: &Arc<Api>, id: &str) -> Result<Response, ApiError> {
+async fn get_transaction(api: &Arc<Api>, id: &str) -> Result<Response, ApiError> {
     // An invalid hash is the id of no transaction.
     let id = exact_id(id).ok_or(ApiError::NotFound)?;
-    let answer = api.read(move |query| query.transaction(&id)).await?;
-    let bytes = answer.found.ok_or(ApiError::NotFound)?;
-    Ok(with_height(answer.height, json_text(StatusCode::OK, bytes.to_vec())))
+    let At { height, found: bytes } = api.read(move |query| query.transaction(&id)).await?;
+    let bytes = bytes.ok_or(ApiError::NotFound)?;
+    Ok(with_height(height, json_text(StatusCode::OK, bytes.to_vec())))
 }
 
 /// `GET /api/v1/transactions?asset_id&operation&last_tx`.
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
-    respond(of_asset(&api, &uri).await)
+    respond(list_transactions(&api, &uri).await)
 }
 
-async fn of_asset(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn list_transactions(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = Parameters::of(uri);
     let operation = parameters.operation()?;
     let asset = Parameters::required("asset_id", parameters.hash("asset_id")?)?;
-    let last = parameters.boolean("last_tx")?.unwrap_or(false);
-    let answer = api.read(move |query| query.transactions_of(&asset, operation, last)).await?;
-    // The last one of a part of the list would be taken for the present owner.
-    let bytes: usize = answer.found.iter().map(|transaction| transaction.len()).sum();
-    if answer.found.len() > api.query.list_max() || bytes >= ROWS_BYTES_MAX {
+    let only_last = parameters.boolean("last_tx")?.unwrap_or(false);
+    let At { height, found: transactions } =
+        api.read(move |query| query.transactions_of(&asset, operation, only_last)).await?;
+    // A partial list is an error, because a client would read the present owner from its last transaction.
+    let bytes: usize = transactions.iter().map(|transaction| transaction.len()).sum();
+    if transactions.len() > api.query.list_max() || bytes >= ROWS_BYTES_MAX {
         return Err(ApiError::TooMuch(format!(
             "the asset has too many transactions for one answer: ask with last_tx=true, or read /api/v2/assets/{asset}/history by pages, as cairn asset history does"
         )));
     }
-    Ok(with_height(answer.height, json_text(StatusCode::OK, array(&answer.found))))
+    Ok(with_height(height, json_text(StatusCode::OK, json_array(&transactions))))
 }
 
 /// A JSON array of the transactions, byte for byte as they were submitted.
-pub(super) fn array(transactions: &[Arc<[u8]>]) -> Vec<u8> {
+pub(super) fn json_array(transactions: &[Arc<[u8]>]) -> Vec<u8> {
     let mut text = vec![b'['];
-    for (at, transaction) in transactions.iter().enumerate() {
-        if at > 0 {
+    for (index, transaction) in transactions.iter().enumerate() {
+        if index > 0 {
             text.push(b',');
         }
         text.extend_from_slice(transaction);

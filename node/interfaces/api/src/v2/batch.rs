@@ -1,17 +1,13 @@
 //! `POST /api/v2/transactions`: submits one transaction or a list.
 //!
-//! The transactions of a list are checked and submitted together. Each has its own result, and
-//! invalid ones do not affect the others, except the members of their group.
+//! `split` finds the transactions in the body of a list, and `list` submits them.
 
-use std::{
-    collections::{HashMap, HashSet},
-    sync::Arc,
-};
+use std::sync::Arc;
 
 use axum::{
     Json,
     extract::{Request, State},
-    http::{HeaderMap, StatusCode, header},
+    http::{HeaderMap, StatusCode},
     response::Response,
 };
 use cairn_api_types::{Problem, Report, TransactionStatus, schema};
@@ -20,33 +16,39 @@ use cairn_ledger::{
     refusal::Refusal,
     transaction::Admitted,
 };
-use utoipa::ToSchema;
-
-use super::{
-    super::{
-        Api, ApiState,
-        access::charge,
-        admission::{AdmissionResult, RejectedTransaction},
-        error::ApiError,
-        submission_trace::SubmissionTrace,
-        submit::{Wait, submit, validators},
-        with_height,
-    },
-    certify::certify,
-    parameters::QueryParameters,
-    respond,
-    slices::{self, Form, NotAList},
-    transactions::{alone, read_status},
-};
-use cairn_mempool::{Conflict, SubmitOutcome, check_group_size};
+use cairn_mempool::{Conflict, SubmitOutcome};
 use cairn_query::Decision;
 use cairn_telemetry::traces::TraceStage;
+use utoipa::ToSchema;
+
+use self::{
+    list::submit_list,
+    split::{BodyForm, ListSyntaxError},
+};
+use super::{certify::certify, parameters::QueryParameters, respond, transactions::read_status};
+use crate::{
+    Api, ApiState,
+    access::charge_transactions,
+    admission::RejectedTransaction,
+    body::media_type,
+    error::ApiError,
+    submission_trace::SubmissionTrace,
+    submit::{Wait, submit},
+    with_height,
+};
+
+mod list;
+mod split;
 
 /// Maximum number of transactions in a request.
 const ITEMS_MAX: usize = 1000;
 
 /// Maximum size of a body in bytes. It is enough for a full list of small transactions.
 const BODY_BYTES_MAX: usize = 4 * 1024 * 1024;
+
+/// Maximum size of a single transaction's body. It is larger than the maximum size of a
+/// transaction, so that a slightly larger one gets a specific error.
+const SINGLE_BYTES_MAX: usize = 1024 * 1024;
 
 /// One signed transaction, or a list of up to 1,000. Invalid ones of a list are reported in the list of results.
 /// Give a generated client the signed bytes: a model that drops a null or adds an empty list changes the id.
@@ -67,10 +69,6 @@ pub(super) enum Reports {
     /// With `certify=true`, the receipt.
     Receipt(schema::Receipt),
 }
-
-/// Maximum size of a single transaction's body. It is larger than the maximum size of a
-/// transaction, so that a slightly larger one gets a specific error.
-const SINGLE_BYTES_MAX: usize = 1024 * 1024;
 
 /// Submit transactions
 ///
@@ -115,57 +113,98 @@ const SINGLE_BYTES_MAX: usize = 1024 * 1024;
 )]
 pub async fn post(State(api): ApiState, request: Request) -> Response {
     let submission = SubmissionTrace::begin(&api, &request);
-    respond(submission.finish(take(&api, request, &submission).await))
+    let result = submit_body(&api, request, &submission).await;
+    respond(result.inspect_err(|failure| submission.record_failure(failure)))
 }
 
-async fn take(
+async fn submit_body(
     api: &Arc<Api>,
     request: Request,
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse(request.uri(), &["wait", "certify", "checkpoint"])?;
-    let wait = wait_of(&parameters, api)?;
-    let certified_from = certified_from(&parameters)?;
-    let lines = is_lines(request.headers())?;
+    let wait = parse_wait(&parameters, api)?;
+    let certify_checkpoint = parse_certify_checkpoint(&parameters)?;
+    let is_ndjson = is_ndjson(request.headers())?;
     let (head, body) = request.into_parts();
-    let received = api.bodies.read(&head, body, BODY_BYTES_MAX).await?;
+    let body = api.bodies.read(&head, body, BODY_BYTES_MAX).await?;
     submission.reach(TraceStage::Received);
-    if received.bytes.iter().all(u8::is_ascii_whitespace) {
+    if body.bytes.iter().all(u8::is_ascii_whitespace) {
         return Err(ApiError::BodyEmpty);
     }
-    let items = match slices::form(&received.bytes, lines) {
-        Form::Object => {
-            charge(&head.extensions, 1)?;
-            if received.bytes.len() > SINGLE_BYTES_MAX {
+
+    let ranges = match BodyForm::detect(&body.bytes, is_ndjson) {
+        BodyForm::Object => {
+            charge_transactions(&head.extensions, 1)?;
+            if body.bytes.len() > SINGLE_BYTES_MAX {
                 return Err(ApiError::BodyTooLarge(SINGLE_BYTES_MAX));
             }
-            let bytes = Arc::from(received.bytes.as_slice());
-            return match certified_from {
-                // Boxed, so that the other requests do not allocate and copy its state.
+            let bytes = Arc::from(body.bytes.as_slice());
+            return match certify_checkpoint {
+                // The future is boxed, so that the other requests do not allocate and copy its state.
                 Some(checkpoint) => Box::pin(certify(api, bytes, checkpoint, submission)).await,
-                None => take_one(api, bytes, wait, submission).await,
+                None => submit_single(api, bytes, wait, submission).await,
             };
         }
-        Form::Array | Form::Lines if certified_from.is_some() => {
+        BodyForm::Array | BodyForm::Lines if certify_checkpoint.is_some() => {
             let text = "needs one transaction as application/json; of a group, any one member";
             return Err(ApiError::Parameter { name: "certify", text });
         }
-        Form::Array => slices::array(&received.bytes, ITEMS_MAX)
-            .map_err(|NotAList { what, at }| ApiError::BatchSyntax { what, at })?,
-        Form::Lines => slices::lines(&received.bytes, ITEMS_MAX),
+        BodyForm::Array => split::split_array(&body.bytes, ITEMS_MAX).map_err(
+            |ListSyntaxError { problem, offset }| ApiError::BatchSyntax { problem, offset },
+        )?,
+        BodyForm::Lines => split::split_lines(&body.bytes, ITEMS_MAX),
     };
-    if items.len() > ITEMS_MAX {
+    if ranges.len() > ITEMS_MAX {
         return Err(ApiError::BatchLimit(ITEMS_MAX));
     }
-    charge(&head.extensions, items.len())?;
-    let items = items.into_iter().map(|item| Arc::from(&received.bytes[item])).collect();
-    let reports = take_many(api, items, wait, submission).await?;
+    charge_transactions(&head.extensions, ranges.len())?;
+    let transactions = ranges.into_iter().map(|range| Arc::from(&body.bytes[range])).collect();
+    let reports = submit_list(api, transactions, wait, submission).await?;
     let height = reports.iter().map(|report| report.as_of).max();
     Ok(with_height(height.unwrap_or_else(|| api.query.height()), Json(reports)))
 }
 
-/// The checkpoint of the receipt, if the request asks for one.
-fn certified_from(parameters: &QueryParameters) -> Result<Option<Height>, ApiError> {
+async fn submit_single(
+    api: &Arc<Api>,
+    bytes: Arc<[u8]>,
+    wait: Wait,
+    submission: &SubmissionTrace,
+) -> Result<Response, ApiError> {
+    let result = api.admission.check_single(submission.client, bytes, wait).await?;
+    submission.reach(TraceStage::Checked);
+    let admitted = match result {
+        Ok(admitted) => admitted,
+        // The transaction is committed already, which is reported as a success.
+        Err(RejectedTransaction { id: Some(id), refusal: Refusal::Duplicate(_), .. }) => {
+            submission.record_already_committed();
+            return Ok(report_response(StatusCode::OK, report_already_committed(api, id).await?));
+        }
+        Err(rejected) => return Err(rejected.into()),
+    };
+    let id = admitted.id();
+    check_no_pending_spender(api, &admitted)?;
+    let was_pending = api.mempool.is_pending(&id);
+    let height = api.query.height();
+    let outcome = submit(api, vec![admitted], wait, submission).await?.pop();
+    match outcome {
+        None => {
+            let report = Report::new(Some(id), TransactionStatus::Pending, height);
+            Ok(report_response(StatusCode::ACCEPTED, report.resubmitted(was_pending)))
+        }
+        Some(SubmitOutcome::Committed(place)) => {
+            let report = Report::committed(id, place, height);
+            Ok(report_response(StatusCode::OK, report.resubmitted(was_pending)))
+        }
+        Some(SubmitOutcome::Refused(_, refusal)) => Err(ApiError::RefusedInBlock(id, refusal)),
+        Some(SubmitOutcome::Unknown) => {
+            Err(ApiError::undecided(api, id, api.settings.commit_timeout))
+        }
+    }
+}
+
+/// The checkpoint for the receipt; `None` unless the request has `certify=true`.
+fn parse_certify_checkpoint(parameters: &QueryParameters) -> Result<Option<Height>, ApiError> {
     match (parameters.boolean("certify")?, parameters.height("checkpoint")?) {
         (Some(true), checkpoint) => Ok(Some(checkpoint.unwrap_or(Height(0)))),
         (_, None) => Ok(None),
@@ -173,163 +212,24 @@ fn certified_from(parameters: &QueryParameters) -> Result<Option<Height>, ApiErr
     }
 }
 
-fn wait_of(parameters: &QueryParameters, api: &Api) -> Result<Wait, ApiError> {
-    let words =
+fn parse_wait(parameters: &QueryParameters, api: &Api) -> Result<Wait, ApiError> {
+    let keywords =
         [("accepted", Wait::Accepted), ("committed", Wait::Committed(api.settings.commit_timeout))];
-    Ok(parameters.word("wait", &words)?.unwrap_or(Wait::Accepted))
+    Ok(parameters.word("wait", &keywords)?.unwrap_or(Wait::Accepted))
 }
 
-/// Whether the body has one transaction on each line.
-fn is_lines(headers: &HeaderMap) -> Result<bool, ApiError> {
-    let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    let kind = kind.and_then(|kind| kind.split(';').next()).map(str::trim);
-    match kind.map(str::to_ascii_lowercase).as_deref() {
+/// Whether `Content-Type` announces one transaction on each line. Any type but that and JSON is an error.
+fn is_ndjson(headers: &HeaderMap) -> Result<bool, ApiError> {
+    match media_type(headers).map(str::to_ascii_lowercase).as_deref() {
         Some("application/json") => Ok(false),
         Some("application/x-ndjson" | "application/ndjson") => Ok(true),
         _ => Err(ApiError::MediaType),
     }
 }
 
-async fn take_one(
-    api: &Arc<Api>,
-    bytes: Arc<[u8]>,
-    wait: Wait,
-    submission: &SubmissionTrace,
-) -> Result<Response, ApiError> {
-    let answer = api.admission.one(submission.client, bytes, wait).await?;
-    submission.reach(TraceStage::Checked);
-    let admitted = match answer {
-        Ok(admitted) => admitted,
-        // The transaction is committed already, which is reported as a success.
-        Err(RejectedTransaction { id: Some(id), refusal: Refusal::Duplicate(_), .. }) => {
-            submission.joined();
-            return Ok(alone(StatusCode::OK, already(api, id).await?));
-        }
-        Err(rejected) => return Err(rejected.into()),
-    };
-    let id = admitted.id();
-    may_spend(api, &admitted)?;
-    let resubmitted = api.mempool.is_pending(&id);
-    let height = api.query.height();
-    match submit(api, vec![admitted], wait, submission).await?.pop() {
-        None => {
-            let report = Report::new(Some(id), TransactionStatus::Pending, height);
-            Ok(alone(StatusCode::ACCEPTED, report.resubmitted(resubmitted)))
-        }
-        Some(SubmitOutcome::Committed(place)) => {
-            let report = Report::committed(id, place, height);
-            Ok(alone(StatusCode::OK, report.resubmitted(resubmitted)))
-        }
-        Some(SubmitOutcome::Refused(_, why)) => Err(ApiError::Decided(id, why)),
-        Some(SubmitOutcome::Unknown) => {
-            Err(ApiError::undecided(api, id, api.settings.commit_timeout))
-        }
-    }
-}
-
-/// The result of admission for one transaction of a list.
-enum Item {
-    Rejected(RejectedTransaction),
-    /// A pending transaction spends an input of it or of its group, or the group is too large.
-    NotTaken(TransactionId, ApiError),
-    Admitted(Arc<Admitted>),
-}
-
-impl Item {
-    fn admitted(&self) -> Option<Arc<Admitted>> {
-        if let Self::Admitted(admitted) = self { Some(Arc::clone(admitted)) } else { None }
-    }
-}
-
-async fn take_many(
-    api: &Arc<Api>,
-    items: Vec<Arc<[u8]>>,
-    wait: Wait,
-    submission: &SubmissionTrace,
-) -> Result<Vec<Report>, ApiError> {
-    let height = api.query.height();
-    let answers = for_mempool(api, api.admission.many(submission.client, items).await?);
-    submission.reach(TraceStage::Checked);
-    let admitted: Vec<Arc<Admitted>> = answers.iter().filter_map(Item::admitted).collect();
-    let ids = admitted.iter().map(|admitted| admitted.id());
-    let mut sent: HashSet<TransactionId> = ids.filter(|id| api.mempool.is_pending(id)).collect();
-    let mut outcomes = submit(api, admitted, wait, submission).await?.into_iter();
-    let mut reports = Vec::with_capacity(answers.len());
-    for answer in answers {
-        reports.push(match answer {
-            Item::Rejected(RejectedTransaction {
-                id: Some(id),
-                refusal: Refusal::Duplicate(_),
-                ..
-            }) => already(api, id).await?,
-            Item::Rejected(rejected) => {
-                let report = Report::new(rejected.id, TransactionStatus::Refused, height);
-                let failure = ApiError::from(rejected);
-                report.because(failure.reason())
-            }
-            Item::NotTaken(id, failure) => {
-                let report = Report::new(Some(id), TransactionStatus::Refused, height);
-                report.because(failure.reason())
-            }
-            Item::Admitted(admitted) => {
-                let id = admitted.id();
-                let report = match outcomes.next() {
-                    None => Report::new(Some(id), TransactionStatus::Pending, height),
-                    Some(outcome) => report(id, outcome, height, api),
-                };
-                report.resubmitted(!sent.insert(id))
-            }
-        });
-    }
-    Ok(reports)
-}
-
-/// Finds the admitted transactions that the mempool takes: of a group, all members or none. One that spends an output of
-/// a transaction that is not taken gets the same answer, because a block could only refuse it.
-fn for_mempool(api: &Api, checked: Vec<AdmissionResult>) -> Vec<Item> {
-    let mut items = Vec::with_capacity(checked.len());
-    let mut unit = Vec::new();
-    let mut not_taken = HashMap::<TransactionId, ApiError>::new();
-    for answer in checked {
-        match answer {
-            Err(rejected) => items.push(Item::Rejected(rejected)),
-            Ok(admitted) => unit.push(admitted),
-        }
-        let size = match unit.first().and_then(|first| first.group()) {
-            Some(group) if unit.len() < group.size => continue,
-            Some(_) => check_group_size(&unit, validators(api)).map_err(ApiError::Group),
-            None => Ok(()),
-        };
-        let mut spent = unit.iter().flat_map(|it| it.inputs()).filter_map(|it| it.spends);
-        let of_maker = spent.find_map(|it| not_taken.get(&it.transaction)).cloned();
-        let taken = size
-            .and(of_maker.map_or(Ok(()), Err))
-            .and_then(|()| unit.iter().try_for_each(|it| may_spend(api, it)));
-        if let Err(failure) = &taken {
-            not_taken.extend(unit.iter().map(|it| (it.id(), failure.clone())));
-        }
-        items.extend(unit.drain(..).map(|admitted| match &taken {
-            Ok(()) => Item::Admitted(admitted),
-            Err(failure) => Item::NotTaken(admitted.id(), failure.clone()),
-        }));
-    }
-    items
-}
-
-fn report(id: TransactionId, outcome: SubmitOutcome, as_of: Height, api: &Api) -> Report {
-    match outcome {
-        SubmitOutcome::Committed(place) => Report::committed(id, place, as_of),
-        SubmitOutcome::Refused(place, why) => Report::refused(id, place, &why, as_of),
-        SubmitOutcome::Unknown => {
-            let failure = ApiError::undecided(api, id, api.settings.commit_timeout);
-            Report::new(Some(id), TransactionStatus::Unknown, as_of).because(failure.reason())
-        }
-    }
-}
-
 /// Rejects a transaction whose input a pending transaction spends. Concurrent requests may both
 /// pass this check; then the block refuses one of them.
-fn may_spend(api: &Api, transaction: &Admitted) -> Result<(), ApiError> {
+fn check_no_pending_spender(api: &Api, transaction: &Admitted) -> Result<(), ApiError> {
     match api.mempool.find_conflict(transaction) {
         Some(Conflict { output, spender }) => Err(ApiError::InputPending { output, by: spender }),
         None => Ok(()),
@@ -337,15 +237,18 @@ fn may_spend(api: &Api, transaction: &Admitted) -> Result<(), ApiError> {
 }
 
 /// The report on a transaction that admission found to be committed already.
-async fn already(api: &Arc<Api>, id: TransactionId) -> Result<Report, ApiError> {
-    let (_, answer) = read_status(api, id).await?;
-    match answer.found {
-        Some(Decision::Committed(place)) => {
-            Ok(Report::committed(id, place, answer.height).resubmitted(true))
-        }
+async fn report_already_committed(api: &Arc<Api>, id: TransactionId) -> Result<Report, ApiError> {
+    let decision = read_status(api, id).await?.decision;
+    let report = match decision.found {
+        Some(Decision::Committed(place)) => Report::committed(id, place, decision.height),
         // The state has the transaction, but the index does not have it yet.
         Some(Decision::Refused(..)) | None => {
-            Ok(Report::new(Some(id), TransactionStatus::Committed, answer.height).resubmitted(true))
+            Report::new(Some(id), TransactionStatus::Committed, decision.height)
         }
-    }
+    };
+    Ok(report.resubmitted(true))
+}
+
+fn report_response(status: StatusCode, report: Report) -> Response {
+    with_height(report.as_of, (status, Json(report)))
 }

@@ -18,11 +18,11 @@ use super::{
     lists::{List, Shown, whole},
     openapi::{CommonFailures, NotFound},
     parameters::{QueryParameters, parse_number},
-    receipts::is_json,
     respond,
 };
 use crate::{
     Api, ApiState, PathSegment,
+    body::require_json,
     certified::malformed_path,
     error::ApiError,
     reads::{asset_ids::mistake, assets::resolve_height, catalog::class_at},
@@ -191,9 +191,7 @@ pub(super) async fn json_body<T: serde::de::DeserializeOwned>(
     request: Request,
     members: &str,
 ) -> Result<T, ApiError> {
-    if !is_json(request.headers()) {
-        return Err(ApiError::MediaTypeJson);
-    }
+    require_json(request.headers())?;
     serde_json::from_slice(&api.body(request, VALUES_BYTES_MAX).await?).map_err(|error| {
         let wanted = format!("must be an object with {members}: {:.200}", error.to_string());
         ApiError::Value { name: "body", wanted }

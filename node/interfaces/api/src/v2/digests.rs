@@ -12,13 +12,13 @@ use cairn_query::At;
 use serde_json::json;
 
 use super::{
-    super::{Api, ApiState, error::ApiError, json_text, with_height},
     federation::followed,
     openapi::{CommonFailures, NotFound},
     parameters::{QueryParameters, parse_number, stored},
-    receipts::checkpoint,
+    receipts::parse_checkpoint,
     respond,
 };
+use crate::{Api, ApiState, error::ApiError, json_text, with_height};
 
 /// The certified digest
 ///
@@ -34,7 +34,7 @@ use super::{
 )]
 pub(super) async fn certified(State(api): ApiState, uri: Uri) -> Response {
     let answer = async {
-        let checkpoint = checkpoint(&api, &uri).await?.unwrap_or(Height(0));
+        let checkpoint = parse_checkpoint(&api, &uri).await?.unwrap_or(Height(0));
         followed(&api).await?;
         let At { height, found } = api.read(move |query| query.digest(checkpoint)).await?;
         Ok(with_height(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))

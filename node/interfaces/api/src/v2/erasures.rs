@@ -24,11 +24,11 @@ use super::{
     cursor::{Cursor, CursorScope},
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
-    receipts::is_json,
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, error::ApiError, reads::asset_ids::check_filters, with_height,
+    Api, ApiState, PathSegment, body::require_json, error::ApiError,
+    reads::asset_ids::check_filters, with_height,
 };
 
 const PLAN_BYTES_MAX: usize = 1 << 20;
@@ -199,7 +199,7 @@ pub(super) async fn plan(State(api): ApiState, request: Request) -> Response {
 
 async fn planned(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
-    is_json(request.headers()).then_some(()).ok_or(ApiError::MediaTypeJson)?;
+    require_json(request.headers())?;
     let invalid = |wanted| ApiError::Value { name: "body", wanted };
     let asked: PlanRequest = serde_json::from_slice(&api.body(request, PLAN_BYTES_MAX).await?)
         .map_err(|it| {

@@ -16,12 +16,8 @@ use cairn_base::clock::Stopwatch;
 use cairn_ledger::{ids::Height, quorum::least_quorum};
 use cairn_query::LastChange;
 
-use super::{
-    super::{Api, ApiState, NodeStatus, error::ApiError, with_height},
-    openapi::CommonFailures,
-    parameters::QueryParameters,
-    respond,
-};
+use super::{openapi::CommonFailures, parameters::QueryParameters, respond};
+use crate::{Api, ApiState, NodeStatus, error::ApiError, with_height};
 
 /// Validators
 ///
@@ -150,12 +146,11 @@ pub(super) async fn status(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    if QueryParameters::parse_and_wait(api, uri, &["current"]).await?.boolean("current")?
-        == Some(true)
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["current"]).await?;
+    if parameters.boolean("current")? == Some(true)
+        && let Some(behind) = api.admission.catch_up().await?
     {
-        let behind =
-            |why| ApiError::NotCurrent(format!("the others may have more blocks, and {why}"));
-        api.admission.catch_up().await?.map_err(behind)?;
+        return Err(ApiError::NotCurrent(format!("the others may have more blocks, and {behind}")));
     }
     let current = api.status.borrow().clone();
     let NodeStatus { validator, round, voting, not_voting_because, ready, .. } = current;
@@ -231,7 +226,7 @@ async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
 )]
 pub(super) async fn index(State(api): ApiState, uri: Uri) -> Response {
     if let Err(failure) = QueryParameters::parse_and_wait(&api, &uri, &[]).await {
-        return failure.v2();
+        return failure.to_v2_response();
     }
     Json(Links {
         assets: "/api/v2/assets".to_owned(),

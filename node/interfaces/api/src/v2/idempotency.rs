@@ -12,12 +12,12 @@ use cairn_base::text::bare;
 use cairn_ledger::idempotency::IdempotencyKey;
 
 use super::{
-    super::{Api, ApiState, certified::malformed_path, error::ApiError},
     openapi::{CommonFailures, NotFound},
     parameters::{QueryParameters, parse_key_in_path},
     respond,
-    transactions::report_of,
+    transactions::report_status,
 };
+use crate::{Api, ApiState, certified::malformed_path, error::ApiError};
 
 /// The transaction of an idempotency key
 ///
@@ -39,20 +39,18 @@ pub(super) async fn one(
     path: Result<Path<(String, String)>, PathRejection>,
     uri: Uri,
 ) -> Response {
-    let key = path.map_err(|_| malformed_path()).and_then(|Path((payer, hash))| {
-        let hash = bare(&hash).parse().map_err(|_| malformed_path())?;
-        Ok(IdempotencyKey { payer: parse_key_in_path(&payer)?, hash })
-    });
-    respond(report(&api, key, &uri).await)
+    respond(get_idempotency_key(&api, path, &uri).await)
 }
 
-async fn report(
+async fn get_idempotency_key(
     api: &Arc<Api>,
-    key: Result<IdempotencyKey, ApiError>,
+    path: Result<Path<(String, String)>, PathRejection>,
     uri: &Uri,
 ) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
-    let key = key?;
-    let user = api.read(move |query| query.transaction_with_key(&key)).await?;
-    report_of(api, user.found.ok_or(ApiError::NotFound)?).await
+    let Path((payer, hash)) = path.map_err(|_| malformed_path())?;
+    let hash = bare(&hash).parse().map_err(|_| malformed_path())?;
+    let key = IdempotencyKey { payer: parse_key_in_path(&payer)?, hash };
+    let id = api.read(move |query| query.transaction_with_key(&key)).await?.found;
+    report_status(api, id.ok_or(ApiError::NotFound)?).await
 }

@@ -23,12 +23,11 @@ use super::{
     federation::followed,
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
-    receipts::is_json,
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, error::ApiError, server::ServerShutdown, submit::check_open,
-    with_height,
+    Api, ApiState, PathSegment, body::require_json, error::ApiError, server::ServerShutdown,
+    submit::check_accepts_transactions, with_height,
 };
 
 const JSON_BYTES_MAX: usize = 4 << 20;
@@ -171,7 +170,7 @@ pub(super) async fn notices(
 ) -> Response {
     tokio::select! {
         answer = page(&api, request) => respond(answer),
-        () = shutdown.started() => ApiError::Stopping.v2(),
+        () = shutdown.started() => ApiError::Stopping.to_v2_response(),
     }
 }
 
@@ -233,7 +232,7 @@ async fn carried(api: &Arc<Api>, name: &str, request: Request) -> Result<Respons
     let (head, body) = request.into_parts();
     let mut received = api.bodies.read(&head, body, NoticePage::BYTES_MAX).await?;
     let chain = named(api, name, None).await?.link.chain;
-    check_open(api)?;
+    check_accepts_transactions(api)?;
     if let Some(why) = api.status.borrow().no_quorum_because.clone() {
         return Err(ApiError::NotCurrent(why));
     }
@@ -248,11 +247,8 @@ async fn carried(api: &Arc<Api>, name: &str, request: Request) -> Result<Respons
 
 async fn json_body(api: &Arc<Api>, request: Request) -> Result<Vec<u8>, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
-    if is_json(request.headers()) {
-        api.body(request, JSON_BYTES_MAX).await
-    } else {
-        Err(ApiError::MediaTypeJson)
-    }
+    require_json(request.headers())?;
+    api.body(request, JSON_BYTES_MAX).await
 }
 
 fn must_be(what: &str, why: &impl ToString) -> ApiError {

@@ -10,7 +10,7 @@ use axum::{
 use cairn_api_types::{Count, Explain, Page};
 use cairn_ledger::ids::Height;
 use cairn_query::{Query, StoreError};
-use cairn_search::{Explanation, PageToken, Row, SearchError, Selection};
+use cairn_search::{Explanation, PageToken, Row, Selection};
 use serde::Serialize;
 
 use super::{
@@ -186,16 +186,6 @@ pub async fn newest_searchable_height(api: &Arc<Api>) -> Result<Height, ApiError
         api.search.reaches(tip, NEARLY).await;
     }
     Ok(api.search.height()?)
-}
-
-impl From<SearchError> for ApiError {
-    fn from(error: SearchError) -> Self {
-        match error {
-            SearchError::Store(error) => error.into(),
-            SearchError::PageToken => Self::Cursor,
-            SearchError::TooMuch(advice) => Self::TooMuch(advice),
-        }
-    }
 }
 
 /// Reads the items of a page.

@@ -14,8 +14,8 @@ use cairn_api_types::{
 use cairn_ledger::{idempotency::IdempotencyKey, ids::TransactionId};
 use cairn_query::At;
 
-use super::{openapi::CommonFailures, parameters::QueryParameters, receipts::is_json, respond};
-use crate::{Api, ApiState, error::ApiError, with_height};
+use super::{openapi::CommonFailures, parameters::QueryParameters, respond};
+use crate::{Api, ApiState, body::require_json, error::ApiError, with_height};
 
 /// Look up many transactions
 ///
@@ -39,9 +39,7 @@ pub(super) async fn many(State(api): ApiState, request: Request) -> Response {
 
 async fn look_up(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
-    if !is_json(request.headers()) {
-        return Err(ApiError::MediaTypeJson);
-    }
+    require_json(request.headers())?;
     let asked =
         serde_json::from_slice::<Lookup>(&api.body(request, 1 << 20).await?).map_err(|why| {
             let wanted = format!("must have `ids` or `idempotency_keys`: {:.200}", why.to_string());

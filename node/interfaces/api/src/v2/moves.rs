@@ -89,7 +89,7 @@ pub(super) async fn one(
 ) -> Response {
     tokio::select! {
         answer = report(&api, &id, &uri) => respond(answer),
-        () = shutdown.started() => ApiError::Stopping.v2(),
+        () = shutdown.started() => ApiError::Stopping.to_v2_response(),
     }
 }
 

@@ -18,11 +18,10 @@ use serde_json::{Value, json};
 use utoipa::{IntoResponses, OpenApi};
 
 use super::{
-    super::{ApiState, PathSegment, error::ApiError},
     accounts, assets, batch, blocks, classes, digests, erasures, federation, idempotency, motions,
-    parameters::QueryParameters,
-    policy, receipts, related, select, stream, transactions,
+    parameters::QueryParameters, policy, receipts, related, select, stream, transactions,
 };
+use crate::{ApiState, PathSegment, error::ApiError};
 
 /// It does not exist.
 #[derive(IntoResponses)]
@@ -314,7 +313,7 @@ fn problem(description: &Value) -> Value {
 }
 
 /// The document as text, as stored in `docs/openapi.json`.
-pub(crate) fn text() -> String {
+pub(crate) fn document_text() -> String {
     format!("{:#}\n", document())
 }
 
@@ -329,10 +328,10 @@ pub(crate) fn text() -> String {
     responses((status = 200, description = "OpenAPI 3.1", body = Object), CommonFailures),
 )]
 pub(super) async fn openapi(State(api): ApiState, uri: Uri) -> Response {
-    static TEXT: LazyLock<String> = LazyLock::new(text);
+    static TEXT: LazyLock<String> = LazyLock::new(document_text);
     match QueryParameters::parse_and_wait(&api, &uri, &[]).await {
         Ok(_) => super::super::json_text(StatusCode::OK, TEXT.as_str()),
-        Err(failure) => failure.v2(),
+        Err(failure) => failure.to_v2_response(),
     }
 }
 
@@ -359,7 +358,7 @@ pub(super) async fn part(PathSegment(path): PathSegment) -> Response {
         document.to_string()
     });
     match path.as_str() {
-        "" => ApiError::NotFound.v2(),
+        "" => ApiError::NotFound.to_v2_response(),
         "openapi.json" => super::super::json_text(StatusCode::OK, DOCUMENT.as_str()),
         path => file(path),
     }
@@ -372,8 +371,8 @@ fn file(path: &str) -> Response {
     });
     let file = match utoipa_swagger_ui::serve(path, Arc::clone(&CONFIG)) {
         Ok(Some(file)) => file,
-        Ok(None) => return ApiError::NotFound.v2(),
-        Err(error) => return ApiError::Internal(error.to_string()).v2(),
+        Ok(None) => return ApiError::NotFound.to_v2_response(),
+        Err(error) => return ApiError::Internal(error.to_string()).to_v2_response(),
     };
     let headers = [
         (header::CONTENT_TYPE, file.content_type.as_str()),

@@ -151,7 +151,7 @@ pub(crate) async fn stored(api: &Arc<Api>, wanted: Height) -> Result<(), ApiErro
     if api.query.reaches(wanted, api.settings.height_timeout).await {
         return Ok(());
     }
-    Err(ApiError::HeightNotReached { wanted, stands: api.query.height() })
+    Err(ApiError::HeightNotReached { wanted, reached: api.query.height() })
 }
 
 /// Waits shortly until searches are complete up to a height.
@@ -160,10 +160,13 @@ pub(super) async fn searchable(api: &Arc<Api>, wanted: Height) -> Result<(), Api
     if api.search.reaches(wanted, api.settings.height_timeout).await {
         return Ok(());
     }
-    let stands = api.search.height()?;
-    Err(api.search.stalled_because().map_or(ApiError::HeightNotReached { wanted, stands }, |why| {
-        ApiError::StoreUnavailable(format!("its search index stays at block {stands}: {why}"))
-    }))
+    let reached = api.search.height()?;
+    Err(api.search.stalled_because().map_or(
+        ApiError::HeightNotReached { wanted, reached },
+        |why| {
+            ApiError::StoreUnavailable(format!("its search index stays at block {reached}: {why}"))
+        },
+    ))
 }
 
 pub(super) fn unknown(name: String, known: &[&str]) -> ApiError {
@@ -185,7 +188,12 @@ pub fn parse_public_key(name: &'static str, text: &str) -> Result<PublicKey, Api
     })
 }
 
-/// The same for a part of a path, where a text that resembles no key is not found.
+/// Parses the id of a transaction or an asset in a path. A malformed id is not found.
+pub(super) fn parse_id_in_path(text: &str) -> Result<TransactionId, ApiError> {
+    bare(text).parse().map_err(|_| malformed_path())
+}
+
+/// Parses a public key or an address in a path. A text that resembles neither is not found.
 pub fn parse_key_in_path(text: &str) -> Result<PublicKey, ApiError> {
     match parse_key(bare(text)) {
         Err(AddressError::NoKey) => Err(malformed_path()),

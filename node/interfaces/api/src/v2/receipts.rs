@@ -1,15 +1,15 @@
 //! Routes for the receipt of a place in a block, for the trust file of this chain, and to verify a
 //! receipt with it.
 //!
-//! The last is for clients that cannot run the verifier themselves (`cairn verify receipt`, or the
-//! WebAssembly module). Those that run it need not trust this validator.
+//! The route that verifies is for clients that cannot run the verifier themselves (`cairn verify receipt`, or
+//! the WebAssembly module). A client that runs the verifier need not trust this validator.
 
 use std::sync::Arc;
 
 use axum::{
     Json,
     extract::{Path, Request, State, rejection::PathRejection},
-    http::{HeaderMap, StatusCode, Uri, header},
+    http::{StatusCode, Uri, header},
     response::Response,
 };
 use cairn_api_types::{
@@ -19,46 +19,16 @@ use cairn_ledger::{
     block::Place,
     ids::{BlockId, ChainId, Height, TransactionId},
 };
+use cairn_query::{At, Query};
 use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
 
 use super::{
-    super::{Api, ApiState, error::ApiError, json_text, with_height},
     federation::followed,
     openapi::{CommonFailures, NotFound},
     parameters::{QueryParameters, parse_number, stored},
     respond,
 };
-use cairn_query::{At, Query};
-
-fn proof(proven: Proven) -> Proof {
-    let Proven { chain, chain_id, transaction_id, outcome, height, index, .. } = proven;
-    let Proven { block_id, time_ms, signers, signed_power, total_power, .. } = proven;
-    let recoveries = proven.recoveries.iter();
-    let recoveries =
-        recoveries.map(|it| Recovery { height: it.height, block_id: BlockId(it.block_id) });
-    let (outcome, refusal) = match outcome {
-        Outcome::Committed => (TransactionStatus::Committed, None),
-        Outcome::Refused { number, text } => {
-            (TransactionStatus::Refused, Some(Refusal { number, text }))
-        }
-    };
-    Proof {
-        valid: true,
-        chain,
-        chain_id: ChainId(chain_id),
-        transaction_id: transaction_id.map(TransactionId),
-        outcome,
-        refusal,
-        height,
-        index,
-        block_id: BlockId(block_id),
-        time_ms,
-        signers,
-        signed_power,
-        total_power,
-        recoveries: recoveries.collect(),
-    }
-}
+use crate::{Api, ApiState, body::require_json, error::ApiError, json_text, with_height};
 
 /// The receipt of a place in a block
 ///
@@ -81,28 +51,45 @@ pub(super) async fn at_place(
     path: Result<Path<(String, String)>, PathRejection>,
     uri: Uri,
 ) -> Response {
-    let place = path.ok().and_then(|Path((height, index))| {
-        Some(Place {
-            height: Height(parse_number(&height)?),
-            index: parse_number(&index)?.try_into().ok()?,
-        })
-    });
-    respond(receipt_at(&api, place, &uri).await)
+    let place = path.ok().and_then(|Path((height, index))| parse_place(&height, &index));
+    respond(get_receipt_at(&api, place, &uri).await)
 }
 
-async fn receipt_at(api: &Arc<Api>, place: Option<Place>, uri: &Uri) -> Result<Response, ApiError> {
-    let checkpoint = checkpoint(api, uri).await?.unwrap_or(Height(0));
+fn parse_place(height: &str, index: &str) -> Option<Place> {
+    let height = Height(parse_number(height)?);
+    let index = u32::try_from(parse_number(index)?).ok()?;
+    Some(Place { height, index })
+}
+
+/// `place` is `None` if the path is malformed.
+async fn get_receipt_at(
+    api: &Arc<Api>,
+    place: Option<Place>,
+    uri: &Uri,
+) -> Result<Response, ApiError> {
+    let checkpoint = parse_checkpoint(api, uri).await?.unwrap_or(Height(0));
     let place = place.ok_or(ApiError::NotFound)?;
-    let answer = api.read(move |query| {
-        let found = query.receipt_at(checkpoint, place)?;
-        Ok(At { height: query.height(), found })
-    });
-    let At { height, found } = answer.await?;
-    Ok(with_height(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
+    respond_with_receipt(api, checkpoint, place).await
 }
 
-/// The parameter `checkpoint` of a route that has no other.
-pub(super) async fn checkpoint(api: &Arc<Api>, uri: &Uri) -> Result<Option<Height>, ApiError> {
+/// Responds with the receipt of a place, for a trust file with this checkpoint.
+pub(super) async fn respond_with_receipt(
+    api: &Api,
+    checkpoint: Height,
+    place: Place,
+) -> Result<Response, ApiError> {
+    api.read_blocking(move |query| {
+        let receipt = query.receipt_at(checkpoint, place)?.ok_or(ApiError::NotFound)?;
+        Ok(with_height(query.height(), json_text(StatusCode::OK, receipt)))
+    })
+    .await
+}
+
+/// Parses the query of a route whose only parameter is `checkpoint`.
+pub(super) async fn parse_checkpoint(
+    api: &Arc<Api>,
+    uri: &Uri,
+) -> Result<Option<Height>, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &["checkpoint"]).await?.height("checkpoint")
 }
 
@@ -119,19 +106,19 @@ pub(super) async fn checkpoint(api: &Arc<Api>, uri: &Uri) -> Result<Option<Heigh
     responses((status = 200, description = "The trust file", body = Object), NotFound, CommonFailures),
 )]
 pub(super) async fn trust(State(api): ApiState, uri: Uri) -> Response {
-    respond(trust_file(&api, &uri).await)
+    respond(get_trust(&api, &uri).await)
 }
 
-async fn trust_file(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let checkpoint = checkpoint(api, uri).await?;
+async fn get_trust(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let checkpoint = parse_checkpoint(api, uri).await?;
     stored(api, checkpoint.unwrap_or(Height(0))).await?;
     let height = followed(api).await?;
-    let answer = api.read(move |query| {
-        let found = checkpoint
-            .map_or_else(|| Ok(Some(query.trust())), |it| query.trust_with_checkpoint(it))?;
-        Ok(At { height, found })
-    });
-    let trust = answer.await?.found.ok_or(ApiError::NotFound)?;
+    let trust = api
+        .read_blocking(move |query| match checkpoint {
+            Some(checkpoint) => query.trust_with_checkpoint(checkpoint)?.ok_or(ApiError::NotFound),
+            None => Ok(query.trust()),
+        })
+        .await?;
     Ok(with_height(height, json_text(StatusCode::OK, trust.to_json())))
 }
 
@@ -160,54 +147,82 @@ async fn trust_file(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     )
 )]
 pub(super) async fn verify(State(api): ApiState, request: Request) -> Response {
-    respond(judge(&api, request).await)
+    respond(verify_receipt(&api, request).await)
 }
 
-async fn judge(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
+async fn verify_receipt(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
-    if !is_json(request.headers()) {
-        return Err(ApiError::MediaTypeJson);
-    }
+    require_json(request.headers())?;
     let (head, body) = request.into_parts();
-    let received = api.bodies.read(&head, body, FILE_BYTES_MAX).await?;
-    if received.bytes.iter().all(u8::is_ascii_whitespace) {
+    let body = api.bodies.read(&head, body, FILE_BYTES_MAX).await?;
+    if body.bytes.iter().all(u8::is_ascii_whitespace) {
         return Err(ApiError::BodyEmpty);
     }
-    if received.bytes.trim_ascii_start().first() != Some(&b'{') {
+    if !body.bytes.trim_ascii_start().starts_with(b"{") {
         return Err(ApiError::ReceiptSyntax("a receipt is a JSON object".to_owned()));
     }
     followed(api).await?;
+    let verdict = api
+        .read_blocking(move |query| {
+            let verdict = make_verdict(query, &body.bytes)?;
+            Ok(At { height: query.height(), found: verdict })
+        })
+        .await?;
+    Ok(with_height(verdict.height, Json(verdict.found)))
+}
+
+fn make_verdict(query: &Query, receipt: &[u8]) -> Result<Verdict, ApiError> {
     // The trust file is parsed for each request, so that this is the same call as an auditor's.
-    let answer = api.read(move |query| {
-        let trust = Trust::read(query.trust().to_json().as_bytes());
-        let found = trust.map(|trust| trust.verify(&received.bytes).and_then(|it| own(query, it)));
-        Ok(At { height: query.height(), found })
-    });
-    let At { height, found } = answer.await?;
-    let verdict = match found.map_err(|error| ApiError::Internal(error.to_string()))? {
-        Ok(proven) => Verdict::Valid(proof(proven)),
+    let trust = Trust::read(query.trust().to_json().as_bytes())
+        .map_err(|error| ApiError::Internal(error.to_string()))?;
+    let proven = match trust.verify(receipt) {
+        Ok(proven) => proven,
         Err(VerifyError::Syntax { why, .. }) => return Err(ApiError::ReceiptSyntax(why)),
         Err(VerifyError::Field { field, wanted }) => {
-            Verdict::Invalid(Fault { valid: false, field, reason: wanted })
+            return Ok(Verdict::Invalid(Fault { valid: false, field, reason: wanted }));
         }
     };
-    Ok(with_height(height, Json(verdict)))
-}
-
-/// Keys of earlier validators can sign a receipt for another block than this validator has.
-fn own(query: &Query, proven: Proven) -> Result<Proven, VerifyError> {
-    let stored = query.header(Height(proven.height)).ok().flatten().map(|header| header.id());
-    match stored.filter(|id| id.0 != proven.block_id) {
-        None => Ok(proven),
-        Some(id) => Err(VerifyError::Field {
-            field: "receipt.header".to_owned(),
-            wanted: format!("this validator has another block at height {}: {id}", proven.height),
-        }),
+    // Keys of earlier validators can sign a receipt for another block than this validator has.
+    if let Ok(Some(header)) = query.header(Height(proven.height)) {
+        let stored_id = header.id();
+        if stored_id != BlockId(proven.block_id) {
+            let field = "receipt.header".to_owned();
+            let reason = format!(
+                "this validator has another block at height {}: {stored_id}",
+                proven.height
+            );
+            return Ok(Verdict::Invalid(Fault { valid: false, field, reason }));
+        }
     }
+    Ok(Verdict::Valid(to_proof(proven)))
 }
 
-pub(super) fn is_json(headers: &HeaderMap) -> bool {
-    let kind = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok());
-    let kind = kind.and_then(|kind| kind.split(';').next()).map(str::trim);
-    kind.is_some_and(|kind| kind.eq_ignore_ascii_case("application/json"))
+fn to_proof(proven: Proven) -> Proof {
+    let recoveries = proven
+        .recoveries
+        .iter()
+        .map(|recovery| Recovery { height: recovery.height, block_id: BlockId(recovery.block_id) })
+        .collect();
+    let (outcome, refusal) = match proven.outcome {
+        Outcome::Committed => (TransactionStatus::Committed, None),
+        Outcome::Refused { number, text } => {
+            (TransactionStatus::Refused, Some(Refusal { number, text }))
+        }
+    };
+    Proof {
+        valid: true,
+        chain: proven.chain,
+        chain_id: ChainId(proven.chain_id),
+        transaction_id: proven.transaction_id.map(TransactionId),
+        outcome,
+        refusal,
+        height: proven.height,
+        index: proven.index,
+        block_id: BlockId(proven.block_id),
+        time_ms: proven.time_ms,
+        signers: proven.signers,
+        signed_power: proven.signed_power,
+        total_power: proven.total_power,
+        recoveries,
+    }
 }

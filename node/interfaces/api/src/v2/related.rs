@@ -54,7 +54,7 @@ async fn with_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, Ap
     Ok(match read.await?.found {
         Some(report) => with_height(height, Json(report)),
         // A later height in the header would claim the absence from blocks that were not read.
-        None => with_height(height, ApiError::NotFound.v2()),
+        None => with_height(height, ApiError::NotFound.to_v2_response()),
     })
 }
 

@@ -6,32 +6,34 @@ use axum::{
     Json,
     extract::State,
     http::{StatusCode, Uri},
-    response::{IntoResponse, Response},
+    response::Response,
 };
-use cairn_api_types::{Report, TransactionStatus, erasures::Erased, schema};
-use cairn_base::text::bare;
+use cairn_api_types::{Report, TransactionStatus, schema};
 use cairn_ledger::{
     block::Place,
     erasure::mark_of,
     execution::Outcome,
     ids::{Height, TransactionId},
+    refusal::RecordedRefusal,
 };
+use cairn_query::{At, Decision, unreadable};
 use serde_json::value::RawValue;
 
 use super::{
-    super::{
-        Api, ApiState, PathSegment, certified::malformed_path, error::ApiError, json_text,
-        with_height,
-    },
     openapi::{CommonFailures, NotFound},
-    parameters::QueryParameters,
+    parameters::{QueryParameters, parse_id_in_path},
+    receipts::parse_checkpoint,
     respond,
 };
-use cairn_query::{At, Decision, unreadable};
+use crate::{Api, ApiState, PathSegment, certified, error::ApiError, json_text, with_height};
 
-/// A report on a single transaction, with an HTTP status.
-pub(super) fn alone(status: StatusCode, report: Report) -> Response {
-    with_height(report.as_of, (status, Json(report)).into_response())
+/// What this node knows about a transaction.
+#[derive(Debug)]
+pub struct KnownStatus {
+    /// Whether the transaction is in the mempool. A refused transaction can be pending again.
+    pub is_pending: bool,
+    /// The decision of a stored block.
+    pub decision: At<Option<Decision>>,
 }
 
 /// A transaction's status
@@ -47,73 +49,80 @@ pub(super) fn alone(status: StatusCode, report: Report) -> Response {
     responses((status = 200, description = "The status", body = Report), NotFound, CommonFailures),
 )]
 pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
-    respond(report_on(&api, &id, &uri).await)
+    respond(get_transaction(&api, &id, &uri).await)
 }
 
-async fn report_on(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_transaction(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
-    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
-    report_of(api, id).await
+    let id = parse_id_in_path(id)?;
+    report_status(api, id).await
 }
 
-/// The status of a transaction, with the transaction if it is committed.
-pub(super) async fn report_of(api: &Arc<Api>, id: TransactionId) -> Result<Response, ApiError> {
-    let (pending, answer) = read_status(api, id).await?;
-    let as_of = answer.height;
-    let report = match answer.found {
-        Some(Decision::Committed(Place { height, .. })) if height <= api.query.pruned_to() => {
-            return Err(ApiError::Pruned(format!(
-                "transaction {id} is committed in block {height}, which this node has pruned"
-            )));
-        }
-        Some(Decision::Committed(place)) => {
-            let mut report = Report::committed(id, place, as_of);
-            let (text, erased) = transaction(api, place).await?;
-            (report.transaction, report.erased) = (Some(text), erased);
-            report
-        }
-        // It was refused once, and has been submitted again.
-        _ if pending => Report::new(Some(id), TransactionStatus::Pending, as_of),
-        Some(Decision::Refused(place, why)) => {
-            let report = Report::refused(id, place, &why, as_of);
-            let erased = api.read(move |query| {
-                let mark = mark_of(&query.body_of(place)?, &Outcome::Refused(why));
-                Ok(At { height: as_of, found: mark.map(|it| query.explain_mark(it)) })
-            });
-            Report { erased: erased.await?.found, ..report }
+/// Responds with the status of a transaction, and with the transaction if it is committed.
+pub(super) async fn report_status(api: &Arc<Api>, id: TransactionId) -> Result<Response, ApiError> {
+    let KnownStatus { is_pending, decision } = read_status(api, id).await?;
+    let as_of = decision.height;
+    let report = match decision.found {
+        Some(Decision::Committed(place)) => report_committed(api, id, place, as_of).await?,
+        // This comes before a refusal, because a refused transaction may have been submitted again.
+        _ if is_pending => Report::new(Some(id), TransactionStatus::Pending, as_of),
+        Some(Decision::Refused(place, refusal)) => {
+            report_refused(api, id, place, refusal, as_of).await?
         }
         None => return Err(ApiError::missing("transaction", id, as_of)),
     };
     Ok(with_height(report.as_of, Json(report)))
 }
 
-async fn transaction(
-    api: &Arc<Api>,
+async fn report_committed(
+    api: &Api,
+    id: TransactionId,
     place: Place,
-) -> Result<(Box<RawValue>, Option<Erased>), ApiError> {
-    let read = api.read(move |query| {
+    as_of: Height,
+) -> Result<Report, ApiError> {
+    let height = place.height;
+    if height <= api.query.pruned_to() {
+        return Err(ApiError::Pruned(format!(
+            "transaction {id} is committed in block {height}, which this node has pruned"
+        )));
+    }
+    api.read_blocking(move |query| {
         let bytes = query.body_of(place)?;
-        let text = serde_json::from_slice(&bytes).map_err(|error| unreadable(place, error))?;
-        Ok(At { height: place.height, found: (text, query.erasure_of(&bytes)?) })
-    });
-    Ok(read.await?.found)
+        let text: Box<RawValue> =
+            serde_json::from_slice(&bytes).map_err(|error| unreadable(place, error))?;
+        let erased = query.erasure_of(&bytes)?;
+        Ok(Report { transaction: Some(text), erased, ..Report::committed(id, place, as_of) })
+    })
+    .await
 }
 
-/// Whether the transaction is pending, and the decision on it. The mempool must be asked first: a
-/// transaction that leaves it after that is in the store already.
-pub async fn read_status(
-    api: &Arc<Api>,
+async fn report_refused(
+    api: &Api,
     id: TransactionId,
-) -> Result<(bool, At<Option<Decision>>), ApiError> {
-    // Validators differ in what is pending, and a later commit hides a refusal.
-    if let Some(height) = crate::certified::pinned() {
-        let committed = api.read(move |query| {
-            Ok(At { height, found: query.committed_at(&id, height)?.map(Decision::Committed) })
-        });
-        return Ok((false, committed.await?));
+    place: Place,
+    refusal: RecordedRefusal,
+    as_of: Height,
+) -> Result<Report, ApiError> {
+    api.read_blocking(move |query| {
+        let report = Report::refused(id, place, &refusal, as_of);
+        let mark = mark_of(&query.body_of(place)?, &Outcome::Refused(refusal));
+        Ok(Report { erased: mark.map(|mark| query.explain_mark(mark)), ..report })
+    })
+    .await
+}
+
+/// Looks a transaction up in the mempool and in the store.
+pub async fn read_status(api: &Arc<Api>, id: TransactionId) -> Result<KnownStatus, ApiError> {
+    // A certified read reports only commits: validators differ in what is pending, and a later commit hides a refusal.
+    if let Some(height) = certified::pinned() {
+        let place = api.read_blocking(move |query| Ok(query.committed_at(&id, height)?)).await?;
+        let decision = At { height, found: place.map(Decision::Committed) };
+        return Ok(KnownStatus { is_pending: false, decision });
     }
-    let pending = api.mempool.is_pending(&id);
-    Ok((pending, api.read(move |query| query.decision(&id)).await?))
+    // The mempool is asked first: a transaction that leaves it after that is in the store already.
+    let is_pending = api.mempool.is_pending(&id);
+    let decision = api.read(move |query| query.decision(&id)).await?;
+    Ok(KnownStatus { is_pending, decision })
 }
 
 /// A transaction's receipt
@@ -140,17 +149,18 @@ pub(super) async fn receipt(
     PathSegment(id): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(receipt_for(&api, &id, &uri).await)
+    respond(get_receipt(&api, &id, &uri).await)
 }
 
-async fn receipt_for(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let checkpoint = super::receipts::checkpoint(api, uri).await?.unwrap_or(Height(0));
-    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
-    let pending = api.mempool.is_pending(&id);
-    let answer = api.read(move |query| query.receipt_from(checkpoint, &id)).await?;
-    match answer.found {
-        Some(text) => Ok(with_height(answer.height, json_text(StatusCode::OK, text))),
-        None if pending => Err(ApiError::StillPending(id)),
-        None => Err(ApiError::missing("transaction", id, answer.height)),
+async fn get_receipt(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let checkpoint = parse_checkpoint(api, uri).await?.unwrap_or(Height(0));
+    let id = parse_id_in_path(id)?;
+    let is_pending = api.mempool.is_pending(&id);
+    let At { height, found: receipt } =
+        api.read(move |query| query.receipt_from(checkpoint, &id)).await?;
+    match receipt {
+        Some(text) => Ok(with_height(height, json_text(StatusCode::OK, text))),
+        None if is_pending => Err(ApiError::StillPending(id)),
+        None => Err(ApiError::missing("transaction", id, height)),
     }
 }

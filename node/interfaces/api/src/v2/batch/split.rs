@@ -7,16 +7,16 @@ use std::ops::Range;
 
 use memchr::memchr2;
 
-/// Position and description of an error in a list.
+/// Why a body is no JSON array, and at which byte.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct NotAList {
-    pub(super) what: &'static str,
-    pub(super) at: usize,
+pub(super) struct ListSyntaxError {
+    pub(super) problem: &'static str,
+    pub(super) offset: usize,
 }
 
 /// The form of a body.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum BodyForm {
     /// `{…}`: one transaction.
     Object,
     /// `[{…},{…}]`.
@@ -25,47 +25,53 @@ pub(super) enum Form {
     Lines,
 }
 
-/// The form of a body by its first character, and by its Content-Type (`lines`).
-pub(super) fn form(bytes: &[u8], lines: bool) -> Form {
-    match bytes.get(skip_space(bytes, 0)) {
-        Some(b'[') => Form::Array,
-        _ if lines => Form::Lines,
-        _ => Form::Object,
+impl BodyForm {
+    /// A body that begins with `[` is an array, whatever its `Content-Type` says.
+    pub(super) fn detect(bytes: &[u8], is_ndjson: bool) -> Self {
+        if bytes.get(skip_space(bytes, 0)) == Some(&b'[') {
+            Self::Array
+        } else if is_ndjson {
+            Self::Lines
+        } else {
+            Self::Object
+        }
     }
 }
 
-/// The items of an array. They may be any JSON values, so that one that is no transaction is refused
-/// alone. At most `most + 1` are returned, so that the caller can detect
-/// too many.
-pub(super) fn array(bytes: &[u8], most: usize) -> Result<Vec<Range<usize>>, NotAList> {
+/// Returns the byte range of each item of an array. An item may be any JSON value, so that one that is no
+/// transaction is refused alone. At most `items_max + 1` are returned, so that the caller can detect too many.
+pub(super) fn split_array(
+    bytes: &[u8],
+    items_max: usize,
+) -> Result<Vec<Range<usize>>, ListSyntaxError> {
     let mut items = Vec::new();
-    let mut at = skip_space(bytes, 0);
-    at = expect(bytes, at, b'[', "`[` was expected")?;
-    at = skip_space(bytes, at);
-    if bytes.get(at) == Some(&b']') {
-        ends(bytes, at + 1)?;
+    let mut offset = skip_space(bytes, 0);
+    offset = expect_byte(bytes, offset, b'[', "`[` was expected")?;
+    offset = skip_space(bytes, offset);
+    if bytes.get(offset) == Some(&b']') {
+        expect_end(bytes, offset + 1)?;
         return Ok(items);
     }
     loop {
-        let end = value_end(bytes, at)?;
-        items.push(at..end);
-        if items.len() > most {
+        let end = value_end(bytes, offset)?;
+        items.push(offset..end);
+        if items.len() > items_max {
             return Ok(items);
         }
-        at = skip_space(bytes, end);
-        match bytes.get(at) {
-            Some(b',') => at = skip_space(bytes, at + 1),
+        offset = skip_space(bytes, end);
+        match bytes.get(offset) {
+            Some(b',') => offset = skip_space(bytes, offset + 1),
             Some(b']') => break,
-            _ => return Err(NotAList { what: "`,` or `]` was expected", at }),
+            _ => return Err(ListSyntaxError { problem: "`,` or `]` was expected", offset }),
         }
     }
-    ends(bytes, at + 1)?;
+    expect_end(bytes, offset + 1)?;
     Ok(items)
 }
 
-/// The lines that are not blank. At most `most + 1` are returned, so that the caller can detect too
-/// many.
-pub(super) fn lines(bytes: &[u8], most: usize) -> Vec<Range<usize>> {
+/// Returns the byte range of each line that is not blank. At most `items_max + 1` are returned, so that the caller
+/// can detect too many.
+pub(super) fn split_lines(bytes: &[u8], items_max: usize) -> Vec<Range<usize>> {
     let mut items = Vec::new();
     let mut start = 0;
     for line in bytes.split(|byte| *byte == b'\n') {
@@ -73,7 +79,7 @@ pub(super) fn lines(bytes: &[u8], most: usize) -> Vec<Range<usize>> {
         if skip_space(line, 0) < line.len() {
             items.push(start..end);
         }
-        if items.len() > most {
+        if items.len() > items_max {
             break;
         }
         start = end + 1;
@@ -81,70 +87,84 @@ pub(super) fn lines(bytes: &[u8], most: usize) -> Vec<Range<usize>> {
     items
 }
 
-fn skip_space(bytes: &[u8], mut at: usize) -> usize {
-    while matches!(bytes.get(at), Some(b' ' | b'\t' | b'\r' | b'\n')) {
-        at += 1;
+fn skip_space(bytes: &[u8], mut offset: usize) -> usize {
+    while matches!(bytes.get(offset), Some(b' ' | b'\t' | b'\r' | b'\n')) {
+        offset += 1;
     }
-    at
+    offset
 }
 
-fn expect(bytes: &[u8], at: usize, byte: u8, what: &'static str) -> Result<usize, NotAList> {
-    if bytes.get(at) == Some(&byte) { Ok(at + 1) } else { Err(NotAList { what, at }) }
+/// Returns the offset after `byte`, which must be at `offset`.
+fn expect_byte(
+    bytes: &[u8],
+    offset: usize,
+    byte: u8,
+    problem: &'static str,
+) -> Result<usize, ListSyntaxError> {
+    if bytes.get(offset) == Some(&byte) {
+        Ok(offset + 1)
+    } else {
+        Err(ListSyntaxError { problem, offset })
+    }
 }
 
-fn ends(bytes: &[u8], at: usize) -> Result<(), NotAList> {
-    let at = skip_space(bytes, at);
-    if at == bytes.len() { Ok(()) } else { Err(NotAList { what: "the end was expected", at }) }
+fn expect_end(bytes: &[u8], offset: usize) -> Result<(), ListSyntaxError> {
+    let offset = skip_space(bytes, offset);
+    if offset == bytes.len() {
+        Ok(())
+    } else {
+        Err(ListSyntaxError { problem: "the end was expected", offset })
+    }
 }
 
 /// The position after the value at `start`: an object, an array, a string, a number or a word.
-fn value_end(bytes: &[u8], start: usize) -> Result<usize, NotAList> {
-    let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
-    let mut at = start + 1;
+fn value_end(bytes: &[u8], start: usize) -> Result<usize, ListSyntaxError> {
+    let is_word_byte = |byte: &u8| byte.is_ascii_alphanumeric() || b"+-.".contains(byte);
+    let mut offset = start + 1;
     match bytes.get(start) {
         Some(b'{' | b'[') => {}
         Some(b'"') => {
-            let no_end = NotAList { what: "a string has no end", at };
-            return string_end(bytes, at).ok_or(no_end);
+            let no_end = ListSyntaxError { problem: "a string has no end", offset };
+            return string_end(bytes, offset).ok_or(no_end);
         }
-        Some(byte) if is_of_word(byte) => {
+        Some(byte) if is_word_byte(byte) => {
             let rest = &bytes[start..];
-            let length = rest.iter().position(|byte| !is_of_word(byte)).unwrap_or(rest.len());
+            let length = rest.iter().position(|byte| !is_word_byte(byte)).unwrap_or(rest.len());
             return Ok(start + length);
         }
-        _ => return Err(NotAList { what: "a transaction was expected", at: start }),
+        _ => return Err(ListSyntaxError { problem: "a transaction was expected", offset: start }),
     }
     let mut depth = 1_usize;
-    while let Some(byte) = bytes.get(at) {
-        at += 1;
+    while let Some(byte) = bytes.get(offset) {
+        offset += 1;
         match byte {
             b'"' => {
-                let no_end = NotAList { what: "a string has no end", at };
-                at = string_end(bytes, at).ok_or(no_end)?;
+                let no_end = ListSyntaxError { problem: "a string has no end", offset };
+                offset = string_end(bytes, offset).ok_or(no_end)?;
             }
             b'{' | b'[' => depth += 1,
             b'}' | b']' => {
                 depth -= 1;
                 if depth == 0 {
-                    return Ok(at);
+                    return Ok(offset);
                 }
             }
             _ => {}
         }
     }
-    Err(NotAList { what: "a value has no end", at: start })
+    Err(ListSyntaxError { problem: "a value has no end", offset: start })
 }
 
 /// The position after the quote that closes the string whose text begins at `start`; `None` if
 /// there is none.
 fn string_end(bytes: &[u8], start: usize) -> Option<usize> {
-    let mut at = start;
+    let mut offset = start;
     loop {
-        at += memchr2(b'"', b'\\', bytes.get(at..)?)?;
-        if bytes[at] == b'"' {
-            return Some(at + 1);
+        offset += memchr2(b'"', b'\\', bytes.get(offset..)?)?;
+        if bytes[offset] == b'"' {
+            return Some(offset + 1);
         }
-        at += 2;
+        offset += 2;
     }
 }
 
@@ -155,9 +175,9 @@ mod tests {
     use super::*;
 
     fn texts(body: &str) -> Result<Vec<&str>, usize> {
-        match array(body.as_bytes(), 100) {
+        match split_array(body.as_bytes(), 100) {
             Ok(items) => Ok(items.into_iter().map(|item| &body[item]).collect()),
-            Err(not) => Err(not.at),
+            Err(error) => Err(error.offset),
         }
     }
 
@@ -196,21 +216,21 @@ mod tests {
     #[test]
     fn blank_lines_hold_nothing() {
         let body = b"{\"a\":1}\n\n  \r\n{\"b\":2}";
-        let items = lines(body, 100);
+        let items = split_lines(body, 100);
         let texts: Vec<&[u8]> = items.into_iter().map(|item| &body[item]).collect();
         assert_eq!(texts, [&b"{\"a\":1}"[..], b"{\"b\":2}"]);
     }
 
     #[test]
     fn splitting_stops_one_item_after_the_limit() {
-        assert_eq!(array(b"[{},{},{},{},{}]", 2).unwrap().len(), 3);
-        assert_eq!(lines(b"{}\n{}\n{}\n{}\n{}", 2).len(), 3);
+        assert_eq!(split_array(b"[{},{},{},{},{}]", 2).unwrap().len(), 3);
+        assert_eq!(split_lines(b"{}\n{}\n{}\n{}\n{}", 2).len(), 3);
     }
 
     proptest! {
         #[test]
         fn any_bytes_are_cut_within_their_bounds_or_refused(bytes: Vec<u8>) {
-            for item in array(&bytes, 10).unwrap_or_default().into_iter().chain(lines(&bytes, 10)) {
+            for item in split_array(&bytes, 10).unwrap_or_default().into_iter().chain(split_lines(&bytes, 10)) {
                 prop_assert!(item.start <= item.end && item.end <= bytes.len());
             }
         }

@@ -1,0 +1,197 @@
+//! The steps that every request passes, before and after its handler.
+//!
+//! [`handle_request`] starts the request's log, checks access, and checks that this node's ledger is current.
+//! It then runs the handler within a time limit, and adds the common headers to the response.
+
+use std::{
+    collections::HashMap,
+    sync::{Arc, LazyLock},
+};
+
+use axum::{
+    extract::{MatchedPath, Request, State},
+    http::{HeaderValue, Method, header},
+    middleware::Next,
+    response::Response,
+};
+use parking_lot::RwLock;
+use tokio::time::timeout;
+
+use crate::{
+    Api, ApiState, HEIGHT,
+    access::{
+        log::{self, RequestLog},
+        origins::answer_preflight,
+    },
+    certified,
+    error::ApiError,
+    event_source, pruned, v1,
+};
+
+/// The labels of the routes whose responses do not depend on the height of the ledger.
+const ROUTES_WITHOUT_HEIGHT: &[&str] = &[
+    "root",
+    "other",
+    "v1",
+    "v1/validators",
+    "v2",
+    "v2/docs",
+    "v2/openapi.json",
+    "v2/receipts/verify",
+    "v2/status",
+    "v2/validators",
+];
+
+/// The middleware around all routes.
+pub(crate) async fn handle_request(State(api): ApiState, request: Request, next: Next) -> Response {
+    let settings = api.settings.access.settings();
+    let mut request_log = RequestLog::begin(&request, route_label(&request), settings.log);
+    let origin = request.headers().get(header::ORIGIN).cloned();
+    let is_event_source = event_source::is_event_source(&request);
+    let interface = Interface::from_path(&api, request.uri().path());
+    let page_uri = match interface {
+        Interface::Page => Some(request.uri().clone()),
+        Interface::V1 | Interface::V2 => None,
+    };
+
+    // Failures read the request's id and the holders of pruned history from these two scopes.
+    let context = request_log.context();
+    let responding = log::scope(context, respond(&api, interface, &mut request_log, request, next));
+    let mut response = pruned::CURRENT_API.scope(Arc::clone(&api), responding).await;
+
+    if is_event_source {
+        response = event_source::turn_failure_into_retry(response).await;
+    }
+    if let Some(page_uri) = page_uri {
+        response = api.pages.finish(page_uri.path(), response).await;
+    }
+    let headers = response.headers_mut();
+    settings.origins.add_headers(origin.as_ref(), headers);
+    headers.entry(HEIGHT).or_insert_with(|| HeaderValue::from(api.query.height().0));
+    if interface == Interface::V1 {
+        v1::set_reason_phrase(&mut response);
+    }
+    request_log.end(response, &api.metrics)
+}
+
+/// Answers a request whose path matches no route.
+pub(crate) async fn not_found(State(api): ApiState, request: Request) -> Response {
+    Interface::from_path(&api, request.uri().path()).failure_response(&api, &ApiError::NotFound)
+}
+
+/// Answers a request whose route does not have its method.
+pub(crate) async fn method_not_allowed(State(api): ApiState, request: Request) -> Response {
+    let path = request.uri().path();
+    let is_write = request.method() == Method::POST && path.starts_with("/api/v2/");
+    let failure = if is_write { ApiError::NotWritable } else { ApiError::MethodNotAllowed };
+    Interface::from_path(&api, path).failure_response(&api, &failure)
+}
+
+async fn respond(
+    api: &Arc<Api>,
+    interface: Interface,
+    request_log: &mut RequestLog,
+    request: Request,
+    next: Next,
+) -> Response {
+    if request.method() == Method::OPTIONS {
+        return answer_preflight(&request);
+    }
+    match check_and_run_handler(api, request_log, request, next).await {
+        Ok(response) => response,
+        Err(failure) => interface.failure_response(api, &failure),
+    }
+}
+
+async fn check_and_run_handler(
+    api: &Arc<Api>,
+    request_log: &mut RequestLog,
+    mut request: Request,
+    next: Next,
+) -> Result<Response, ApiError> {
+    let access = &api.settings.access;
+    access.settings().origins.check(&request)?;
+    let _permit = access.admit(&mut request, request_log, Some(api.pages)).await?;
+
+    let route = request_log.context().route();
+    let reads_ledger = !ROUTES_WITHOUT_HEIGHT.contains(&route)
+        && !api.pages.is_public(request.uri().path().trim_end_matches('/'));
+    if reads_ledger {
+        check_ledger_is_current(api, route).await?;
+    }
+
+    let request_timeout = access.settings().request_timeout;
+    match timeout(request_timeout, certified::intercept(api, request, next)).await {
+        Ok(result) => result,
+        Err(_) => Err(ApiError::RequestTimeout(request_timeout.as_secs())),
+    }
+}
+
+/// Fails while this node knows that its blocks would give an outdated answer.
+async fn check_ledger_is_current(api: &Api, route: &str) -> Result<(), ApiError> {
+    let height = api.query.height();
+    if height < api.highest_stored_height {
+        return Err(ApiError::rolled_back(height, api.highest_stored_height));
+    }
+    if let Some(reason) = api.quorum_height.lacks_blocks_because() {
+        return Err(ApiError::NotCurrent(reason));
+    }
+    // Readers of the feed verify its blocks, and compare several sources.
+    if route != "v2/feed"
+        && let Some(reason) = api.quorum_height.stale_because().await
+    {
+        return Err(ApiError::ObserverBehind(reason));
+    }
+    Ok(())
+}
+
+/// The interface that a path belongs to. Each has its own format of failures.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Interface {
+    V1,
+    V2,
+    /// The web pages of the explorer.
+    Page,
+}
+
+impl Interface {
+    fn from_path(api: &Api, path: &str) -> Self {
+        if path.starts_with("/api/v2") {
+            Self::V2
+        } else if api.pages.is_page(path) {
+            Self::Page
+        } else {
+            Self::V1
+        }
+    }
+
+    fn failure_response(self, api: &Api, failure: &ApiError) -> Response {
+        match self {
+            Self::Page if api.settings.access.settings().explorer => {
+                api.pages.failure(api, failure)
+            }
+            Self::V1 | Self::Page => failure.to_v1_response(),
+            Self::V2 => failure.to_v2_response(),
+        }
+    }
+}
+
+/// The label of a route in metrics, logs and traces: its pattern without `/api/` and braces.
+/// Requests without a matching route have the label `other`, so that clients cannot create labels.
+fn route_label(request: &Request) -> &'static str {
+    static LABELS: LazyLock<RwLock<HashMap<String, &'static str>>> = LazyLock::new(RwLock::default);
+    let Some(matched) = request.extensions().get::<MatchedPath>() else { return "other" };
+    let pattern = matched.as_str();
+    if let Some(label) = LABELS.read().get(pattern) {
+        return label;
+    }
+    let label = match pattern.trim_matches('/').trim_start_matches("api/") {
+        "" => "root",
+        "v1/streams/valid_transactions" => "v1/streams",
+        "v2/docs/{*file}" => "v2/docs",
+        // The leak is bounded, because `LABELS` keeps one label for each route.
+        other => other.replace(['{', '}'], "").leak(),
+    };
+    LABELS.write().insert(pattern.to_owned(), label);
+    label
+}
