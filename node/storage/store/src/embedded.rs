@@ -56,7 +56,7 @@ use crate::{
     threads::Workers,
 };
 
-/// Its files and directories in the data directory.
+/// The store's files and directories in the data directory. `index/directory.rs` explains those of the index.
 const FILES: [&str; 9] = [
     "index-partial",
     "index-new",
@@ -106,9 +106,9 @@ impl Embedded {
     pub fn open(
         directory: &Path,
         genesis: Arc<Genesis>,
-        damaged: DamagedBlocks,
+        on_damage: DamagedBlocks,
     ) -> Result<Self, StoreError> {
-        Self::open_recording(directory, genesis, damaged, None, &Findings::ignored())
+        Self::open_recording(directory, genesis, on_damage, None, &Findings::ignored())
     }
 
     /// Like [`Embedded::open`], and adds to `findings` what is wrong, now and later. With `backup`, a pruned
@@ -119,12 +119,12 @@ impl Embedded {
     pub fn open_recording(
         directory: &Path,
         genesis: Arc<Genesis>,
-        damaged: DamagedBlocks,
+        on_damage: DamagedBlocks,
         backup: Option<BackupBlocks>,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let options = Options::default();
-        let opened = Opened::open(directory, genesis, damaged, backup, options, findings)?;
+        let opened = Opened::open(directory, genesis, on_damage, backup, options, findings)?;
         Self::start(opened, options, findings)
     }
 
@@ -138,6 +138,8 @@ impl Embedded {
     ) -> Result<Self, StoreError> {
         let options = Options::default();
         let findings = &Findings::ignored();
+        // This store is the copy in a change of stores. No peer repairs a copy, so damage fails the opening.
+        // Damage that is found after the switch is repaired from peers like any other.
         let has_peers = genesis.validators().len() > 1;
         let mut opened =
             Opened::read(directory, genesis, DamagedBlocks::Refuse, options, findings)?;
@@ -193,7 +195,7 @@ impl Embedded {
         Ok(store)
     }
 
-    /// Gives the index the blocks before its snapshot that the log has.
+    /// Adds the blocks to the index that the log has, and that the index has not read: those before its snapshot.
     fn index_stored_blocks(&self) -> Result<(), StoreError> {
         let unread = self.index.index().progress(|progress| progress.unread.clone());
         let first_kept = self.blocks.pruned_to().next();
@@ -201,6 +203,7 @@ impl Embedded {
             unread.into_iter().flat_map(|range| range.start.max(first_kept).0..range.end.0);
         for height in heights.map(Height).filter(|height| !self.blocks.lacks(*height)) {
             match self.index.add_stored_block(height) {
+                // A damaged block is now listed for a repair, which adds it to the index.
                 Ok(()) | Err(StoreError::Damaged { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -268,6 +271,8 @@ impl Maintenance for Embedded {
     fn scrub(&self) -> Result<(), StoreError> {
         self.scrub.run(&Pace::at_once());
         self.index.wait_for_repairs()?;
+        // The next opening reads no old block. It learns of the damage because these blocks lose their places. Without
+        // peers they keep them, because a store that lacks a block would not open.
         if self.blocks.has_peers {
             let _rewriting = self.blocks.rewriting();
             for height in self.damaged() {
@@ -323,6 +328,7 @@ impl Maintenance for Embedded {
     }
 
     fn block_bytes(&self) -> u64 {
+        // The trait has no error for this, so the size is 0 while the places cannot be read.
         self.blocks.log().kept_bytes().unwrap_or_default()
     }
 }
@@ -336,8 +342,9 @@ impl Snapshots for Embedded {
         self.index.chunk(height, range)
     }
 
-    /// After a crash before the draft is finished, the store opens at its old height, because the blocks after that
-    /// are missing.
+    /// Builds a draft of the new index, appends the block `last` to the log, and then puts the draft in place. After a
+    /// crash before the draft is finished, the store opens at its old height, because the blocks after that are
+    /// missing.
     fn install(
         &self,
         last: &Block,
@@ -351,6 +358,7 @@ impl Snapshots for Embedded {
         self.blocks.damage().absent.insert_all(skipped);
         self.blocks.append(last)?;
         draft.finish()?;
+        // The store begins anew, so the blocks that it had pruned become absent like all others before the snapshot.
         self.blocks.set_pruned(Height(0))?;
         self.index.take_draft(&last.header, state)?;
         self.index_stored_blocks()?;

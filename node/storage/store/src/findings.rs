@@ -155,6 +155,14 @@ pub enum DamagedBlocks {
     Fetch,
 }
 
+impl DamagedBlocks {
+    /// Whether peers will send the blocks that the store lacks. A command that opens the store of a stopped validator
+    /// has no peers in this sense.
+    pub(crate) fn has_peers(self) -> bool {
+        self == Self::Fetch
+    }
+}
+
 /// What was checked, damaged and repaired since the start.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct DamageCounts {

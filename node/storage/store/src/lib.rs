@@ -13,6 +13,18 @@
 //! The first two keep the state in the same kind of index (`index.rs`), on the validator's volume. The blocks are the
 //! source of truth: the index follows from them, and is written behind the commits.
 //!
+//! # Terms
+//!
+//! | term | meaning |
+//! |---|---|
+//! | tip | the last committed block |
+//! | pruned block | an old block that the node has removed on purpose |
+//! | damaged block | a block that the store should have, and cannot read |
+//! | snapshot | the state after a block, which a validator that joins installs instead of executing all blocks |
+//! | absent block | a block before such a snapshot that the store has not fetched yet |
+//! | scrub | a pass over all stored data, which finds damage while it can still be repaired |
+//! | the past | the part of the state's hash that protocol 4 adds: see [`add_past`] |
+//!
 //! # The path of a commit
 //!
 //! [`StoreWriter::commit`] gets a decided block, and the changes that its execution has computed. Both durable stores
@@ -30,10 +42,6 @@
 //!
 //! Damaged files, and data from peers or backups, cause a [`StoreError`]. An assertion checks only what this process
 //! has computed itself.
-
-use std::sync::Arc;
-
-use cairn_ledger::genesis::Genesis;
 
 mod backup_blocks;
 mod block_cache;
@@ -94,6 +102,3 @@ pub use traits::{
     BlockWithChanges, Maintenance, Snapshots, Store, StoreReader, StoreStatus, StoreWriter,
     TipAndState,
 };
-
-/// The genesis, which is needed to verify blocks.
-pub type Chain = Arc<Genesis>;

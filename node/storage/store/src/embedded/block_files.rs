@@ -1,5 +1,7 @@
 //! The stored blocks: the log, a cache in front of it, and the blocks that it lacks. Damage is
 //! detected when a block is read, and the block is replaced by the copy of a peer.
+//!
+//! `embedded/damage.rs` lists the blocks that the log lacks.
 
 use std::{
     path::{Path, PathBuf},
@@ -34,7 +36,8 @@ pub(super) struct BlockFiles {
     directory: PathBuf,
     log: Log,
     recent: Mutex<BlockCache>,
-    /// How often stored blocks have changed. It rises under the lock of `recent`.
+    /// How often stored blocks have changed. A reader compares it before it caches a block, so that the cache never
+    /// gets the earlier form of an erased one. It rises under the lock of `recent`.
     revision: AtomicU64,
     rewriting: Mutex<()>,
     damage: Mutex<Damage>,
@@ -118,6 +121,7 @@ impl BlockFiles {
         pruned::write(&self.directory, self.log.pruned_to())
     }
 
+    /// See [`crate::Maintenance::distrust`].
     pub(super) fn distrust(&self, height: Height) {
         let mut damage = self.damage();
         if self.log.kept().contains(&height) && !damage.absent.contains(height) {
@@ -224,6 +228,8 @@ impl BlockFiles {
         })
     }
 
+    /// Lists a block as damaged. Of several consecutive damaged blocks only the first is logged. A block that was
+    /// pruned meanwhile needs no repair.
     pub(super) fn report_damage(&self, height: Height, error: &StoreError) {
         let mut damage = self.damage.lock();
         if height <= self.log.pruned_to() || !damage.add(height) {
@@ -251,6 +257,8 @@ impl BlockFiles {
             return Ok(false);
         }
         certified::check(block, &self.genesis)?;
+        // The block must fit between its stored neighbours, as far as these can be read. Its certificate proves it in
+        // any case.
         let parent_height = Height(height.0 - 1);
         let stored_parent =
             self.read_header(parent_height).ok().flatten().map(|header| header.id());
@@ -258,6 +266,7 @@ impl BlockFiles {
         check_same_id(parent_height, stored_parent, block.header.parent)?;
         let payload = packed_block::pack(block, self.genesis.validators().len());
         let _rewriting = self.rewriting();
+        // Another thread may have repaired or pruned the block during the checks.
         if !self.lacks(height) {
             return Ok(false);
         }

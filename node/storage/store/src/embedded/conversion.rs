@@ -9,13 +9,13 @@ use std::{fs, path::Path};
 use cairn_ledger::ids::Height;
 
 use super::{
-    opening::Opening,
+    opening::{NO_RESET, Opening},
     replay::BlockReader,
     segments::{Span, places, pruned},
     temporary_copy,
 };
 use crate::{
-    DamagedBlocks, StoreError,
+    StoreError,
     files::{corrupt, read_error, remove_if_there, remove_tree},
     index::{
         Progress,
@@ -26,9 +26,11 @@ use crate::{
 
 /// The name of the earlier directory with the state.
 pub(super) const SNAPSHOT: &str = "snapshot";
+/// The name of the earlier file with the places of repaired blocks.
 const MOVED: &str = "moved";
 
-/// Does nothing if the directory is of this version. Raises `pruned_to` if the earlier index knows of more pruned blocks.
+/// Converts or removes the files of an earlier version, if the directory has any. `pruned_to` is raised if the earlier
+/// index knows of more pruned blocks.
 pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
     let index_directory = &opening.index_directory;
     let has_only_earlier_state =
@@ -41,12 +43,10 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
                 return Err(index_directory.irreplaceable(&error));
             }
             // The earlier files may be the only record of the lost blocks, and no peer would bring these back.
-            Err(error)
-                if opening.damaged == DamagedBlocks::Refuse && is_of_log(opening, &error) =>
-            {
+            Err(error) if !opening.on_damage.has_peers() && is_of_log(opening, &error) => {
                 return Err(error);
             }
-            // The blocks rebuild the index.
+            // No block is pruned, so the index is rebuilt from the blocks instead of being converted.
             Err(StoreError::Corrupt { .. }) => {}
             Err(error) => return Err(error),
         }
@@ -54,7 +54,8 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
             index_directory.remove()?;
         }
     }
-    // The earlier index of a pruned store may be missing now, and be put back.
+    // A pruned store whose index is missing keeps the other earlier files: the operator may put the earlier index back,
+    // and its conversion needs them.
     if *pruned_to == Height(0) || index_directory.path.exists() {
         remove_earlier_files(opening)
     } else {
@@ -66,17 +67,20 @@ fn is_of_log(opening: &Opening<'_>, error: &StoreError) -> bool {
     matches!(error, StoreError::Corrupt { path, .. } if Path::new(path).starts_with(opening.blocks))
 }
 
-/// Removes all but the earlier index.
+/// Removes the files of the earlier version, except its index.
 pub(super) fn remove_earlier_files(opening: &Opening<'_>) -> Result<(), StoreError> {
     remove_tree(&opening.index_directory.path.with_file_name(SNAPSHOT))?;
     remove_tree(&opening.index_directory.path.with_file_name(temporary_copy::NAME))?;
     remove_if_there(&opening.blocks.join(MOVED))
 }
 
+/// Builds the new index from the earlier state (`saved`) and the earlier index (`tree`). If all blocks are intact it
+/// builds none, because a replay of the blocks gives a complete one.
 fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
     let path = opening.index_directory.path.with_file_name(SNAPSHOT);
     let saved = SavedState::read(&path, opening.genesis.chain());
-    // The state and the tree each know of committed blocks, also if the other is unusable.
+    // The state and the tree each show that blocks were committed, also if the other is unusable. So an error of the
+    // state is returned only after the log has been checked against both.
     if let Ok(saved) = &saved {
         write_places(opening, saved)?;
     }
@@ -86,7 +90,7 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     let unread = Progress::unread_before(tree.partial_to);
     let height = saved.as_ref().map_or(tree.height, |saved| saved.height.max(tree.height));
     let known = Progress { height, unread, ..Progress::default() };
-    let (log, _) = opening.open_log(&known, *pruned_to, Height(0))?;
+    let (log, _) = opening.open_log(&known, *pruned_to, NO_RESET)?;
     let saved = saved.map_err(read_error(&path, 0))?;
     let first = tree.height.min(saved.height);
     if first < *pruned_to || saved.height == Height(0) {
@@ -106,10 +110,11 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     tree.convert(&saved, later, opening.options.index, *pruned_to)
 }
 
+/// Writes the file `places` from the places in the earlier state, and those of repaired blocks.
 fn write_places(opening: &Opening<'_>, saved: &SavedState) -> Result<(), StoreError> {
     let span = |[segment, sector, sectors]: [u32; 3]| Span { segment, sector, sectors };
     let mut spans: Vec<_> = saved.places.iter().copied().map(span).collect();
-    // Without the file, such a block is found damaged again.
+    // Without the file, a repaired block keeps its old place, where it is found damaged and is repaired again.
     let moved = fs::read(opening.blocks.join(MOVED)).unwrap_or_default();
     for (height, span) in places::entries(&moved).flatten() {
         if let Some(earlier) = spans.get_mut(height.0 as usize - 1) {

@@ -1,4 +1,7 @@
 //! The blocks that have to come from a peer, and the counters of damage and repairs.
+//!
+//! A *damaged* block was stored and cannot be read. An *absent* block is from before the snapshot that the store began
+//! with, and was never stored. The store *lacks* both kinds, and fetches both.
 
 use std::collections::BTreeSet;
 

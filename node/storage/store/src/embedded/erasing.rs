@@ -1,5 +1,8 @@
 //! Replaces blocks by their erased form, one segment at a time. Only the block log has free-form
 //! data: the index has ids, keys, amounts and the text of declarations.
+//!
+//! Blocks that an earlier version has stored are *plain*: their transactions are not [packed](crate::packed_block).
+//! They are packed by the same rewriting of segments.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -31,7 +34,8 @@ impl Scrub {
         }
     }
 
-    /// Returns the number of their blocks. Of other segments it reads only the first block.
+    /// Packs each segment whose first kept block is plain, and returns the number of blocks in these segments. Of any
+    /// other segment it reads only that block.
     fn pack_plain_segments(&self) -> Result<usize, StoreError> {
         let log = self.blocks.log();
         let mut heights = Vec::new();
@@ -43,11 +47,13 @@ impl Scrub {
             }
         }
         if !heights.is_empty() {
+            // An edit that changes nothing suffices, because `erased_payload` packs every plain block.
             self.erase_blocks(&heights, &mut |_| ())?;
         }
         Ok(heights.len())
     }
 
+    /// Whether a block is stored unpacked. An unreadable one is not: the scrub reports it, and its repair packs it.
     fn is_plain(&self, height: Height) -> bool {
         matches!(self.blocks.log().record(height), Ok(Some(record)) if record.is_plain().unwrap_or_default())
     }
@@ -60,8 +66,8 @@ impl Scrub {
     ) -> Result<(), StoreError> {
         let log = self.blocks.log();
         let tip = self.index.height();
-        // Compaction would take their records for leftovers.
-        if log.has_forgotten_blocks() {
+        // Compaction would remove the records that a truncation has cut off, which may be the last intact copies.
+        if log.has_truncated_records() {
             return Err(StoreError::Unreachable(
                 "it first fetches the blocks after a damaged one".to_owned(),
             ));
@@ -73,6 +79,7 @@ impl Scrub {
             }
         }
         let usage = log.usage()?;
+        // Segments without a block to erase are visited too, because their leftovers may have an earlier form of one.
         let segments: BTreeSet<_> = usage.keys().chain(by_segment.keys()).copied().collect();
         // An error of one block does not stop the work on the others. It is returned at the end.
         let mut unfinished = None;
@@ -111,6 +118,7 @@ impl Scrub {
             compacted?;
             drop(rewriting);
             drop(payloads);
+            // While blocks are being committed, a pause leaves the disk to them.
             let has_commits = log.height() > height_before;
             if has_commits {
                 let due = usage.map_or(0, |usage| usage.bytes) as f64 / BYTES_PER_SECOND;
@@ -133,6 +141,7 @@ impl Scrub {
         if span.segment != segment {
             return Err(StoreError::Unreachable(format!("block {height} was repaired meanwhile")));
         }
+        // A block that was not fetched yet has nothing to erase.
         if !span.has_record() && self.blocks.damage().absent.contains(height) {
             return Ok(None);
         }

@@ -1,11 +1,12 @@
-//! Opens a store: from the index and the blocks after it.
+//! Opens the embedded store: reads the index, and replays the blocks of the log that the index lacks.
 //!
-//! A damaged index is rebuilt from the blocks. Damaged blocks are fetched from peers ([`DamagedBlocks::Fetch`]): one at
-//! a time if the index has them; otherwise the log ends before the first damaged one, and the chain fetches the rest.
-//! A store without peers [takes them from its backup](super::refill).
-//!
-//! A pruned store needs its backup for a new index. Without one, it sets its index aside and opens like a store that has lost its
-//! first blocks, at height 0. If it has no peers either, it does not open.
+//! The recovery from damage depends on two facts: whether the store [has peers](DamagedBlocks::has_peers), and whether
+//! it has pruned blocks.
+//! * Peers send damaged blocks: one at a time if the index has their rows. Otherwise the log ends before the first
+//!   damaged block, and the chain fetches the rest. A store without peers [takes them from its backup](super::refill).
+//! * A damaged index is rebuilt from the blocks. For the pruned ones, that needs the backup.
+//! * A pruned store that cannot rebuild its index is *reset*: it sets the index aside, and opens at height 0, from
+//!   where peers bring it up to date. Without peers it does not open.
 
 use std::{path::Path, sync::Arc};
 
@@ -32,6 +33,8 @@ use crate::{
 
 /// The name of the index's directory.
 pub(super) const INDEX: &str = "index";
+/// The value of `pruned_before_reset` for a store that is not recovering from a reset.
+pub(super) const NO_RESET: Height = Height(0);
 
 /// The files of a store, and the state after its last block.
 pub(super) struct Opened {
@@ -41,29 +44,29 @@ pub(super) struct Opened {
 }
 
 impl Opened {
+    /// Locks the directory for the chain of the genesis, and reads the store in it.
     pub(super) fn open(
         path: &Path,
         genesis: Arc<Genesis>,
-        damaged: DamagedBlocks,
+        on_damage: DamagedBlocks,
         backup: Option<BackupBlocks>,
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let chain = genesis.chain();
-        let is_alone = damaged == DamagedBlocks::Refuse;
         let is_of_chain = |path: &Path| segments::are_of_chain(&path.join("blocks"), &chain);
         let open = || {
             let directory = Directory::claim(path, chain, findings, is_of_chain)?;
             let directory = Arc::new(directory.with_backup(backup));
-            if is_alone {
-                Self::read_or_refill(directory, genesis, options, findings)
+            if on_damage.has_peers() {
+                Self::read(directory, genesis, on_damage, options, findings)
             } else {
-                Self::read(directory, genesis, damaged, options, findings)
+                Self::read_or_refill(directory, genesis, options, findings)
             }
         };
         match open() {
-            // A single validator has no peers, so the error lists the intact blocks.
-            Err(StoreError::Corrupt { path: file, at, what }) if is_alone => {
+            // No peer can replace what is lost, so the error tells the operator which blocks are still intact.
+            Err(StoreError::Corrupt { path: file, at, what }) if !on_damage.has_peers() => {
                 let scan = Scan {
                     directory: &path.join("blocks"),
                     framing: &Framing::new(&chain),
@@ -100,17 +103,18 @@ impl Opened {
         Err(StoreError::Corrupt { path, at, what })
     }
 
+    /// Reads the store in a directory that is already locked.
     pub(super) fn read(
         directory: Arc<Directory>,
         genesis: Arc<Genesis>,
-        damaged: DamagedBlocks,
+        on_damage: DamagedBlocks,
         options: Options,
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let index_directory = index_directory_in(&directory, &genesis);
         let blocks = directory.join("blocks");
         let opening =
-            Opening { index_directory, blocks: &blocks, genesis, damaged, options, findings };
+            Opening { index_directory, blocks: &blocks, genesis, on_damage, options, findings };
         let (blocks, head) = opening.read_or_rebuild()?;
         Ok(Self { blocks, head, directory })
     }
@@ -135,23 +139,26 @@ fn refill(
     options: Options,
     findings: &Findings,
 ) -> Result<bool, RefillError> {
-    // The segments of a temporary copy are links to the original.
+    // The segments of a temporary copy are links to the original, which a write would change.
     if directory.path().ends_with(temporary_copy::NAME) {
         return Ok(false);
     }
     let Some(backup) = &directory.backup else { return Ok(false) };
     let blocks = directory.join("blocks");
     let saved = &index_directory_in(directory, genesis).saved();
-    let known = known_heights(saved, pruned::read(&blocks).max(saved.pruned_to), Height(0));
+    let known = known_heights(saved, pruned::read(&blocks).max(saved.pruned_to), NO_RESET);
     let absent_to = known.absent_to;
     let survey = Survey::take(&blocks, &genesis.chain(), options.segment_bytes, known)?;
     Refill { genesis, backup, saved, tree: &directory.block_tree, findings }.run(survey, absent_to)
 }
 
-/// The blocks up to `dropped_to` were pruned before a reset.
-fn known_heights(saved: &Progress, pruned_to: Height, dropped_to: Height) -> KnownHeights {
-    let unread_to = saved.unread.last().map_or(0, |range| range.end.0 - 1);
-    let absent_to = pruned_to.max(dropped_to).max(Height(unread_to));
+/// Derives from the index on the disk which blocks the log must have. It may lack three kinds without being damaged:
+/// * Those up to `pruned_to` are pruned.
+/// * Those up to `pruned_before_reset` were pruned before the store was reset, which has set `pruned_to` back to 0.
+/// * Those that the index has not read ([`Progress::unread`]) may not have been fetched yet.
+fn known_heights(saved: &Progress, pruned_to: Height, pruned_before_reset: Height) -> KnownHeights {
+    let last_unread = saved.unread.last().map_or(0, |range| range.end.0 - 1);
+    let absent_to = pruned_to.max(pruned_before_reset).max(Height(last_unread));
     KnownHeights { committed: saved.height, absent_to, pruned_to }
 }
 
@@ -161,40 +168,50 @@ pub(super) struct Opening<'a> {
     /// The directory of the block log.
     pub(super) blocks: &'a Path,
     pub(super) genesis: Arc<Genesis>,
-    pub(super) damaged: DamagedBlocks,
+    pub(super) on_damage: DamagedBlocks,
     pub(super) options: Options,
     pub(super) findings: &'a Findings,
 }
 
 impl Opening<'_> {
-    /// Reads the store. If it is pruned and has lost its index, it tries in this order: to rebuild the index from the
-    /// backup, to begin at height 0 and wait for peers, and to go on with the damaged index.
+    fn has_peers(&self) -> bool {
+        self.on_damage.has_peers()
+    }
+
+    /// Reads the store. If it is pruned and its index is unusable, the index is rebuilt from the backup. If that fails
+    /// too, a store with peers is reset, and one without peers goes on with the damaged index if that still opens.
     fn read_or_rebuild(&self) -> Result<(BlockFiles, Head), StoreError> {
         let mut pruned_to = pruned::read(self.blocks);
-        let fetches = self.damaged == DamagedBlocks::Fetch;
         self.index_directory.take_back()?;
         self.undo_reset()?;
-        // A pruned store without peers depends on its index, and someone may have put the damaged files back.
-        let tries_noted_index = !fetches && pruned_to > Height(0);
-        if tries_noted_index && self.index_directory.backup.is_none() {
+        // An earlier process may have left a note that the index is damaged, and no index with such a note is opened.
+        // With a backup the note stays, so that the index is rebuilt. Without peers and backup there is no other way to
+        // start, and the operator may have put intact files back. So the note is removed; a read finds any damage
+        // again.
+        let depends_on_index = !self.has_peers() && pruned_to > Height(0);
+        if depends_on_index && self.index_directory.backup.is_none() {
             remove_if_there(&self.index_directory.damage_note())?;
         }
+        // Only a pruned store needs the recovery below, because `read` rebuilds the index of any other. Without peers,
+        // a new index does not help against damage in other files.
         let lost = match self.read(&mut pruned_to) {
             Err(error @ StoreError::Corrupt { .. })
                 if pruned_to > Height(0)
-                    && (fetches || self.index_directory.is_named_by(&error)) =>
+                    && (self.has_peers() || self.index_directory.is_named_by(&error)) =>
             {
                 error
             }
-            parts => return parts,
+            result => return result,
         };
         match self.rebuild_index(&lost, pruned_to) {
             Ok(()) => self.read(&mut pruned_to),
-            Err(error) if fetches => {
-                self.forget_state(&error, pruned_to)?;
-                self.read(&mut Height(0))
+            Err(error) if self.has_peers() => {
+                self.reset(&error, pruned_to)?;
+                // After a reset no block counts as pruned.
+                pruned_to = Height(0);
+                self.read(&mut pruned_to)
             }
-            Err(error) if tries_noted_index && self.index_directory.opens_despite_note() => {
+            Err(error) if depends_on_index && self.index_directory.opens_despite_note() => {
                 tracing::warn!(target: "cairn_node::store::embedded", %error, "the damaged query index stays in use");
                 remove_if_there(&self.index_directory.damage_note())?;
                 self.read(&mut pruned_to)
@@ -203,6 +220,7 @@ impl Opening<'_> {
         }
     }
 
+    /// Builds a new index from the backup and the kept blocks. `lost` says why the old one is unusable.
     fn rebuild_index(&self, lost: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
         let Self { index_directory, genesis, findings, .. } = self;
         let limits = self.options.index;
@@ -211,13 +229,14 @@ impl Opening<'_> {
             || {
                 let saved =
                     Progress { height: index_directory.saved_height(), ..Progress::default() };
-                let (log, _) = self.open_log(&saved, pruned_to, Height(0))?;
+                let (log, _) = self.open_log(&saved, pruned_to, NO_RESET)?;
                 Ok(KeptLog { genesis, log })
             },
         )
     }
 
-    /// Gives a store that waits for peers at height 0 its state back, if the backup answers now.
+    /// Rebuilds the index of a store that an earlier start has reset, if the backup answers now. If it does not, a
+    /// store with peers goes on waiting for them.
     fn undo_reset(&self) -> Result<(), StoreError> {
         let pruned_to = pruned::before_reset(self.blocks, self.index_directory.saved_height())?;
         if pruned_to == Height(0) || self.index_directory.backup.is_none() {
@@ -225,7 +244,7 @@ impl Opening<'_> {
         }
         let lost = self.index_directory.irreplaceable(&"it was lost");
         if let Err(error) = self.rebuild_index(&lost, pruned_to) {
-            if self.damaged == DamagedBlocks::Refuse {
+            if !self.has_peers() {
                 return Err(error);
             }
             tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
@@ -233,8 +252,8 @@ impl Opening<'_> {
         Ok(())
     }
 
-    /// Sets the index of a pruned store aside. Its blocks stay.
-    fn forget_state(&self, error: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
+    /// Lets a pruned store begin at height 0 again. Its index is set aside, and its blocks stay.
+    fn reset(&self, error: &StoreError, pruned_to: Height) -> Result<(), StoreError> {
         tracing::warn!(target: "cairn_node::store::embedded", %error, "a pruned store has lost its state: it is fetched from peers");
         self.findings.add(
             Problem::IrreplaceableFile,
@@ -246,64 +265,71 @@ impl Opening<'_> {
         pruned::reset(self.blocks, pruned_to)
     }
 
-    /// Raises `pruned_to` if the index knows of more pruned blocks.
+    /// Opens the index and the log, and replays the blocks that the index lacks.
+    ///
+    /// `pruned_to` comes from the file `pruned`, and is raised if the index knows of more pruned blocks. It is a
+    /// reference because the caller needs the raised height after an error too.
     fn read(&self, pruned_to: &mut Height) -> Result<(BlockFiles, Head), StoreError> {
-        self.index_directory.resolve_drafts(Height(u64::MAX))?;
+        self.index_directory.resolve_drafts_at_any_height()?;
         conversion::convert(self, pruned_to)?;
         let index = Index::open(&self.index_directory, *pruned_to, self.findings)?;
         let saved = index.progress(Progress::clone);
         *pruned_to = saved.pruned_to.max(*pruned_to);
         let before_reset = pruned::before_reset(self.blocks, saved.height)?;
-        let dropped_to = match self.damaged {
-            DamagedBlocks::Fetch => before_reset,
-            DamagedBlocks::Refuse => Height(0),
-        };
-        let (log, missing) = self.open_log(&saved, *pruned_to, dropped_to)?;
-        let Replayed { head, damaged } = self.replay(index, &log, *pruned_to, dropped_to)?;
-        if dropped_to == Height(0) && !log.has_forgotten_blocks() {
+        // Only peers can bring a store that was reset up to date. Without them, the blocks that it had pruned count as
+        // lost, so that it does not open with an empty state.
+        let pruned_before_reset = if self.has_peers() { before_reset } else { NO_RESET };
+        let (log, missing) = self.open_log(&saved, *pruned_to, pruned_before_reset)?;
+        let Replayed { head, damaged_tip } =
+            self.replay(index, &log, *pruned_to, pruned_before_reset)?;
+        // An index that was set aside is kept until the store has all its blocks again.
+        if pruned_before_reset == NO_RESET && !log.has_truncated_records() {
             self.index_directory.remove_aside();
         }
         let kept = pruned_to.next()..=head.tip.height;
         let lacking =
-            damaged.into_iter().chain(missing.iter()).filter(|height| kept.contains(height));
-        // A validator starts with a damaged last block, but not with an absent one.
+            damaged_tip.into_iter().chain(missing.iter()).filter(|height| kept.contains(height));
+        // A block before the snapshot is absent: it was never fetched. The block of the snapshot itself counts as
+        // damaged instead, because it may be the tip. A validator starts if its tip is damaged, but not if it is
+        // absent.
         let is_absent = |height: Height| {
             head.index.progress(|progress| progress.is_unread(height) && height < progress.snapshot)
         };
         let genesis = Arc::clone(&self.genesis);
         let damage = Damage::new(lacking, is_absent);
-        let has_peers = self.damaged == DamagedBlocks::Fetch;
-        let blocks = BlockFiles::new(genesis, log, damage, has_peers, self.findings.clone());
+        let blocks = BlockFiles::new(genesis, log, damage, self.has_peers(), self.findings.clone());
         blocks.set_pruned(*pruned_to)?;
         Ok((blocks, head))
     }
 
-    /// Also returns the blocks that the log lacks. Those up to `dropped_to` were pruned before a reset.
+    /// Opens the block log, and returns it with the heights of the blocks that it lacks. [`known_heights`] explains the
+    /// arguments.
     pub(super) fn open_log(
         &self,
         saved: &Progress,
         pruned_to: Height,
-        dropped_to: Height,
+        pruned_before_reset: Height,
     ) -> Result<(Log, Heights), StoreError> {
-        let known = known_heights(saved, pruned_to, dropped_to);
+        let known = known_heights(saved, pruned_to, pruned_before_reset);
         let chain = self.genesis.chain();
         let bytes = self.options.segment_bytes;
-        Log::open(self.blocks, &chain, bytes, known, self.damaged, self.findings)
+        Log::open(self.blocks, &chain, bytes, known, self.on_damage, self.findings)
     }
 
-    /// Computes the state at the last block; with an empty index if the stored one does not match the blocks.
+    /// Brings the index up to the last block of the log. If the index does not match the blocks, or turns out to be
+    /// damaged, the replay begins again with an empty one.
     fn replay(
         &self,
         index: Index,
         log: &Log,
         pruned_to: Height,
-        dropped_to: Height,
+        pruned_before_reset: Height,
     ) -> Result<Replayed, StoreError> {
         let blocks = BlockReader { genesis: &self.genesis, directory: self.blocks, log };
         let limits = self.options.index;
-        let damaged = self.damaged;
+        let on_damage = self.on_damage;
         let findings = self.findings;
-        let replay = Replay { blocks, limits, damaged, dropped_to, findings };
+        let replay = Replay { blocks, limits, on_damage, pruned_before_reset, findings };
         let height = index.height();
         if height == Height(0) {
             return replay.run(index);
@@ -311,8 +337,9 @@ impl Opening<'_> {
         let block = index.progress(|progress| progress.block);
         let has_state = index.progress(|progress| progress.state.is_some());
         let why = if has_state && blocks.has_id(height, block)? {
-            let starts_anew_after_any_damage =
-                damaged == DamagedBlocks::Fetch && pruned_to == Height(0);
+            // An error that names the blocks may still come from a wrong index. A store with peers and without pruned
+            // blocks can lose nothing by a new index, so it tries one in any case.
+            let starts_anew_after_any_damage = self.has_peers() && pruned_to == Height(0);
             let is_of_index = |path: &str| Path::new(path).starts_with(&self.index_directory.path);
             match replay.run(index) {
                 Err(StoreError::Corrupt { path, what, .. })

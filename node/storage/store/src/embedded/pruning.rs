@@ -16,14 +16,15 @@ impl Embedded {
     pub(super) fn prune_blocks(&self, to: Height) -> Result<Height, StoreError> {
         let _pruning = self.pruning.lock();
         let log = self.blocks.log();
+        // The last block is never pruned.
         let to = to.min(Height(self.index.height().0.saturating_sub(1)));
         if to > log.pruned_to() {
             self.index.check_running()?;
             self.index.prepare_pruning(to)?;
             self.blocks.set_pruned(to)?;
         }
-        // The segments of forgotten blocks look empty.
-        if log.pruned_to() > Height(0) && !log.has_forgotten_blocks() {
+        // A segment whose records a truncation has cut off looks empty, but may have the last intact copies.
+        if log.pruned_to() > Height(0) && !log.has_truncated_records() {
             self.remove_segments()?;
         }
         Ok(log.pruned_to())
@@ -40,7 +41,7 @@ impl Embedded {
             self.index.check_running()?;
             let _rewriting = self.blocks.rewriting();
             match log.compact(*segment, &BTreeMap::new()) {
-                // A later segment may be removed without a copy.
+                // There is no space for this copy. A later segment may be empty, and removing that needs no space.
                 Ok(()) | Err(StoreError::Full { .. }) => {}
                 Err(error) => return Err(error),
             }

@@ -22,11 +22,13 @@ use crate::pool;
 
 /// The unit that a disk writes atomically.
 pub(super) const SECTOR: usize = 512;
+/// The bytes of a sector before its checksum and its mark.
 const PIECE_BYTES: usize = SECTOR - 8;
 /// The end of each sector.
 const MARK: [u8; 4] = *b"CRNs";
 /// The beginning of each record.
 const MAGIC: [u8; 4] = *b"CRNb";
+/// The size of [`MAGIC`], the length and the height together.
 const HEADER_BYTES: usize = 16;
 /// A mark with at most so many wrong bits is a damaged mark. With more, it is other data.
 const FLIPPED_BITS_MAX: u32 = 2;

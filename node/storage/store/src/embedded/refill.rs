@@ -73,11 +73,13 @@ impl Refill<'_> {
 
     /// Reads the lost blocks from the backup, and proves them.
     fn find_lost(&self, survey: &Survey<'_>, after: Height) -> Result<LostBlocks, RefillError> {
+        // The tree of blocks also shows the loss of whole segments at the end of the log.
         let last = survey.last().max(Height(self.tree.size()?));
         let mut lost = LostBlocks::default();
         let mut cursor = None;
         for height in (after.next().0..=last.0).map(Height) {
             let payload = survey.read(height)?;
+            // Blocks before the first lost one prove nothing, so they are not decoded.
             if payload.is_some() && lost.ids.is_empty() {
                 continue;
             }

@@ -38,7 +38,8 @@ pub(super) struct BlockReader<'a> {
     pub(super) log: &'a Log,
 }
 
-/// Decodes a block, with more or fewer checks.
+/// [`Block::decode`], or [`Block::decode_own`], which skips checks of data that a checksum covers. The number is that
+/// of the validators in the genesis.
 pub(super) type Decode = fn(&[u8], usize) -> Result<Block, DecodeError>;
 
 impl BlockReader<'_> {
@@ -81,7 +82,8 @@ impl BlockReader<'_> {
         }
         match self.read(height.next(), Block::decode) {
             Ok(Some(next)) => Ok(next.header.parent == id),
-            // A store contains only one history of a chain.
+            // No readable block contradicts the id. It is trusted, because a store contains only one history of a
+            // chain.
             Ok(None) | Err(StoreError::Corrupt { .. }) => Ok(true),
             Err(error) => Err(error),
         }
@@ -119,16 +121,17 @@ impl KeptBlocks for KeptLog<'_> {
 pub(super) struct Replayed {
     pub(super) head: Head,
     /// The last block, if it could not be read.
-    pub(super) damaged: Option<Height>,
+    pub(super) damaged_tip: Option<Height>,
 }
 
 /// The input of a replay.
 pub(super) struct Replay<'a> {
     pub(super) blocks: BlockReader<'a>,
     pub(super) limits: Limits,
-    pub(super) damaged: DamagedBlocks,
-    /// Blocks up to this height were pruned before the store lost its state. A missing one is not reported.
-    pub(super) dropped_to: Height,
+    pub(super) on_damage: DamagedBlocks,
+    /// Blocks up to this height were pruned before the store was [reset](super::opening). They are expected to be
+    /// missing, so they are not reported as damaged.
+    pub(super) pruned_before_reset: Height,
     pub(super) findings: &'a Findings,
 }
 
@@ -137,6 +140,7 @@ impl Replay<'_> {
     /// blocks after it cannot be executed.
     pub(super) fn run(&self, index: Index) -> Result<Replayed, StoreError> {
         let log = self.blocks.log;
+        // An index without a state is empty: the caller has replaced any other.
         let mut state = index.progress(|progress| progress.state.clone()).unwrap_or_default();
         let mut progress = ProgressLog::start("reading blocks", log.height().0);
         while index.height() < log.height() {
@@ -150,10 +154,8 @@ impl Replay<'_> {
                         let origin = self.blocks.origin();
                         index.replay(origin, &header, &rows, &mut state, with_past)?;
                     }
-                    Err(error @ StoreError::Corrupt { .. })
-                        if self.damaged == DamagedBlocks::Fetch =>
-                    {
-                        if height > self.dropped_to {
+                    Err(error @ StoreError::Corrupt { .. }) if self.on_damage.has_peers() => {
+                        if height > self.pruned_before_reset {
                             tracing::warn!(target: "cairn_node::store::embedded", %error, height = height.0, "a stored block is damaged: it is fetched from a peer");
                             let path = damaged_path(&error, self.blocks.directory);
                             self.findings.add(Problem::DamagedBlock(height), path, &error);
@@ -183,21 +185,23 @@ impl Replay<'_> {
         let index = Arc::new(index);
         if height == Height(0) {
             let tip = Tip { state_root: state.root(), ..Tip::genesis(self.blocks.genesis.chain()) };
-            return Ok(Replayed { head: Head { tip, header: None, state, index }, damaged: None });
+            return Ok(Replayed {
+                head: Head { tip, header: None, state, index },
+                damaged_tip: None,
+            });
         }
-        let mut damaged = None;
+        let mut damaged_tip = None;
         let indexed = index.progress(|progress| progress.header.clone());
+        // The index has a copy of the last header, with which the store can start while a peer sends that block.
         let header = match (self.read_last_header(height), indexed) {
-            (Err(StoreError::Corrupt { .. }), Some(indexed))
-                if self.damaged == DamagedBlocks::Fetch =>
-            {
-                damaged = Some(height);
+            (Err(StoreError::Corrupt { .. }), Some(indexed)) if self.on_damage.has_peers() => {
+                damaged_tip = Some(height);
                 indexed
             }
             (stored, _) => stored?,
         };
         let tip = Tip::after(&header, state.root());
-        Ok(Replayed { head: Head { tip, header: Some(header), state, index }, damaged })
+        Ok(Replayed { head: Head { tip, header: Some(header), state, index }, damaged_tip })
     }
 
     /// The header of the last block, after a check of its certificate if the validators of the genesis

@@ -1,5 +1,8 @@
 //! Finds the records of the block log when it is opened.
 //!
+//! The scan begins after the last block whose place the file `places` has. [`super::record`] describes records and
+//! their sectors, and [`super::segments`] the files.
+//!
 //! The first sector of a record contains its length. If a first sector is damaged, the scan
 //! continues at the next intact one, so that one damaged block does not hide those behind it. A
 //! block may have several records, because a damaged one is written again at the end of the log;
@@ -31,7 +34,8 @@ use crate::{
 /// The number of ranges of intact blocks that an error lists.
 const RANGES_MAX: usize = 4;
 
-/// No log reaches a later segment, which takes 64 PiB of blocks. The numbers after it are room to count on.
+/// No log reaches a later segment, which takes 64 PiB of blocks. So a file with a greater number is a stray one, and
+/// counting on from a real one cannot overflow.
 const SEGMENT_MAX: u32 = u32::MAX / 2;
 
 /// The files of a log.
@@ -65,7 +69,8 @@ struct ScanState<'a> {
     last: Option<LastRecord>,
     /// The first place without a record where one was expected.
     unreadable: Option<StoreError>,
-    /// The maximum height, because each block after the known ones takes at least a sector.
+    /// No record of this log can have a greater height, because each block after the committed ones takes at least a
+    /// sector.
     height_max: u64,
     /// Missing blocks up to this height are no damage.
     absent_to: Height,
@@ -87,7 +92,8 @@ struct SegmentEnd {
 }
 
 impl Scan<'_> {
-    /// Finds the records after the known places and adds them, and the missing blocks after `checked_to`.
+    /// Finds the records after the last of `places`, and adds their places. The result lists the missing blocks after
+    /// `checked_to`; earlier ones are pruned, or known to be there.
     pub(super) fn run(
         &self,
         known: KnownHeights,
@@ -129,7 +135,8 @@ impl Scan<'_> {
     /// Lists the readable blocks for an error message, by reading all records.
     pub(super) fn describe_intact_blocks(&self) -> Result<String, StoreError> {
         let mut places = Places::temporary(self.directory);
-        self.run(KnownHeights::default(), &mut places, Height(0))?;
+        let checked_to = Height(0);
+        self.run(KnownHeights::default(), &mut places, checked_to)?;
         let mut ranges: Vec<Range<u64>> = Vec::new();
         for (Height(height), span) in places.iter(Height(1)) {
             let Some(span) = span.filter(Span::has_record) else { continue };
@@ -296,9 +303,11 @@ impl Scan<'_> {
             torn.clear();
         }
         let is_closed = lengths.get(&tail.segment).is_some_and(|length| is_compacted(*length));
+        // Nothing is appended behind damage or to a compacted segment, so the log goes on in an empty one.
         if damage.is_some() || is_closed {
             tail = Span { segment: self.empty_after(end.segment, lengths)?, ..Span::default() };
         }
+        // Committed blocks that were not found get places without sectors, so that they are listed as missing.
         if committed > places.height() {
             places.set(committed, after_last_record);
         }

@@ -74,11 +74,13 @@ impl Scrub {
             let now = self.counts();
             let blocks = now.blocks - before.blocks;
             let damaged = now.damaged - before.damaged;
+            // A wait of no time only asks whether the store is still running.
             if !has_ended || !wait(Duration::ZERO) {
                 return;
             }
             self.blocks.damage().read_ms = Some(clock::unix_ms());
             tracing::info!(target: "cairn_node::store::embedded::scrub", blocks, damaged, seconds = watch.seconds(), "all files of the store were read");
+            // A pass that continued after a restart began at an unknown time, so the next one begins at once.
             if !is_resumed && !wait(period.saturating_sub(watch.elapsed())) {
                 return;
             }
@@ -100,8 +102,10 @@ impl Scrub {
             is_running.get()
         };
         if position.height.get() == Height(0) {
-            // Small files have no saved position, so they are read at the highest pace of a scrub.
-            self.scrub_small_files(&Pace::over(Duration::ZERO, 0, &save_and_wait));
+            // Small files have no saved position, so they are not spread over the period. A pace over no time is
+            // limited only by the highest rate of a scrub.
+            let highest_pace = Pace::over(Duration::ZERO, 0, &save_and_wait);
+            self.scrub_small_files(&highest_pace);
         }
         let bytes = self.blocks.log().bytes() + self.index.index().bytes();
         self.run_from(&position, &Pace::over(period, bytes, &save_and_wait), &is_running);
@@ -188,6 +192,7 @@ impl Scrub {
                     self.blocks.report_damage(height, &error);
                     0
                 }
+                // The block was pruned during this pass.
                 Err(StoreError::Pruned { .. }) => continue,
                 Err(error) => return self.report_unchecked(&error),
             };

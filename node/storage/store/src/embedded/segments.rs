@@ -1,5 +1,7 @@
 //! The block log: the only file that is written and synced when a block is committed.
 //!
+//! Each block is one [record](super::record) of whole sectors. Its *place*, a [`Span`], says where that record is.
+//!
 //! Segments are files of a fixed size that are filled with zeros before they are used. So writing a
 //! block changes data and no metadata: it takes one fdatasync, and the disk cannot
 //! become full in between. The next segment is allocated in the background.
@@ -66,7 +68,8 @@ pub(super) const SEGMENT_BYTES: u64 = 32 * 1024 * 1024;
 /// A larger record takes several writes, in order.
 const WRITE_SECTORS_MAX: usize = 2 * 1024 * 1024 / SECTOR;
 
-// A full block with its checksums fits into a segment.
+// A full block fits into a segment. A sector of 512 bytes holds 504 of them, and 4096 bytes leave room for the record's
+// header and for rounding.
 const _: () = assert!(SEGMENT_BYTES as usize > FRAME_BYTES_MAX / 504 * 512 + 4096);
 
 /// The place of a record. A block without a record has no sectors.
@@ -104,9 +107,10 @@ impl Span {
 pub(super) struct KnownHeights {
     /// Blocks up to this height were committed.
     pub(super) committed: Height,
-    /// Blocks up to this height may be absent, because the store began with a snapshot or prunes.
+    /// The log may lack blocks up to this height without being damaged, because the store began with a snapshot or has
+    /// pruned them.
     pub(super) absent_to: Height,
-    /// Blocks up to this height are not needed.
+    /// Blocks up to this height are pruned, so their records are not even looked for. It is at most `absent_to`.
     pub(super) pruned_to: Height,
 }
 
@@ -127,9 +131,10 @@ pub(super) struct Log {
     /// Commits do not need it.
     names: RwLock<()>,
     pruned_to: AtomicU64,
-    /// The last block that [`Log::truncate`] has forgotten.
-    forgotten_to: Mutex<Height>,
-    /// For segments that were searched for leftovers, the offset from which there were none.
+    /// The height that the log had before the last [`Log::truncate`]; 0 if there was none.
+    height_before_truncation: Mutex<Height>,
+    /// For each segment in which [`Log::has_leftovers`] has found none, the offset from which it has only zeros. This
+    /// saves reading them again.
     zeros_from: Mutex<BTreeMap<u32, u64>>,
 }
 
@@ -171,13 +176,13 @@ impl Log {
         chain: &ChainId,
         segment_bytes: u64,
         known: KnownHeights,
-        damaged: DamagedBlocks,
+        on_damage: DamagedBlocks,
         findings: &Findings,
     ) -> Result<(Self, Heights), StoreError> {
         let absent_to = known.absent_to;
         let mut survey = Survey::take(directory, chain, segment_bytes, known)?;
         match survey.scanned.damage.take() {
-            Some(damage) if damaged == DamagedBlocks::Refuse => return Err(damage),
+            Some(damage) if !on_damage.has_peers() => return Err(damage),
             Some(damage) => {
                 let missing =
                     survey.scanned.missing.iter().filter(|height| *height > absent_to).count();
@@ -209,6 +214,7 @@ impl Log {
         let file = open_segment(&path, segment_bytes)?;
         places.fingerprints = segments.fingerprints(segment)?;
         places.last_gap = missing.last().unwrap_or_default();
+        // A new checkpoint spares the next start the search that this one had to make.
         if complete_to.is_none() || places.has_changed() {
             // The last process may have ended before its sync.
             file.sync_data().map_err(io_error("FSYNC_FAILED: syncing a block", &path))?;
@@ -224,7 +230,7 @@ impl Log {
             has_lost_places: AtomicBool::default(),
             names: RwLock::default(),
             pruned_to: AtomicU64::default(),
-            forgotten_to: Mutex::new(Height(0)),
+            height_before_truncation: Mutex::new(Height(0)),
             zeros_from: Mutex::default(),
             tail: Mutex::new(Tail {
                 segment,
@@ -253,18 +259,20 @@ impl Log {
         self.read_places(|places| places.spans(page.clone()))
     }
 
-    /// Forgets the blocks above a height. Their records stay in the files. The next opening finds
-    /// them again, unless other blocks were appended at these heights.
+    /// Ends the log at a height. The records of later blocks stay in the files, and the next opening finds them again,
+    /// unless other blocks were appended at these heights.
     pub(super) fn truncate(&self, height: Height) {
-        *self.forgotten_to.lock() = self.height();
+        *self.height_before_truncation.lock() = self.height();
         let places = &mut *self.places.write();
         places.truncate(height);
+        // Ignore errors: the next opening finds these records again in any case.
         let _ = places.save();
     }
 
-    /// Whether the files have forgotten blocks that were not fetched again. They may be the last intact copies.
-    pub(super) fn has_forgotten_blocks(&self) -> bool {
-        self.height() < *self.forgotten_to.lock()
+    /// Whether the files have records that [`Log::truncate`] has cut off, and whose blocks were not fetched again yet.
+    /// They may be the last intact copies, so nothing may remove them.
+    pub(super) fn has_truncated_records(&self) -> bool {
+        self.height() < *self.height_before_truncation.lock()
     }
 
     /// Writes and syncs the record of a block above the last one. Blocks in between are missing.
@@ -304,6 +312,7 @@ impl Log {
     /// The size of all segments in use.
     pub(super) fn bytes(&self) -> u64 {
         let last = self.last_segment();
+        // The size only sets the pace of a scrub, so 0 will do if the directory cannot be listed.
         let lengths = segment_lengths(&self.directory).unwrap_or_default();
         lengths.range(..=last).map(|(_, length)| length).sum()
     }
@@ -385,7 +394,8 @@ impl Log {
             let _ = making.join().expect("making a segment does not panic");
         }
         make_segment(&path, self.segment_bytes).map_err(|error| match error {
-            // No space elsewhere helps a file that is larger than files may be.
+            // Nothing of the block was written, so the commit may be repeated once there is space. But no free space
+            // helps if a segment exceeds the limit for the size of a file.
             StoreError::Full { path, source, .. } => {
                 let again = source.kind() != io::ErrorKind::FileTooLarge;
                 StoreError::Full { path, source, again }
@@ -407,7 +417,7 @@ impl Log {
         let directory = self.directory.clone();
         let bytes = self.segment_bytes;
         let make = move || {
-            // The rest of the space is for what has to be written.
+            // A segment is made ahead of need only if that leaves the reserve free.
             check_room(&directory, RESERVE_BYTES + bytes).map_err(io_error("making", &path))?;
             make_segment(&path, bytes)
         };

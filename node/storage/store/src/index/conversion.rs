@@ -12,7 +12,7 @@ use std::{
     path::Path,
 };
 
-use cairn_ledger::{encoding::DecodeError, ids::Height};
+use cairn_ledger::encoding::DecodeError;
 use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 
 pub(super) use self::tikv::hashed_id;
@@ -20,7 +20,10 @@ pub(crate) use self::{embedded::EmbeddedTree, tikv::TikvTree};
 use super::{DraftIndex, IndexDirectory};
 use crate::{StoreError, files::corrupt, sorted};
 
-/// Whether an earlier version has made the index.
+/// The size of the cache of an earlier tree while it is read.
+const CACHE_BYTES: u64 = 8 * 1024 * 1024;
+
+/// Whether an earlier version has made the index. Only an LSM tree has files of these names.
 pub(crate) fn is_earlier_index(directory: &IndexDirectory) -> bool {
     ["version", "keyspaces"].iter().any(|name| directory.path.join(name).exists())
 }
@@ -28,7 +31,7 @@ pub(crate) fn is_earlier_index(directory: &IndexDirectory) -> bool {
 /// Puts a draft in the place of the earlier index.
 fn complete(draft: DraftIndex, directory: &IndexDirectory) -> Result<(), StoreError> {
     draft.finish()?;
-    directory.resolve_drafts(Height(u64::MAX))?;
+    directory.resolve_drafts_at_any_height()?;
     tracing::info!(target: "cairn_node::store::index", path = %directory.path.display(), "the index of an earlier version is converted");
     Ok(())
 }
@@ -55,7 +58,7 @@ impl<'a> EarlierTree<'a> {
         if !path.join("version").exists() || directory.damage_note().exists() {
             return Err(corrupt(path, 0, "it is missing or damaged"));
         }
-        let database = sorted::open(path, 8 * 1024 * 1024);
+        let database = sorted::open(path, CACHE_BYTES);
         Ok(Self { path, database: database.map_err(|error| tree_error(path, error))? })
     }
 

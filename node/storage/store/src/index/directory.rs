@@ -22,7 +22,8 @@ use crate::{
     files::{corrupt, io_error, remove_if_there, remove_tree, sync_directory},
 };
 
-/// The mark of an index that was set aside although it could be opened.
+/// The name of a file in an index that was set aside although it could be opened. It keeps
+/// [`IndexDirectory::take_back`] from mistaking that index for one that the operator has repaired.
 const REJECTED: &str = "rejected";
 
 /// The path of an index, the store that it belongs to, and the sources from which it can be rebuilt.
@@ -66,7 +67,7 @@ impl IndexDirectory {
         sync_directory(&self.path.with_file_name(""))
     }
 
-    /// The file that marks the index as damaged.
+    /// The path of the *damage note*: an empty file that tells the next start that a read has found the index damaged.
     pub(crate) fn damage_note(&self) -> PathBuf {
         self.path.with_extension("damaged")
     }
@@ -121,7 +122,8 @@ impl IndexDirectory {
         self.remove()
     }
 
-    /// Takes the index that is aside, if its files were put back and it is further than its replacement.
+    /// Returns to the index that was set aside, if the operator has put its lost files back there, and it has more
+    /// blocks than its replacement.
     pub(crate) fn take_back(&self) -> Result<(), StoreError> {
         let aside = Self { path: self.aside(), ..self.clone() };
         let is_further = aside.saved_height() > self.saved_height();
@@ -168,6 +170,11 @@ impl IndexDirectory {
         self.sync_parent()?;
         self.remove_aside();
         Ok(())
+    }
+
+    /// Like [`Self::resolve_drafts`], for a caller that finishes a draft only after its last block is stored.
+    pub(crate) fn resolve_drafts_at_any_height(&self) -> Result<(), StoreError> {
+        self.resolve_drafts(Height(u64::MAX))
     }
 
     /// After a crash, takes a draft that is complete and not above `tip`, and removes any other.

@@ -46,8 +46,8 @@ impl Log {
         self.tail.lock().segment
     }
 
-    /// Whether a segment has bytes that no block uses: the record of a repaired or pruned block, or
-    /// the rest of an interrupted write.
+    /// Whether a segment has bytes that no block uses: the record of a repaired or pruned block, or the rest of an
+    /// interrupted write. If the segment cannot be read, it may have some.
     pub(in crate::embedded) fn has_leftovers(&self, segment: u32, usage: &Usage) -> bool {
         if is_compacted(usage.length) {
             return usage.bytes + HASH_BYTES as u64 != usage.length;
@@ -58,7 +58,8 @@ impl Log {
         if self.zeros_from.lock().get(&segment) == Some(&usage.end) {
             return false;
         }
-        // A block that is appended meanwhile moves the beginning of the zeros.
+        // The rest of the file must be zeros. Other bytes are no leftovers if they are the record of a block that was
+        // appended meanwhile: the search then goes on behind the last record.
         let path = segment_path(&self.directory, segment);
         let zeros = vec![0; PIECE_BYTES];
         let mut at = usage.end;
@@ -96,7 +97,8 @@ impl Log {
         false
     }
 
-    /// Appends to a later segment from now on. Commits do not wait while that one is made.
+    /// Makes sure that nothing more is appended to a segment, by moving the end of the log to a later one. It waits for
+    /// the file of that one without the lock, so that commits go on.
     fn close(&self, segment: u32) -> Result<(), StoreError> {
         loop {
             let mut tail = self.tail.lock();
@@ -118,8 +120,8 @@ impl Log {
         }
     }
 
-    /// Compacts a segment, with new payloads for some of its blocks. A segment without blocks is removed.
-    /// The caller keeps repairs out.
+    /// Compacts a segment, with new payloads for some of its blocks. A segment without blocks is removed. The caller
+    /// holds the lock `BlockFiles::rewriting`, so that no repair changes a place meanwhile.
     pub(in crate::embedded) fn compact(
         &self,
         segment: u32,
@@ -154,7 +156,8 @@ impl Log {
         let _names = self.names.write();
         let _moving = self.moving.lock();
         fs::rename(draft, segment_path(&self.directory, segment))?;
-        // A start can correct old places by the new file, but not new places by the old one.
+        // The rename is synced before the places change: a start can correct old places by the new file, but not new
+        // places by the old one. The places change after an error of the sync too, because the new file is in use.
         let synced = cairn_base::files::sync_directory(&self.directory);
         let fingerprint = self.segments().fingerprint(segment, length);
         let places = &mut *self.places.write();

@@ -54,7 +54,7 @@ fn segment_number(file_name: &OsStr) -> Option<u32> {
     (name == segment_name(number)).then_some(number)
 }
 
-/// Whether a path still leads to an open file.
+/// Whether a path still leads to this open file, which may have been removed or replaced.
 pub(super) fn is_named(file: &File, path: &Path) -> io::Result<bool> {
     let open = file.metadata()?;
     Ok(fs::metadata(path).is_ok_and(|named| named.dev() == open.dev() && named.ino() == open.ino()))

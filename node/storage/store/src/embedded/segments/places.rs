@@ -1,6 +1,9 @@
 //! The file `places` says where the record of each block is, so that neither a start nor the memory grows with the
 //! blocks. It also shows the loss of the last blocks.
 //!
+//! The segments remain the source of truth. So most errors of writing this file are ignored: the entries stay in memory
+//! until a later write succeeds, and after a crash the next start only searches longer.
+//!
 //! ```text
 //! file       = checkpoint ‖ the entry of each height, from 1 on
 //! checkpoint = "places/2" ‖ height ‖ pruned to ‖ last gap ‖ digest (u64 each) ‖ segment (u32) ‖ CRC-32
@@ -103,7 +106,7 @@ pub(super) struct Checkpoint {
     pub(super) height: Height,
     /// The entries up to here may be outdated, because compaction does not update those of pruned blocks.
     pub(super) pruned_to: Height,
-    /// No later block up to `height` lacks its record.
+    /// The last block without a record; 0 if there is none.
     pub(super) last_gap: Height,
     /// The [`digest`] of the segments up to `segment`. If the files have another one, entries may be outdated.
     pub(super) digest: u64,
@@ -158,9 +161,10 @@ pub(in crate::embedded) struct Places {
     pruned_to: Height,
     /// The last block without a record.
     pub(super) last_gap: Height,
-    /// The fingerprint of each segment as the entries describe it.
+    /// The fingerprint of each segment as the entries describe it. A fingerprint changes when the file is cut or
+    /// compacted.
     pub(super) fingerprints: BTreeMap<u32, u64>,
-    /// The usage of segments by each whole page that was asked for.
+    /// A cache of [`Places::usage`] for whole pages, by the number of the page.
     usage: Mutex<BTreeMap<u64, Vec<(u32, Usage)>>>,
     #[cfg(test)]
     pub(super) entries_read: std::sync::atomic::AtomicU64,
@@ -278,6 +282,7 @@ impl Places {
         let length = count as usize * ENTRY_BYTES;
         let bytes =
             self.file.as_ref().and_then(|file| read_padded(file, offset_of(first), length).ok());
+        // Zeros are no valid entry, so all entries of an unreadable file count as damaged.
         let bytes = bytes.unwrap_or_else(|| vec![0; length]);
         let mut places = Vec::with_capacity(count as usize);
         for (height, entry) in (first.0..).map(Height).zip(entries(&bytes)) {
@@ -329,7 +334,8 @@ impl Places {
     }
 
     fn set_one(&mut self, height: Height, span: Span) {
-        // This comes first, so that a start can take back the entry of an incomplete last record.
+        // About once in a page of entries, they are written to bound the memory. That comes before the insertion, so
+        // that the newest entry is only in memory: a start takes it back if its record turns out to be incomplete.
         if (self.unwritten.len() as u64 + 1).is_multiple_of(PAGE_ENTRIES) {
             let _ = self.write();
         }
@@ -345,7 +351,8 @@ impl Places {
 
     /// Adds the place of a new last block, and writes it.
     pub(super) fn append(&mut self, height: Height, span: Span) {
-        // A start searches only after the last block, so it would not find the record of an earlier one again.
+        // The new place of a repaired block is synced before a later block follows it. A start searches only behind the
+        // last block, so it would not find that record again.
         if self.has_moved {
             let _ = self.save();
         }
@@ -355,11 +362,13 @@ impl Places {
 
     /// Changes the place of an earlier block, and writes it.
     pub(super) fn change(&mut self, height: Height, span: Span) {
-        // A start would search after this record for the blocks whose entries a crash has lost.
+        // The entries of the last blocks are synced first, so that a crash cannot keep the changed entry and lose them:
+        // a start would search for their records behind this one.
         if self.unsynced() > 0 {
             let _ = self.save();
         }
         self.set(height, span);
+        // A start finds a new record again by itself. That a block has none is known only from this file.
         let _ = if span.has_record() { self.write() } else { self.save() };
     }
 
@@ -376,7 +385,8 @@ impl Places {
         self.has_changed = true;
     }
 
-    /// Blocks that were pruned and are above `to` have no record afterwards.
+    /// Sets the last pruned block. If the height falls, the blocks above it that were pruned get entries without a
+    /// record.
     pub(super) fn set_pruned(&mut self, to: Height) {
         let before = std::mem::replace(&mut self.pruned_to, to);
         if to != before {
@@ -436,7 +446,7 @@ impl Places {
         Ok(())
     }
 
-    /// Whether it has never had a file under its name.
+    /// Whether the open file still has the name [`DRAFT`], because no checkpoint was written to it yet.
     pub(super) fn is_draft(&self) -> bool {
         self.is_draft
     }

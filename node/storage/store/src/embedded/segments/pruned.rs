@@ -1,8 +1,9 @@
 //! The file `pruned` has the last block that was dropped on purpose: height (u64) ‖ CRC-32. The query
 //! index has that height too, so that the loss of either is noticed.
 //!
-//! A store that loses its state begins at height 0. Until it is past that height again, the file is named
-//! `pruned-before`, so that the dropped blocks are not reported as damaged.
+//! A pruned store that loses its index is *reset*: it begins at height 0, and no block counts as pruned. Until its index
+//! has reached the earlier height again, the file `pruned-before` has that height, so that the blocks up to it are not
+//! reported as damaged.
 
 use std::{
     fs,
@@ -34,7 +35,8 @@ pub(in crate::embedded) fn reset(directory: &Path, from: Height) -> Result<(), S
     write(directory, Height(0)).map(drop)
 }
 
-/// The last block that was pruned before a [`reset`]; 0 once the index has reached it.
+/// The last block that was pruned before a [`reset`]; 0 if there was no reset. Once the index has reached that block
+/// (`indexed` is its height), the reset is over: the file is removed, and the result is 0.
 pub(in crate::embedded) fn before_reset(
     directory: &Path,
     indexed: Height,

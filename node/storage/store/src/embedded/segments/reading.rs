@@ -100,10 +100,10 @@ impl OpenRecord {
         };
         let Some(offsets) = layout.offsets_of(index as usize) else { return Ok(None) };
         let within =
-            packed_block::decode_range(&self.part(offsets)?).ok_or_else(|| self.damaged(0))?;
+            packed_block::decode_range(&self.part(offsets)?).ok_or_else(|| self.malformed())?;
         let mut text = Vec::new();
         cairn_packed::unpack(&self.part(within)?, STORED_TRANSACTION_BYTES_MAX, &mut text)
-            .map_err(|_| self.damaged(0))?;
+            .map_err(|_| self.malformed())?;
         Ok(Some(text.into()))
     }
 
@@ -121,7 +121,7 @@ impl OpenRecord {
             }
             body.bytes(STORED_TRANSACTION_BYTES_MAX).ok().map(Arc::from)
         };
-        find().map(Some).ok_or_else(|| self.damaged(0))
+        find().map(Some).ok_or_else(|| self.malformed())
     }
 
     fn payload(&self) -> Result<Vec<u8>, StoreError> {
@@ -141,6 +141,11 @@ impl OpenRecord {
         }
         let at = self.span.offset() + (numbers.start * SECTOR) as u64;
         read_padded(&self.file, at, numbers.len() * SECTOR).map_err(read_error(&self.path, at))
+    }
+
+    /// The error for a payload that cannot be decoded although its checksums are right. It names the record's beginning.
+    fn malformed(&self) -> StoreError {
+        self.damaged(0)
     }
 
     /// The error for damage in a sector, which is counted from the beginning of the record.

@@ -1,4 +1,7 @@
 //! Corrects the [`places`](super::places) from the segments: damaged entries, and those that a compaction has outdated.
+//!
+//! Each record names its block, so a walk through a segment finds all places in it. A start avoids that walk if the
+//! [`Checkpoint`] of the places has the fingerprints of the segments as they are now.
 
 use std::{
     collections::{BTreeMap, btree_map::Entry},
@@ -31,7 +34,7 @@ pub(super) struct Segments<'a> {
 #[derive(Default)]
 struct LostPlaces {
     heights: Heights,
-    /// The segment of the block before the first of them.
+    /// The segment of the block before the first of them. The search begins there.
     near: u32,
 }
 
@@ -107,7 +110,8 @@ impl Segments<'_> {
         pruned_to: Height,
         mut place: impl FnMut(Height, Span),
     ) -> Result<(), StoreError> {
-        // The search for a block goes on until it has an intact record. A damaged one is its place meanwhile.
+        // `heights` has the blocks that are still searched for, which ends at an intact record. `unplaced` has those
+        // without any record so far: a damaged record is a block's place until an intact one is found.
         let LostPlaces { mut heights, near } = lost;
         let mut unplaced = heights.clone();
         heights.remove_all(Height(0)..pruned_to.next());
@@ -210,6 +214,7 @@ impl Segments<'_> {
             let mut span = Span { segment, ..Span::default() };
             while span.offset() + SECTOR as u64 <= length {
                 let header = self.framing.header(&read_padded(&file, span.offset(), SECTOR)?);
+                // A sector that begins no record is skipped by itself.
                 span.sectors = 1;
                 if let Some(header) = header {
                     span.sectors = header.sectors().try_into().unwrap_or(1);
@@ -275,7 +280,7 @@ impl Log {
             let places = &mut *self.places.write();
             self.has_lost_places.fetch_or(!places.is_draft(), Relaxed);
             places.copy_to_draft().map_err(io_error("writing", &path))?;
-            // An older copy may have been written over it.
+            // An older copy of the file may have been written over it, with places from before a compaction.
             self.segments().relocate(places)?;
             places.save().map_err(io_error("writing", &path))?;
         }

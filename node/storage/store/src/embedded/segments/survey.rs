@@ -1,4 +1,6 @@
 //! Reads the files of a log before it is opened, and changes no segment.
+//!
+//! The caller can thus look at the damage first, and then open the log, fail, or [refill](crate::embedded::refill) it.
 
 use std::{fs, path::Path};
 
@@ -20,12 +22,14 @@ pub(in crate::embedded) struct Survey<'a> {
     pub(super) framing: Framing,
     pub(super) segment_bytes: u64,
     pub(super) places: Places,
-    /// See [`Segments::check`].
+    /// No kept block up to this height is missing, according to the checkpoint of the places; `None` without a valid
+    /// checkpoint.
     pub(super) complete_to: Option<Height>,
     pub(super) scanned: ScanResult,
 }
 
 impl<'a> Survey<'a> {
+    /// Reads the places, corrects them from the segments, and scans for the records after the last of them.
     pub(in crate::embedded) fn take(
         directory: &'a Path,
         chain: &ChainId,

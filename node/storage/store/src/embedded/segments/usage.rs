@@ -1,4 +1,6 @@
 //! Adds up what the kept blocks use of the segments. The sums of whole pages of [`places`](super::places) are cached.
+//!
+//! Pruning and erasing choose the segments to compact by these sums.
 
 use std::{collections::BTreeMap, ops::RangeInclusive};
 
