@@ -107,6 +107,7 @@ impl BackupCursor {
 
     /// Reads up to a block. Errors of the skipped blocks are ignored.
     fn read(&mut self, height: Height) -> Result<Block, String> {
+        // For a height that the cursor has passed already, the bytes stay empty and fail to decode.
         let mut bytes = Ok(Vec::new());
         while self.read_to < height {
             bytes = self.blocks.next().ok_or_else(|| format!("it ends before block {height}"))?;

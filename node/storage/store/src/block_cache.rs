@@ -9,6 +9,8 @@ use cairn_ledger::{block::Block, ids::Height};
 const BYTES_MAX: usize = 8 * 1024 * 1024;
 /// The maximum number of blocks.
 const BLOCKS_MAX: usize = 64;
+/// An estimate of the memory that a transaction takes besides its text.
+const TRANSACTION_OVERHEAD_BYTES: usize = 64;
 
 /// The most recently used block is the last one.
 #[derive(Debug, Default)]
@@ -32,7 +34,8 @@ impl BlockCache {
         self.bytes = self.blocks.iter().map(|block| size_in_memory(block)).sum();
     }
 
-    /// Returns the blocks that have left the cache.
+    /// Adds a block as the most recently used one. Returns the blocks that have left the cache, so that the caller can
+    /// free them without its lock.
     pub(super) fn put(&mut self, block: Arc<Block>) -> Vec<Arc<Block>> {
         let mut evicted = Vec::new();
         if self.get(block.header.height).is_some() {
@@ -57,5 +60,5 @@ impl BlockCache {
 
 /// The approximate size of a block in memory.
 pub(super) fn size_in_memory(block: &Block) -> usize {
-    block.body.iter().map(|bytes| bytes.len() + 64).sum()
+    block.body.iter().map(|bytes| bytes.len() + TRANSACTION_OVERHEAD_BYTES).sum()
 }

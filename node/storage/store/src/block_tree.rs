@@ -1,5 +1,9 @@
 //! The Merkle tree over the ids of all blocks ([`cairn_ledger::digest`]), which outlives pruning.
 //!
+//! An *entry* is the number of a leaf, counted from 0: the block at height 1 is entry 0. A *position* is the number of
+//! a node in the file. A *frontier* has the roots of the perfect subtrees over the first entries, which suffice to add
+//! more.
+//!
 //! The file has the perfect subtrees in post-order, so it only grows at its end. A leaf is stored as the block's id.
 //!
 //! ```text
@@ -85,10 +89,11 @@ impl Nodes {
         let file =
             File::options().create(true).truncate(false).read(true).write(true).open(path)?;
         let count = file.metadata()?.len() / NODE_BYTES as u64;
-        // The greatest size whose nodes are all in the file.
+        // The greatest size whose nodes are all in the file. A tree has fewer than twice as many nodes as leaves, so
+        // the search can begin at half the count.
         let size = (count / 2..).take_while(|size| node_count(*size) <= count).last().unwrap_or(0);
         let mut nodes = Self { bytes: Medium::File(file), stored: size, size };
-        // No root is written over missing ids, so this finds the first of those.
+        // Reading the roots lowers `size` to the first missing id, because no root is written over a missing one.
         nodes.roots(0..size)?;
         Ok(nodes)
     }
@@ -387,6 +392,8 @@ impl BlockTree {
         }
         // An id that no stored block has does not keep new ones out, as long as the roots above it are intact.
         let (size, stored) = self.with_nodes(|nodes| Ok((nodes.size, nodes.stored)))?;
+        // The tree has a gap that the store's blocks cannot fill. New ids are still added at the end of the file, as
+        // long as the roots above the gap are intact.
         if size < stored
             && let Ok(frontier) = self.frontier(Height(stored))
             && !self.follow_from(store, frontier)?
@@ -403,6 +410,7 @@ impl BlockTree {
         frontier: Frontier,
     ) -> Result<bool, StoreError> {
         let tip = store.tip();
+        // The last block that both the tree and the store have shows whether they are of the same history.
         let shared = frontier.size().min(tip.height.0);
         let last_shared_id = match shared {
             0 => None,
@@ -412,7 +420,7 @@ impl BlockTree {
         if let Some(id) = last_shared_id
             && self.ids(shared - 1..shared).is_ok_and(|own| own != [id])
         {
-            // A restore has put another branch here.
+            // A restore from a backup has put another branch of the chain here, so the tree begins anew.
             self.with_nodes(|nodes| nodes.resize(0))?;
             return Ok(false);
         }

@@ -18,11 +18,13 @@ pub(super) fn check(block: &Block, genesis: &Genesis) -> Result<(), StoreError> 
     if !certificate.is_for(header) {
         return Err(foreign("has the certificate of another block".to_owned()));
     }
-    // The caller has verified the certificate of a block whose validators the genesis does not name.
+    // Only a header of protocol 1 has no `federation`, and its validators are those of the genesis. The store does not
+    // know the validators of later blocks, so the caller has verified their certificates.
     if header.federation.is_none() {
         certificate.verify_by(genesis.set()).map_err(|error| foreign(error.to_string()))?;
     }
     let validators = genesis.validators().len();
+    // Decoding compares the transactions and the outcomes with the hashes in the header.
     Block::decode(&block.encode(validators), validators)
         .map_err(|error| foreign(error.to_string()))?;
     Ok(())

@@ -24,7 +24,7 @@ use std::{
     time::Duration,
 };
 
-use cairn_base::files::{RESERVE_BYTES, check_room};
+use cairn_base::files::check_room;
 use cairn_ledger::ids::Height;
 use parking_lot::{Mutex, MutexGuard, RwLock};
 use serde::{Deserialize, Serialize};
@@ -35,7 +35,7 @@ use self::{
     copy::{Copier, StepError},
     record::OtherStore,
 };
-use crate::{DamageCounts, Store, StoreError};
+use crate::{DamageCounts, Store, StoreError, files::BUILD_RESERVE_BYTES};
 
 const LOG_TARGET: &str = "cairn_node::store::change";
 
@@ -179,6 +179,7 @@ impl ChangingStore {
         let ChangeRecord { active, other } = self.record();
         let result = match other {
             OtherStore::Absent => self.set_other(OtherStore::Copy),
+            // The configuration names the active store again, so the unfinished copy is not needed.
             OtherStore::Copy if active == self.plan.wanted => self.set_other(OtherStore::Obsolete),
             OtherStore::Copy => return self.fill_copy().map_err(|error| self.recover_from(error)),
             OtherStore::Obsolete => self.delete_obsolete(active.other()),
@@ -201,7 +202,8 @@ impl ChangingStore {
             Some(copy) => Arc::clone(copy),
             None => Arc::clone(slot.insert(self.plan.backends.open(self.plan.wanted)?)),
         };
-        // The source may need pruning to become complete, and pruning would wait for this copy.
+        // The source has installed a snapshot since the copy began. It may need pruning to become complete, and pruning
+        // would wait for this copy to get the blocks that the source lacks.
         if source.snapshot_height().is_some() && copy.tip().height > Height(0) {
             return Err(StepError::Restart("the node has joined from a snapshot".to_owned()));
         }
@@ -222,6 +224,7 @@ impl ChangingStore {
         }
         let _no_writes = self.writes.write();
         if copier.advance()? && self.switch_to(&copy)? {
+            // The earlier store is the other one now, and stays open until it is deleted.
             *slot = Some(source);
         }
         Ok(())
@@ -244,9 +247,8 @@ impl ChangingStore {
 
     /// Fails if the copy would take space that the active store needs.
     fn check_room(&self) -> Result<(), String> {
-        let least = 4 * RESERVE_BYTES;
-        check_room(&self.plan.directory, least)
-            .map_err(|_| format!("its volume has less than {} MiB free", least >> 20))
+        check_room(&self.plan.directory, BUILD_RESERVE_BYTES)
+            .map_err(|_| format!("its volume has less than {} MiB free", BUILD_RESERVE_BYTES >> 20))
     }
 
     /// Makes a complete copy the active store, unless it was given up meanwhile. Returns whether it did.
@@ -260,7 +262,8 @@ impl ChangingStore {
         }
         let switched = ChangeRecord { active: self.plan.wanted, other: OtherStore::Obsolete };
         if let Err(error) = switched.write(&self.plan.directory) {
-            // Either store may be the active one after a crash, so no block is stored until that is certain.
+            // The failed write may have reached the disk, so either store may be the active one after a crash. No block
+            // is stored until the old record is certainly back.
             while record.write(&self.plan.directory).is_err() {
                 self.report(&format!("stores no block: {error}"));
                 thread::sleep(RETRY_AFTER);

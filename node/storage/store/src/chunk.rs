@@ -1,5 +1,8 @@
 //! The bytes of a chunk of a snapshot, which are the same at all validators. [`steps`] has those of a step.
 //!
+//! A snapshot is the state after a block, for a validator that joins. It has 256 *partitions*, one for each first byte
+//! of a transaction's id, and each is sent as one or more *chunks*.
+//!
 //! ```text
 //! chunk = count (u32) ‖ (id ‖ status)*      the committed transactions of a range of ids
 //!       ‖ count (u32) ‖ (output ‖ spender)* their spent outputs, and entries of the registry
@@ -165,6 +168,8 @@ impl ChunkReader {
         last: Height,
         state_root: Hash,
     ) -> Result<StateHash, StoreError> {
+        // The protocol is not known here. If the outputs alone do not have the certified root, it must be that of
+        // protocol 4, which also covers the past.
         let state = if outputs.root() == state_root {
             Some(outputs)
         } else {

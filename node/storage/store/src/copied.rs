@@ -1,4 +1,5 @@
-//! The changes of blocks that another store of the same node has committed.
+//! Computes the [`Changes`] of blocks without executing them, so that a store can commit blocks that another store of
+//! the same node has committed already. `past.rs` explains the *past* that protocol 4 adds to the hash of the state.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -22,7 +23,8 @@ pub fn derive_changes(
     mut blocks: Vec<Arc<Block>>,
 ) -> Result<Vec<BlockWithChanges>, StoreError> {
     let TipAndState { tip, state } = store.tip_and_state();
-    if state.blocks().is_none() {
+    let is_before_protocol_4 = state.blocks().is_none();
+    if is_before_protocol_4 {
         // Another root in the first header may be that of the same state in protocol 4.
         if let Some(first) = blocks.first()
             && first.header.state_root != tip.state_root

@@ -1,4 +1,5 @@
-//! Finds the declarations of blocks that cannot be read. The state has the place and the kind of each asset.
+//! Finds the blocks that have declarations, such as erasures, without reading any block, because they may be pruned or
+//! not fetched yet. The state suffices: it has the place of each asset's CREATE, and the registry has the asset's kind.
 
 use std::{collections::BTreeSet, ops::RangeInclusive};
 

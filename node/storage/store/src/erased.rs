@@ -28,7 +28,8 @@ pub(super) fn apply_edit(
 
 /// Whether the header and the certificate of the stored block also prove the edited one.
 fn has_same_proof(stored: &Block, edited: &Block) -> bool {
-    // A leaf of protocol 1 is the hash of the whole transaction.
+    // Only a header of protocol 1 has no `federation`. A leaf of that protocol is the hash of the whole transaction, so
+    // no part of it can be erased.
     let is_erasable = stored.header.federation.is_some();
     let has_same_frame = edited.header == stored.header
         && edited.certificate == stored.certificate

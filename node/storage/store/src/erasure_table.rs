@@ -1,5 +1,8 @@
 //! Committed erasures on disk, found by their places, their ids and their targets.
 //!
+//! An erasure is a transaction that orders the data of other transactions, its *targets*, to be removed. A [`Slot`] is
+//! its place in the chain. The *owner* is the service that keeps the table.
+//!
 //! | key | value |
 //! |---|---|
 //! | `E` ‖ id | the [`StoredErasure`], as JSON |
@@ -78,7 +81,7 @@ impl StoredErasure {
     }
 }
 
-/// One thread at a time may add, save or clear.
+/// The table of erasures, with a cache of the decoded ones. One thread at a time may add, save or clear.
 pub struct ErasureTable {
     rows: Table,
     cache: Mutex<Cache>,

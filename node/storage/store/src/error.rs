@@ -66,7 +66,8 @@ pub enum StoreError {
         /// The newest format that this version reads.
         supported: u32,
     },
-    /// The directory, or data from a peer, belongs to another chain or writer.
+    /// The store refuses data or a call: the directory belongs to another chain or writer, a block or snapshot is not
+    /// the certified one, or this store cannot do what was asked.
     #[error("{0}")]
     Foreign(String),
     /// The store is temporarily unavailable: its backend cannot be reached, or its index is being

@@ -1,4 +1,6 @@
 //! The data directory as a whole: its chain, its lock, and errors that name a file.
+//!
+//! The *label* is the file `store.json`. It names the chain and the format of the directory.
 
 use std::{
     fs::{self, File},
@@ -8,7 +10,7 @@ use std::{
     sync::Arc,
 };
 
-use cairn_base::files::{advise, is_full};
+use cairn_base::files::{RESERVE_BYTES, advise, is_full};
 use cairn_ledger::ids::ChainId;
 use rustix::fs::{FlockOperation, flock};
 
@@ -20,6 +22,9 @@ const FORMAT: u32 = 4;
 
 /// The name of the file with the [`Label`].
 const LABEL: &str = "store.json";
+/// Long work that builds a second index or store stops with less free space than this. The rest of the disk is for new
+/// blocks.
+pub(crate) const BUILD_RESERVE_BYTES: u64 = 4 * RESERVE_BYTES;
 
 /// Whether an error means that a file is damaged: it is missing or too short, or the disk cannot
 /// read it.

@@ -1,5 +1,8 @@
 //! The index of both stores: transactions, outputs and their spenders, the registry, and the lists of owners and assets.
 //!
+//! [`Progress`] says which blocks an index has. The *weight* of a memtable measures its memory and the time
+//! to compute it again, and decides when it is flushed.
+//!
 //! The [`row`]s of each block are appended to one file. An [`entry`] is a short key and the position of a row, and the
 //! row confirms each hit. New rows and entries are in a [`memtable`]. A flush appends the rows, writes the entries as
 //! a sorted [`run`], and then replaces the [`manifest`]. After a crash the blocks since the last flush are read again.
@@ -79,7 +82,8 @@ const PIECE_BYTES: usize = 2 * 1024 * 1024;
 #[derive(Debug)]
 pub(crate) struct Index {
     directory: IndexDirectory,
-    /// A random number in checksums and hash tables. Without it, a client cannot choose ids that collide there.
+    /// A random number in checksums and hash tables. A client does not know it, and so cannot choose ids that collide
+    /// there.
     salt: u64,
     rows: File,
     tables: RwLock<Tables>,
@@ -224,7 +228,7 @@ impl Index {
         is_new
     }
 
-    /// The size of its files.
+    /// The size of its files. The rows on the disk end where the active memtable starts.
     pub(crate) fn bytes(&self) -> u64 {
         let tables = self.tables.read();
         tables.active.start + tables.runs.iter().map(|run| run.info.bytes).sum::<u64>()

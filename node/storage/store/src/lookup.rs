@@ -1,4 +1,6 @@
 //! The arguments and results of look-ups in a store's index.
+//!
+//! A long list is read in *parts*. A range selects one part, and says where it begins and in which order it goes.
 
 use std::ops::RangeInclusive;
 
@@ -170,7 +172,8 @@ pub struct UnspentRange {
 }
 
 impl UnspentRange {
-    /// A request ends after so many outputs that it does not return. They take about half a second.
+    /// A request ends after it has looked at so many outputs that it does not return, such as spent ones. That takes
+    /// about half a second.
     pub const PASSED_MAX: usize = 100_000;
 
     /// The first outputs of a list, in the order of the chain.

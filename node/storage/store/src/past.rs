@@ -1,5 +1,7 @@
 //! Extends the hash of the state when protocol 4 begins. From then on it also covers the *past*: the sum over the rows
 //! that never change, and the tree over all blocks. Each later block adds to both.
+//!
+//! A hash of the state has its past exactly if `StateHash::blocks` is `Some`.
 
 use cairn_ledger::{
     digest::Frontier,
@@ -33,6 +35,7 @@ pub(crate) fn compute_state_with_past(
 ) -> Result<StateHash, StoreError> {
     let TipAndState { tip, state } = store.tip_and_state();
     let tree = store.block_tree();
+    // A snapshot has all rows, also those of pruned blocks. A store without snapshots reads its blocks instead.
     let snapshots = match store.snapshots() {
         Some(snapshots) if tip.height > Height(0) => snapshots,
         _ => {

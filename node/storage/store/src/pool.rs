@@ -1,4 +1,5 @@
-//! The threads `block`, one for each core. They hash, encode and look up for the thread that executes and commits.
+//! A pool of threads, one for each core, all named `block`. They hash, encode and look up for the thread that executes
+//! and commits. Work is counted in *items*, usually transactions, and is divided into shares of [`SHARE`] items.
 //!
 //! Work of at most one [`SHARE`] stays on the calling thread, because waking another costs more. The work
 //! is the same code in both places, and its result does not depend on the place. It must take no lock of a store:
@@ -15,7 +16,7 @@ use cairn_ledger::cores::{Cores, OneCore, SHARE};
 use parking_lot::Mutex;
 use rayon::{ThreadPool, ThreadPoolBuilder, prelude::*};
 
-/// A block has too few shares for more.
+/// The most threads. A block has too few shares to keep more of them busy.
 const THREADS_MAX: usize = 16;
 
 /// `None` on one core, and if the system has no further threads.
@@ -77,7 +78,7 @@ pub(crate) fn join<A: Send, B>(
     (result_beside.expect("a scope waits for its work"), result_here)
 }
 
-/// Frees the memory of so many `items` without waiting for it.
+/// Drops a value with so many `items` on a thread of the pool. A small one is dropped here.
 pub fn free(items: usize, value: impl Send + 'static) {
     if let Some(threads) = threads_for(items) {
         threads.spawn(move || drop(value));

@@ -1,5 +1,8 @@
 //! Decides whether the answer of a pruned store is whole. If that is not certain, the answer is
 //! [`StoreError::Pruned`].
+//!
+//! A list may have had entries in the pruned blocks, which the index may lack. So it is whole only if the selected part
+//! lies entirely in the kept blocks.
 
 use cairn_ledger::{block::Place, ids::Height};
 

@@ -36,7 +36,8 @@ impl RetryingStore {
         Self { store, interrupted: Mutex::default(), changed: Condvar::new() }
     }
 
-    /// Lets calls fail from now on while the store is unreachable. The store itself goes on, for the next epoch.
+    /// Lets calls fail from now on while the store is unreachable. Unlike [`Store::interrupt`] it leaves the wrapped
+    /// store running, because the chain of the next epoch uses it.
     pub fn stop_retrying(&self) {
         *self.interrupted.lock() = true;
         self.changed.notify_all();

@@ -62,7 +62,8 @@ pub struct Rows {
     pub created: Vec<Created>,
     /// All spent outputs with the spending transaction, including outputs of the same block.
     pub spent: Vec<(OutputReference, TransactionId)>,
-    /// The entries of the registry.
+    /// The entries that the block adds to the registry. The store keeps them with the spent outputs: a key has the form
+    /// of an output, and its value that of a spender.
     pub entries: Vec<(OutputReference, TransactionId)>,
 }
 
@@ -193,6 +194,8 @@ fn refused_in(block: &Block) -> Vec<Refused> {
     refused
 }
 
+/// The id that a refused transaction claims. An erased one no longer has its JSON, so the id comes from what the
+/// erasure has kept.
 fn refused_id(bytes: &[u8], outcome: &Outcome) -> Option<TransactionId> {
     match erasure::mark_of(bytes, outcome) {
         Some(_) => erasure::refused_id(bytes, outcome),

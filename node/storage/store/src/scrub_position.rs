@@ -47,7 +47,7 @@ impl PositionFile {
         }
     }
 
-    /// Ignores errors: the next start only repeats more of the pass.
+    /// Writes the file. It ignores errors: the next start only repeats more of the pass.
     pub(crate) fn save(&mut self, position: &ScrubPosition) {
         let mut bytes = [&position.height.0.to_be_bytes()[..], &position.detail].concat();
         bytes.extend(crc32fast::hash(&bytes).to_be_bytes());
@@ -57,6 +57,8 @@ impl PositionFile {
 
     /// Ends a pass, so that the next one starts at the beginning.
     pub(crate) fn clear(&self) {
+        // Ignore errors: a short pass never writes the file, and a leftover only lets the next pass begin later in the
+        // data.
         let _ = fs::remove_file(&self.path);
     }
 }

@@ -1,4 +1,8 @@
 //! How a snapshot is divided, so that neither its sender nor its receiver holds all of it.
+//!
+//! A snapshot is the state after a block, which a validator that joins installs instead of executing all blocks. It has
+//! one *partition* for each first byte of a transaction's id. A partition is one *chunk*, or is halved until each chunk
+//! is small enough.
 
 use std::{iter, ops::RangeInclusive};
 

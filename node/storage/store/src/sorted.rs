@@ -1,5 +1,6 @@
-//! The LSM trees of the index of accounts, of an audit and of a [`Table`]: their settings, their errors, and writes of rows
-//! as sorted files, without a journal and without inserting each row by itself.
+//! Helpers for the LSM trees of the library `fjall`, in which the index of accounts, an audit and a [`Table`] keep
+//! their rows. They set the options of a tree, classify its errors, and verify its files. Rows are written as whole
+//! sorted files, without a journal.
 
 mod table;
 

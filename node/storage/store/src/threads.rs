@@ -10,8 +10,9 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use crate::{StoreError, files::io_error};
 
-/// Lowers the priority of this thread. Sorting and merging use much CPU, on all validators at the same time. The thread
-/// of the search index has an even lower priority, because no commit waits for it.
+/// Lowers the priority of this thread, so that its sorting and merging do not delay votes: they use much CPU, on all
+/// validators at the same time. The thread of the search index has an even lower priority, because no commit waits for
+/// it.
 pub(super) fn lower_priority() {
     cairn_base::priority::set_thread_nice(5);
 }

@@ -84,7 +84,7 @@ pub trait StoreReader: Send + Sync + 'static {
     /// the block.
     fn tips(&self) -> watch::Receiver<Height>;
 
-    /// The tree over the ids of all blocks. The store itself adds none to it.
+    /// The tree over the ids of all blocks. A commit does not add to it: [`BlockTree::follow`] does.
     fn block_tree(&self) -> Arc<BlockTree>;
 
     /// The state of the transactions and outputs that `reads` names, as of the last block.
@@ -200,8 +200,9 @@ pub trait StoreReader: Send + Sync + 'static {
         Height(0)
     }
 
-    /// The last block that the node itself no longer keeps. A store that reads such blocks from a backup has pruned
-    /// none, but these reads are slow, and fail while the backup is away. A start must not wait for one.
+    /// The last block that the node's own store no longer keeps. It differs from [`Self::pruned_to`] only for a store
+    /// that reads such blocks from a backup: that store reports none as pruned, but these reads are slow, and fail
+    /// while the backup is away. A start must not wait for such a read.
     fn dropped_to(&self) -> Height {
         self.pruned_to()
     }

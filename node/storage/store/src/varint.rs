@@ -1,4 +1,4 @@
-//! Numbers in as few bytes as possible.
+//! Encodes numbers in as few bytes as possible (unsigned LEB128), for the rows and runs of the index.
 
 use cairn_ledger::encoding::{DecodeError, Reader, Writer};
 

@@ -1,6 +1,8 @@
 //! Fills one store from another, a few blocks at a time. The copy computes its state from them, and each header
 //! confirms it. In place of pruned blocks it takes a snapshot.
 //!
+//! The *source* is the active store of a [`crate::change`], and the *copy* is the store that will replace it.
+//!
 //! Unlike the services that follow the store, it never waits for a block: it ends when it has reached the tip.
 
 use std::sync::Arc;
@@ -77,6 +79,7 @@ impl Copier<'_> {
             let blocks = self.read_blocks(copied.next(), tip.height)?;
             self.copy.commit_all(&derive_changes(self.copy, blocks)?)?;
         }
+        // The source has begun protocol 4, and no block that would give the copy its past has followed yet.
         if self.copy.tip().height == tip.height && state.blocks().is_some() {
             add_past(self.copy)?;
         }

@@ -43,6 +43,7 @@ impl ChangeRecord {
             let active = match (Embedded::is_in(directory), TikvStore::is_in(directory)) {
                 (true, false) => StoreKind::Embedded,
                 (false, true) => StoreKind::Tikv,
+                // The directory is new, or has files of both stores.
                 _ => configured,
             };
             return Ok(Self::only(active));

@@ -26,7 +26,8 @@ use crate::{
     forward,
 };
 
-/// How long a call waits for a step of the copy. A snapshot or an outage takes longer.
+/// How long erasing and pruning wait for the current step of the copy. A step that installs a snapshot or meets an
+/// outage takes longer; they then do nothing, and their callers try again.
 const STEP_WITHIN: Duration = Duration::from_secs(2);
 
 impl ChangingStore {
@@ -132,6 +133,7 @@ impl Maintenance for ChangingStore {
     fn distrust(&self, height: Height) {
         self.write(|store| {
             store.distrust(height);
+            // The copy may have taken the distrusted block already.
             self.give_up_copy();
         });
     }
@@ -147,6 +149,8 @@ impl Maintenance for ChangingStore {
         let active = self.active();
         match (&*slot, self.record().other) {
             (Some(copy), OtherStore::Copy) => {
+                // The copy still has blocks that the active store has pruned, and they may have the data. Its next step
+                // prunes them.
                 let has_unpruned_blocks =
                     copy.pruned_to() < active.pruned_to() && copy.tip().height > Height(0);
                 if has_unpruned_blocks {
@@ -168,16 +172,18 @@ impl Maintenance for ChangingStore {
         active.erase(heights, edit)
     }
 
-    /// Keeps the last block of the copy, and those that it lacks, unless the volume is nearly full.
+    /// Prunes the active store, but keeps the last block of the copy and those that the copy lacks, unless the volume
+    /// is nearly full. A limit of 0 prunes nothing more.
     fn prune(&self, to: Height) -> Result<Height, StoreError> {
         let slot = self.copy.try_lock_for(STEP_WITHIN);
         let limit = match slot.as_deref() {
-            // A long step is reading the blocks.
+            // The lock was not free: a long step is reading the blocks.
             None => Height(0),
             _ if self.record().other != OtherStore::Copy || !self.has_other_store() => to,
             _ if self.check_room().is_err() => to,
             // An empty copy begins with a snapshot.
             Some(Some(copy)) if copy.tip().height == Height(0) => to,
+            // The block before the next needed one is the copy's last, and the one before that may be pruned.
             Some(Some(copy)) => Height(next_needed(&**copy).0.saturating_sub(2)),
             // The copy is not open, so it is unknown which blocks it lacks.
             Some(None) => Height(0),

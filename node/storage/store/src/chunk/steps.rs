@@ -1,4 +1,5 @@
-//! Unspent outputs as a chunk has them. The snapshots of earlier versions also have the steps that spend one.
+//! Encodes the unspent outputs in a [chunk](super) of a snapshot. Each is a *step* that creates an output. The saved
+//! state of earlier versions has the same format, and also has steps that spend an output.
 //!
 //! ```text
 //! step = 0 ‖ transaction ‖ index (u32) ‖ asset ‖ amount (u64) ‖ owner      created, with one owner
@@ -10,13 +11,16 @@ use cairn_ledger::{
     condition::Fingerprint,
     encoding::{DecodeError, Reader, Writer},
     ids::{OutputReference, PublicKey, TransactionId},
-    limits::CONDITION_KEYS_MAX,
+    limits::TRANSACTION_BYTES_MAX,
     rules::OutputRow,
 };
 
 const PLAIN: u8 = 0;
 const ANY: u8 = 1;
 const SPENT: u8 = 2;
+/// The most owners of an output. An imported transaction may list more owners than its condition has keys, so only its
+/// size limits them: the text of a key is at least as long as the key.
+const OWNERS_MAX: usize = TRANSACTION_BYTES_MAX / size_of::<PublicKey>();
 
 /// Creates or spends an output.
 pub(crate) struct Step {
@@ -55,10 +59,11 @@ pub(crate) fn take(reader: &mut Reader<'_>) -> Result<Step, DecodeError> {
         let row = OutputRow { asset, amount, condition, owners: [owner].into() };
         return Ok(Step { at, created: Some(row) });
     }
+    // Any other kind is read as `ANY`. That admits no wrong output: each reader compares the decoded outputs with the
+    // hash of the state.
     let condition =
         Fingerprint { threshold: reader.u8()? != 0, sha256: reader.array()?, cost: reader.u64()? };
-    // Imported transactions may list more owners than their condition has keys, but not many more.
-    let count = reader.count(CONDITION_KEYS_MAX * 64)?;
+    let count = reader.count(OWNERS_MAX)?;
     let owners: Result<Box<[_]>, _> = (0..count).map(|_| reader.array().map(PublicKey)).collect();
     Ok(Step { at, created: Some(OutputRow { asset, amount, condition, owners: owners? }) })
 }

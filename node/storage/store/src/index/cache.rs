@@ -4,7 +4,7 @@ use hashbrown::HashTable;
 
 use super::entry::mix;
 
-/// The capacity of a table of 9 MB. The cache has two.
+/// The most outputs in one table, which then takes 9 MB. The cache has two tables.
 const OUTPUTS_MAX: usize = if cfg!(test) { 3 } else { 400_000 };
 
 /// An unspent output, and where its row is.

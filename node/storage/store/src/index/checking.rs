@@ -47,6 +47,7 @@ impl Index {
     ) -> Result<(), StoreError> {
         let mut manifest = {
             let saved = self.saved.lock();
+            // An index that was replaced has no files to check.
             let Some(manifest) = &*saved else { return Ok(()) };
             if Manifest::read(&self.directory)?.runs != manifest.runs {
                 return Err(corrupt(&self.directory.path, 0, "its manifest is an older one"));

@@ -10,7 +10,7 @@ use cairn_ledger::{
 
 use super::{
     Index,
-    entry::{Family, id_key, key_bounds},
+    entry::{FORWARDS, Family, id_key, key_bounds},
     row::{Row, TransactionRow},
 };
 use crate::{
@@ -26,6 +26,7 @@ impl Index {
         range: IdRange,
         bytes_max: usize,
     ) -> Result<Option<Vec<u8>>, StoreError> {
+        // An index that began with a snapshot knows no earlier state until it has the rows of all blocks before it.
         let heights = self.progress(|progress| {
             let lacks_history = progress.unlisted_after(Height(0)).is_some();
             let oldest = if lacks_history { progress.snapshot } else { Height(0) };
@@ -46,7 +47,7 @@ impl Index {
         for (family, keys) in
             [(Family::Spenders, output_keys), (Family::Transactions, first..=last)]
         {
-            for entry in self.entries(family, key_bounds(keys), false) {
+            for entry in self.entries(family, key_bounds(keys), FORWARDS) {
                 let entry = entry?;
                 if entry.place().height > height {
                     continue;
@@ -64,6 +65,7 @@ impl Index {
                         rows.spent
                             .extend(row.spenders().filter(|(at, _)| ids.contains(&at.transaction)));
                     }
+                    // A key is only the beginning of an id, so this transaction may be outside the range.
                     _ => {}
                 }
                 if rows.bytes() > bytes_max {

@@ -1,7 +1,7 @@
 //! Builds an index from the state at a height instead of from blocks, beside the one in use. A draft is complete once
 //! its manifest names a block, and from then on [`IndexDirectory::resolve_drafts`] takes it after a crash.
 
-use cairn_base::files::{RESERVE_BYTES, check_room};
+use cairn_base::files::check_room;
 use cairn_ledger::{
     block::Block,
     cores::Cores,
@@ -15,7 +15,7 @@ use super::{EncodedRows, Index, IndexDirectory, Limits, Progress, memtable::UNKN
 use crate::{
     BlockTree, Rows, SnapshotPart, StoreError,
     chunk::{ChunkReader, CommitStatus, PastRows, refused, steps},
-    files::io_error,
+    files::{BUILD_RESERVE_BYTES, io_error},
     pool::AllCores,
 };
 
@@ -36,8 +36,8 @@ impl DraftIndex {
         })
     }
 
-    /// Reads the snapshot after the block `last`, and compares it with the certified state. Also returns the hash of
-    /// that state. The draft is complete after [`DraftIndex::finish`].
+    /// Builds a draft from the snapshot after the block `last`, and returns it with the hash of its state, which must
+    /// have the certified `state_root`. The draft is complete after [`DraftIndex::finish`].
     ///
     /// # Errors
     /// [`StoreError::Foreign`]; no file is left.
@@ -75,9 +75,8 @@ impl DraftIndex {
                 reader.end_partition()?;
                 continue;
             };
-            // The rest of the disk is for blocks.
             let path = &self.index.directory.path;
-            check_room(path, 4 * RESERVE_BYTES).map_err(io_error("making", path))?;
+            check_room(path, BUILD_RESERVE_BYTES).map_err(io_error("making", path))?;
             let chunk = reader.read(&bytes).map_err(refused)?;
             let unspent = steps::take_created(chunk.steps).map_err(refused)?;
             self.add_state(height, &chunk.past, &unspent)?;
@@ -162,6 +161,8 @@ fn encode_state(
         // Spent outputs leave gaps.
         let mut outputs = Vec::new();
         for (at, row) in own {
+            // The outputs must be in order. No transaction has more outputs than bytes, which bounds the gaps that a
+            // peer can make this fill.
             let is_next = (outputs.len()..TRANSACTION_BYTES_MAX).contains(&(at.index as usize));
             let is_spent = spent.binary_search_by_key(at, |(spent_at, _)| *spent_at).is_ok();
             if !is_next || is_spent || row.asset != asset || place.height > height {

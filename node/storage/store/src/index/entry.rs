@@ -1,4 +1,7 @@
 //! An entry leads from a short key to a row. Different subjects may have the same key, so the row decides.
+//!
+//! A *subject* is what is looked up, such as a transaction's id, an output or an owner. Its key has only 48 or 64 bits.
+//! Each kind of subject has its own [`Family`] of entries.
 
 use std::{iter::Peekable, ops::RangeInclusive};
 
@@ -60,6 +63,9 @@ pub(super) struct SortKey {
     pub(super) position: u64,
 }
 
+/// The value of a parameter `backwards` that selects ascending order.
+pub(super) const FORWARDS: bool = false;
+
 /// Selects consecutive entries.
 pub(super) type Bounds = RangeInclusive<SortKey>;
 
@@ -77,7 +83,8 @@ pub(super) fn position_bounds(key: u64, positions: RangeInclusive<u64>) -> Bound
 const INDEX_BITS: u32 = 24;
 const INDEX_MAX: u32 = (1 << INDEX_BITS) - 1;
 
-/// A place as one number.
+/// A place as one number that sorts in the order of the chain. Heights and indexes that do not fit are clamped, because
+/// bounds of a search may be `u64::MAX` or `u32::MAX`.
 pub(super) fn position(Place { height, index }: Place) -> u64 {
     height.0.min(u64::MAX >> INDEX_BITS) << INDEX_BITS | u64::from(index.min(INDEX_MAX))
 }
@@ -111,17 +118,18 @@ pub(super) fn id_key(id: &TransactionId) -> u64 {
     u64::from_be_bytes(*id.0.first_chunk().expect("an id has 32 bytes")) >> 16
 }
 
-/// The key of its transaction, and the last two bytes of its index. No transaction has more outputs.
+/// The key of an output: the [`id_key`] of its transaction, followed by the last two bytes of its index. No transaction
+/// has more outputs than these can count.
 pub(super) fn output_key(at: &OutputReference) -> u64 {
     id_key(&at.transaction) << 16 | u64::from(at.index as u16)
 }
 
-/// A hash, because a client can choose any bytes as an owner.
+/// The key of an owner. Unlike an id, an owner is hashed, because a client can choose any bytes for it.
 pub(super) fn owner_key(owner: &PublicKey) -> u64 {
     xxh3_64(&owner.0) >> 16
 }
 
-/// The hash of a key in tables and filters.
+/// The hash of a key in tables and filters: two folded multiplications by 2^64 divided by the golden ratio.
 pub(super) fn mix(key: u64, salt: u64) -> u64 {
     let fold = |number: u64| {
         let product = u128::from(number) * 0x9E37_79B9_7F4A_7C15;

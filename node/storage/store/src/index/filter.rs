@@ -1,11 +1,14 @@
 //! A Bloom filter that has all bits of a key in one word, so that a test reads one line of memory.
+//!
+//! Each [run](super::run) has one for each family with point lookups, so that most absent keys cost no read of the
+//! disk.
 
 /// A run with more keys in a family has no filter for it. There are few such runs, and so memory stays bounded.
 const KEYS_MAX: u64 = 8 << 20;
 /// About one of 200 absent keys passes.
 const KEYS_PER_WORD: u64 = 4;
 
-/// Without words, every key passes.
+/// The words of a filter. A filter without words lets every key pass.
 #[derive(Debug, Default)]
 pub(super) struct Filter(pub(super) Vec<u64>);
 

@@ -71,7 +71,8 @@ impl Default for Limits {
 }
 
 impl Limits {
-    /// The weight at which a start flushes. Commits never reach it, so a start after a crash needs no space.
+    /// The weight at which a replay at the start flushes. It is above what commits let the memtables reach, so a start
+    /// after a crash replays the lost blocks without writing, and works on a full disk.
     pub(crate) fn replay_weight(self) -> usize {
         self.weight_max + self.flush_weight
     }
@@ -99,7 +100,7 @@ struct Work {
     is_interrupted: bool,
     /// Why the index cannot be written any more.
     error: Option<String>,
-    /// The next block for the index that replaces a damaged one, while there is one.
+    /// While a damaged index is being replaced, the next block that the new index needs.
     renewal: Option<Height>,
     /// For each [`thread::Task`] whose last attempt has failed, the time since then.
     failed: [Option<Stopwatch>; 5],
@@ -107,6 +108,7 @@ struct Work {
     counts: DamageCounts,
 }
 
+/// The tip and the index of an open store, and the requests to the thread that writes the index.
 pub(crate) struct Indexer {
     pub(crate) directory: IndexDirectory,
     pub(crate) limits: Limits,
@@ -256,6 +258,7 @@ impl Indexer {
     /// during a replay.
     pub(crate) fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
         let head = &mut *self.head.write();
+        // The hash has its past already.
         if head.state.blocks().is_some() {
             return Ok(());
         }
@@ -369,6 +372,7 @@ impl Indexer {
     /// Continues a scrub from a position, which it advances.
     pub(crate) fn scrub_from(&self, position: &Cell<CheckedTo>, pace: &Pace<'_>) {
         let index = self.index();
+        // Another error shows no damage of the files, and the next pass reads them again.
         if let Err(error @ StoreError::Corrupt { .. }) = index.check_files(position, pace) {
             self.report_damage(&index, &error);
         }

@@ -14,15 +14,16 @@ use cairn_ledger::{
 use super::{
     Index,
     entry::{
-        Bounds, Entries, Entry, Family, id_key, merge_sorted, owner_key, position, position_bounds,
-        positions,
+        Bounds, Entries, Entry, FORWARDS, Family, id_key, merge_sorted, owner_key, position,
+        position_bounds, positions,
     },
     row::TransactionRow,
 };
 use crate::{AssetRange, OwnedOutput, OwnerRange, Spent, StoreError};
 
 impl Index {
-    /// The number of entries of a family. Those that a snapshot had too count twice.
+    /// The number of entries of a family. It may be too high: what came with a snapshot gets a second entry when its
+    /// block is fetched.
     pub(super) fn count(&self, family: Family) -> u64 {
         let tables = self.tables.read();
         let recent = tables.memtables().map(|memtable| memtable.count(family) as u64);
@@ -42,7 +43,8 @@ impl Index {
         merge_sorted(sources, backwards)
     }
 
-    /// The transactions with a key. One that a snapshot had too has two rows, of which the later one counts.
+    /// The transactions with a key. One that came with a snapshot gets a second, complete row when its block is
+    /// fetched, and only that row is returned.
     pub(super) fn transactions(
         &self,
         family: Family,
@@ -128,7 +130,7 @@ impl Index {
         most: usize,
     ) -> Result<Vec<OutputReference>, StoreError> {
         let tip = self.height();
-        let mut outputs = self.outputs(owner, Height(0)..=tip, false);
+        let mut outputs = self.outputs(owner, Height(0)..=tip, FORWARDS);
         let mut selected = Vec::new();
         while selected.len() < most
             && let Some(output) = outputs.next()

@@ -1,4 +1,8 @@
 //! Reads single rows: what the rules need, the outcome of a transaction, and the rows of a block.
+//!
+//! A lookup finds the [entries](super::entry) with a key in the memtables and the runs, and reads their rows until one
+//! has the wanted id. The registry shares the family of the spenders: its keys look like outputs, and its values like
+//! spenders.
 
 use std::{collections::HashMap, hash::Hash, os::unix::fs::FileExt};
 
@@ -149,6 +153,7 @@ impl Lookup<'_> {
         for entry in self.entries(Family::Transactions, id_key(id))? {
             match self.row(Family::Transactions, entry.key, entry.row)? {
                 Row::Transaction(row) if row.id == *id => return Ok(Some((entry.place(), row))),
+                // Another transaction has the same key.
                 _ => {}
             }
         }
@@ -215,6 +220,7 @@ impl Lookup<'_> {
             return Ok(Some(Located::Committed(place)));
         }
         let mut refusal = self.refusal(id)?;
+        // An index that was converted from an earlier version has its old refusals under a hash of the id.
         if refusal.is_none()
             && let Some(key) = &self.index.directory.earlier_key
         {

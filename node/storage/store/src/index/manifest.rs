@@ -32,8 +32,9 @@ pub(crate) struct Progress {
     pub(crate) state: Option<StateHash>,
     /// The height of the snapshot with which the index began; 0 if it began with the first block.
     pub(crate) snapshot: Height,
-    /// The earlier blocks that it has not read, in order. The index has the state after them. Lists lack the rows of
-    /// those up to the snapshot.
+    /// The blocks below `height` whose own rows the index lacks, in order, because it began with the state after them:
+    /// from a snapshot, or from the files of an earlier version. Those up to `snapshot` are also *unlisted*: the lists
+    /// of owners and assets lack them.
     pub(crate) unread: Vec<Range<Height>>,
     /// The last pruned block.
     pub(crate) pruned_to: Height,

@@ -1,4 +1,7 @@
 //! The rows and entries that are not on the disk yet.
+//!
+//! A block is first encoded by itself, as [`EncodedRows`], which needs no lock. Adding these to the [`Memtable`] then
+//! only copies them. [`super`] explains rows and entries.
 
 use cairn_ledger::{
     block::Place,

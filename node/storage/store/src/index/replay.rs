@@ -46,6 +46,8 @@ impl Index {
         if header.parent != parent || header.chain != chain {
             return Err(origin.diverged(height, "does not follow from the block before it"));
         }
+        // The roots may differ only at the first block of protocol 4, whose header has the root of the same state with
+        // its past.
         if header.state_root != state.root() {
             let extended = if state.blocks().is_none() { with_past(state) } else { None };
             let Some(extended) = extended.filter(|extended| extended.root() == header.state_root)

@@ -108,6 +108,7 @@ impl Output {
 
     fn write(writer: &mut Writer, output: Option<&OutputRow>) {
         let Some(OutputRow { asset: _, amount, condition, owners }) = output else {
+            // Every output begins with an amount, so this one gets the amount 0.
             writer.u8(0).u8(UNKNOWN);
             return;
         };
@@ -187,7 +188,8 @@ impl Outputs {
         Some(bytes)
     }
 
-    /// The outputs from an index on.
+    /// The outputs from an index on; none if the row has fewer. [`Outputs::read`] has checked them all, so a read fails
+    /// only at their end.
     fn starting_at(&self, index: u32, asset: TransactionId) -> impl Iterator<Item = Output> {
         let bytes = Self::skip(&self.0, index as usize).unwrap_or_default();
         let mut reader = Reader::new("output in the index", bytes);
@@ -242,10 +244,10 @@ impl Row {
         }
     }
 
-    /// The length of the row that begins with these bytes.
+    /// The length of the row that begins with these bytes, including its length field and its checksum.
     pub(super) fn length(front: &[u8]) -> Result<usize, DecodeError> {
         let mut reader = Reader::new("row of the index", front);
-        Ok(take_count(&mut reader, BODY_BYTES_MAX)? + reader.at() + 4)
+        Ok(take_count(&mut reader, BODY_BYTES_MAX)? + reader.at() + size_of::<u32>())
     }
 
     /// Reads the next row.

@@ -36,8 +36,9 @@ use crate::{
 };
 
 const PAGE_BYTES: usize = 1024;
+/// The size of a page's checksum and count.
 const PAGE_HEAD_BYTES: usize = 4 + 2;
-/// Key, height, index and row.
+/// The longest encodings of an entry's key, height, index and row, each a varint.
 const ENTRY_BYTES_MAX: usize = 10 + 6 + 4 + 10;
 
 /// What the manifest says of a run.
@@ -210,7 +211,8 @@ impl Run {
     }
 }
 
-/// It covers the index, the run and the place in it, so that a misplaced page is detected too.
+/// The checksum of a page. It also covers the index's salt, the run and the page's number, so that a misplaced page is
+/// detected too.
 fn page_checksum(salt: u64, run: u64, number: u64, page: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new_with_initial(mix(mix(run, salt), number) as u32);
     hasher.update(&page[4..]);

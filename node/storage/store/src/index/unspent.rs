@@ -44,7 +44,8 @@ use crate::{StoreError, UnspentList};
 /// The name of their directory in that of the index.
 const DIRECTORY: &str = "unspent";
 
-/// The section of a run that has the entries of all lists.
+/// The lists reuse the format of the index's runs, which has one section for each family. All their entries are in this
+/// one, which has no filter.
 const SECTION: Family = Family::Owners;
 
 /// The thread of the index adds new blocks when they have so many entries, those of some 200 transfers.
@@ -69,7 +70,7 @@ struct Lists {
     /// While they are built, the first key of the transactions that they lack.
     unscanned: Option<u64>,
     runs: Vec<Arc<Run>>,
-    /// How far the runs are without `recent`; `None` until one is saved.
+    /// Which outputs the runs have without `recent`; `None` until a run is saved.
     saved: Option<Reached>,
     /// The number of the last run that was begun.
     last_run: u64,
@@ -177,7 +178,9 @@ impl Index {
     }
 }
 
-/// A hash, because a client can choose any bytes as an owner. Two lists may have the same key, so the row decides.
+/// The key of a list's entries. It is a hash, because a client can choose any bytes as an owner. That of an asset is
+/// inverted, so that it differs from the key of an owner with the same bytes. Two lists may still have the same key, so
+/// the row decides.
 fn list_key(list: &UnspentList) -> u64 {
     match list {
         UnspentList::Owner(owner) => owner_key(owner),

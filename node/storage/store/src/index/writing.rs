@@ -1,4 +1,7 @@
 //! Adds rows to an index, writes them to the disk, and merges its runs.
+//!
+//! New rows go into the *active* memtable. A flush *freezes* that one, so that commits and reads go on while it is
+//! written. [`super`] describes the files.
 
 use std::{fs, mem, path::Path, sync::Arc};
 
@@ -8,7 +11,7 @@ use cairn_ledger::{block::Header, ids::Height, state::StateHash};
 use super::{
     EncodedRows, FrozenMemtable, Index, Progress, ROWS,
     cache::CachedOutput,
-    entry::{Entries, Entry, Family, key_bounds, merge_sorted},
+    entry::{Entries, Entry, FORWARDS, Family, key_bounds, merge_sorted},
     manifest::Manifest,
     memtable::Memtable,
     run::{Run, RunWriter},
@@ -21,6 +24,8 @@ use crate::{
 
 /// So many runs of about the same size are merged into one.
 const RUNS_TOGETHER: usize = 4;
+/// Runs have about the same size if the largest is less than this many times the smallest.
+const SIZE_RATIO_MAX: u64 = 3;
 /// Runs below this size count as equal.
 const RUN_BYTES_MIN: u64 = 1024 * 1024;
 /// A merge asks whether to continue after so many entries.
@@ -217,7 +222,8 @@ impl Index {
 pub(super) fn due_for_merge(mut runs: Vec<Arc<Run>>) -> Vec<Arc<Run>> {
     runs.sort_by_key(|run| run.info.bytes);
     let size = |run: &Arc<Run>| run.info.bytes.max(RUN_BYTES_MIN);
-    let are_similar = |group: &&[Arc<Run>]| size(&group[RUNS_TOGETHER - 1]) < 3 * size(&group[0]);
+    let are_similar =
+        |group: &&[Arc<Run>]| size(&group[RUNS_TOGETHER - 1]) < SIZE_RATIO_MAX * size(&group[0]);
     runs.windows(RUNS_TOGETHER).find(are_similar).unwrap_or_default().to_vec()
 }
 
@@ -228,8 +234,8 @@ pub(super) fn entries_to_merge<'a>(
     should_continue: &'a dyn Fn() -> bool,
 ) -> Entries<'a> {
     let all =
-        |run: &Arc<Run>| -> Entries<'a> { run.within(family, key_bounds(0..=u64::MAX), false) };
-    let entries = merge_sorted(runs.iter().map(all).collect(), false).enumerate();
+        |run: &Arc<Run>| -> Entries<'a> { run.within(family, key_bounds(0..=u64::MAX), FORWARDS) };
+    let entries = merge_sorted(runs.iter().map(all).collect(), FORWARDS).enumerate();
     Box::new(entries.map(move |(number, entry)| {
         if number % STEP_ENTRIES != 0 || should_continue() {
             entry
@@ -258,7 +264,7 @@ pub(super) fn write_run<E: Iterator<Item = Result<Entry, StoreError>>>(
     writer.finish().map(Arc::new)
 }
 
-/// Ignores errors: the next start removes each run that the manifest does not name.
+/// Removes the file of a run. It ignores errors: the next start removes each run that the manifest does not name.
 pub(super) fn remove_run(run: &Path) {
     let _ = fs::remove_file(run);
 }

@@ -1,5 +1,7 @@
 //! Sorted rows on disk whose memory does not grow, saved together with a small *state* of their owner.
 //!
+//! The *owner* is the service that keeps a table, and its state is opaque bytes that say how far it has come.
+//!
 //! The newest rows, the *tail*, are in memory and in a small file, so saving a few rows writes little. A longer tail
 //! moves to an LSM tree in the directory `FILE.tree`. The tree gets the state too, so it is complete by itself if a
 //! crash follows. A small table has no tree.
@@ -188,7 +190,8 @@ impl Table {
         progress.save.state = state;
         let tail_bytes: usize =
             self.content.read().tail.iter().map(|(key, value)| key.len() + value.len()).sum();
-        // Without room for the tree, the file takes the long tail: pruning waits for this save, and makes room.
+        // If the tail cannot move, as on a full disk, the file takes all of it. The save must still succeed, because
+        // pruning waits for it before it makes room. Damage of the tree is reported below.
         if tail_bytes > TAIL_BYTES_MAX && self.move_tail(&progress.save).is_ok() {
             progress.in_tree = progress.save.number;
         }
@@ -328,6 +331,7 @@ fn load(path: &Path) -> Result<Option<(SaveProgress, Content)>, StoreError> {
         Err(error) if super::lacks_resources(&error) => {
             return Err(io_error("reading", path)(error));
         }
+        // A missing or unreadable file fails the check below like a damaged one.
         read => read.unwrap_or_default(),
     };
     let Some((progress, content)) = checked_fields(&bytes).and_then(|fields| decode(fields).ok())

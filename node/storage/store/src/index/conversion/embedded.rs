@@ -29,6 +29,7 @@ const WHOLE: u8 = 4;
 const PRUNED: u8 = 64 + WHOLE;
 const PARTIAL: u8 = 128 + WHOLE;
 
+/// The earlier index, opened for reading.
 pub(crate) struct EmbeddedTree<'a> {
     directory: &'a IndexDirectory,
     tree: EarlierTree<'a>,
@@ -62,6 +63,7 @@ impl<'a> EmbeddedTree<'a> {
                 Some(mark) => {
                     opened.add_mark(&mark).map_err(|error| opened.tree.malformed(&error))?
                 }
+                // A family without a mark has the rows of no block.
                 None => opened.height = Height(0),
             }
         }
@@ -73,6 +75,7 @@ impl<'a> EmbeddedTree<'a> {
         let layout = reader.u8()?;
         let chain = reader.array()?;
         let height = Height(reader.u64()?);
+        // The id of the block is not needed.
         reader.raw(32)?;
         self.height = self.height.min(height);
         match layout {

@@ -78,6 +78,7 @@ impl SavedState {
             fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "delta"));
         paths.sort();
+        // The deltas must continue the first partition without a gap.
         let mut reached = heights[0];
         for path in paths {
             let Some(mut sections) = SectionReader::open(&path, chain)? else { continue };
@@ -148,6 +149,7 @@ impl SavedState {
             Some(SnapshotFile { sections, partitions }) => {
                 sections.read(&partitions[usize::from(partition)])?
             }
+            // Without the file, each partition is empty: it has only its height, which is 0.
             None => Some(vec![0; 8]),
         };
         let section = section.ok_or_else(|| invalid("a checksum does not match"))?;

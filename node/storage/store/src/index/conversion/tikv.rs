@@ -26,6 +26,9 @@ use crate::{
 
 const LAYOUT: u8 = 3;
 const HASH_BYTES: usize = 16;
+/// The length of the row "base": two heights and a flag. So many zeros stand for a missing "base" or "reach", and decode
+/// as height 0.
+const BASE_BYTES: usize = 8 + 8 + 1;
 
 /// The hash under which a converted index has a transaction that a pruned block has refused. The earlier index did not
 /// store the id itself.
@@ -48,6 +51,7 @@ fn decode_snapshot(base: &[u8]) -> Result<Height, DecodeError> {
     Ok(Height(if has_skipped || filled_to + 1 < snapshot { snapshot } else { 0 }))
 }
 
+/// The earlier index, opened for reading.
 pub(crate) struct TikvTree<'a> {
     directory: &'a IndexDirectory,
     rows: Keyspace,
@@ -65,8 +69,8 @@ impl<'a> TikvTree<'a> {
         if tree.get(&rows, b"born")? != Some([&[LAYOUT][..], &directory.label].concat()) {
             return Err(tree.malformed(&"it is another volume's, or lost what it had"));
         }
-        let reach = tree.get(&rows, b"reach")?.unwrap_or_else(|| vec![0; 17]);
-        let base = tree.get(&rows, b"base")?.unwrap_or_else(|| vec![0; 17]);
+        let reach = tree.get(&rows, b"reach")?.unwrap_or_else(|| vec![0; BASE_BYTES]);
+        let base = tree.get(&rows, b"base")?.unwrap_or_else(|| vec![0; BASE_BYTES]);
         let snapshot = decode_snapshot(&base).map_err(|error| tree.malformed(&error))?;
         let height = Reader::new("reach of the index", &reach).u64();
         let height = Height(height.map_err(|error| tree.malformed(&error))?);
@@ -139,6 +143,7 @@ impl<'a> TikvTree<'a> {
                     rows.add_spender(height, &at, &spender);
                 }
             }
+            // The letter is `r`, the only other one that `convert` visits.
             _ => {
                 let mut hash = [0; 32];
                 hash[..HASH_BYTES].copy_from_slice(key.raw(HASH_BYTES)?);

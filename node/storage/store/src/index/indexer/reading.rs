@@ -1,4 +1,7 @@
 //! Answers the reads of a store from its index, or says why the index cannot answer them.
+//!
+//! The index cannot answer while it is being rebuilt. Lists also need the rows of all blocks, which an index that began
+//! with a snapshot lacks until those blocks are fetched.
 
 use std::sync::Arc;
 

@@ -5,16 +5,13 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cairn_base::{
-    clock::Stopwatch,
-    files::{RESERVE_BYTES, check_room},
-};
+use cairn_base::{clock::Stopwatch, files::check_room};
 use cairn_ledger::ids::Height;
 
 use super::{Indexer, Work};
 use crate::{
     BackupCursor, Problem, Rows, StoreError,
-    files::{corrupt, io_error},
+    files::{BUILD_RESERVE_BYTES, corrupt, io_error},
     index::{EncodedRows, Index},
     progress_log::ProgressLog,
     rows::ParsedBlock,
@@ -101,6 +98,7 @@ impl Indexer {
             };
             self.work.update(|work| work.failed[task as usize] = has_failed.then(Stopwatch::start));
         }
+        // An unfinished new index is removed. Ignore errors: the next start removes it too.
         if renewal.take().is_some() {
             let _ = self.directory.renewal().remove();
         }
@@ -143,6 +141,7 @@ impl Indexer {
         match task {
             Task::Flush => head.index.weight() >= self.limits.flush_weight,
             Task::Renew => work.renewal.is_some_and(|next| !self.blocks.lacks(next)),
+            // All other work is on an index that is about to be replaced.
             _ if work.renewal.is_some() => false,
             Task::CatchUp => next <= head.tip.height && !self.blocks.lacks(next),
             Task::Merge => !head.index.runs_to_merge().is_empty(),
@@ -204,11 +203,13 @@ impl Indexer {
     ) {
         let path = &self.directory.path;
         match (task, error) {
+            // The task was cut short on purpose, or waits for the backend. That is no fault of the index.
             (_, StoreError::Unreachable(_)) if task != Task::Renew => {}
             (Task::Renew, _) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be replaced");
                 self.findings.add(Problem::IndexNotReplaced, self.directory.renewal().path, error);
             }
+            // Only the first of several failures in a row is logged.
             (_, StoreError::Full { .. }) if had_failed => {}
             (_, StoreError::Full { .. }) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index waits for room on the disk");
@@ -302,6 +303,7 @@ impl Indexer {
 
     /// Adds some blocks to the new index. When it has all, it takes the place of the old one.
     fn renew(&self, renewal: &mut Option<Renewal>) -> Result<(), StoreError> {
+        // `Ok(true)` ends the renewal. Without a source of the pruned blocks it ends without a new index.
         let added = if self.is_irreplaceable() { Ok(true) } else { self.add_blocks(renewal) };
         let next = match &added {
             Ok(false) | Err(StoreError::Damaged { .. }) => {
@@ -309,6 +311,7 @@ impl Indexer {
             }
             Ok(true) | Err(_) => {
                 *renewal = None;
+                // Ignore errors: the next renewal or start removes it too.
                 let _ = self.directory.renewal().remove();
                 // After an error it begins again.
                 if added.is_err() { Some(Height(1)) } else { None }
@@ -320,11 +323,11 @@ impl Indexer {
         added.map(drop)
     }
 
-    /// Returns whether the new index is in place.
+    /// Adds the next blocks to the new index, which it creates if necessary. Once that has reached the tip, it replaces
+    /// the index in use. Returns whether it has.
     fn add_blocks(&self, renewal: &mut Option<Renewal>) -> Result<bool, StoreError> {
         let directory = self.directory.renewal();
-        // The rest of the disk is for blocks.
-        check_room(&directory.path.with_file_name(""), 4 * RESERVE_BYTES)
+        check_room(&directory.path.with_file_name(""), BUILD_RESERVE_BYTES)
             .map_err(io_error("making", &directory.path))?;
         let renewal = match renewal {
             Some(renewal) => renewal,

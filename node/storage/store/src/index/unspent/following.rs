@@ -1,4 +1,6 @@
-//! Builds the lists from all transactions of the index, and then adds its blocks one by one.
+//! Keeps the [lists of unspent outputs](super) up to date. A *build* scans all transactions of the index in the order
+//! of their ids, as of one height. After that the later blocks are added one by one. Both go in short *steps*, so that
+//! reads and flushes get their turn.
 
 use std::{collections::BTreeSet, sync::atomic::Ordering::Relaxed};
 
@@ -14,7 +16,7 @@ use crate::{
     files::corrupt,
     index::{
         Index,
-        entry::{Entry, Family, ID_KEY_MAX, key_bounds},
+        entry::{Entry, FORWARDS, Family, ID_KEY_MAX, key_bounds},
         row::Row,
     },
 };
@@ -92,6 +94,7 @@ impl Index {
     /// them without the lock. Returns whether the lists are built.
     fn scan(&self) -> Result<bool, StoreError> {
         let mut lists = self.unspent.lists.write();
+        // The first step of a build fixes the height as of which all steps scan.
         if lists.unscanned == Some(0) {
             lists.height = self.height();
             lists.oldest = lists.height;
@@ -106,11 +109,11 @@ impl Index {
         }
         let last = ID_KEY_MAX.min(first + ID_KEY_MAX / steps);
         let mut unscanned = (last < ID_KEY_MAX).then_some(last + 1);
-        // A transaction that a snapshot had too has two rows.
+        // A set, because a transaction that came with a snapshot may have two rows, and equal entries would cancel.
         let mut unspent = BTreeSet::new();
         let mut scanned = 0;
         let mut previous_key = first;
-        for entry in self.entries(Family::Transactions, key_bounds(first..=last), false) {
+        for entry in self.entries(Family::Transactions, key_bounds(first..=last), FORWARDS) {
             let entry = entry?;
             // A step ends only between two keys, because the next one begins with a whole key.
             if unspent.len() + scanned >= STEP_CHANGES && entry.key != previous_key {

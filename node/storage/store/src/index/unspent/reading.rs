@@ -1,4 +1,6 @@
-//! Reads a part of a list of unspent outputs. If the lists do not have its height, it passes the history.
+//! Reads a part of a [list of unspent outputs](super). If the lists cannot be read at the wanted height, because they
+//! are being built or the height is too old, the read *passes the history*: it looks at every output that the owner or
+//! the asset ever had, and checks whether it is spent.
 
 use std::ops::RangeInclusive;
 
@@ -94,7 +96,7 @@ impl Index {
             return Box::new(std::iter::empty());
         }
         let bounds = position_bounds(key, first..=last);
-        // A third entry brings an output back that was spent after the height.
+        // An output that was spent after the height has two entries, which cancel. A third one brings it back.
         let later = lists.spent.iter().rev().take_while(|spent| spent.height > range.as_of);
         let mut later: Vec<_> =
             later.map(|spent| spent.entry).filter(|entry| entry.is_in(&bounds)).collect();
@@ -170,6 +172,7 @@ impl Index {
                 }
             }
             if passed == PASSED_MAX {
+                // The next part begins behind all outputs of this transaction.
                 let index = if backwards { 0 } else { u32::MAX };
                 let next = Some(OutputPlace { transaction: place, index });
                 return Ok(UnspentPart { next, examined: part.examined.max(passed), ..part });

@@ -1,5 +1,7 @@
 //! Writes the newest entries of the lists as a run, and merges runs. Only the thread of the index does that.
 //!
+//! [`super`] explains the lists, and why equal entries cancel.
+//!
 //! ```text
 //! manifest = tag ‖ salt of the index ‖ salt of the runs ‖ height ‖ last run ‖ runs ‖ first unscanned key ‖ CRC-32
 //! ```
@@ -23,7 +25,7 @@ use cairn_ledger::{
 use super::{Lists, Reached, SECTION, following::RECENT_MAX, without_pairs};
 use crate::{
     StoreError,
-    files::io_error,
+    files::{BUILD_RESERVE_BYTES, io_error},
     index::{
         Index,
         entry::{Entries, Entry},
@@ -138,13 +140,15 @@ impl Index {
     /// Writes a run. The index must be durable up to its height, so that no saved list has a block of another branch.
     pub(in crate::index) fn save_lists(&self, unsaved: &UnsavedLists) -> Result<(), StoreError> {
         // Reads work without the lists, so a build leaves the rest of the disk to the blocks.
-        let reserves = if unsaved.reached.unscanned.is_some() { 4 } else { 1 };
-        check_room(&self.directory.path, reserves * RESERVE_BYTES)
+        let is_building = unsaved.reached.unscanned.is_some();
+        let reserve = if is_building { BUILD_RESERVE_BYTES } else { RESERVE_BYTES };
+        check_room(&self.directory.path, reserve)
             .map_err(io_error("writing", &self.directory.path))?;
         let entries = Box::new(unsaved.entries.iter().copied().map(Ok));
         let run = self.write_list_run(unsaved.salt, entries)?;
         {
             let lists = &mut *self.unspent.lists.write();
+            // The lists were discarded meanwhile, and are being built again.
             if lists.salt != unsaved.salt {
                 remove_run(&run.path);
                 return Ok(());
@@ -191,6 +195,7 @@ impl Index {
         let Some(run) = self.unless_lists_are_damaged(written)? else { return Ok(()) };
         {
             let lists = &mut *self.unspent.lists.write();
+            // The lists were discarded during the merge.
             if lists.salt != salt {
                 remove_run(&run.path);
                 return Ok(());
@@ -234,6 +239,7 @@ impl Index {
         let mut writer = Writer::tagged(TAG);
         {
             let lists = self.unspent.lists.read();
+            // Lists that were discarded meanwhile have nothing to save.
             let Some(Reached { height, unscanned }) = lists.saved else { return Ok(()) };
             writer.u64(self.salt).u64(lists.salt).u64(height.0).u64(lists.last_run);
             manifest::write_runs(&mut writer, &lists.run_infos());
