@@ -1,9 +1,9 @@
 //! The file `pruned` has the last block that was dropped on purpose: height (u64) ‖ CRC-32. The query
 //! index has that height too, so that the loss of either is noticed.
 //!
-//! A pruned store that loses its index is *reset*: it begins at height 0, and no block counts as pruned. Until its index
-//! has reached the earlier height again, the file `pruned-before` has that height, so that the blocks up to it are not
-//! reported as damaged.
+//! A pruned store that loses its index is *reset*: it begins at height 0, and no block counts as pruned. Until its
+//! index has reached the earlier height again, the file `pruned-before` has that height, so that the blocks up to it
+//! are not reported as damaged.
 
 use std::{
     fs,

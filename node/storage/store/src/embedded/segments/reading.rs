@@ -143,7 +143,7 @@ impl OpenRecord {
         read_padded(&self.file, at, numbers.len() * SECTOR).map_err(read_error(&self.path, at))
     }
 
-    /// The error for a payload that cannot be decoded although its checksums are right. It names the record's beginning.
+    /// The error for a payload that cannot be decoded although its checksums are right. It names the first sector.
     fn malformed(&self) -> StoreError {
         self.damaged(0)
     }

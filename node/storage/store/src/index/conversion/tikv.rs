@@ -26,8 +26,8 @@ use crate::{
 
 const LAYOUT: u8 = 3;
 const HASH_BYTES: usize = 16;
-/// The length of the row "base": two heights and a flag. So many zeros stand for a missing "base" or "reach", and decode
-/// as height 0.
+/// The length of the row "base": two heights and a flag. So many zeros stand for a missing "base" or "reach", and
+/// decode as height 0.
 const BASE_BYTES: usize = 8 + 8 + 1;
 
 /// The hash under which a converted index has a transaction that a pruned block has refused. The earlier index did not
