@@ -330,7 +330,7 @@ impl Federation {
     /// checked. Returns the election that the transaction concludes.
     fn take(&mut self, height: Height, transaction: &Parsed, before: &Self) -> Option<Election> {
         if transaction.operation() == Operation::Create
-            && let Some(upgrade) = Upgrade::of(transaction)
+            && let Some(upgrade) = Upgrade::from_transaction(transaction)
             && before.protocol().checked_add(1) == Some(upgrade.protocol)
             && upgrade.check(&self.set).is_ok()
         {

@@ -13,7 +13,7 @@ use crate::{
 /// The greatest integer that JavaScript keeps exact.
 pub(crate) const INTEGER_MAX: u64 = (1 << 53) - 1;
 
-/// Where a value is. It becomes text only for a refusal.
+/// The path of a value, such as `asset.data.keys[2]`. It becomes text only for a refusal.
 #[derive(Clone, Copy)]
 pub(crate) enum Path<'p> {
     Root(&'p str),
@@ -43,12 +43,13 @@ impl<'f> Field<'f> {
         Self { value, path: Path::Root(name) }
     }
 
+    /// A refusal whose message is the path, followed by `why`.
     pub(crate) fn fault(&self, fault: SchemaFault, why: impl fmt::Display) -> Refusal {
         Refusal::Schema { fault, message: format!("`{}` {why}", self.path) }
     }
 
-    pub(crate) fn must_be(&self, what: impl fmt::Display) -> Refusal {
-        self.fault(SchemaFault::Value, format_args!("must be {what}"))
+    pub(crate) fn must_be(&self, expected: impl fmt::Display) -> Refusal {
+        self.fault(SchemaFault::Value, format_args!("must be {expected}"))
     }
 
     /// Checks that it is an object without other members than these.
@@ -56,7 +57,7 @@ impl<'f> Field<'f> {
         self.only_of(&[names])
     }
 
-    /// The same for the names of several lists.
+    /// Like [`Self::only`], with the names of several lists. The refusal repeats the names in their order.
     pub(crate) fn only_of(&self, lists: &[&[&str]]) -> Result<(), Refusal> {
         let is_known = |name: &&str| lists.iter().any(|names| names.contains(name));
         let Some((name, _)) = self.members()?.find(|(name, _)| !is_known(name)) else {
@@ -86,6 +87,7 @@ impl<'f> Field<'f> {
         self.get(name).ok_or_else(missing)
     }
 
+    /// Calls `read` with the member `name`, if the object has it.
     pub(crate) fn optional<T>(
         &self,
         name: &str,
@@ -94,22 +96,28 @@ impl<'f> Field<'f> {
         self.get(name).map(read).transpose()
     }
 
-    pub(crate) fn elements(&self, most: usize) -> Result<impl Iterator<Item = Field<'_>>, Refusal> {
-        let Some(elements) = self.value.as_array().filter(|it| it.len() <= most) else {
-            return Err(self.must_be(format_args!("an array of at most {most} elements")));
+    pub(crate) fn elements(
+        &self,
+        count_max: usize,
+    ) -> Result<impl Iterator<Item = Field<'_>>, Refusal> {
+        let elements = self.value.as_array().filter(|elements| elements.len() <= count_max);
+        let Some(elements) = elements else {
+            return Err(self.must_be(format_args!("an array of at most {count_max} elements")));
         };
-        let all = elements.iter().enumerate();
-        Ok(all.map(|(index, value)| Field { value, path: Path::Element(&self.path, index) }))
+        Ok(elements
+            .iter()
+            .enumerate()
+            .map(|(index, value)| Field { value, path: Path::Element(&self.path, index) }))
     }
 
     /// Reads an array of different elements.
     pub(crate) fn list<T: PartialEq>(
         &self,
-        most: usize,
+        count_max: usize,
         read: impl Fn(Field<'_>) -> Result<T, Refusal>,
     ) -> Result<Vec<T>, Refusal> {
         let mut list = Vec::new();
-        for field in self.elements(most)? {
+        for field in self.elements(count_max)? {
             let element = read(field)?;
             if list.contains(&element) {
                 return Err(field.must_be("different from the elements before it"));
@@ -117,6 +125,19 @@ impl<'f> Field<'f> {
             list.push(element);
         }
         Ok(list)
+    }
+
+    /// Reads the member `name` as a [list](Self::list). It is empty if the member is left out.
+    pub(crate) fn optional_list<T: PartialEq>(
+        &self,
+        name: &str,
+        count_max: usize,
+        read: impl Fn(Field<'_>) -> Result<T, Refusal>,
+    ) -> Result<Vec<T>, Refusal> {
+        match self.get(name) {
+            Some(member) => member.list(count_max, read),
+            None => Ok(Vec::new()),
+        }
     }
 
     pub(crate) fn integer<T>(&self, range: RangeInclusive<T>) -> Result<T, Refusal>
@@ -137,12 +158,18 @@ impl<'f> Field<'f> {
     where
         T: FromStr + PartialOrd + fmt::Display,
     {
-        let text = self.value.as_str().filter(|it| *it == "0" || !it.starts_with(['0', '+']));
-        let number = text.and_then(|it| it.parse().ok()).filter(|it| range.contains(it));
-        let least = range.start();
-        let most = range.end();
-        number
-            .ok_or_else(|| self.must_be(format_args!("a string of digits, from {least} to {most}")))
+        if let Some(text) = self.value.as_str()
+            && (text == "0" || !text.starts_with(['0', '+']))
+            && let Ok(number) = text.parse()
+            && range.contains(&number)
+        {
+            return Ok(number);
+        }
+        Err(self.must_be(format_args!(
+            "a string of digits, from {} to {}",
+            range.start(),
+            range.end()
+        )))
     }
 
     pub(crate) fn time(&self) -> Result<u64, Refusal> {
@@ -152,11 +179,14 @@ impl<'f> Field<'f> {
         self.integer(0..=LAST).map_err(|_| self.must_be(expected))
     }
 
-    pub(crate) fn output_index(&self, outputs: usize) -> Result<u32, Refusal> {
-        let index = self.integer(0..=u32::MAX).ok().filter(|it| (*it as usize) < outputs);
-        index.ok_or_else(|| self.must_be("the index of an output, from 0"))
+    pub(crate) fn output_index(&self, output_count: usize) -> Result<u32, Refusal> {
+        match self.integer(0..=u32::MAX) {
+            Ok(index) if (index as usize) < output_count => Ok(index),
+            Ok(_) | Err(_) => Err(self.must_be("the index of an output, from 0")),
+        }
     }
 
+    /// Reads a string of base64url, and decodes its bytes.
     pub(crate) fn binary<T>(
         &self,
         decode: fn(&[u8]) -> Result<T, DecodeError>,
@@ -169,7 +199,7 @@ impl<'f> Field<'f> {
 
     /// Reads a member that is false if it is left out.
     pub(crate) fn flag(&self, name: &str) -> Result<bool, Refusal> {
-        self.get(name).map_or(Ok(false), |it| it.boolean())
+        self.get(name).map_or(Ok(false), |member| member.boolean())
     }
 
     pub(crate) fn boolean(&self) -> Result<bool, Refusal> {
@@ -182,9 +212,13 @@ impl<'f> Field<'f> {
     }
 
     pub(crate) fn hash<T: FromStr>(&self) -> Result<T, Refusal> {
-        let text = self.value.as_str().filter(|it| !it.bytes().any(|it| it.is_ascii_uppercase()));
-        let hash = text.and_then(|text| text.parse().ok());
-        hash.ok_or_else(|| self.must_be("64 hexadecimal digits in lower case"))
+        if let Some(text) = self.value.as_str()
+            && !text.bytes().any(|byte| byte.is_ascii_uppercase())
+            && let Ok(hash) = text.parse()
+        {
+            return Ok(hash);
+        }
+        Err(self.must_be("64 hexadecimal digits in lower case"))
     }
 
     pub(crate) fn key(&self) -> Result<PublicKey, Refusal> {
@@ -193,8 +227,15 @@ impl<'f> Field<'f> {
     }
 }
 
-/// Refuses keys that can never sign, which are mistyped ones.
+/// `names` if a protocol has them, and otherwise no names. It makes the lists for [`Field::only_of`].
+pub(crate) fn names_if<'n>(is_allowed: bool, names: &'n [&'n str]) -> &'n [&'n str] {
+    if is_allowed { names } else { &[] }
+}
+
+/// Refuses a key that can never sign, which is most likely mistyped.
 pub(crate) fn check_keys<'k>(keys: impl IntoIterator<Item = &'k PublicKey>) -> Result<(), Refusal> {
-    let unsound = keys.into_iter().find(|key| !signature::is_sound(key));
-    unsound.map_or(Ok(()), |key| Err(Refusal::KeyFormat(key.to_string())))
+    match keys.into_iter().find(|key| !signature::is_sound(key)) {
+        Some(key) => Err(Refusal::KeyFormat(key.to_string())),
+        None => Ok(()),
+    }
 }

@@ -12,7 +12,7 @@
 //! ledger by one certificate, of the validators that the [`Link`] names. Each step is an entry of the registry,
 //! and so happens once. The times of blocks only grow, so a move cannot both arrive and expire.
 //!
-//! Away from its home an asset is a *voucher*, which only goes home. [`Tallies`] bound what a lying ledger can
+//! Away from its home an asset is a *voucher*, which can only move home. [`Tallies`] bound what a lying ledger can
 //! take. The crate `cairn-moves` builds the transactions.
 
 mod delivery;
@@ -30,12 +30,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     block::{Header, Lineage},
+    class,
     field::{Field, INTEGER_MAX},
     ids::{ChainId, Hash, Height},
     json::{self, Strictness},
     limits::{LINK_URLS_MAX, NAME_BYTES_MAX, URL_BYTES_MAX},
     recovery::is_recovery,
     refusal::Refusal,
+    validator_set::is_dns_label,
 };
 
 #[doc(hidden)]
@@ -52,7 +54,7 @@ pub(crate) use entries::{Slot, frozen_by_key, proven_key};
 pub use evidence::{Certified, Evidence, ProvenNotice};
 #[doc(hidden)]
 pub use notice::Notice;
-pub(crate) use notice::kept_with_notices;
+pub(crate) use notice::{VersionKeys, kept_with_notices};
 #[doc(hidden)]
 pub use proof::LinkProof;
 #[doc(hidden)]
@@ -60,15 +62,15 @@ pub use record::voucher_id;
 pub use record::{Move, MoveTerm, Payout};
 #[doc(hidden)]
 pub use tally::Direction;
-pub(crate) use tally::{Count, total_in};
 pub use tally::{Tallies, Tally};
+pub(crate) use tally::{TallyUpdate, decode_total};
 
 /// A version of what this ledger knows and accepts of another one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
     /// The name of the other ledger on this one. It never changes.
     pub name: String,
-    /// The other chain.
+    /// The id of the other chain.
     pub chain: ChainId,
     /// The version, from 1.
     pub number: u32,
@@ -76,7 +78,7 @@ pub struct Link {
     pub urls: Vec<String>,
     /// The `Lineage::voters` of the blocks that count.
     pub validators: Hash,
-    /// Their `Lineage::recoveries`.
+    /// The `Lineage::recoveries` of the blocks that count.
     pub recoveries: Hash,
     /// Only blocks above this height count, so an old change cannot be replayed when a set of validators recurs.
     pub height: Height,
@@ -95,11 +97,11 @@ pub struct Link {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LinkState {
-    /// They pass.
+    /// Moves pass.
     Open,
-    /// They wait for an election.
+    /// Moves wait until an election opens the link again.
     Frozen,
-    /// They never pass again. Locks are refunded after their deadlines, without a proof.
+    /// Moves never pass again. Locks are refunded after their deadlines, without a proof.
     Closed,
 }
 
@@ -149,15 +151,15 @@ impl Link {
             "name", "chain", "number", "urls", "validators", "recoveries", "height", "cap", "state", "shard", "classes",
         ])?;
         let link = Self {
-            name: name(field.required("name")?)?,
+            name: read_name(field.required("name")?)?,
             chain: field.required("chain")?.hash()?,
             number: field.required("number")?.integer(1..=u32::MAX - 1)?,
-            urls: field.required("urls")?.list(LINK_URLS_MAX, url)?,
+            urls: field.required("urls")?.list(LINK_URLS_MAX, read_url)?,
             validators: field.required("validators")?.hash()?,
             recoveries: field.required("recoveries")?.hash()?,
             height: Height(field.required("height")?.integer(0..=INTEGER_MAX)?),
-            cap: field.optional("cap", |it| it.digits(0..=u64::MAX))?,
-            state: state(field.required("state")?)?,
+            cap: field.optional("cap", |cap| cap.digits(0..=u64::MAX))?,
+            state: read_state(field.required("state")?)?,
             shard: field.required("shard")?.boolean()?,
             classes: field.required("classes")?.boolean()?,
         };
@@ -181,16 +183,17 @@ fn lineage(header: &Header) -> Option<Lineage> {
     header.federation.as_ref()?.lineage
 }
 
-fn name(field: Field<'_>) -> Result<String, Refusal> {
-    let is_valid =
-        |it: &String| crate::class::is_name(it) || crate::validator_set::is_dns_label(it);
-    Some(field.text()?).filter(is_valid).ok_or_else(|| {
-        field.must_be(format_args!("a name of at most {NAME_BYTES_MAX} of a to z, digits and `-`"))
-    })
+fn read_name(field: Field<'_>) -> Result<String, Refusal> {
+    let name = field.text()?;
+    if !class::is_name(&name) && !is_dns_label(&name) {
+        let expected = format_args!("a name of at most {NAME_BYTES_MAX} of a to z, digits and `-`");
+        return Err(field.must_be(expected));
+    }
+    Ok(name)
 }
 
-/// A password in an address would stay in the ledger for ever.
-fn url(field: Field<'_>) -> Result<String, Refusal> {
+/// Reads a URL without user and query, because a password in it would stay in the ledger for ever.
+fn read_url(field: Field<'_>) -> Result<String, Refusal> {
     let url = field.text()?;
     let rest = url.strip_prefix("https://").or(url.strip_prefix("http://")).unwrap_or_default();
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-._~:/[]%".contains(&byte);
@@ -202,8 +205,11 @@ fn url(field: Field<'_>) -> Result<String, Refusal> {
     Ok(url)
 }
 
-fn state(field: Field<'_>) -> Result<LinkState, Refusal> {
-    let mut all = [LinkState::Open, LinkState::Frozen, LinkState::Closed].into_iter();
-    let state = all.find(|it| field.value.as_str() == Some(&it.to_string()));
-    state.ok_or_else(|| field.must_be("one of open, frozen, closed"))
+fn read_state(field: Field<'_>) -> Result<LinkState, Refusal> {
+    match field.value.as_str() {
+        Some("open") => Ok(LinkState::Open),
+        Some("frozen") => Ok(LinkState::Frozen),
+        Some("closed") => Ok(LinkState::Closed),
+        Some(_) | None => Err(field.must_be("one of open, frozen, closed")),
+    }
 }

@@ -79,7 +79,7 @@ pub struct GroupMember {
 /// The current version of a class, as a CREATE names it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ClassReference {
-    /// The name of the class.
+    /// The name, which all versions of the class share.
     pub name: String,
     /// The version, from 1.
     pub version: u32,
@@ -96,7 +96,7 @@ impl ClassReference {
         registry::class_key(&self.name, self.version)
     }
 
-    /// Reads one without unique fields.
+    /// Reads a reference that has no unique fields.
     pub(crate) fn read_version(field: Field<'_>) -> Result<Self, Refusal> {
         field.only(&["name", "version"])?;
         Self::read(field, None)
@@ -111,19 +111,19 @@ impl ClassReference {
             name: class::read_name(field.required("name")?)?,
             version: class::read_version(field.required("version")?)?,
             unique: field
-                .optional("unique", |it| class::read_unique(it, compare))?
+                .optional("unique", |unique| class::read_unique(unique, compare))?
                 .unwrap_or_default(),
         })
     }
 }
 
 /// An output whose condition needs two keys, and that one of them can spend alone: the receiver before the
-/// deadline, and the other one from then on.
+/// deadline, and the sender from then on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Escrow {
     /// The index of the output.
     pub output: u32,
-    /// One of its two keys.
+    /// One of the output's two keys. The other key is the sender's.
     pub receiver: PublicKey,
     /// The deadline, in milliseconds since 1970.
     pub until: u64,
@@ -192,7 +192,10 @@ impl Terms {
 
     /// The asset of which an issue, an arrival or a refund has shares, by its id on this chain.
     pub fn paid_asset(&self) -> Option<TransactionId> {
-        self.issue.or_else(|| Some(self.payout()?.record.asset_on(self.chain?)))
+        match self.issue {
+            Some(asset) => Some(asset),
+            None => Some(self.payout()?.record.asset_on(self.chain?)),
+        }
     }
 
     /// Whether the output is something to own. That of an attestation or a declaration is not.
@@ -228,7 +231,7 @@ pub(crate) fn add_members(metadata: &str, members: &str) -> Result<String, Build
     let mut metadata = json::parse(metadata.as_bytes(), Strictness::Strict).map_err(invalid)?;
     let members = json::parse(members.as_bytes(), Strictness::Strict).map_err(invalid)?;
     for (name, value) in members.as_object().unwrap_or_default() {
-        set(&mut metadata, &[RESERVED, name], value.clone());
+        set_member(&mut metadata, &[RESERVED, name], value.clone());
     }
     let mut text = Vec::new();
     json::write_spelled(&metadata, Spelling::Written, &mut text);
@@ -237,7 +240,7 @@ pub(crate) fn add_members(metadata: &str, members: &str) -> Result<String, Build
 
 /// Sets a nested member, and creates the objects on its path. A value of another type on the path stays, so
 /// that the rules refuse it.
-pub(crate) fn set<'a>(object: &mut Value<'a>, path: &[&str], value: Value<'a>) {
+pub(crate) fn set_member<'a>(object: &mut Value<'a>, path: &[&str], value: Value<'a>) {
     let Some((name, rest)) = path.split_first() else {
         *object = value;
         return;
@@ -246,9 +249,13 @@ pub(crate) fn set<'a>(object: &mut Value<'a>, path: &[&str], value: Value<'a>) {
         *object = Value::Object(Vec::new());
     }
     let Value::Object(members) = object else { return };
-    let at = members.binary_search_by(|(it, _)| it.as_ref().cmp(name)).unwrap_or_else(|at| {
-        members.insert(at, (Cow::Owned((*name).to_owned()), Value::Null));
-        at
-    });
-    set(&mut members[at].1, rest, value);
+    let index = match members.binary_search_by(|(key, _)| key.as_ref().cmp(name)) {
+        Ok(index) => index,
+        Err(index) => {
+            members.insert(index, (Cow::Owned((*name).to_owned()), Value::Null));
+            index
+        }
+    };
+    let (_, member) = &mut members[index];
+    set_member(member, rest, value);
 }

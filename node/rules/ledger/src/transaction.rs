@@ -3,17 +3,20 @@
 //! `parse_all` checks everything but signatures. `admit` verifies the signatures of many
 //! transactions in one batch. `rules` has the checks that need the ledger's state.
 
+mod admission;
 mod body;
 #[doc(hidden)]
 pub mod build;
 mod canonical;
+mod earlier_protocols;
 mod free_form;
 #[doc(hidden)]
 pub mod group;
 mod operation;
+mod parser;
 pub mod prepared;
 mod proposal;
-mod protocol_1;
+mod python;
 mod reserved;
 mod scan;
 mod schema;
@@ -22,19 +25,22 @@ mod stored;
 #[cfg(test)]
 mod tests;
 
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
-use canonical::{Canonical, SigningHash};
+#[doc(hidden)]
+pub use admission::{Admitted, admit};
+pub(crate) use earlier_protocols::{
+    refusal_in_protocol_1, refusal_of_terms, refusal_without_reserved_name,
+};
 pub use operation::Operation;
+#[doc(hidden)]
+pub use parser::{assert_scanner_agrees, claimed_id, operation_of, parse, parse_all};
 #[doc(hidden)]
 pub use proposal::Proposal;
 pub(crate) use proposal::Registration;
-pub(crate) use protocol_1::refusal_in_protocol_1;
+pub(crate) use reserved::{ClassKeys, Reserved, SeriesEntry, UniqueClaim, is_only_salt};
 #[doc(hidden)]
-pub use reserved::Declaration;
-#[doc(hidden)]
-pub use reserved::RESERVED;
-pub(crate) use reserved::{Reserved, is_only_salt, refusal_without_reserved_name};
+pub use reserved::{Declaration, RESERVED};
 #[doc(hidden)]
 pub use spelling::{RespelledNumber, respelled_number, written_output_index};
 #[doc(hidden)]
@@ -42,32 +48,20 @@ pub use stored::{parse_all_stored, parse_stored};
 
 use crate::{
     block::{DataSpans, LeafInput, PartHashes, data_spans},
-    class::RegisterRules,
+    class::{Figures, RegisterRules},
     condition::{Condition, Fingerprint},
     erasure::{Mark, form::KeptHashes, mark_of},
     execution::Outcome,
     idempotency::IdempotencyKey,
     ids::{Hash, OutputReference, PublicKey, TransactionId},
-    json::{self, Spelling, Strictness, Value},
-    limits::{STORED_TRANSACTION_BYTES_MAX, TRANSACTION_BYTES_MAX},
-    link::{Count, Move, Notice, Payout},
+    json::Strictness,
+    link::{Move, Notice, Payout, TallyUpdate},
     motion::Motion,
     protocol::Protocol,
-    refusal::Refusal,
     register::RegisterTerms,
     registry::Entry,
-    signature::{self, Claim},
-    sponge,
     terms::{GroupMember, Terms},
-    work::StepCount,
 };
-
-/// Number of transactions that are parsed together. Their hashes are computed in parallel in the
-/// lanes of SIMD registers, and their texts fit into the processor's cache.
-const PARSED_TOGETHER: usize = 8;
-
-/// Number of transactions whose leaves are hashed together. With more, texts of similar length are easier to find.
-const HASHED_TOGETHER: usize = 32;
 
 /// An input of a transaction.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -93,7 +87,7 @@ pub struct Output {
 }
 
 /// A transaction whose id, shape and conditions are valid. Its signatures are not verified. Only
-/// `parse`, `parse_stored` and their plurals create it.
+/// the parser creates it.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Parsed {
     bytes: Arc<[u8]>,
@@ -102,10 +96,10 @@ pub struct Parsed {
     asset: TransactionId,
     inputs: Vec<Input>,
     outputs: Vec<Output>,
-    claims: Vec<OwnedClaim>,
+    signatures: Vec<InputSignature>,
     /// The message that the owners of each input sign.
     messages: Vec<[u8; 32]>,
-    /// Known if the transaction was scanned.
+    /// The positions of the free-form data in `bytes`. Only the scanner finds them while it parses.
     data_spans: Option<DataSpans>,
     proposed_power: Option<u64>,
     reserved: Option<Box<Reserved>>,
@@ -120,8 +114,9 @@ pub struct Parsed {
     needs_protocol_2: bool,
 }
 
+/// A signature in the fulfillment of an input.
 #[derive(Clone, Debug, PartialEq)]
-struct OwnedClaim {
+struct InputSignature {
     /// The index of the signed input.
     input: usize,
     key: PublicKey,
@@ -133,11 +128,11 @@ impl Parsed {
     pub fn bytes(&self) -> &Arc<[u8]> {
         &self.bytes
     }
-    /// The id.
+    /// The id, which the parser has compared with the hash of the transaction.
     pub fn id(&self) -> TransactionId {
         self.id
     }
-    /// The operation.
+    /// The kind of transaction, such as CREATE.
     pub fn operation(&self) -> Operation {
         self.operation
     }
@@ -150,7 +145,7 @@ impl Parsed {
     pub fn inputs(&self) -> &[Input] {
         &self.inputs
     }
-    /// The outputs.
+    /// The outputs, in the order of their indexes.
     pub fn outputs(&self) -> &[Output] {
         &self.outputs
     }
@@ -164,7 +159,7 @@ impl Parsed {
     }
     /// When the asset that it creates expires, in milliseconds since 1970.
     pub fn expires_ms(&self) -> Option<u64> {
-        crate::class::Figures::decode(self.reserved()?.figures?).expires_ms
+        Figures::decode(self.reserved()?.figures?).expires_ms
     }
     /// Whether it has salt. An erased transaction has none.
     pub fn is_salted(&self) -> bool {
@@ -174,8 +169,8 @@ impl Parsed {
     pub fn group(&self) -> Option<GroupMember> {
         self.terms()?.group
     }
-    /// The SHA3-256 of its text with id and fulfillments null, if the ledger commits that only once: it has a
-    /// deadline, or is a CREATE with terms.
+    /// The SHA3-256 of its text with id and fulfillments null. The ledger commits each such hash once. Only a
+    /// transaction with a deadline, and a CREATE with terms, have it.
     pub fn body_hash(&self) -> Option<Hash> {
         self.reserved()?.body_hash
     }
@@ -185,7 +180,7 @@ impl Parsed {
     }
     /// The keys that signed an input.
     pub fn signers(&self, input: usize) -> impl Iterator<Item = &PublicKey> {
-        self.claims.iter().filter(move |claim| claim.input == input).map(|claim| &claim.key)
+        self.signatures_of(input).map(|(key, _)| key)
     }
 }
 
@@ -193,9 +188,10 @@ impl Parsed {
 #[doc(hidden)]
 impl Parsed {
     #[inline]
-    fn of(
+    fn new(
         bytes: &Arc<[u8]>,
-        (id, operation): (TransactionId, Operation),
+        id: TransactionId,
+        operation: Operation,
         body: body::TransactionBody,
         strictness: Strictness,
     ) -> Self {
@@ -206,7 +202,7 @@ impl Parsed {
             asset: body.asset.unwrap_or(id),
             inputs: body.inputs,
             outputs: body.outputs,
-            claims: body.claims,
+            signatures: body.signatures,
             messages: Vec::new(),
             data_spans: None,
             proposed_power: None,
@@ -231,16 +227,14 @@ impl Parsed {
     pub fn mark(&self) -> Option<Mark> {
         mark_of(&self.bytes, &Outcome::Committed)
     }
-    /// The first protocol that certainly has its syntax. Only the parser of an earlier one knows whether a class fits it.
+    /// The first protocol that certainly accepts its syntax. An earlier protocol may accept a class too, but only the
+    /// parser of that protocol can tell.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
-            Some(reserved) if reserved.may_need_protocol_5() => Protocol::V5,
-            Some(Reserved { motion: Some(_), .. } | Reserved { register: Some(_), .. }) => {
-                Protocol::V4
-            }
-            reserved if reserved.is_some() || self.is_salted => Protocol::V3,
-            _ if self.needs_protocol_2 => Protocol::V2,
-            _ => Protocol::V1,
+            Some(reserved) => reserved.earliest_protocol(),
+            None if self.is_salted => Protocol::V3,
+            None if self.needs_protocol_2 => Protocol::V2,
+            None => Protocol::V1,
         }
     }
     /// The motion for which a statement votes, or which a declaration carries out.
@@ -259,21 +253,27 @@ impl Parsed {
     pub fn unique_keys(&self) -> &[OutputReference] {
         self.reserved().map_or(&[], |reserved| &reserved.unique_keys)
     }
-    /// The metadata and the hashes of its erased form.
-    pub(crate) fn kept(&self) -> (&[u8], KeptHashes) {
+    /// The metadata of its erased form.
+    pub(crate) fn kept_metadata(&self) -> &[u8] {
         match self.reserved() {
-            Some(reserved) => (&reserved.kept_metadata, reserved.kept_hashes()),
-            None => (b"null", KeptHashes::default()),
+            Some(reserved) => &reserved.kept_metadata,
+            None => b"null",
         }
     }
-    pub(crate) fn kept_hash(&self) -> Option<Hash> {
-        self.reserved().and_then(|it| it.kept_hashes().hash_with(&it.kept_metadata))
+    /// The hashes that its erased form has in place of the data.
+    pub(crate) fn kept_hashes(&self) -> KeptHashes {
+        self.reserved().map(Reserved::kept_hashes).unwrap_or_default()
     }
-    /// What it adds to the hash of its [`group`].
+    /// The hash by which its leaf covers the kept metadata and the kept hashes.
+    pub(crate) fn kept_hash(&self) -> Option<Hash> {
+        let reserved = self.reserved()?;
+        reserved.kept_hashes().hash_with(&reserved.kept_metadata)
+    }
+    /// The hash that it contributes to the hash of its [`group`].
     pub fn member_hash(&self) -> Option<Hash> {
         self.reserved()?.member_hash
     }
-    /// What it declares.
+    /// The content of its `asset.data`, if it has the term `declares`.
     pub fn declaration(&self) -> Option<&Declaration> {
         self.reserved()?.declaration.as_deref()
     }
@@ -291,22 +291,28 @@ impl Parsed {
     }
     /// The move of a lock, an arrival or a refund.
     pub fn moved(&self) -> Option<&Move> {
-        let locked = self.locked().and_then(|_| self.notices().first()?.record());
-        locked.or_else(|| Some(&self.payout()?.record))
+        // The first notice of a lock is `Notice::Locked`.
+        if self.locked().is_some()
+            && let Some(record) = self.notices().first().and_then(Notice::record)
+        {
+            return Some(record);
+        }
+        Some(&self.payout()?.record)
     }
     /// The facts that it states to other ledgers.
     pub fn notices(&self) -> &[Notice] {
         self.reserved().map_or(&[], |reserved| &reserved.notices)
     }
-    /// The keys of the tallies of other transactions that its own continue.
+    /// The keys of the tallies that its own tallies continue, and that other transactions have written.
     pub fn previous_tallies(&self) -> Vec<OutputReference> {
-        let keys = self.counts().iter().filter_map(Count::previous);
-        keys.filter(|key| self.entries().iter().all(|(own, _)| own != key)).collect()
+        let is_own = |key: &OutputReference| self.entries().iter().any(|(own, _)| own == key);
+        let keys = self.tally_updates().iter().filter_map(TallyUpdate::previous_key);
+        keys.filter(|key| !is_own(key)).collect()
     }
-    pub(crate) fn counts(&self) -> &[Count] {
-        self.reserved().map_or(&[], |reserved| &reserved.counts)
+    pub(crate) fn tally_updates(&self) -> &[TallyUpdate] {
+        self.reserved().map_or(&[], |reserved| &reserved.tally_updates)
     }
-    /// What it adds to the [`crate::registry`].
+    /// The entries that it adds to the [`crate::registry`].
     pub fn entries(&self) -> &[Entry] {
         self.reserved().map_or(&[], |reserved| &reserved.entries)
     }
@@ -319,13 +325,13 @@ impl Parsed {
     }
     /// The number of signatures.
     pub fn signatures(&self) -> usize {
-        self.claims.len()
+        self.signatures.len()
     }
     /// The signatures of an input, with their keys. Whoever passes a transaction on can rearrange its
     /// fulfillments, and so change its id, but not these.
     pub fn signatures_of(&self, input: usize) -> impl Iterator<Item = (&PublicKey, &[u8; 64])> {
-        let claims = self.claims.iter().filter(move |claim| claim.input == input);
-        claims.map(|claim| (&claim.key, &claim.signature))
+        let of_input = self.signatures.iter().filter(move |signed| signed.input == input);
+        of_input.map(|signed| (&signed.key, &signed.signature))
     }
     /// The first input with an invalid signature, once [`admit`] has found one. Error messages
     /// contain it; blocks do not record it.
@@ -339,275 +345,4 @@ impl Parsed {
         let spans = self.data_spans.clone().unwrap_or_else(|| data_spans(&self.bytes));
         LeafInput { transaction: &self.bytes, spans, kept: self.kept_hash() }
     }
-}
-
-/// A transaction whose signatures are valid. Only [`admit`] creates it, so the type proves the
-/// verification. In the [replay](crate::execution::replayed) of an erased one, the certificate stands for that.
-#[derive(Clone, Debug)]
-#[doc(hidden)]
-pub struct Admitted(Parsed, PartHashes, OnceLock<StepCount>);
-
-impl Admitted {
-    /// Its [leaf](crate::block::leaf_of_parts) if a block commits it at `index`. [`admit`] has hashed the text.
-    pub fn leaf(&self, index: u32) -> Hash {
-        self.1.leaf(index, &Outcome::Committed)
-    }
-    /// The steps that it took at admission here; none if it was not checked against the state. No rule reads them.
-    pub fn steps(&self) -> StepCount {
-        self.2.get().copied().unwrap_or_default()
-    }
-    /// Notes the steps of its first check against the state. Those of a whole group count for its first member.
-    pub fn note_steps(&self, steps: StepCount) {
-        self.2.get_or_init(|| steps);
-    }
-    pub(crate) fn hashes(&self) -> &PartHashes {
-        &self.1
-    }
-}
-
-impl std::ops::Deref for Admitted {
-    type Target = Parsed;
-    fn deref(&self) -> &Parsed {
-        &self.0
-    }
-}
-
-/// Parses one transaction and checks all but its signatures. The order is that of BigchainDB: size,
-/// JSON, id, schema, key names, fulfillments. The strict rules add their checks at the end.
-///
-/// These are the rules of the newest protocol: [`crate::rules`] adds those of earlier ones.
-#[doc(hidden)]
-pub fn parse(bytes: Arc<[u8]>, strictness: Strictness) -> Result<Parsed, Refusal> {
-    parse_all(&[bytes], strictness).pop().expect("parse_all returns one result per transaction")
-}
-
-/// Does the same as [`parse`] for many transactions, in less time per transaction. The results are
-/// in the order of `many`.
-#[doc(hidden)]
-pub fn parse_all(many: &[Arc<[u8]>], strictness: Strictness) -> Vec<Result<Parsed, Refusal>> {
-    let mut parsed = Vec::with_capacity(many.len());
-    let mut scratch = Vec::new();
-    for some in many.chunks(PARSED_TOGETHER) {
-        let documents = some.iter().map(|bytes| {
-            let scanned = scan::scan(bytes, strictness, &mut scratch);
-            scanned.map_or_else(|| read(bytes, strictness), Ok)
-        });
-        parsed.append(&mut check_all(some, documents.collect(), strictness, Protocol::NEWEST));
-    }
-    parsed
-}
-
-/// For tests and fuzzing: panics unless [`parse`] has the same result without its scanner.
-#[doc(hidden)]
-pub fn assert_scanner_agrees(bytes: &[u8]) {
-    let comparable = |parsed: Parsed| (parsed.part_hashes(), Parsed { data_spans: None, ..parsed });
-    for strictness in [Strictness::Strict, Strictness::Lenient] {
-        let plain = parse_by(bytes, strictness, Protocol::NEWEST);
-        assert_eq!(parse(bytes.into(), strictness).map(comparable), plain.map(comparable));
-    }
-}
-
-/// Parses without the scanner, and allows only the terms of a protocol.
-fn parse_by(bytes: &[u8], strictness: Strictness, rules: Protocol) -> Result<Parsed, Refusal> {
-    check_all(&[bytes.into()], vec![read(bytes, strictness)], strictness, rules).remove(0)
-}
-
-/// The refusal of these bytes by a parser that knows only the terms of an earlier protocol.
-pub(crate) fn refusal_of_terms(bytes: &[u8], rules: Protocol) -> Option<Refusal> {
-    parse_by(bytes, Strictness::Strict, rules).err()
-}
-
-/// The JSON of a transaction.
-struct Document<'t> {
-    /// The tree. That of a scanned transaction has only `asset.data`, `id` and `metadata`.
-    value: Value<'t>,
-    canonical: Canonical<'t>,
-    scanned: Option<scan::Scanned>,
-}
-
-fn check_all(
-    some: &[Arc<[u8]>],
-    documents: Vec<Result<Document<'_>, Refusal>>,
-    strictness: Strictness,
-    rules: Protocol,
-) -> Vec<Result<Parsed, Refusal>> {
-    let canonical: Vec<_> = documents.iter().flatten().map(|it| &it.canonical).collect();
-    let mut hashes = canonical::hash(&canonical);
-    let mut signed = Vec::with_capacity(some.len());
-    let check = |(bytes, document): (&Arc<[u8]>, Result<Document<'_>, Refusal>)| {
-        let document = document?;
-        let (mut id, mut signing) = hashes.next().expect("one hash per text");
-        let is_respelled = match check_id(&document.value, id) {
-            Ok(()) => false,
-            // Canonical text was hashed as it is written.
-            Err(refusal) if document.scanned.is_some() => return Err(refusal),
-            Err(refusal) => {
-                (id, signing) = hash_as_written(&document.value).ok_or(refusal)?;
-                true
-            }
-        };
-        let mut parsed = check(bytes, document, (id, &signing), strictness, rules)?;
-        if is_respelled && parsed.group().is_some() {
-            return Err(group::respelled());
-        }
-        parsed.needs_protocol_2 |= is_respelled;
-        signed.extend(parsed.inputs.iter().map(|input| (signing.clone(), input.spends)));
-        Ok(parsed)
-    };
-    let mut parsed: Vec<_> = some.iter().zip(documents).map(check).collect();
-    let mut messages = canonical::messages(signed.into_iter()).into_iter();
-    for parsed in parsed.iter_mut().flatten() {
-        parsed.messages = messages.by_ref().take(parsed.inputs.len()).collect();
-        if let (Some(reserved), Operation::Create) = (&mut parsed.reserved, parsed.operation) {
-            reserved.add_created_body(parsed.id, parsed.messages[0]);
-        }
-    }
-    parsed
-}
-
-/// Reads any JSON into a whole tree.
-fn read(bytes: &[u8], strictness: Strictness) -> Result<Document<'_>, Refusal> {
-    // The size is checked first, so that nobody can make a validator parse and hash large input.
-    if bytes.len() > TRANSACTION_BYTES_MAX {
-        return Err(Refusal::TooLarge { size: bytes.len() });
-    }
-    let value = json::parse(bytes, strictness).map_err(Refusal::Json)?;
-    let canonical = Canonical::of(&value);
-    Ok(Document { value, canonical, scanned: None })
-}
-
-fn check(
-    bytes: &Arc<[u8]>,
-    document: Document<'_>,
-    (id, signing): (TransactionId, &SigningHash),
-    strictness: Strictness,
-    rules: Protocol,
-) -> Result<Parsed, Refusal> {
-    let value = &document.value;
-    let scanned = document.scanned;
-    let operation = scanned.as_ref().map_or_else(|| schema::check(value), |it| Ok(it.operation))?;
-    let reserved = reserved::member(value);
-    match reserved {
-        Some(terms) => {
-            let is_class = terms.get("declares").and_then(Value::as_str) == Some("class");
-            free_form::check_other_names(value, is_class && rules.has_full_schemas())?;
-        }
-        None => free_form::check_names(value)?,
-    }
-    let (body, data_spans) = match scanned {
-        Some(scanned) => (scanned.body, Some(scanned.data_spans)),
-        None => (body::read(value, operation, strictness)?, None),
-    };
-    let proposed_power = match operation {
-        Operation::ValidatorElection => operation::proposed_power(value),
-        Operation::Create
-        | Operation::Transfer
-        | Operation::ChainMigrationElection
-        | Operation::Vote => None,
-    };
-    let mut parsed = Parsed::of(bytes, (id, operation), body, strictness);
-    parsed.data_spans = data_spans;
-    parsed.proposed_power = proposed_power;
-    let data = value.get("asset").and_then(|asset| asset.get("data"));
-    parsed.may_govern =
-        data.is_some_and(|it| it.get("consensus_key").or(it.get("consents")).is_some());
-    parsed.needs_protocol_2 = free_form::check_languages(value).is_err();
-    if let Some(reserved) = reserved {
-        parsed.is_salted = reserved::has_salt(reserved)?;
-        if !(is_only_salt(reserved) && matches!(operation, Operation::Create | Operation::Transfer))
-        {
-            parsed.set_reserved(Reserved::read(reserved, value, &parsed, signing, rules)?);
-        }
-    }
-    Ok(parsed)
-}
-
-/// The hashes with all numbers spelled as they were sent, if the transaction has that id.
-///
-/// The signatures cover this spelling, so a third party cannot give the transaction a second id.
-/// JavaScript's spelling rounds large integers, so their last digits would not be signed.
-fn hash_as_written(value: &Value<'_>) -> Option<(TransactionId, SigningHash)> {
-    value.get("id")?.as_str()?;
-    let (id, signing) = Canonical::spelled(value, Spelling::Written).hash();
-    check_id(value, id).is_ok().then_some((id, signing))
-}
-
-fn check_id(value: &Value<'_>, computed: TransactionId) -> Result<(), Refusal> {
-    if value.as_object().is_none() {
-        return Err(schema::not_an_object(value));
-    }
-    let claimed = value.get("id").ok_or(Refusal::IdMissing)?;
-    let mut digits = [0; 64];
-    hex::encode_to_slice(computed.0, &mut digits).expect("32 bytes are 64 digits");
-    if claimed.as_str().map(str::as_bytes) == Some(digits.as_slice()) {
-        return Ok(());
-    }
-    Err(Refusal::IdMismatch { claimed: schema::python_str(claimed), computed })
-}
-
-/// Verifies the signatures of many transactions in one batch. The results are in the order of
-/// `parsed`. The certificates of other ledgers in a declaration count as signatures of its input.
-///
-/// A transaction with an invalid signature is returned as `Err`, so that the caller can still check
-/// it against the state: BigchainDB reports some of those refusals first.
-#[expect(
-    clippy::result_large_err,
-    reason = "both sides are the same transaction, moved and not copied"
-)]
-#[doc(hidden)]
-pub fn admit(parsed: Vec<Parsed>) -> Vec<Result<Admitted, Parsed>> {
-    let claims: Vec<Claim<'_>> = parsed
-        .iter()
-        .flat_map(|Parsed { claims, messages, .. }| {
-            claims.iter().map(|OwnedClaim { input, key, signature }| Claim {
-                key: *key,
-                message: &messages[*input],
-                signature: *signature,
-            })
-        })
-        .collect();
-    let mut answers = signature::all_hold(&claims).into_iter();
-    drop(claims);
-    let hash = |some: &[Parsed]| {
-        PartHashes::of_all_committed(&Vec::from_iter(some.iter().map(Parsed::leaf_input)))
-    };
-    let hashes: Vec<_> = parsed.chunks(HASHED_TOGETHER).flat_map(hash).collect();
-    parsed
-        .into_iter()
-        .zip(hashes)
-        .map(|(mut transaction, parts)| {
-            let own = answers.by_ref().take(transaction.claims.len());
-            // The fold must consume all results of this transaction, even after an invalid
-            // signature.
-            let bad = own.zip(&transaction.claims).fold(None, |first, (holds, claim)| {
-                if holds { first } else { first.or(Some(claim.input)) }
-            });
-            let is_forged = || transaction.declaration().is_some_and(Declaration::is_forged);
-            let bad = bad.or_else(|| (transaction.is_erased || is_forged()).then_some(0));
-            if bad.is_none() {
-                Ok(Admitted(transaction, parts, OnceLock::new()))
-            } else {
-                transaction.unsigned_input = bad;
-                Err(transaction)
-            }
-        })
-        .collect()
-}
-
-/// The operation of a stored transaction. Nothing else of it is checked.
-#[doc(hidden)]
-pub fn operation_of(bytes: &[u8]) -> Option<Operation> {
-    let value = json::parse(bytes, Strictness::Lenient).ok()?;
-    let name = value.get("operation")?.as_str()?;
-    Operation::ALL.into_iter().find(|known| known.name() == name)
-}
-
-/// The `id` that bytes claim to have, if it can be read. The bytes need not be a valid transaction;
-/// the id identifies them to their submitter.
-#[doc(hidden)]
-pub fn claimed_id(bytes: &[u8]) -> Option<TransactionId> {
-    if bytes.len() > STORED_TRANSACTION_BYTES_MAX {
-        return None;
-    }
-    json::parse(bytes, Strictness::Lenient).ok()?.get("id")?.as_str()?.parse().ok()
 }

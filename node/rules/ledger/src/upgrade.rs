@@ -76,7 +76,7 @@ pub enum UpgradeError {
 
 impl Upgrade {
     /// The upgrade in a transaction, if it has one. Who signed it is not checked here.
-    pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
+    pub(crate) fn from_transaction(transaction: &Parsed) -> Option<Self> {
         #[derive(Deserialize)]
         struct Transaction {
             asset: Asset,

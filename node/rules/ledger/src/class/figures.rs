@@ -29,7 +29,7 @@ pub struct Figures {
 
 impl Figures {
     /// Reads them from the data of an asset. `None` if its class names no such field.
-    pub(crate) fn of(
+    pub(crate) fn read(
         rules: &RegisterRules,
         data: &Value<'_>,
         protocol: Protocol,

@@ -156,7 +156,8 @@ pub fn erased_form(bytes: &[u8], outcome: &Outcome, mark: Mark) -> Result<Arc<[u
         Outcome::Committed => {
             let parsed = erasable(bytes)?;
             let earlier = Form::read(bytes, outcome);
-            let (metadata, kept) = parsed.kept();
+            let metadata = parsed.kept_metadata();
+            let kept = parsed.kept_hashes();
             (earlier.map_or_else(|| with_metadata(bytes, metadata), |form| form.text), None, kept)
         }
     };

@@ -110,7 +110,7 @@ fn certified_candidate(block: &Block, index: usize) -> Option<Candidate> {
     let bytes = Arc::clone(&block.body[index]);
     let outcome = &block.outcomes[index];
     match outcome {
-        Outcome::Committed => Some(Candidate::Admitted(Arc::new(Admitted::erased(&bytes)?))),
+        Outcome::Committed => Some(Candidate::Admitted(Arc::new(Admitted::from_erased(&bytes)?))),
         Outcome::Refused(recorded) => {
             let claimed_id = refused_id(&bytes, outcome);
             let refusal = Refusal::Certified(recorded.clone());

@@ -128,7 +128,7 @@ impl Federation {
     /// The registration in a transaction and the index of its validator, if its member has signed it.
     fn own_registration(&self, transaction: &Parsed) -> Option<(usize, Registration)> {
         let at = self.issuer(transaction)?;
-        let registration = Registration::of(transaction)?;
+        let registration = Registration::from_transaction(transaction)?;
         (registration.validator == self.set.validators()[at].name).then_some((at, registration))
     }
 }

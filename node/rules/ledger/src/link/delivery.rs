@@ -1,46 +1,53 @@
 //! The declaration that brings notices of another ledger.
 
-use super::{Count, Direction, Evidence, Move, Notice, Tally};
+use super::{Direction, Evidence, Move, Notice, Tally, TallyUpdate};
 use crate::{
     field::Field, ids::ChainId, limits::NOTICES_MAX, protocol::Protocol, refusal::Refusal,
 };
 
-/// It settles the moves that have arrived, puts classes and policies in force, and records locks and expiries
+/// A delivery settles the moves that have arrived, puts classes and policies in force, and records locks and expiries
 /// for the arrivals and refunds that name it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Delivery {
     /// The number of the link's current version. What it records counts for no other version.
     pub link: u32,
-    /// The notices.
+    /// The notices, with their proof.
     pub evidence: Evidence,
     /// A tally for each settled move whose lock had none, in their order.
     pub settles: Vec<Tally>,
 }
 
 impl Delivery {
-    /// The other chain.
+    /// The chain that has stated the notices.
     pub fn chain(&self) -> ChainId {
         self.evidence.block.header.chain
     }
 
-    /// The notices.
+    /// The notices, without their proofs.
     pub fn notices(&self) -> impl Iterator<Item = &Notice> {
-        self.evidence.notices.iter().map(|it| &it.notice)
+        self.evidence.notices.iter().map(|proven| &proven.notice)
     }
 
     /// The moves that it settles.
     pub fn settled(&self) -> impl Iterator<Item = &Move> {
-        self.notices().filter(|it| matches!(it, Notice::Arrived(_))).filter_map(Notice::record)
+        let arrivals = self.notices().filter(|notice| matches!(notice, Notice::Arrived(_)));
+        arrivals.filter_map(Notice::record)
     }
 
     /// Whether it brings a class. Its data says so, and readers of classes then need not decode other proofs.
     pub fn has_classes(&self) -> bool {
-        self.notices().any(|it| matches!(it, Notice::Class(_)))
+        self.notices().any(|notice| matches!(notice, Notice::Class(_)))
     }
 
-    pub(crate) fn counts(&self) -> impl Iterator<Item = Count> {
-        let both = self.settled().filter(|it| !it.counted).zip(&self.settles);
-        both.map(|(record, tally)| record.count(record.from, Direction::Out, *tally))
+    pub(crate) fn tally_updates(&self) -> impl Iterator<Item = TallyUpdate> {
+        self.uncounted_moves()
+            .zip(&self.settles)
+            .map(|(record, tally)| record.tally_update(record.from, Direction::Out, *tally))
+    }
+
+    /// The settled moves whose locks had no tally.
+    fn uncounted_moves(&self) -> impl Iterator<Item = &Move> {
+        self.settled().filter(|record| !record.counted)
     }
 
     /// Reads the data of a delivery to `chain`.
@@ -54,15 +61,15 @@ impl Delivery {
         let settles = data.required("settles")?;
         let link = data.required("link")?.integer(1..=u32::MAX)?;
         let evidence = proof.binary(Evidence::decode)?;
-        Notice::check_protocol(evidence.notices.iter().map(|it| &it.notice), rules, proof)?;
+        Notice::check_protocol(evidence.notices.iter().map(|proven| &proven.notice), rules, proof)?;
         let tallies = settles.elements(NOTICES_MAX)?.map(Tally::read).collect::<Result<_, _>>()?;
         let delivery = Self { link, evidence, settles: tallies };
-        if !(1..=NOTICES_MAX).contains(&delivery.evidence.notices.len())
-            || delivery.notices().filter_map(Notice::audience).any(|it| Some(it) != chain)
-        {
+        let is_for_this_chain =
+            delivery.notices().filter_map(Notice::audience).all(|audience| Some(audience) == chain);
+        if !(1..=NOTICES_MAX).contains(&delivery.evidence.notices.len()) || !is_for_this_chain {
             return Err(proof.must_be(format_args!("1 to {NOTICES_MAX} notices for this chain")));
         }
-        if delivery.settled().filter(|it| !it.counted).count() != delivery.settles.len() {
+        if delivery.uncounted_moves().count() != delivery.settles.len() {
             return Err(settles.must_be("a tally for each arrived move whose lock had none"));
         }
         if data.flag("classes")? != delivery.has_classes() {

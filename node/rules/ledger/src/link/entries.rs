@@ -1,38 +1,43 @@
-//! What the registry keeps of links, moves and vouchers.
+//! The entries of the registry for links, moves and vouchers, and how the rules read them.
 
 use std::rc::Rc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Delivery, Direction, Link, LinkState, Move, Notice, Payout, Tally};
+use super::{Delivery, Direction, Link, LinkState, Move, Notice, Payout, Tally, VersionKeys};
 use crate::{
-    ids::{BlockId, ChainId, Hash, OutputReference, PublicKey, TransactionId},
+    ids::{BlockId, ChainId, Hash, Height, OutputReference, PublicKey, TransactionId},
     registry::{self, Entry, Registry, hashed, padded},
     rules::View,
 };
 
-/// The entries that have an id as their key.
+/// The kinds of entries whose key is an id with a reserved index. The order of the variants fixes those indexes.
 #[derive(Clone, Copy)]
 pub(crate) enum Slot {
-    /// Of a move: the transaction of each step.
+    /// By the id of a move: its lock.
     Lock,
+    /// By the id of a move: its arrival.
     Arrival,
+    /// By the id of a move: the delivery that has settled it.
     Settlement,
+    /// By the id of a move: its refund.
     Refund,
-    /// Of a voucher: its home, its id there, and its first arrival.
+    /// By the id of a voucher: the chain that is its home.
     HomeChain,
+    /// By the id of a voucher: the id of its asset at its home.
     HomeAsset,
+    /// By the id of a voucher: its first arrival.
     FirstArrival,
-    /// Of the key of a class or a policy: the delivery that has brought it.
+    /// By the key of a class or a policy: the delivery that has brought it.
     Carried,
-    /// Of zeros: the chain from which classes come.
+    /// By an id of zeros: the chain from which classes come.
     ClassSource,
 }
 
 impl Slot {
     const STEPS: [Self; 4] = [Self::Lock, Self::Arrival, Self::Settlement, Self::Refund];
 
-    pub(crate) fn of(self, id: [u8; 32]) -> OutputReference {
+    pub(crate) fn key(self, id: [u8; 32]) -> OutputReference {
         OutputReference { transaction: TransactionId(id), index: registry::SLOTS + self as u32 }
     }
 }
@@ -64,13 +69,14 @@ pub fn link_key(chain: ChainId, number: u32) -> OutputReference {
 
 /// The key whose value is the first arrival of a voucher.
 pub fn first_arrival_key(voucher: TransactionId) -> OutputReference {
-    Slot::FirstArrival.of(voucher.0)
+    Slot::FirstArrival.key(voucher.0)
 }
 
-/// The key has the id of the delivery, so deliveries of the same notice do not conflict. One chain gets either
-/// the lock of a move or its expiry. The value is the number of the link.
-pub(crate) fn proven_key(delivery: TransactionId, moved: Hash) -> OutputReference {
-    hashed(&[b"cairn/proven/1", &delivery.0, &moved.0])
+/// The key which says that a delivery has proven the lock or the expiry of a move. One chain gets only one of the two.
+/// The value is the number of the link. The key has the id of the delivery, so deliveries of the same notice do not
+/// conflict.
+pub(crate) fn proven_key(delivery: TransactionId, move_id: Hash) -> OutputReference {
+    hashed(&[b"cairn/proven/1", &delivery.0, &move_id.0])
 }
 
 /// The key of a block that has frozen a link. It cannot do so again after an election.
@@ -98,18 +104,23 @@ impl Link {
     pub fn vote_key(&self, member: &PublicKey) -> OutputReference {
         let mut voted = self.clone();
         if self.state == LinkState::Closed {
-            (voted.number, voted.validators, voted.height) = Default::default();
+            voted.number = 0;
+            voted.validators = Hash::default();
+            voted.height = Height(0);
         }
         hashed(&[b"cairn/link-vote/1", voted.to_json().as_bytes(), &member.0])
     }
 
-    /// `index` is the place of a new link among all, from 1.
-    pub(crate) fn entries(&self, by: TransactionId, index: Option<u32>) -> Vec<Entry> {
-        let mut entries = registry::text_entries(self.key(), by, self.to_json().as_bytes());
+    /// The entries of the declaration `id`. A new link has an `index` among all links, from 1.
+    pub(crate) fn entries(&self, id: TransactionId, index: Option<u32>) -> Vec<Entry> {
+        let mut entries = registry::text_entries(self.key(), id, self.to_json().as_bytes());
         if let Some(index) = index {
-            let source = self.classes.then(|| Slot::ClassSource.of([0; 32]));
-            let keys = [index_key(index), name_key(&self.name)].into_iter().chain(source);
-            entries.extend(keys.map(|key| (key, TransactionId(self.chain.0))));
+            let chain = TransactionId(self.chain.0);
+            entries.push((index_key(index), chain));
+            entries.push((name_key(&self.name), chain));
+            if self.classes {
+                entries.push((Slot::ClassSource.key([0; 32]), chain));
+            }
         }
         entries
     }
@@ -119,17 +130,18 @@ impl Delivery {
     /// Its entries, without the tallies.
     pub(crate) fn entries(&self, id: TransactionId) -> Vec<Entry> {
         let mut entries = Vec::new();
-        let link = padded(&self.link.to_be_bytes());
+        let link_number = padded(&self.link.to_be_bytes());
         for notice in self.notices() {
             match notice {
-                Notice::Locked(it) | Notice::Expired(it) => {
-                    entries.push((proven_key(id, it.id()), link));
+                Notice::Locked(record) | Notice::Expired(record) => {
+                    entries.push((proven_key(id, record.id()), link_number));
                 }
-                Notice::Arrived(it) => entries.push((Slot::Settlement.of(it.id().0), id)),
+                Notice::Arrived(record) => entries.push((Slot::Settlement.key(record.id().0), id)),
                 Notice::Class(text) | Notice::Policy(text) => {
-                    let (key, _) = notice.keys().expect("decoding has checked the text");
+                    let VersionKeys { key, .. } =
+                        notice.version_keys().expect("decoding has checked the text");
                     entries.extend(registry::text_entries(key, id, text));
-                    entries.push((Slot::Carried.of(key.transaction.0), id));
+                    entries.push((Slot::Carried.key(key.transaction.0), id));
                 }
             }
         }
@@ -142,9 +154,9 @@ impl Move {
     pub fn keys(&self, other: ChainId) -> impl Iterator<Item = OutputReference> + use<> {
         let id = self.id();
         let chain = if other == self.to { self.from } else { self.to };
-        let count = self.count(chain, Direction::In, Tally::default());
-        let of_asset = count.first_keys().chain([Slot::HomeChain.of(count.asset.0)]);
-        of_asset.chain(Slot::STEPS.map(|it| it.of(id.0)))
+        let update = self.tally_update(chain, Direction::In, Tally::default());
+        let asset_keys = update.first_keys().chain([Slot::HomeChain.key(update.asset.0)]);
+        asset_keys.chain(Slot::STEPS.map(|slot| slot.key(id.0)))
     }
 }
 
@@ -152,11 +164,15 @@ impl Payout {
     /// The entries of a voucher's first arrival.
     pub(crate) fn voucher_entries(&self, id: TransactionId) -> impl Iterator<Item = Entry> + use<> {
         let record = &self.record;
-        let voucher = self.record.asset_on(self.record.to);
-        let class = record.class.as_ref().filter(|_| self.keeps_class);
-        let kind = class.map(|it| (registry::kind_key(voucher), it.key().transaction));
-        let chain = (Slot::HomeChain.of(voucher.0), TransactionId(record.home.0));
-        let asset = (Slot::HomeAsset.of(voucher.0), record.asset);
+        let voucher = record.asset_on(record.to);
+        let kind = match &record.class {
+            Some(class) if self.keeps_class => {
+                Some((registry::kind_key(voucher), class.key().transaction))
+            }
+            Some(_) | None => None,
+        };
+        let chain = (Slot::HomeChain.key(voucher.0), TransactionId(record.home.0));
+        let asset = (Slot::HomeAsset.key(voucher.0), record.asset);
         [chain, asset, (first_arrival_key(voucher), id)].into_iter().chain(kind)
     }
 }
@@ -173,12 +189,12 @@ impl Registry<'_> {
 
     /// The current version of the link with a name.
     pub fn link_named(&mut self, view: &View, name: &str) -> Option<Rc<Link>> {
-        self.link_in(view, name_key(name))
+        self.link_by_entry(view, name_key(name))
     }
 
     /// The current versions of all links, the oldest link first.
     pub fn links(&mut self, view: &View) -> Vec<Rc<Link>> {
-        (1..).map_while(|index| self.link_in(view, index_key(index))).collect()
+        (1..).map_while(|index| self.link_by_entry(view, index_key(index))).collect()
     }
 
     /// The number of links, closed ones included.
@@ -188,19 +204,22 @@ impl Registry<'_> {
 
     /// The shard from which this one takes its classes and its policy.
     pub fn class_source(&mut self, view: &View) -> Option<ChainId> {
-        self.get(view, Slot::ClassSource.of([0; 32])).map(|it| ChainId(it.0))
+        self.get(view, Slot::ClassSource.key([0; 32])).map(|value| ChainId(value.0))
     }
 
-    /// Whether the version of a class with this key exists, and is that of all shards. One that a later shard
-    /// declared before it was linked is not.
+    /// Whether the version of a class with this key exists, and all shards have it. They lack a version that a shard has
+    /// declared itself, before it was linked to the source of its classes.
     pub fn is_shared_class(&mut self, view: &View, key: OutputReference) -> bool {
-        let carried = self.class_source(view).map(|_| Slot::Carried.of(key.transaction.0));
-        self.get(view, carried.unwrap_or(key)).is_some()
+        let key = match self.class_source(view) {
+            Some(_) => Slot::Carried.key(key.transaction.0),
+            None => key,
+        };
+        self.get(view, key).is_some()
     }
 
-    /// What this chain knows of the move with an id.
+    /// The steps that this chain has committed of the move with an id.
     pub fn move_state(&mut self, view: &View, id: Hash) -> MoveState {
-        let keys = Slot::STEPS.map(|it| it.of(id.0));
+        let keys = Slot::STEPS.map(|slot| slot.key(id.0));
         self.prefetch(view, keys);
         let [lock, arrival, settlement, refund] = keys.map(|key| self.get(view, key));
         MoveState { lock, arrival, settlement, refund }
@@ -208,17 +227,17 @@ impl Registry<'_> {
 
     /// The home of a voucher that has arrived, and the id of its asset there.
     pub fn voucher(&mut self, view: &View, id: TransactionId) -> Option<(ChainId, TransactionId)> {
-        let chain = self.get(view, Slot::HomeChain.of(id.0))?;
-        Some((ChainId(chain.0), self.get(view, Slot::HomeAsset.of(id.0))?))
+        let chain = self.get(view, Slot::HomeChain.key(id.0))?;
+        Some((ChainId(chain.0), self.get(view, Slot::HomeAsset.key(id.0))?))
     }
 
     /// Whether a voucher with this id has arrived.
     pub fn is_voucher(&mut self, view: &View, id: TransactionId) -> bool {
-        self.get(view, Slot::HomeChain.of(id.0)).is_some()
+        self.get(view, Slot::HomeChain.key(id.0)).is_some()
     }
 
     /// The link to the chain that is the value of an entry.
-    fn link_in(&mut self, view: &View, key: OutputReference) -> Option<Rc<Link>> {
+    fn link_by_entry(&mut self, view: &View, key: OutputReference) -> Option<Rc<Link>> {
         let chain = self.get(view, key)?;
         self.link(view, ChainId(chain.0))
     }

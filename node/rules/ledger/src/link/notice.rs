@@ -4,7 +4,7 @@ use sha2::{Digest, Sha256};
 
 use super::Move;
 use crate::{
-    class::Class,
+    class::{self, Class},
     encoding::{DecodeError, Reader, Writer},
     field::Field,
     ids::{ChainId, Hash, OutputReference},
@@ -31,32 +31,53 @@ pub enum Notice {
     Policy(Vec<u8>),
 }
 
+/// The keys in the registry of a version of a class or a policy.
+pub(crate) struct VersionKeys {
+    pub(crate) key: OutputReference,
+    /// The key of the version before it; `None` for the first version.
+    pub(crate) previous: Option<OutputReference>,
+}
+
+impl VersionKeys {
+    fn new(version: u32, key_of: impl Fn(u32) -> OutputReference) -> Self {
+        Self { key: key_of(version), previous: (version > 1).then(|| key_of(version - 1)) }
+    }
+}
+
 impl Notice {
     /// The move that it is about.
     pub fn record(&self) -> Option<&Move> {
         match self {
-            Self::Locked(it) | Self::Arrived(it) | Self::Expired(it) => Some(it),
+            Self::Locked(record) | Self::Arrived(record) | Self::Expired(record) => Some(record),
             Self::Class(_) | Self::Policy(_) => None,
         }
     }
 
     /// The chain that needs it; `None` if every shard does.
     pub fn audience(&self) -> Option<ChainId> {
-        self.record().map(|it| if matches!(self, Self::Locked(_)) { it.to } else { it.from })
+        match self {
+            Self::Locked(record) => Some(record.to),
+            Self::Arrived(record) | Self::Expired(record) => Some(record.from),
+            Self::Class(_) | Self::Policy(_) => None,
+        }
     }
 
     /// The only chain that can state it; `None` for a class or a policy.
     pub fn author(&self) -> Option<ChainId> {
-        self.record().map(|it| if matches!(self, Self::Locked(_)) { it.from } else { it.to })
+        match self {
+            Self::Locked(record) => Some(record.from),
+            Self::Arrived(record) | Self::Expired(record) => Some(record.to),
+            Self::Class(_) | Self::Policy(_) => None,
+        }
     }
 
     /// The binary form. A declaration has several, one after the other.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::with_capacity(320);
         match self {
-            Self::Locked(record) => record.put(writer.u8(1)),
-            Self::Arrived(record) => record.put(writer.u8(2)),
-            Self::Expired(record) => record.put(writer.u8(3)),
+            Self::Locked(record) => record.encode_to(writer.u8(1)),
+            Self::Arrived(record) => record.encode_to(writer.u8(2)),
+            Self::Expired(record) => record.encode_to(writer.u8(3)),
             Self::Class(text) => _ = writer.u8(4).bytes(text),
             Self::Policy(text) => _ = writer.u8(5).bytes(text),
         }
@@ -65,37 +86,44 @@ impl Notice {
 
     pub(crate) fn decode_all(bytes: &[u8]) -> Result<Vec<Self>, DecodeError> {
         let mut reader = Reader::new("notices", bytes);
-        let mut all = vec![Self::take(&mut reader)?];
-        while !reader.is_done() && all.len() < NOTICES_MAX {
-            all.push(Self::take(&mut reader)?);
+        let mut notices = vec![Self::decode_from(&mut reader)?];
+        while !reader.is_done() && notices.len() < NOTICES_MAX {
+            notices.push(Self::decode_from(&mut reader)?);
         }
-        reader.finish().map(|()| all)
+        reader.finish()?;
+        Ok(notices)
     }
 
-    pub(super) fn take(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    pub(super) fn decode_from(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let notice = match reader.u8()? {
-            1 => return Move::take(reader).map(Self::Locked),
-            2 => return Move::take(reader).map(Self::Arrived),
-            3 => return Move::take(reader).map(Self::Expired),
+            1 => return Move::decode_from(reader).map(Self::Locked),
+            2 => return Move::decode_from(reader).map(Self::Arrived),
+            3 => return Move::decode_from(reader).map(Self::Expired),
             4 => Self::Class(reader.bytes(CLASS_BYTES_MAX)?.to_vec()),
             5 => Self::Policy(reader.bytes(DECLARATION_BYTES_MAX)?.to_vec()),
             _ => return Err(reader.malformed()),
         };
-        notice.keys().map(|_| notice).ok_or_else(|| reader.malformed())
+        // Only a valid class or policy has keys.
+        if notice.version_keys().is_none() {
+            return Err(reader.malformed());
+        }
+        Ok(notice)
     }
 
     /// Refuses the notices in a field if one has a class that needs a later protocol.
     pub(crate) fn check_protocol<'n>(
-        mut all: impl Iterator<Item = &'n Self>,
+        mut notices: impl Iterator<Item = &'n Self>,
         rules: Protocol,
         field: Field<'_>,
     ) -> Result<(), Refusal> {
-        let is_later = |text: &[u8]| {
-            text.len() > crate::class::bytes_max(rules) || Class::parse_by(text, rules).is_err()
+        // Decoding has read each class by the newest protocol.
+        if rules == Protocol::NEWEST {
+            return Ok(());
+        }
+        let needs_later_protocol = |text: &[u8]| {
+            text.len() > class::bytes_max(rules) || Class::parse_by(text, rules).is_err()
         };
-        if rules != Protocol::NEWEST
-            && all.any(|it| matches!(it, Self::Class(text) if is_later(text)))
-        {
+        if notices.any(|notice| matches!(notice, Self::Class(text) if needs_later_protocol(text))) {
             return Err(field.must_be(format_args!(
                 "without classes that protocol {rules} lacks: upgrade this ledger"
             )));
@@ -103,17 +131,16 @@ impl Notice {
         Ok(())
     }
 
-    /// The key of a valid class or policy, and that of the version before it.
-    pub(crate) fn keys(&self) -> Option<(OutputReference, Option<OutputReference>)> {
-        let both = |number: u32, key: &dyn Fn(u32) -> OutputReference| {
-            Some((key(number), (number > 1).then(|| key(number - 1))))
-        };
+    /// `None` unless the notice has a valid class or policy.
+    pub(crate) fn version_keys(&self) -> Option<VersionKeys> {
         match self {
             Self::Class(text) => {
                 let class = Class::parse(text).ok()?;
-                both(class.version, &|version| class_key(&class.name, version))
+                Some(VersionKeys::new(class.version, |version| class_key(&class.name, version)))
             }
-            Self::Policy(text) => both(Policy::parse(text).ok()?.number, &policy_key),
+            Self::Policy(text) => {
+                Some(VersionKeys::new(Policy::parse(text).ok()?.number, policy_key))
+            }
             Self::Locked(_) | Self::Arrived(_) | Self::Expired(_) => None,
         }
     }
@@ -125,8 +152,8 @@ impl Notice {
     }
 }
 
-/// The `kept_hash` of a transaction with notices. The input of any other one begins with a zero byte, so no
-/// data can pass for a notice.
+/// The `kept_hash` of a transaction with notices. The input of every other `kept_hash` begins with a zero byte,
+/// so no data can pass for a notice.
 pub(crate) fn kept_with_notices(kept: Hash, root: Hash) -> Hash {
     let mut hash = blake3::Hasher::new();
     Hash(hash.update(b"cairn/notices/1").update(&kept.0).update(&root.0).finalize().into())

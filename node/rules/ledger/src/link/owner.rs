@@ -21,22 +21,27 @@ enum Owner {
 #[derive(Serialize, Deserialize)]
 struct Nested(#[serde(with = "self")] Condition);
 
-pub(super) fn serialize<S: Serializer>(owner: &Condition, to: S) -> Result<S::Ok, S::Error> {
-    match owner.clone() {
+pub(super) fn serialize<S: Serializer>(
+    condition: &Condition,
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
+    let owner = match condition.clone() {
         Condition::Ed25519(key) => Owner::Key(key),
         Condition::Threshold { threshold, subconditions } => {
             Owner::Threshold { threshold, of: subconditions.into_iter().map(Nested).collect() }
         }
-    }
-    .serialize(to)
+    };
+    owner.serialize(serializer)
 }
 
-pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Condition, D::Error> {
-    Ok(match Owner::deserialize(from)? {
+pub(super) fn deserialize<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Condition, D::Error> {
+    Ok(match Owner::deserialize(deserializer)? {
         Owner::Key(key) => Condition::Ed25519(key),
         Owner::Threshold { threshold, of } => Condition::Threshold {
             threshold,
-            subconditions: of.into_iter().map(|it| it.0).collect(),
+            subconditions: of.into_iter().map(|Nested(condition)| condition).collect(),
         },
     })
 }
@@ -55,27 +60,30 @@ pub(super) fn read(field: Field<'_>) -> Result<Condition, Refusal> {
     Ok(owner)
 }
 
-/// A key follows the byte 0. A threshold and the number of its subconditions fit into a byte each.
-pub(super) fn put(writer: &mut Writer, owner: &Condition) {
+/// Writes the byte 0 and a key; or a threshold and the number of its subconditions, in a byte each, and then those.
+pub(super) fn encode_to(writer: &mut Writer, owner: &Condition) {
     match owner {
         Condition::Ed25519(key) => {
             writer.u8(0).raw(&key.0);
         }
         Condition::Threshold { threshold, subconditions } => {
             writer.u8(*threshold as u8).u8(subconditions.len() as u8);
-            subconditions.iter().for_each(|it| put(writer, it));
+            for subcondition in subconditions {
+                encode_to(writer, subcondition);
+            }
         }
     }
 }
 
-pub(super) fn take(reader: &mut Reader<'_>, depth: usize) -> Result<Condition, DecodeError> {
+pub(super) fn decode_from(reader: &mut Reader<'_>, depth: usize) -> Result<Condition, DecodeError> {
     let threshold = match reader.u8()? {
         0 => return Ok(Condition::Ed25519(PublicKey(reader.array()?))),
         _ if depth == CONDITION_DEPTH_MAX => return Err(reader.malformed()),
         threshold => threshold.into(),
     };
-    let subconditions = (0..reader.u8()?).map(|_| take(reader, depth + 1));
+    let subconditions = (0..reader.u8()?).map(|_| decode_from(reader, depth + 1));
     let subconditions = subconditions.collect::<Result<_, _>>()?;
     let owner = Condition::Threshold { threshold, subconditions };
-    owner.check().map(|()| owner).map_err(|_| reader.malformed())
+    owner.check().map_err(|_| reader.malformed())?;
+    Ok(owner)
 }

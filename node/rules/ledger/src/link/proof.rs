@@ -8,7 +8,7 @@ use crate::{
     recovery::is_recovery,
 };
 
-/// What has happened on the other ledger.
+/// The proof of an event on the other ledger.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LinkProof {
     /// Its validators have changed.
@@ -30,13 +30,13 @@ impl LinkProof {
     /// The binary form.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
-        self.block().put(&mut writer);
+        self.block().encode_to(&mut writer);
         match self {
             Self::Change { validators, rest, .. } => {
                 _ = writer.u8(1).raw(&validators.0).raw(&rest.0)
             }
             Self::Recovery(_) => _ = writer.u8(2),
-            Self::Fork(_, other) => other.put_signed(writer.u8(3)),
+            Self::Fork(_, other) => other.encode_without_voters(writer.u8(3)),
         }
         writer.finish()
     }
@@ -44,7 +44,7 @@ impl LinkProof {
     /// Reads the binary form.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("proof", bytes);
-        let block = Certified::take(&mut reader, None)?;
+        let block = Certified::decode_from(&mut reader, None)?;
         let proof = match reader.u8()? {
             1 => {
                 let validators = Hash(reader.array()?);
@@ -53,17 +53,21 @@ impl LinkProof {
             }
             2 => Self::Recovery(block),
             3 => {
-                let other = Certified::take(&mut reader, Some(block.voters.clone()))?;
+                let other = Certified::decode_from(&mut reader, Some(block.voters.clone()))?;
                 Self::Fork(block, Box::new(other))
             }
             _ => return Err(reader.malformed()),
         };
-        reader.finish().map(|()| proof)
+        reader.finish()?;
+        Ok(proof)
     }
 
     /// Whether its certificates are valid.
     pub fn holds(&self) -> bool {
-        self.block().holds() && !matches!(self, Self::Fork(_, other) if !other.holds())
+        match self {
+            Self::Change { block, .. } | Self::Recovery(block) => block.holds(),
+            Self::Fork(first, second) => first.holds() && second.holds(),
+        }
     }
 
     /// Its block; of a fork the first one.
@@ -77,29 +81,43 @@ impl LinkProof {
 impl Link {
     /// The version after a proof that [holds](LinkProof::holds); `None` if the proof does not change this one.
     pub fn after(&self, proof: &LinkProof) -> Option<Self> {
-        let header = &proof.block().header;
+        if !self.is_open() || !self.is_changed_by(proof) {
+            return None;
+        }
         let mut next = Self { number: self.number.checked_add(1)?, ..self.clone() };
-        let counts = match proof {
+        match proof {
+            LinkProof::Change { block, validators, .. } => {
+                next.validators = *validators;
+                next.height = block.header.height;
+            }
+            LinkProof::Recovery(_) | LinkProof::Fork(..) => next.state = LinkState::Frozen,
+        }
+        Some(next)
+    }
+
+    /// Whether the event is real, and concerns the validators that this version names.
+    fn is_changed_by(&self, proof: &LinkProof) -> bool {
+        let header = &proof.block().header;
+        match proof {
             LinkProof::Change { validators, rest, .. } => {
-                (next.validators, next.height) = (*validators, header.height);
+                let next_record = hash_of_parts(*validators, *rest);
                 self.accepts(header)
                     && *validators != self.validators
-                    && header.federation.as_ref()?.next == hash_of_parts(*validators, *rest)
+                    && header.federation.as_ref().is_some_and(|link| link.next == next_record)
             }
             LinkProof::Recovery(block) => {
-                next.state = LinkState::Frozen;
+                let Some(lineage) = lineage(header) else { return false };
                 // A recovery can lie below the link's height, or take back one that the link knows.
-                let is_new =
-                    lineage(header)?.recoveries == self.recoveries || header.height > self.height;
-                let signers = (header.chain, block.voters_hash());
-                is_recovery(header) && is_new && signers == (self.chain, self.validators)
+                let is_new = lineage.recoveries == self.recoveries || header.height > self.height;
+                is_recovery(header)
+                    && is_new
+                    && header.chain == self.chain
+                    && block.voters_hash() == self.validators
             }
             LinkProof::Fork(_, other) => {
-                next.state = LinkState::Frozen;
                 let is_fork = header.height == other.header.height && *header != other.header;
                 is_fork && self.accepts(header) && self.accepts(&other.header)
             }
-        };
-        (counts && self.is_open()).then_some(next)
+        }
     }
 }

@@ -5,7 +5,7 @@ use std::ops::Not;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
 
-use super::{Count, Direction, Tally, owner, tally::digits};
+use super::{Direction, Tally, TallyUpdate, owner, tally::digits};
 use crate::{
     class,
     condition::Condition,
@@ -27,11 +27,11 @@ pub fn voucher_id(home: ChainId, asset: TransactionId) -> TransactionId {
 /// All that the two ledgers know of a move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Move {
-    /// The source.
+    /// The source: the chain that the shares leave.
     pub from: ChainId,
-    /// The destination.
+    /// The destination: the chain on which the shares arrive.
     pub to: ChainId,
-    /// The one of the two on which the asset was created.
+    /// The chain on which the asset was created. It is the source or the destination.
     pub home: ChainId,
     /// The TRANSFER that has locked the shares.
     pub lock: TransactionId,
@@ -43,10 +43,10 @@ pub struct Move {
     /// The number of shares.
     #[serde(with = "digits")]
     pub amount: u64,
-    /// Who gets them on the destination.
+    /// The owner of the shares on the destination.
     #[serde(with = "owner")]
     pub receiver: Condition,
-    /// Who gets them back.
+    /// The owner of the shares on the source if they do not arrive.
     #[serde(with = "owner")]
     pub refund: Condition,
     /// The deadline for the arrival, in milliseconds since 1970.
@@ -60,7 +60,7 @@ impl Move {
     /// The SHA-256 of the whole record.
     pub fn id(&self) -> Hash {
         let mut writer = Writer::with_capacity(320);
-        self.put(writer.raw(b"cairn/move/1"));
+        self.encode_to(writer.raw(b"cairn/move/1"));
         Hash(Sha256::digest(writer.finish()).into())
     }
 
@@ -74,13 +74,24 @@ impl Move {
         self.home == self.to
     }
 
-    /// What a tally counts of it on `chain`, which is one of its two.
-    pub(crate) fn count(&self, chain: ChainId, direction: Direction, tally: Tally) -> Count {
-        let other = if chain == self.from { self.to } else { self.from };
-        Count { other, asset: self.asset_on(chain), direction, tally, amount: self.amount }
+    /// The update by which `tally` counts this move on `chain`, which is its source or its destination.
+    pub(crate) fn tally_update(
+        &self,
+        chain: ChainId,
+        direction: Direction,
+        tally: Tally,
+    ) -> TallyUpdate {
+        let other_chain = if chain == self.from { self.to } else { self.from };
+        TallyUpdate {
+            other_chain,
+            asset: self.asset_on(chain),
+            direction,
+            tally,
+            amount: self.amount,
+        }
     }
 
-    pub(super) fn put(&self, writer: &mut Writer) {
+    pub(super) fn encode_to(&self, writer: &mut Writer) {
         writer.raw(&self.from.0).raw(&self.to.0).raw(&self.home.0);
         writer.raw(&self.lock.0).raw(&self.asset.0);
         match &self.class {
@@ -88,31 +99,31 @@ impl Move {
             None => writer.u32(0),
         };
         writer.u64(self.amount);
-        owner::put(writer, &self.receiver);
-        owner::put(writer, &self.refund);
+        owner::encode_to(writer, &self.receiver);
+        owner::encode_to(writer, &self.refund);
         writer.u64(self.until).u8(self.counted.into());
     }
 
-    pub(super) fn take(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
+    pub(super) fn decode_from(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
         let record = Self {
             from: ChainId(reader.array()?),
             to: ChainId(reader.array()?),
             home: ChainId(reader.array()?),
             lock: TransactionId(reader.array()?),
             asset: TransactionId(reader.array()?),
-            class: take_class(reader)?,
+            class: decode_class(reader)?,
             amount: reader.u64()?,
-            receiver: owner::take(reader, 0)?,
-            refund: owner::take(reader, 0)?,
+            receiver: owner::decode_from(reader, 0)?,
+            refund: owner::decode_from(reader, 0)?,
             until: reader.u64()?,
             counted: reader.flag()?,
         };
-        let is_valid = record.has_route() && (1..=AMOUNT_MAX).contains(&record.amount);
+        let is_valid = record.has_home_at_one_end() && (1..=AMOUNT_MAX).contains(&record.amount);
         if is_valid { Ok(record) } else { Err(reader.malformed()) }
     }
 
-    /// Otherwise a ledger could make vouchers of a third one's assets.
-    fn has_route(&self) -> bool {
+    /// Every move has its home at exactly one end, because a ledger could otherwise make vouchers of a third ledger's assets.
+    fn has_home_at_one_end(&self) -> bool {
         (self.home == self.from) != (self.home == self.to)
     }
 
@@ -135,14 +146,14 @@ impl Move {
             counted: field.flag("counted")?,
         };
         let expected = "between the home of the asset and another chain";
-        if record.has_route() { Ok(record) } else { Err(field.must_be(expected)) }
+        if record.has_home_at_one_end() { Ok(record) } else { Err(field.must_be(expected)) }
     }
 }
 
 /// The term `move` of a TRANSFER.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct MoveTerm {
-    /// The destination.
+    /// The chain to which the shares move.
     pub to: ChainId,
     /// The output that leaves circulation. Its condition names the receiver.
     pub output: u32,
@@ -170,7 +181,7 @@ impl MoveTerm {
             output: field.required("output")?.output_index(lock.outputs().len())?,
             until: field.required("until")?.time()?,
             refund: owner::read(field.required("refund")?)?,
-            home_asset: field.optional("home_asset", |it| it.hash())?,
+            home_asset: field.optional("home_asset", |id| id.hash())?,
             class: field.optional("class", ClassReference::read_version)?,
             tally: field.optional("tally", Tally::read)?,
         };
@@ -180,17 +191,18 @@ impl MoveTerm {
         if !keys.iter().all(PublicKey::fits_transactions) {
             return Err(field.required("refund")?.must_be("keys of 43 or 44 characters"));
         }
-        if term.home_asset.is_some_and(|it| voucher_id(term.to, it) != lock.asset()) {
+        if term.home_asset.is_some_and(|asset| voucher_id(term.to, asset) != lock.asset()) {
             let expected = "the asset of the chain `to` of which `asset.id` is the voucher";
             return Err(field.required("home_asset")?.must_be(expected));
         }
-        // It would make room below the cap that its refund takes again.
+        // The tally of a voucher would make room below the cap that its refund takes again.
         if term.home_asset.is_some() && term.tally.is_some() {
             return Err(field.required("tally")?.must_be("left out for a voucher"));
         }
         Ok(term)
     }
 
+    /// The record of the move that the TRANSFER `lock` begins on the chain `from`.
     pub(crate) fn record(&self, from: ChainId, lock: &Parsed) -> Move {
         let output = &lock.outputs()[self.output as usize];
         Move {
@@ -212,7 +224,7 @@ impl MoveTerm {
 /// The term `arrival` or `refund` of a CREATE, whose output has the shares of a move.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Payout {
-    /// The move.
+    /// The record of the move, as its lock has stated it.
     #[serde(rename = "move")]
     pub record: Move,
     /// The delivery that has proven its lock or its expiry. A refund over a closed link needs none.
@@ -235,7 +247,7 @@ impl Payout {
         field.only(names)?;
         Ok(Box::new(Self {
             record: Move::read(field.required("move")?)?,
-            delivery: field.optional("delivery", |it| it.hash())?,
+            delivery: field.optional("delivery", |id| id.hash())?,
             tally: field.optional("tally", Tally::read)?,
             first: field.flag("first")?,
             keeps_class: field.flag("keeps_class")?,
@@ -243,9 +255,15 @@ impl Payout {
     }
 }
 
-fn take_class(reader: &mut Reader<'_>) -> Result<Option<ClassReference>, DecodeError> {
-    let version @ 1.. = reader.u32()? else { return Ok(None) };
-    let name = str::from_utf8(reader.bytes(NAME_BYTES_MAX)?).ok().filter(|it| class::is_name(it));
-    let name = name.ok_or_else(|| reader.malformed())?.to_owned();
+fn decode_class(reader: &mut Reader<'_>) -> Result<Option<ClassReference>, DecodeError> {
+    // The version 0 stands for no class.
+    let version = reader.u32()?;
+    if version == 0 {
+        return Ok(None);
+    }
+    let name = match str::from_utf8(reader.bytes(NAME_BYTES_MAX)?) {
+        Ok(name) if class::is_name(name) => name.to_owned(),
+        Ok(_) | Err(_) => return Err(reader.malformed()),
+    };
     Ok(Some(ClassReference { name, version, unique: Vec::new() }))
 }

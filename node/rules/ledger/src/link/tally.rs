@@ -71,102 +71,137 @@ impl Tallies {
 
     /// Counts an amount, and returns the tally for the transaction with it.
     pub fn next(&mut self, direction: Direction, reserved: bool, amount: u64) -> Tally {
-        let both = if direction == Direction::Out { &mut self.out } else { &mut self.r#in };
-        let last = &mut both[usize::from(reserved)];
+        let tallies = if direction == Direction::Out { &mut self.out } else { &mut self.r#in };
+        let last = &mut tallies[usize::from(reserved)];
         let total = last.total.saturating_add(amount.into());
         *last = Tally { number: last.number.saturating_add(1), total, reserved };
         *last
     }
 }
 
-/// A tally of a transaction, with what it counts.
+/// A tally that a transaction adds to its series, with the amount that the tally counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Count {
-    pub(crate) other: ChainId,
+pub(crate) struct TallyUpdate {
+    /// The chain to which the link leads.
+    pub(crate) other_chain: ChainId,
+    /// The id of the asset on this chain.
     pub(crate) asset: TransactionId,
     pub(crate) direction: Direction,
     pub(crate) tally: Tally,
     pub(crate) amount: u64,
 }
 
-impl Count {
+impl TallyUpdate {
     pub(crate) fn entry(&self) -> Entry {
         (self.key(self.tally.number), registry::padded(&self.tally.total.to_be_bytes()))
     }
 
     /// The key of the tally before it.
-    pub(crate) fn previous(&self) -> Option<OutputReference> {
+    pub(crate) fn previous_key(&self) -> Option<OutputReference> {
         (self.tally.number > 1).then(|| self.key(self.tally.number - 1))
     }
 
-    /// The keys that [`Registry::tallies`] reads first. They are all that an asset needs which has moved once.
+    /// The keys that [`Registry::tallies`] reads first. It reads no others for an asset that has moved once.
     pub(crate) fn first_keys(self) -> impl Iterator<Item = OutputReference> {
-        let keys = move |series| [1, 2].map(|number| key(self.other, self.asset, series, number));
-        SERIES.into_iter().flat_map(keys)
+        TallySeries::ALL.into_iter().flat_map(move |series| {
+            [1, 2].map(|number| series.key(self.other_chain, self.asset, number))
+        })
     }
 
     fn key(&self, number: u64) -> OutputReference {
-        key(self.other, self.asset, (self.direction, self.tally.reserved), number)
+        let series = TallySeries { direction: self.direction, reserved: self.tally.reserved };
+        series.key(self.other_chain, self.asset, number)
     }
 }
 
-type Series = (Direction, bool);
-
-const SERIES: [Series; 4] = [
-    (Direction::Out, false),
-    (Direction::Out, true),
-    (Direction::In, false),
-    (Direction::In, true),
-];
-
-fn key(other: ChainId, asset: TransactionId, series: Series, number: u64) -> OutputReference {
-    let series = [series.0 as u8, series.1.into()];
-    registry::hashed(&[b"cairn/tally/1", &other.0, &asset.0, &series, &number.to_be_bytes()])
+/// One of the four series that an asset has on a link.
+#[derive(Clone, Copy)]
+struct TallySeries {
+    direction: Direction,
+    reserved: bool,
 }
 
-pub(crate) fn total_in(value: TransactionId) -> u128 {
+impl TallySeries {
+    const ALL: [Self; 4] = [
+        Self { direction: Direction::Out, reserved: false },
+        Self { direction: Direction::Out, reserved: true },
+        Self { direction: Direction::In, reserved: false },
+        Self { direction: Direction::In, reserved: true },
+    ];
+
+    fn key(self, other_chain: ChainId, asset: TransactionId, number: u64) -> OutputReference {
+        let series = [self.direction as u8, self.reserved.into()];
+        registry::hashed(&[
+            b"cairn/tally/1",
+            &other_chain.0,
+            &asset.0,
+            &series,
+            &number.to_be_bytes(),
+        ])
+    }
+}
+
+/// The total in the value of a tally's entry.
+pub(crate) fn decode_total(value: TransactionId) -> u128 {
     u128::from_be_bytes(*value.0.first_chunk().expect("a value has 32 bytes"))
 }
 
 impl Registry<'_> {
     /// The tallies of an asset, by its id on this chain, on the link to `other`.
     pub fn tallies(&mut self, view: &View, other: ChainId, asset: TransactionId) -> Tallies {
-        let [a, b, c, d] = SERIES.map(|series| {
-            let key = |number| key(other, asset, series, number);
-            let number = self.last_number_u64(view, key);
-            let value = (number > 0).then(|| self.get(view, key(number))).flatten();
-            Tally { number, total: value.map_or(0, total_in), reserved: series.1 }
-        });
-        Tallies { out: [a, b], r#in: [c, d] }
+        let [out_open, out_reserved, in_open, in_reserved] =
+            TallySeries::ALL.map(|series| self.last_tally(view, series, other, asset));
+        Tallies { out: [out_open, out_reserved], r#in: [in_open, in_reserved] }
+    }
+
+    fn last_tally(
+        &mut self,
+        view: &View,
+        series: TallySeries,
+        other_chain: ChainId,
+        asset: TransactionId,
+    ) -> Tally {
+        let key = |number| series.key(other_chain, asset, number);
+        let number = self.last_number_u64(view, key);
+        let value = if number > 0 { self.get(view, key(number)) } else { None };
+        Tally { number, total: value.map_or(0, decode_total), reserved: series.reserved }
     }
 }
 
-/// A number as a string, like the amount of an output.
+/// For `#[serde(with)]`: a number as a string, like the amount of an output.
 pub(super) mod digits {
     use std::{fmt::Display, str::FromStr};
 
     use serde::{Deserialize, Deserializer, Serializer, de::Error};
 
-    pub(crate) fn serialize<S: Serializer>(it: &impl Display, to: S) -> Result<S::Ok, S::Error> {
-        to.collect_str(it)
+    pub(crate) fn serialize<S: Serializer>(
+        number: &impl Display,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        serializer.collect_str(number)
     }
 
     pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: FromStr<Err: Display>>(
-        from: D,
+        deserializer: D,
     ) -> Result<T, D::Error> {
-        String::deserialize(from)?.parse().map_err(D::Error::custom)
+        String::deserialize(deserializer)?.parse().map_err(D::Error::custom)
     }
 }
 
-/// The same for a member that can be left out.
+/// Like [`digits`], for a member that can be left out.
 pub(super) mod optional_digits {
     use serde::{Deserializer, Serialize, Serializer};
 
-    pub(crate) fn serialize<S: Serializer>(it: &Option<u64>, to: S) -> Result<S::Ok, S::Error> {
-        it.map(|it| it.to_string()).serialize(to)
+    pub(crate) fn serialize<S: Serializer>(
+        number: &Option<u64>,
+        serializer: S,
+    ) -> Result<S::Ok, S::Error> {
+        number.map(|number| number.to_string()).serialize(serializer)
     }
 
-    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Option<u64>, D::Error> {
-        super::digits::deserialize(from).map(Some)
+    pub(crate) fn deserialize<'de, D: Deserializer<'de>>(
+        deserializer: D,
+    ) -> Result<Option<u64>, D::Error> {
+        super::digits::deserialize(deserializer).map(Some)
     }
 }

@@ -64,7 +64,7 @@ impl Registry<'_> {
     fn read_version(&mut self, view: &View, key: OutputReference) -> Option<ParsedClass> {
         // The rules ask next where classes come from, which then costs no further read.
         let length_key = OutputReference { index: LENGTH, ..key };
-        self.prefetch(view, [length_key, Slot::ClassSource.of([0; 32])]);
+        self.prefetch(view, [length_key, Slot::ClassSource.key([0; 32])]);
         if number_in(self.get(view, length_key)?) < CACHED_BYTES_MIN {
             return self.parse_version(view, key);
         }

@@ -14,7 +14,7 @@ use crate::{
     refusal::{Refusal, Rule},
     registry::Kind,
     terms::{ClassReference, Subject},
-    transaction::{Declaration, Parsed, Reserved},
+    transaction::{ClassKeys, Declaration, Parsed, Reserved, UniqueClaim},
 };
 
 impl Checker<'_, '_> {
@@ -93,7 +93,7 @@ impl Checker<'_, '_> {
         self.check_subject(view, transaction)?;
         if let Some(reserved) = transaction.reserved()
             && let Some(named) = &reserved.terms.class
-            && let Some([key, next_key]) = reserved.class_keys
+            && let Some(ClassKeys { named: key, next: next_key }) = reserved.class_keys
         {
             let class = self.current_class(view, named, key, next_key)?;
             self.check_issuer(view, transaction, &class, key)?;
@@ -174,7 +174,7 @@ impl Checker<'_, '_> {
         if reserved.terms.class.as_ref().is_some_and(|named| named.unique != class.unique) {
             return Err(other_unique_fields("metadata.$cairn.class.unique", class));
         }
-        let rules = reserved.class_keys.and_then(|[key, _]| self.registry.rules_at(view, key));
+        let rules = reserved.class_keys.and_then(|keys| self.registry.rules_at(view, keys.named));
         self.check_register_create(view, transaction, class, rules.as_deref())?;
         let restricts_data = class.data_schema.is_some() || !class.sealed.is_empty();
         if restricts_data && !transaction.is_erased {
@@ -186,8 +186,8 @@ impl Checker<'_, '_> {
         if rules.is_some_and(|rules| rules.records) {
             return Ok(());
         }
-        for (field_index, key, _) in reserved.claims() {
-            if let Some(holder) = self.registry.get(view, key)
+        for UniqueClaim { field_index, value_key, .. } in reserved.unique_claims() {
+            if let Some(holder) = self.registry.get(view, value_key)
                 && !planted!(UniqueTwice)
             {
                 return Err(value_taken(&class.name, &class.unique[field_index], holder));

@@ -73,8 +73,8 @@ pub(super) fn check_election(election: &Parsed) -> Result<(), Refusal> {
 impl Checker<'_, '_> {
     /// Checks a CREATE that may be the registration of a key, or an upgrade.
     pub(super) fn check_governance(&self, transaction: &Parsed) -> Result<(), Refusal> {
-        let registration = Registration::of(transaction);
-        let upgrade = Upgrade::of(transaction);
+        let registration = Registration::from_transaction(transaction);
+        let upgrade = Upgrade::from_transaction(transaction);
         let Some(record) = self.electorate.record() else { return Ok(()) };
         if registration.is_none() && upgrade.is_none() {
             return Ok(());

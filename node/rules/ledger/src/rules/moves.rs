@@ -4,7 +4,7 @@ use super::{Checker, Reads, View};
 use crate::{
     ids::{OutputReference, TransactionId},
     limits::{CLOCK_DRIFT_MS_MAX, MOVE_MS_MAX},
-    link::{Direction, Link, LinkState, Move, Notice, Payout, Slot, proven_key, total_in},
+    link::{Direction, Link, LinkState, Move, Notice, Payout, Slot, decode_total, proven_key},
     refusal::{Refusal, Rule},
     registry,
     transaction::{Declaration, Parsed},
@@ -16,16 +16,16 @@ const REFUND: &str = "metadata.$cairn.refund";
 
 /// Adds the entries of the moves that a transaction names, so that a store reads those of a whole block at once.
 pub(super) fn add_reads(transaction: &Parsed, Reads { outputs, .. }: &mut Reads) {
-    for count in transaction.counts() {
-        let (key, _) = count.entry();
-        outputs.extend(count.previous());
+    for update in transaction.tally_updates() {
+        let (key, _) = update.entry();
+        outputs.extend(update.previous_key());
         outputs.push(key);
-        if transaction.moved().is_some_and(|record| record.asset == count.asset) {
-            outputs.extend(count.first_keys());
+        if transaction.moved().is_some_and(|record| record.asset == update.asset) {
+            outputs.extend(update.first_keys());
         }
     }
     if transaction.moved().is_some() {
-        outputs.push(Slot::HomeChain.of(transaction.asset().0));
+        outputs.push(Slot::HomeChain.key(transaction.asset().0));
     }
     if let Some(Payout { record, delivery, .. }) = transaction.payout() {
         if let Some(delivery) = delivery {
@@ -44,7 +44,7 @@ pub(super) fn add_reads(transaction: &Parsed, Reads { outputs, .. }: &mut Reads)
                 outputs.extend(source_keys(record));
             }
             Notice::Arrived(record) | Notice::Expired(record) => {
-                outputs.push(Slot::Arrival.of(record.id().0));
+                outputs.push(Slot::Arrival.key(record.id().0));
             }
             Notice::Locked(_) | Notice::Class(_) | Notice::Policy(_) => {}
         }
@@ -54,7 +54,7 @@ pub(super) fn add_reads(transaction: &Parsed, Reads { outputs, .. }: &mut Reads)
 /// The keys of the lock, the settlement and the refund of a move, on the chain that it leaves.
 fn source_keys(record: &Move) -> [OutputReference; 3] {
     let id = record.id();
-    [Slot::Lock, Slot::Settlement, Slot::Refund].map(|slot| slot.of(id.0))
+    [Slot::Lock, Slot::Settlement, Slot::Refund].map(|slot| slot.key(id.0))
 }
 
 impl Checker<'_, '_> {
@@ -132,7 +132,7 @@ impl Checker<'_, '_> {
         payout: &Payout,
     ) -> Result<(), Refusal> {
         let record = &payout.record;
-        if let Some(earlier) = self.registry.get(view, Slot::Arrival.of(record.id().0)) {
+        if let Some(earlier) = self.registry.get(view, Slot::Arrival.key(record.id().0)) {
             return Err(move_done(ARRIVAL, "has arrived", earlier));
         }
         if record.until <= self.time.expected_ms && !planted!(ArrivalAfterDeadline) {
@@ -290,23 +290,23 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         field: &str,
     ) -> Result<(), Refusal> {
-        if transaction.counts().iter().any(|count| count.tally.reserved)
+        if transaction.tally_updates().iter().any(|update| update.tally.reserved)
             && !self.is_signed_by_validator(transaction)
         {
             return Err(
                 Rule::MoveTally.at(field, "has a reserved tally, and no validator has signed")
             );
         }
-        for count in transaction.counts() {
-            let previous_total = match count.previous() {
-                Some(key) => self.own_or_stored_entry(view, transaction, key).map(total_in),
+        for update in transaction.tally_updates() {
+            let previous_total = match update.previous_key() {
+                Some(key) => self.own_or_stored_entry(view, transaction, key).map(decode_total),
                 None => Some(0),
             };
-            let total = previous_total.and_then(|total| total.checked_add(count.amount.into()));
-            let (key, _) = count.entry();
-            if total != Some(count.tally.total) || self.registry.get(view, key).is_some() {
+            let total = previous_total.and_then(|total| total.checked_add(update.amount.into()));
+            let (key, _) = update.entry();
+            if total != Some(update.tally.total) || self.registry.get(view, key).is_some() {
                 let why =
-                    format_args!("has a tally that is not the next one of asset {}", count.asset);
+                    format_args!("has a tally that is not the next one of asset {}", update.asset);
                 return Err(Rule::MoveTally.at(field, why));
             }
         }

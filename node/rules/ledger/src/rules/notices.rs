@@ -2,7 +2,7 @@
 
 use super::{Checker, View};
 use crate::{
-    link::{Delivery, Link, Move, Notice, Slot, link_key},
+    link::{Delivery, Link, Move, Notice, Slot, VersionKeys, link_key},
     refusal::{Refusal, Rule},
     transaction::Parsed,
 };
@@ -33,14 +33,14 @@ impl Checker<'_, '_> {
                     && (record.until <= self.time.expected_ms || planted!(RefundOnAnyRefusal))
             }
             Notice::Class(text) | Notice::Policy(text) => {
-                let Some((key, _)) = notice.keys() else { return false };
+                let Some(VersionKeys { key, .. }) = notice.version_keys() else { return false };
                 self.registry.text(view, key).as_ref() == Some(text)
             }
         }
     }
 
     fn has_arrived(&mut self, view: &View, record: &Move) -> bool {
-        self.registry.get(view, Slot::Arrival.of(record.id().0)).is_some()
+        self.registry.get(view, Slot::Arrival.key(record.id().0)).is_some()
     }
 
     /// Checks a delivery against the link. `admit` has already verified its certificate, and the parser its Merkle paths.
@@ -69,13 +69,13 @@ impl Checker<'_, '_> {
         for record in delivery.settled() {
             self.check_open_lock(view, record, PROOF)?;
         }
-        for (key, previous) in delivery.notices().filter_map(Notice::keys) {
+        for VersionKeys { key, previous } in delivery.notices().filter_map(Notice::version_keys) {
             if !link.classes {
                 let why = format_args!("has a class or a policy, which do not come from `{name}`");
                 return Err(Rule::LinkMismatch.at(PROOF, why));
             }
             let follows_previous = previous.is_none_or(|previous| {
-                let carried_key = Slot::Carried.of(previous.transaction.0);
+                let carried_key = Slot::Carried.key(previous.transaction.0);
                 self.own_or_stored_entry(view, transaction, carried_key).is_some()
             });
             if !follows_previous || self.registry.get(view, key).is_some() {

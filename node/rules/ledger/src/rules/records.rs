@@ -14,7 +14,7 @@ use crate::{
     json::Value,
     refusal::{Refusal, RegisterRule, Rule},
     register::{DOCUMENT, RegisterTerms, Series, Unchanged, holding_key},
-    transaction::Parsed,
+    transaction::{Parsed, UniqueClaim},
 };
 
 const REVISION: &str = "metadata.$cairn.revision";
@@ -126,7 +126,8 @@ impl Checker<'_, '_> {
         } else {
             None
         };
-        for (field_index, value, claim) in reserved.claims() {
+        for UniqueClaim { field_index, value_key: value, number: claim } in reserved.unique_claims()
+        {
             let keeps_value = previous_revision.is_some_and(|previous| {
                 self.registry.get(view, holding_key(previous, value)).is_some()
             });

@@ -12,13 +12,13 @@ use crate::{
     ids::{OutputReference, PublicKey, TransactionId},
     refusal::{Refusal, RegisterRule, Rule},
     register::{RegisterTerms, Series},
-    transaction::{Parsed, Reserved},
+    transaction::{Parsed, Reserved, SeriesEntry},
 };
 
 /// Adds the entries for the terms of a register. The entry of the transaction's own number must be read together with
 /// its id: in a later state the transaction could be committed, and would seem to conflict with itself.
 pub(super) fn add_reads(transaction: &Parsed, reserved: &Reserved, reads: &mut Reads) {
-    if let Some((series, number)) = reserved.numbered(transaction) {
+    if let Some(SeriesEntry { series, number }) = reserved.series_entry(transaction) {
         reads.outputs.extend([series.key(number - 1), series.key(number)]);
     }
     if is_revision(transaction) {
@@ -47,8 +47,8 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         field: &str,
     ) -> Result<(), Refusal> {
-        let numbered = transaction.reserved().and_then(|reserved| reserved.numbered(transaction));
-        let Some((series, number)) = numbered else { return Ok(()) };
+        let entry = transaction.reserved().and_then(|reserved| reserved.series_entry(transaction));
+        let Some(SeriesEntry { series, number }) = entry else { return Ok(()) };
         if self.has_length(view, series, number - 1) {
             return Ok(());
         }

@@ -2,7 +2,7 @@
 //! By the strict rules it also checks the fields that BigchainDB accepts without comparing them.
 //! [`super::scan`] makes the same checks for the usual transaction.
 
-use super::{Input, Operation, Output, OwnedClaim, schema::python_str};
+use super::{Input, InputSignature, Operation, Output, python::python_str};
 use crate::{
     condition::{Condition, ConditionError, Fingerprint, Fulfillment, FulfillmentError},
     ids::{OutputReference, PublicKey, TransactionId},
@@ -18,9 +18,16 @@ pub(super) struct TransactionBody {
     pub(super) asset: Option<TransactionId>,
     pub(super) inputs: Vec<Input>,
     pub(super) outputs: Vec<Output>,
-    pub(super) claims: Vec<OwnedClaim>,
+    pub(super) signatures: Vec<InputSignature>,
 }
 
+/// An input with its decoded fulfillment.
+struct FulfilledInput {
+    input: Input,
+    fulfillment: Fulfillment,
+}
+
+/// The message of a panic: the schema refuses every shape that this module does not expect.
 const SHAPE: &str = "the schema was checked before";
 
 /// Reads a transaction that [`super::schema::check`] accepted.
@@ -30,66 +37,70 @@ pub(super) fn read(
     strictness: Strictness,
 ) -> Result<TransactionBody, Refusal> {
     let array = |name| transaction.get(name).and_then(Value::as_array).expect(SHAPE);
-    let inputs = array("inputs");
-    let outputs = array("outputs");
-    if inputs.len() > INPUTS_MAX || outputs.len() > OUTPUTS_MAX {
-        return Err(Refusal::TooMany { inputs: inputs.len(), outputs: outputs.len() });
+    let input_values = array("inputs");
+    let output_values = array("outputs");
+    if input_values.len() > INPUTS_MAX || output_values.len() > OUTPUTS_MAX {
+        return Err(Refusal::TooMany { inputs: input_values.len(), outputs: output_values.len() });
     }
-    let proofs = inputs.iter().map(|input| read_input(input, strictness));
-    let proofs = proofs.collect::<Result<Vec<_>, Refusal>>()?;
-    let values = outputs;
-    let outputs = values.iter().map(|output| read_output(output, strictness));
+    let fulfilled_inputs = input_values.iter().map(|input| read_input(input, strictness));
+    let fulfilled_inputs = fulfilled_inputs.collect::<Result<Vec<_>, Refusal>>()?;
+    let outputs = output_values.iter().map(|output| read_output(output, strictness));
     let outputs = outputs.collect::<Result<Vec<_>, Refusal>>()?;
     let asset = transaction.get("asset").and_then(|asset| asset.get("id")).map(read_hash);
+
     if strictness == Strictness::Strict {
         check_total(&outputs)?;
-        let election = asset.filter(|_| operation == Operation::Vote);
-        for (at, (value, output)) in values.iter().zip(&outputs).enumerate() {
-            check_output(at, value, output, election)?;
+        let election = if operation == Operation::Vote { asset } else { None };
+        for (index, (value, output)) in output_values.iter().zip(&outputs).enumerate() {
+            check_output(index, value, output, election)?;
         }
         if operation.makes_asset() {
-            proofs.iter().enumerate().try_for_each(|(at, (input, proof))| {
-                check_issuers(at, &input.owners_before, proof)
-            })?;
+            for (index, fulfilled) in fulfilled_inputs.iter().enumerate() {
+                check_issuers(index, fulfilled)?;
+            }
         }
     }
-    let mut claims = Vec::with_capacity(proofs.len());
-    let mut inputs = Vec::with_capacity(proofs.len());
-    for (at, (input, proof)) in proofs.into_iter().enumerate() {
-        let signatures = proof.signatures().into_iter();
-        claims.extend(signatures.map(|(key, signature)| OwnedClaim { input: at, key, signature }));
+
+    let mut signatures = Vec::with_capacity(fulfilled_inputs.len());
+    let mut inputs = Vec::with_capacity(fulfilled_inputs.len());
+    for (index, FulfilledInput { input, fulfillment }) in fulfilled_inputs.into_iter().enumerate() {
+        let of_input = fulfillment.signatures().into_iter();
+        signatures.extend(of_input.map(|(key, signature)| InputSignature {
+            input: index,
+            key,
+            signature,
+        }));
         inputs.push(input);
     }
-    Ok(TransactionBody { asset, inputs, outputs, claims })
+    Ok(TransactionBody { asset, inputs, outputs, signatures })
 }
 
 fn read_hash(value: &Value<'_>) -> TransactionId {
     value.as_str().and_then(|text| text.parse().ok()).expect(SHAPE)
 }
 
-fn read_input(input: &Value<'_>, strictness: Strictness) -> Result<(Input, Fulfillment), Refusal> {
+fn read_input(input: &Value<'_>, strictness: Strictness) -> Result<FulfilledInput, Refusal> {
     let field = |name| input.get(name).expect(SHAPE);
     // An unsigned transaction may have an object here, which the schema allows.
     let text = field("fulfillment").as_str().ok_or(Refusal::Fulfillment)?;
-    let proof = Fulfillment::parse(text, strictness).map_err(|error| match error {
+    let fulfillment = Fulfillment::parse(text, strictness).map_err(|error| match error {
         FulfillmentError::Malformed => Refusal::Fulfillment,
         limit @ (FulfillmentError::Depth | FulfillmentError::Keys) => {
             Refusal::ConditionLimit(limit.to_string())
         }
     })?;
-    let fulfills = Some(field("fulfills")).filter(|fulfills| !fulfills.is_null());
-    let spends = fulfills.map(read_reference);
+    let fulfills = field("fulfills");
+    let spends = if fulfills.is_null() { None } else { Some(read_reference(fulfills)) };
     let owners_before = read_keys(field("owners_before"))?;
-    let fulfils = proof.fingerprint();
-    Ok((Input { owners_before, spends, fulfils }, proof))
+    let input = Input { owners_before, spends, fulfils: fulfillment.fingerprint() };
+    Ok(FulfilledInput { input, fulfillment })
 }
 
 fn read_reference(fulfills: &Value<'_>) -> OutputReference {
     let transaction = read_hash(fulfills.get("transaction_id").expect(SHAPE));
     let Some(Value::Number(digits)) = fulfills.get("output_index") else { unreachable!("{SHAPE}") };
     // An index that does not fit into 32 bits is larger than that of any output.
-    let index = digits.parse().unwrap_or(u32::MAX);
-    let index = if *digits == "-0" { 0 } else { index };
+    let index = if *digits == "-0" { 0 } else { digits.parse().unwrap_or(u32::MAX) };
     OutputReference { transaction, index }
 }
 
@@ -106,7 +117,7 @@ fn read_output(output: &Value<'_>, strictness: Strictness) -> Result<Output, Ref
     let field = |name| output.get(name).expect(SHAPE);
     let details = field("condition").get("details").expect(SHAPE);
     let condition = read_condition(details)?;
-    condition.check().map_err(too_large)?;
+    condition.check().map_err(condition_refusal)?;
     let amount = read_amount(field("amount").as_str().expect(SHAPE), strictness)?;
     let public_keys = read_keys(field("public_keys"))?;
     Ok(Output { amount, condition, public_keys })
@@ -130,16 +141,15 @@ fn read_amount(digits: &str, strictness: Strictness) -> Result<u64, Refusal> {
         return Err(Refusal::AmountFormat(truncated(digits, 20).to_owned()));
     }
     // Twenty digits fit into 128 bits.
-    match digits.parse::<u128>().expect(SHAPE) {
-        0 => Err(Refusal::AmountZero),
-        amount => u64::try_from(amount)
-            .ok()
-            .filter(|amount| *amount <= AMOUNT_MAX)
-            .ok_or(Refusal::AmountTooLarge),
+    let amount: u128 = digits.parse().expect(SHAPE);
+    match u64::try_from(amount) {
+        Ok(0) => Err(Refusal::AmountZero),
+        Ok(amount) if amount <= AMOUNT_MAX => Ok(amount),
+        Ok(_) | Err(_) => Err(Refusal::AmountTooLarge),
     }
 }
 
-fn too_large(error: ConditionError) -> Refusal {
+fn condition_refusal(error: ConditionError) -> Refusal {
     match error {
         ConditionError::DuplicateKey(key) => Refusal::ConditionDuplicateKey(key),
         limit @ (ConditionError::Depth
@@ -161,12 +171,12 @@ fn check_total(outputs: &[Output]) -> Result<(), Refusal> {
 /// Spending an output checks only `condition.details`. The other fields that name its owners must
 /// therefore agree with it.
 fn check_output(
-    at: usize,
+    index: usize,
     value: &Value<'_>,
     output: &Output,
     election: Option<TransactionId>,
 ) -> Result<(), Refusal> {
-    output.condition.check_keys_once().map_err(too_large)?;
+    output.condition.check_keys_once().map_err(condition_refusal)?;
     let mut keys = output.condition.keys();
     // A VOTE pays to the election's id as if it were a public key. It need not be a point on the
     // curve, because nobody can spend the output.
@@ -176,12 +186,12 @@ fn check_output(
     keys.sort_unstable();
     listed.sort_unstable();
     if keys != listed {
-        return Err(Refusal::OutputOwners { output: at });
+        return Err(Refusal::OutputOwners { output: index });
     }
     let computed = output.condition.fingerprint().uri();
     let uri = value.get("condition").and_then(|condition| condition.get("uri"));
     if uri.and_then(Value::as_str) != Some(&computed) {
-        return Err(Refusal::ConditionUri { output: at, computed });
+        return Err(Refusal::ConditionUri { output: index, computed });
     }
     Ok(())
 }
@@ -199,15 +209,17 @@ fn check_sound(key: &PublicKey) -> Result<(), Refusal> {
 /// Checks that `owners_before` contains exactly the keys that signed and, for a threshold, those
 /// whose subconditions the fulfillment leaves unsigned. Otherwise anyone could issue assets in
 /// another's name.
-fn check_issuers(at: usize, owners: &[PublicKey], proof: &Fulfillment) -> Result<(), Refusal> {
-    let signers: Vec<PublicKey> = proof.signatures().into_iter().map(|(key, _)| key).collect();
+fn check_issuers(index: usize, fulfilled: &FulfilledInput) -> Result<(), Refusal> {
+    let FulfilledInput { input, fulfillment } = fulfilled;
+    let signers: Vec<PublicKey> =
+        fulfillment.signatures().into_iter().map(|(key, _)| key).collect();
     signers.iter().try_for_each(check_sound)?;
-    let mut shown: Vec<[u8; 32]> =
-        proof.unsigned().iter().map(|unsigned| unsigned.sha256).collect();
-    shown.extend(signers.iter().map(|key| Fingerprint::of_key(key).sha256));
-    let mut named: Vec<[u8; 32]> =
-        owners.iter().map(|key| Fingerprint::of_key(key).sha256).collect();
-    shown.sort_unstable();
-    named.sort_unstable();
-    if shown == named { Ok(()) } else { Err(Refusal::InputOwners { input: at }) }
+    let mut in_fulfillment: Vec<[u8; 32]> =
+        fulfillment.unsigned().iter().map(|unsigned| unsigned.sha256).collect();
+    in_fulfillment.extend(signers.iter().map(|key| Fingerprint::of_key(key).sha256));
+    let mut listed: Vec<[u8; 32]> =
+        input.owners_before.iter().map(|key| Fingerprint::of_key(key).sha256).collect();
+    in_fulfillment.sort_unstable();
+    listed.sort_unstable();
+    if in_fulfillment == listed { Ok(()) } else { Err(Refusal::InputOwners { input: index }) }
 }

@@ -1,19 +1,22 @@
 //! Builds and signs transactions: for the command line, load generators and tests.
 
-use std::{borrow::Cow, collections::BTreeMap, sync::LazyLock};
+mod unsigned;
 
+use std::collections::BTreeMap;
+
+pub(super) use self::unsigned::complete;
+use self::unsigned::{UnsignedInput, UnsignedTransaction, asset_with_data, asset_with_id};
 use super::{
-    Operation,
-    canonical::{Canonical, messages},
+    Operation, Parsed,
     prepared::{Prepared, PreparedInput},
 };
 use crate::{
-    condition::{Condition, Fulfillment},
+    condition::Condition,
     election::Electorate,
     federation::Member,
     genesis::Validator,
     ids::{ChainId, Height, OutputReference, PublicKey, TransactionId},
-    json::{self, JsonError, Spelling, Strictness, Value},
+    json::{self, JsonError, Strictness, Value},
     signature::{Sign, SigningKey},
 };
 
@@ -64,7 +67,7 @@ impl Share {
 /// An existing output that a transfer spends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Spend {
-    /// The output.
+    /// The transaction and the index of the output.
     pub output: OutputReference,
     /// Its condition.
     pub condition: Condition,
@@ -165,12 +168,13 @@ pub fn registration(
     statement(&data, &metadata, member)
 }
 
-/// Builds and signs the vote of a member for an election, with all of its votes. `None` if it has
-/// none there.
-pub fn vote_of(member: &dyn Sign, election: &super::Parsed) -> Option<Vec<u8>> {
+/// Builds and signs the vote of a member for an election, with all of its votes. `None` if the election gives the member
+/// no votes.
+pub fn vote_of(member: &dyn Sign, election: &Parsed) -> Option<Vec<u8>> {
     let id = election.id();
-    let own = Condition::Ed25519(member.public());
-    let (index, ballot) = (0..).zip(election.outputs()).find(|(_, it)| it.condition == own)?;
+    let condition = Condition::Ed25519(member.public());
+    let mut ballots = (0..).zip(election.outputs());
+    let (index, ballot) = ballots.find(|(_, output)| output.condition == condition)?;
     let spend = Spend::of(member.public(), OutputReference { transaction: id, index });
     let outputs = [Share::vote_for(id, ballot.amount)];
     spend_outputs(Operation::Vote, id, "null", &[spend], &outputs, &[member]).ok()
@@ -189,10 +193,12 @@ pub fn create_asset(
     outputs: &[Share],
     issuers: &[&(impl Sign + ?Sized)],
 ) -> Result<Vec<u8>, BuildError> {
-    let asset = object([("data", read("asset data", data)?)]);
+    let asset = asset_with_data(parse_json("asset data", data)?);
     let keys: Vec<PublicKey> = issuers.iter().map(|issuer| issuer.public()).collect();
-    let input = (None, Condition::all_of(&keys), keys);
-    sign(operation, asset, read("metadata", metadata)?, vec![input], outputs, issuers)
+    let inputs =
+        [UnsignedInput { spends: None, condition: Condition::all_of(&keys), owners: keys }];
+    let metadata = parse_json("metadata", metadata)?;
+    UnsignedTransaction { operation, asset, metadata, inputs: &inputs, outputs }.sign(issuers)
 }
 
 /// Builds and signs a TRANSFER. `metadata` is JSON text: an object or `null`. Returns the same form as
@@ -214,17 +220,20 @@ pub fn prepare(
     spends: &[Spend],
     outputs: &[Share],
 ) -> Result<Prepared, BuildError> {
-    let inputs: Vec<_> = spends.iter().map(unsigned_input).collect();
-    let prepared = spends.iter().map(|Spend { output, condition, .. }| PreparedInput {
+    let inputs: Vec<_> = spends.iter().map(UnsignedInput::from).collect();
+    let prepared_inputs = spends.iter().map(|Spend { output, condition, .. }| PreparedInput {
         condition: condition.clone(),
         spends: Some(*output),
         signatures: BTreeMap::new(),
     });
-    let asset = object([("id", text(asset))]);
-    let metadata = read("metadata", metadata)?;
-    Ok(with_unsigned(Operation::Transfer, asset, metadata, &inputs, outputs, |unsigned| {
-        Prepared::of(unsigned, prepared.collect())
-    }))
+    let transaction = UnsignedTransaction {
+        operation: Operation::Transfer,
+        asset: asset_with_id(asset),
+        metadata: parse_json("metadata", metadata)?,
+        inputs: &inputs,
+        outputs,
+    };
+    Ok(transaction.with_tree(|tree| Prepared::new(tree, prepared_inputs.collect())))
 }
 
 /// Builds a CREATE that all of `issuers` sign later.
@@ -234,14 +243,15 @@ pub fn prepare_create(
     outputs: &[Share],
     issuers: &[PublicKey],
 ) -> Result<Prepared, BuildError> {
-    let asset = object([("data", read("asset data", data)?)]);
-    let metadata = read("metadata", metadata)?;
+    let asset = asset_with_data(parse_json("asset data", data)?);
+    let metadata = parse_json("metadata", metadata)?;
     let condition = Condition::all_of(issuers);
-    let inputs = [(None, condition.clone(), issuers.to_vec())];
-    let prepared = PreparedInput { condition, spends: None, signatures: BTreeMap::new() };
-    Ok(with_unsigned(Operation::Create, asset, metadata, &inputs, outputs, |unsigned| {
-        Prepared::of(unsigned, vec![prepared])
-    }))
+    let inputs =
+        [UnsignedInput { spends: None, condition: condition.clone(), owners: issuers.to_vec() }];
+    let prepared_input = PreparedInput { condition, spends: None, signatures: BTreeMap::new() };
+    let operation = Operation::Create;
+    let transaction = UnsignedTransaction { operation, asset, metadata, inputs: &inputs, outputs };
+    Ok(transaction.with_tree(|tree| Prepared::new(tree, vec![prepared_input])))
 }
 
 /// Builds and signs a VOTE. [`Share::vote_for`] votes yes; any other output delegates the votes.
@@ -262,141 +272,14 @@ fn spend_outputs(
     outputs: &[Share],
     signers: &[&(impl Sign + ?Sized)],
 ) -> Result<Vec<u8>, BuildError> {
-    let asset = object([("id", text(asset))]);
-    let inputs = spends.iter().map(unsigned_input).collect();
-    sign(operation, asset, read("metadata", metadata)?, inputs, outputs, signers)
+    let asset = asset_with_id(asset);
+    let inputs: Vec<_> = spends.iter().map(UnsignedInput::from).collect();
+    let metadata = parse_json("metadata", metadata)?;
+    UnsignedTransaction { operation, asset, metadata, inputs: &inputs, outputs }.sign(signers)
 }
 
-type UnsignedInput = (Option<OutputReference>, Condition, Vec<PublicKey>);
-
-fn unsigned_input(spend: &Spend) -> UnsignedInput {
-    (Some(spend.output), spend.condition.clone(), spend.owners.clone())
-}
-
-fn sign(
-    operation: Operation,
-    asset: Value<'_>,
-    metadata: Value<'_>,
-    inputs: Vec<UnsignedInput>,
-    outputs: &[Share],
-    signers: &[&(impl Sign + ?Sized)],
-) -> Result<Vec<u8>, BuildError> {
-    with_unsigned(operation, asset, metadata, &inputs, outputs, |unsigned| {
-        let canonical = Canonical::of(unsigned);
-        let (_, signing) = canonical.hash();
-        let messages = messages(inputs.iter().map(|(spends, ..)| (signing.clone(), *spends)));
-        let mut fulfillments = Vec::with_capacity(inputs.len());
-        for (at, ((_, condition, _), message)) in inputs.iter().zip(messages).enumerate() {
-            let proof = Fulfillment::signed_by(condition, &message, signers)
-                .ok_or(BuildError::Keys { input: at })?;
-            fulfillments.push(Some(proof.to_text()));
-        }
-        Ok(complete(unsigned, &canonical, &fulfillments))
-    })
-}
-
-/// Calls `then` with the transaction without id and fulfillments.
-fn with_unsigned<T>(
-    operation: Operation,
-    asset: Value<'_>,
-    metadata: Value<'_>,
-    inputs: &[UnsignedInput],
-    outputs: &[Share],
-    then: impl FnOnce(&Value<'_>) -> T,
-) -> T {
-    let numbers: Vec<String> = inputs
-        .iter()
-        .map(|(spends, ..)| spends.map_or(String::new(), |output| output.index.to_string()))
-        .collect();
-    static THRESHOLDS: LazyLock<Vec<String>> = LazyLock::new(|| {
-        (0..=crate::limits::CONDITION_KEYS_MAX).map(|it| it.to_string()).collect()
-    });
-    let inputs = inputs.iter().zip(&numbers).map(|(input, number)| input_value(input, number));
-    let outputs = outputs.iter().map(|share| output_value(share, &THRESHOLDS));
-    then(&object([
-        ("asset", asset),
-        ("id", Value::Null),
-        ("inputs", Value::Array(inputs.collect())),
-        ("metadata", metadata),
-        ("operation", text(operation.name())),
-        ("outputs", Value::Array(outputs.collect())),
-        ("version", text("2.0")),
-    ]))
-}
-
-/// Adds the fulfillments and the id to a transaction without them, of which `canonical` is the form.
-pub(super) fn complete(
-    unsigned: &Value<'_>,
-    canonical: &Canonical,
-    fulfillments: &[Option<String>],
-) -> Vec<u8> {
-    // The id is a hash over the signatures too.
-    let signed = canonical.filled(None, fulfillments);
-    let id = Canonical::in_place(&signed, 0..0, Vec::new()).hash().0.to_string();
-    // A double has fewer digits than a number may have.
-    Canonical::spelled(unsigned, Spelling::Written).filled(Some(&id), fulfillments)
-}
-
-fn read<'a>(what: &'static str, text: &'a str) -> Result<Value<'a>, BuildError> {
+/// `argument` names the text in the error.
+fn parse_json<'a>(argument: &'static str, text: &'a str) -> Result<Value<'a>, BuildError> {
     json::parse(text.as_bytes(), Strictness::Strict)
-        .map_err(|error| BuildError::Json { what, error })
-}
-
-fn object<'a, const N: usize>(members: [(&'static str, Value<'a>); N]) -> Value<'a> {
-    debug_assert!(members.is_sorted_by(|(left, _), (right, _)| left < right));
-    Value::Object(members.into_iter().map(|(key, value)| (Cow::Borrowed(key), value)).collect())
-}
-
-fn text<'a>(value: impl ToString) -> Value<'a> {
-    Value::String(Cow::Owned(value.to_string()))
-}
-
-fn keys_value<'a>(keys: &[PublicKey]) -> Value<'a> {
-    Value::Array(keys.iter().map(text).collect())
-}
-
-fn input_value<'a>((spends, _, owners): &UnsignedInput, index: &'a str) -> Value<'a> {
-    let fulfills = spends.map_or(Value::Null, |output| {
-        object([
-            ("output_index", Value::Number(index)),
-            ("transaction_id", text(output.transaction)),
-        ])
-    });
-    object([
-        ("fulfillment", Value::Null),
-        ("fulfills", fulfills),
-        ("owners_before", keys_value(owners)),
-    ])
-}
-
-fn output_value<'a>(share: &Share, thresholds: &'a [String]) -> Value<'a> {
-    let condition = object([
-        ("details", details_value(&share.condition, thresholds)),
-        ("uri", text(share.condition.fingerprint().uri())),
-    ]);
-    object([
-        ("amount", text(share.amount)),
-        ("condition", condition),
-        ("public_keys", keys_value(&share.condition.keys())),
-    ])
-}
-
-fn details_value<'a>(condition: &Condition, thresholds: &'a [String]) -> Value<'a> {
-    match condition {
-        Condition::Ed25519(key) => {
-            object([("public_key", text(key)), ("type", text("ed25519-sha-256"))])
-        }
-        Condition::Threshold { threshold, subconditions } => {
-            let subs = subconditions.iter().map(|sub| details_value(sub, thresholds)).collect();
-            // A threshold above the maximum number of keys cannot be reached; any number above it
-            // has the same effect.
-            let most = thresholds.len() - 1;
-            let threshold = &thresholds[most.min(*threshold as usize)];
-            object([
-                ("subconditions", Value::Array(subs)),
-                ("threshold", Value::Number(threshold)),
-                ("type", text("threshold-sha-256")),
-            ])
-        }
-    }
+        .map_err(|error| BuildError::Json { what: argument, error })
 }

@@ -6,10 +6,10 @@
 
 use std::{borrow::Cow, io::Write, iter::once, ops::Range};
 
-use super::sponge::{Sponge, absorb, digests};
 use crate::{
     ids::{Hash, OutputReference, TransactionId},
-    json::{Spelling, Value, write_canonical_text, write_spelled},
+    json::{Spelling, Text, Value, write_canonical_text, write_spelled},
+    sponge::{Sponge, absorb, digests},
 };
 
 /// The canonical JSON of a transaction, with the positions of the values that are hashed as null.
@@ -20,19 +20,51 @@ pub(super) struct Canonical<'t> {
     fulfillments: Vec<Range<usize>>,
 }
 
+/// The two hashes over a transaction.
+pub(super) struct Hashes {
+    pub(super) id: TransactionId,
+    pub(super) signing: SigningHash,
+}
+
 /// The state of the hash that an input's owners sign, before the spent output is appended.
-#[derive(Clone)]
 pub(super) struct SigningHash(Sponge);
+
+/// The parts of the message that the owners of one input sign.
+pub(super) struct SignedInput {
+    signing: Sponge,
+    spends: Option<OutputReference>,
+}
 
 impl SigningHash {
     /// The hash of the text with id and fulfillments null.
     pub(super) fn body_hash(&self) -> Hash {
         Hash(digests(&mut [self.0.clone()]).next().expect("each sponge has a digest"))
     }
+
+    pub(super) fn for_input(&self, spends: Option<OutputReference>) -> SignedInput {
+        SignedInput { signing: self.0.clone(), spends }
+    }
 }
 
 impl<'t> Canonical<'t> {
-    /// A text that is canonical already.
+    /// Writes the canonical JSON of any value. Only objects have an id and fulfillments.
+    pub(super) fn new(value: &Value<'_>) -> Self {
+        Self::with_spelling(value, Spelling::Python)
+    }
+
+    /// Like [`Self::new`], with any spelling of numbers.
+    pub(super) fn with_spelling(value: &Value<'_>, spelling: Spelling) -> Self {
+        let text = Vec::with_capacity(2048);
+        let mut writer = CanonicalWriter { text, spelling, id: 0..0, fulfillments: vec![] };
+        match value.as_object() {
+            Some(members) => writer.write_transaction(members),
+            None => writer.write_value(value),
+        }
+        let CanonicalWriter { text, spelling: _, id, fulfillments } = writer;
+        Self { text: text.into(), id, fulfillments }
+    }
+
+    /// Borrows a text that is canonical already.
     pub(super) fn in_place(
         text: &'t [u8],
         id: Range<usize>,
@@ -41,61 +73,21 @@ impl<'t> Canonical<'t> {
         Self { text: text.into(), id, fulfillments }
     }
 
-    /// Writes the canonical JSON of any value. Only objects have an id and fulfillments.
-    pub(super) fn of(value: &Value<'_>) -> Self {
-        Self::spelled(value, Spelling::Python)
+    pub(super) fn hash(&self) -> Hashes {
+        hash_all(&[self]).next().expect("hash returns one result per text")
     }
 
-    /// The same with another spelling of numbers.
-    pub(super) fn spelled(value: &Value<'_>, spelling: Spelling) -> Self {
-        let text = Vec::with_capacity(2048);
-        let mut writer = CanonicalWriter { text, spelling, id: 0..0, fulfillments: vec![] };
-        match value.as_object() {
-            Some(members) => writer.transaction(members),
-            None => writer.value(value),
-        }
-        let CanonicalWriter { text, spelling: _, id, fulfillments } = writer;
-        Self { text: text.into(), id, fulfillments }
-    }
-
-    /// The computed id, and the state of the signed hash.
-    pub(super) fn hash(&self) -> (TransactionId, SigningHash) {
-        hash(&[self]).next().expect("hash returns one result per text")
-    }
-
-    /// The offset of the first fulfillment. Keys are sorted, so the asset, which is most of a
-    /// CREATE, and the id come before it.
-    fn first(&self) -> usize {
-        self.fulfillments.first().map_or(self.text.len(), |span| span.start)
-    }
-
-    /// The text that both hashes cover: up to the first fulfillment.
-    fn shared(&self) -> impl Iterator<Item = &[u8]> {
-        let id: &[u8] = if self.id.is_empty() { b"" } else { b"null" };
-        [&self.text[..self.id.start], id, &self.text[self.id.end..self.first()]].into_iter()
-    }
-
-    /// The text from the first fulfillment on, with the values at `nulls` replaced by null.
-    fn rest<'c>(&'c self, nulls: &'c [Range<usize>]) -> impl Iterator<Item = &'c [u8]> {
-        let mut from = self.first();
-        let last = nulls.last().map_or(from, |span| span.end);
-        let until = move |span: &Range<usize>| {
-            let text = &self.text[from..span.start];
-            from = span.end;
-            [text, b"null"]
+    /// Returns the text with this id and these fulfillments, one for each input. `None` is written as null.
+    pub(super) fn fill(&self, id: Option<&str>, fulfillments: &[Option<String>]) -> Vec<u8> {
+        let to_json = |text: Option<&str>| match text {
+            Some(text) => format!("\"{text}\""),
+            None => "null".to_owned(),
         };
-        nulls.iter().flat_map(until).chain(once(&self.text[last..]))
+        self.fill_with_json(&to_json(id), fulfillments.iter().map(|text| to_json(text.as_deref())))
     }
 
-    /// The text with this id and these fulfillments, one for each input.
-    pub(super) fn filled(&self, id: Option<&str>, fulfillments: &[Option<String>]) -> Vec<u8> {
-        let quoted =
-            |text: Option<&str>| text.map_or("null".to_owned(), |text| format!("\"{text}\""));
-        self.replaced(&quoted(id), fulfillments.iter().map(|one| quoted(one.as_deref())))
-    }
-
-    /// The text with this id and these fulfillments, both as JSON.
-    pub(super) fn replaced(
+    /// Like [`Self::fill`], but the id and the fulfillments are any JSON.
+    pub(super) fn fill_with_json(
         &self,
         id: &str,
         fulfillments: impl IntoIterator<Item = String>,
@@ -112,41 +104,73 @@ impl<'t> Canonical<'t> {
         out.extend_from_slice(&self.text[from..]);
         out
     }
+
+    /// The offset of the first fulfillment. Keys are sorted, so the asset, which is most of a
+    /// CREATE, and the id come before it.
+    fn prefix_end(&self) -> usize {
+        self.fulfillments.first().map_or(self.text.len(), |span| span.start)
+    }
+
+    /// The pieces of the text that both hashes cover: up to the first fulfillment, with the id null.
+    fn prefix(&self) -> impl Iterator<Item = &[u8]> {
+        let id: &[u8] = if self.id.is_empty() { b"" } else { b"null" };
+        [&self.text[..self.id.start], id, &self.text[self.id.end..self.prefix_end()]].into_iter()
+    }
+
+    /// The pieces of the text after the prefix, with the values at `nulls` replaced by null.
+    fn suffix<'c>(&'c self, nulls: &'c [Range<usize>]) -> impl Iterator<Item = &'c [u8]> {
+        let mut from = self.prefix_end();
+        let tail_start = nulls.last().map_or(from, |span| span.end);
+        let pieces_up_to = move |span: &Range<usize>| {
+            let text = &self.text[from..span.start];
+            from = span.end;
+            [text, b"null"]
+        };
+        nulls.iter().flat_map(pieces_up_to).chain(once(&self.text[tail_start..]))
+    }
 }
 
 /// Computes the result of [`Canonical::hash`] for several transactions at once.
-pub(super) fn hash(
-    all: &[&Canonical<'_>],
-) -> impl Iterator<Item = (TransactionId, SigningHash)> + use<> {
-    let mut ids = vec![Sponge::default(); all.len()];
-    absorb(ids.iter_mut().zip(all).map(|(id, one)| (id, one.shared())));
-    let mut signing = ids.clone();
-    let signed = signing.iter_mut().zip(all).map(|(it, one)| (it, one.rest(&one.fulfillments)));
-    absorb(ids.iter_mut().zip(all).map(|(id, one)| (id, one.rest(&[]))).chain(signed));
-    let ids: Vec<_> = digests(&mut ids).map(TransactionId).collect();
-    ids.into_iter().zip(signing.into_iter().map(SigningHash))
+pub(super) fn hash_all(texts: &[&Canonical<'_>]) -> impl Iterator<Item = Hashes> + use<> {
+    let mut id_sponges = vec![Sponge::default(); texts.len()];
+    absorb(id_sponges.iter_mut().zip(texts).map(|(sponge, text)| (sponge, text.prefix())));
+
+    let mut signing_sponges = id_sponges.clone();
+    let with_fulfillments =
+        id_sponges.iter_mut().zip(texts).map(|(sponge, text)| (sponge, text.suffix(&[])));
+    let without_fulfillments = signing_sponges
+        .iter_mut()
+        .zip(texts)
+        .map(|(sponge, text)| (sponge, text.suffix(&text.fulfillments)));
+    absorb(with_fulfillments.chain(without_fulfillments));
+
+    let ids: Vec<_> = digests(&mut id_sponges).map(TransactionId).collect();
+    ids.into_iter()
+        .zip(signing_sponges)
+        .map(|(id, sponge)| Hashes { id, signing: SigningHash(sponge) })
 }
 
 /// Computes the message that the owners of each input sign, in order.
-pub(super) fn messages(
-    inputs: impl Iterator<Item = (SigningHash, Option<OutputReference>)>,
-) -> Vec<[u8; 32]> {
-    // An id has 64 digits, and an index up to 10.
-    let mut text = Vec::with_capacity(74 * inputs.size_hint().0);
-    let mut append = |spends| {
-        let start = text.len();
+pub(super) fn signed_messages(inputs: impl Iterator<Item = SignedInput>) -> Vec<[u8; 32]> {
+    let (count, _) = inputs.size_hint();
+    // The texts of all spent outputs, one after the other. An id has 64 digits, and an index up to 10.
+    let mut references = Vec::with_capacity(74 * count);
+    let mut spans = Vec::with_capacity(count);
+    let mut sponges = Vec::with_capacity(count);
+    for SignedInput { signing, spends } in inputs {
+        let start = references.len();
         if let Some(OutputReference { transaction, index }) = spends {
-            write!(text, "{transaction}{index}").expect("a vector takes all bytes");
+            write!(references, "{transaction}{index}").expect("a vector takes all bytes");
         }
-        start..text.len()
-    };
-    let (mut sponges, spent): (Vec<_>, Vec<_>) =
-        inputs.map(|(signing, spends)| (signing.0, append(spends))).unzip();
-    let spending = sponges.iter_mut().zip(spent).filter(|(_, span)| !span.is_empty());
-    absorb(spending.map(|(it, span)| (it, once(&text[span]))));
+        spans.push(start..references.len());
+        sponges.push(signing);
+    }
+    let spending = sponges.iter_mut().zip(spans).filter(|(_, span)| !span.is_empty());
+    absorb(spending.map(|(sponge, span)| (sponge, once(&references[span]))));
     digests(&mut sponges).collect()
 }
 
+/// Writes canonical JSON, and records where the id and the fulfillments are.
 struct CanonicalWriter {
     text: Vec<u8>,
     spelling: Spelling,
@@ -155,47 +179,47 @@ struct CanonicalWriter {
 }
 
 impl CanonicalWriter {
-    fn value(&mut self, value: &Value<'_>) {
+    fn write_value(&mut self, value: &Value<'_>) {
         write_spelled(value, self.spelling, &mut self.text);
     }
 
-    fn transaction(&mut self, members: &[(crate::json::Text<'_>, Value<'_>)]) {
+    fn write_transaction(&mut self, members: &[(Text<'_>, Value<'_>)]) {
         self.text.push(b'{');
-        for (at, (key, value)) in members.iter().enumerate() {
-            self.key(at, key);
+        for (index, (key, value)) in members.iter().enumerate() {
+            self.write_key(index, key);
             match (key.as_ref(), value) {
                 ("id", value) => {
                     let start = self.text.len();
-                    self.value(value);
+                    self.write_value(value);
                     self.id = start..self.text.len();
                 }
-                ("inputs", Value::Array(inputs)) => self.inputs(inputs),
-                (_, value) => self.value(value),
+                ("inputs", Value::Array(inputs)) => self.write_inputs(inputs),
+                (_, value) => self.write_value(value),
             }
         }
         self.text.push(b'}');
     }
 
-    fn inputs(&mut self, inputs: &[Value<'_>]) {
+    fn write_inputs(&mut self, inputs: &[Value<'_>]) {
         self.text.push(b'[');
-        for (at, input) in inputs.iter().enumerate() {
-            if at > 0 {
+        for (index, input) in inputs.iter().enumerate() {
+            if index > 0 {
                 self.text.push(b',');
             }
             match input.as_object() {
-                Some(members) => self.input(members),
-                None => self.value(input),
+                Some(members) => self.write_input(members),
+                None => self.write_value(input),
             }
         }
         self.text.push(b']');
     }
 
-    fn input(&mut self, members: &[(crate::json::Text<'_>, Value<'_>)]) {
+    fn write_input(&mut self, members: &[(Text<'_>, Value<'_>)]) {
         self.text.push(b'{');
-        for (at, (key, value)) in members.iter().enumerate() {
-            self.key(at, key);
+        for (index, (key, value)) in members.iter().enumerate() {
+            self.write_key(index, key);
             let start = self.text.len();
-            self.value(value);
+            self.write_value(value);
             if key == "fulfillment" {
                 self.fulfillments.push(start..self.text.len());
             }
@@ -203,8 +227,8 @@ impl CanonicalWriter {
         self.text.push(b'}');
     }
 
-    fn key(&mut self, at: usize, key: &crate::json::Text<'_>) {
-        if at > 0 {
+    fn write_key(&mut self, index: usize, key: &Text<'_>) {
+        if index > 0 {
             self.text.push(b',');
         }
         write_canonical_text(key, &mut self.text);

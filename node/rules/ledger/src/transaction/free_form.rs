@@ -1,11 +1,10 @@
 //! The restrictions on free-form data that BigchainDB inherits from MongoDB.
 
+use super::{python::python_str, reserved::RESERVED};
 use crate::{
     json::{Text, Value, truncated},
     refusal::Refusal,
 };
-
-use super::{reserved::RESERVED, schema::python_str};
 
 /// The languages of MongoDB's text search (BigchainDB 2.2.2, `backend/schema.py`).
 const LANGUAGES: [&str; 31] = [
@@ -42,58 +41,67 @@ const LANGUAGES: [&str; 31] = [
     "tr",
 ];
 
+/// The `asset.data` of a transaction.
+pub(super) fn asset_data<'v, 'a>(transaction: &'v Value<'a>) -> Option<&'v Value<'a>> {
+    transaction.get("asset")?.get("data")
+}
+
 /// Checks the key names in `asset.data` and `metadata`.
 pub(super) fn check_names(transaction: &Value<'_>) -> Result<(), Refusal> {
-    parts(transaction)
-        .try_for_each(|(object, value)| visit(value, &|key, _| check_name(key, object)))
+    if let Some(data) = asset_data(transaction) {
+        check_each_member(data, &|key, _| check_name(key, "asset"))?;
+    }
+    if let Some(metadata) = transaction.get("metadata") {
+        check_each_member(metadata, &|key, _| check_name(key, "metadata"))?;
+    }
+    Ok(())
 }
 
 /// Checks the key names as [`check_names`] does, except the reserved member of the metadata. With `has_schemas`, the
 /// names in `asset.data` may be those of JSON Schema, such as `$ref`.
-pub(super) fn check_other_names(transaction: &Value<'_>, has_schemas: bool) -> Result<(), Refusal> {
-    parts(transaction).try_for_each(|(object, value)| {
-        let check = |key: &Text<'_>, _: &Value<'_>| {
-            if has_schemas && object == "asset" && !key.contains('\0') {
-                Ok(())
-            } else {
-                check_name(key, object)
-            }
-        };
-        let members = value.as_object().into_iter().flatten();
-        members
-            .filter(|(key, _)| object != "metadata" || key != RESERVED)
-            .try_for_each(|(key, value)| check(key, value).and_then(|()| visit(value, &check)))
-    })
+pub(super) fn check_unreserved_names(
+    transaction: &Value<'_>,
+    has_schemas: bool,
+) -> Result<(), Refusal> {
+    if let Some(data) = asset_data(transaction) {
+        check_each_member(data, &|key, _| {
+            if has_schemas && !key.contains('\0') { Ok(()) } else { check_name(key, "asset") }
+        })?;
+    }
+    let metadata = transaction.get("metadata").and_then(Value::as_object).unwrap_or_default();
+    for (name, value) in metadata.iter().filter(|(name, _)| name != RESERVED) {
+        check_name(name, "metadata")?;
+        check_each_member(value, &|key, _| check_name(key, "metadata"))?;
+    }
+    Ok(())
 }
 
 /// Checks that each `language` in `asset.data` and `metadata` is one of MongoDB's.
 pub(super) fn check_languages(transaction: &Value<'_>) -> Result<(), Refusal> {
-    parts(transaction).try_for_each(|(_, value)| visit(value, &check_language))
+    for value in [asset_data(transaction), transaction.get("metadata")].into_iter().flatten() {
+        check_each_member(value, &check_language)?;
+    }
+    Ok(())
 }
 
-/// The free-form data in BigchainDB's order, with the names that its messages use.
-fn parts<'v, 'a>(
-    transaction: &'v Value<'a>,
-) -> impl Iterator<Item = (&'static str, &'v Value<'a>)> {
-    let data = transaction.get("asset").and_then(|asset| asset.get("data"));
-    let parts = [("asset", data), ("metadata", transaction.get("metadata"))];
-    parts.into_iter().filter_map(|(object, value)| Some((object, value?)))
-}
-
-fn visit(
+/// Calls `check` with each member of each object in `value`, depth first.
+fn check_each_member(
     value: &Value<'_>,
     check: &impl Fn(&Text<'_>, &Value<'_>) -> Result<(), Refusal>,
 ) -> Result<(), Refusal> {
     match value {
         Value::Object(members) => members.iter().try_for_each(|(key, value)| {
             check(key, value)?;
-            visit(value, check)
+            check_each_member(value, check)
         }),
-        Value::Array(elements) => elements.iter().try_for_each(|element| visit(element, check)),
+        Value::Array(elements) => {
+            elements.iter().try_for_each(|element| check_each_member(element, check))
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Ok(()),
     }
 }
 
+/// `object` is the name that BigchainDB's message gives to the free-form data.
 fn check_name(key: &Text<'_>, object: &'static str) -> Result<(), Refusal> {
     if key.starts_with('$') || key.bytes().any(|byte| matches!(byte, b'.' | 0)) {
         return Err(Refusal::KeyName { key: truncated(key, 100).to_owned(), object });

@@ -4,9 +4,13 @@
 //! `…_chain_migration_election_…` and `…_vote_v2.0.yaml`. The checks are in the order in which
 //! BigchainDB reports faults.
 
-use super::schema::{
-    CheckResult, array, check_known_fields, check_object, missing_field, no_match, not_of_type,
-    python_repr, schema_refusal, string,
+use super::{
+    free_form::asset_data,
+    python::python_repr,
+    schema::{
+        CheckResult, as_array, as_string, check_known_fields, check_object, missing_field,
+        no_match, not_of_type, required_field, schema_refusal,
+    },
 };
 use crate::{
     json::{Value, is_float},
@@ -50,6 +54,10 @@ impl Operation {
         }
     }
 
+    pub(super) fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|operation| operation.name() == name)
+    }
+
     /// Whether the operation creates an asset, which then has the transaction's id. The others
     /// transfer one.
     pub fn makes_asset(self) -> bool {
@@ -63,17 +71,17 @@ impl Operation {
 /// Checks the part of the schema that is specific to an operation. The common part must have been
 /// checked.
 pub(super) fn check(operation: Operation, transaction: &Value<'_>) -> CheckResult {
-    let field = |name| transaction.get(name).expect("required fields are there by now");
-    let asset = field("asset");
-    let outputs = field("outputs");
-    check_inputs(operation, asset, field("inputs"))?;
+    let asset = required_field(transaction, "asset");
+    let outputs = required_field(transaction, "outputs");
+    check_inputs(operation, asset, required_field(transaction, "inputs"))?;
     let data = asset.get("data").unwrap_or(&Value::Null);
     match operation {
         Operation::Create | Operation::Transfer => Ok(()),
         Operation::ValidatorElection => {
             check_proposal(data)?;
             check_uris(outputs)?;
-            check_proposed_key(data)
+            proposed_key(data)?;
+            Ok(())
         }
         Operation::ChainMigrationElection => {
             check_known_fields(data, &["seed"])?;
@@ -87,30 +95,28 @@ pub(super) fn check(operation: Operation, transaction: &Value<'_>) -> CheckResul
 /// Checks asset and inputs. Operations that create an asset have `asset.data` and one input that
 /// spends nothing; the others have `asset.id` and spend outputs.
 fn check_inputs(operation: Operation, asset: &Value<'_>, inputs: &Value<'_>) -> CheckResult {
-    let makes = operation.makes_asset();
-    let field = if makes { "data" } else { "id" };
+    let makes_asset = operation.makes_asset();
+    let field = if makes_asset { "data" } else { "id" };
     check_object(asset, &[field], &[field])?;
-    let all = array(inputs)?;
-    if makes && all.len() > 1 {
-        return Err(schema_refusal(
-            SchemaFault::Value,
-            format!("{} is too long", python_repr(inputs)),
-        ));
+    let elements = as_array(inputs)?;
+    if makes_asset && elements.len() > 1 {
+        let message = format!("{} is too long", python_repr(inputs));
+        return Err(schema_refusal(SchemaFault::Value, message));
     }
-    if all.is_empty() {
+    if elements.is_empty() {
         return Err(schema_refusal(SchemaFault::Value, "[] is too short".to_owned()));
     }
-    all.iter().try_for_each(|input| {
+    for input in elements {
         let fulfills = input.get("fulfills").ok_or_else(|| missing_field("fulfills"))?;
-        match (makes, fulfills.is_null()) {
-            (true, false) => Err(not_of_type(fulfills, "null")),
-            (false, true) => Err(not_of_type(fulfills, "object")),
-            (true, true) | (false, false) => Ok(()),
+        if makes_asset && !fulfills.is_null() {
+            return Err(not_of_type(fulfills, "null"));
         }
-    })
+        if !makes_asset && fulfills.is_null() {
+            return Err(not_of_type(fulfills, "object"));
+        }
+    }
+    Ok(())
 }
-
-const ENCODINGS: [&str; 3] = ["ed25519-base16", "ed25519-base32", "ed25519-base64"];
 
 /// Checks the shape of a validator election's proposal: node, public key and power.
 fn check_proposal(data: &Value<'_>) -> CheckResult {
@@ -121,57 +127,55 @@ fn check_proposal(data: &Value<'_>) -> CheckResult {
     check_known_fields(data, &["node_id", "seed", "public_key", "power"])?;
     check_optional_string(data, "node_id")?;
     check_optional_string(data, "seed")?;
-    data.get("public_key").map_or(Ok(()), check_key_shape)?;
-    data.get("power").map_or(Ok(()), check_power)?;
-    let absent = |name: &&&str| data.get(name).is_none();
-    ["node_id", "public_key", "power"]
-        .iter()
-        .find(absent)
-        .map_or(Ok(()), |name| Err(missing_field(name)))
+    if let Some(key) = data.get("public_key") {
+        check_key_shape(key)?;
+    }
+    if let Some(power) = data.get("power") {
+        check_power(power)?;
+    }
+    for name in ["node_id", "public_key", "power"] {
+        if data.get(name).is_none() {
+            return Err(missing_field(name));
+        }
+    }
+    Ok(())
 }
 
-/// Checks that an optional field is a string.
 fn check_optional_string(data: &Value<'_>, name: &str) -> CheckResult {
-    data.get(name).map_or(Ok(()), |value| string(value).map(|_| ()))
+    if let Some(value) = data.get(name) {
+        as_string(value)?;
+    }
+    Ok(())
 }
 
 fn check_key_shape(key: &Value<'_>) -> CheckResult {
     check_object(key, &["value", "type"], &["value", "type"])?;
     check_optional_string(key, "value")?;
-    check_optional_string(key, "type")?;
-    let encoding = key.get("type").expect("required fields are there by now");
-    if ENCODINGS.iter().any(|known| encoding.as_str() == Some(known)) {
+    let encoding = required_field(key, "type");
+    if KeyEncoding::from_name(as_string(encoding)?).is_some() {
         return Ok(());
     }
-    let known = ENCODINGS.map(|known| format!("'{known}'")).join(", ");
+    let names = KEY_ENCODINGS.map(|encoding| format!("'{}'", encoding.name)).join(", ");
     let encoding = python_repr(encoding);
-    Err(schema_refusal(SchemaFault::Value, format!("{encoding} is not one of [{known}]")))
+    Err(schema_refusal(SchemaFault::Value, format!("{encoding} is not one of [{names}]")))
 }
 
 fn check_power(power: &Value<'_>) -> CheckResult {
-    match power {
-        Value::Number(digits) if !is_float(digits) => {
-            if digits.starts_with('-') && *digits != "-0" {
-                let power = python_repr(power);
-                let message = format!("{power} is less than the minimum of 0");
-                return Err(schema_refusal(SchemaFault::Value, message));
-            }
-            Ok(())
-        }
-        Value::Null
-        | Value::Bool(_)
-        | Value::Number(_)
-        | Value::String(_)
-        | Value::Array(_)
-        | Value::Object(_) => Err(not_of_type(power, "integer")),
+    let Value::Number(digits) = power else { return Err(not_of_type(power, "integer")) };
+    if is_float(digits) {
+        return Err(not_of_type(power, "integer"));
     }
+    if digits.starts_with('-') && *digits != "-0" {
+        let message = format!("{} is less than the minimum of 0", python_repr(power));
+        return Err(schema_refusal(SchemaFault::Value, message));
+    }
+    Ok(())
 }
 
 /// The voting power that a validator election proposes, capped at `u64::MAX`, which always exceeds
 /// the limit of a third of all power.
 pub(super) fn proposed_power(transaction: &Value<'_>) -> Option<u64> {
-    let power = transaction.get("asset")?.get("data")?.get("power")?;
-    let Value::Number(digits) = power else { return None };
+    let Value::Number(digits) = asset_data(transaction)?.get("power")? else { return None };
     Some(if *digits == "-0" { 0 } else { digits.parse().unwrap_or(u64::MAX) })
 }
 
@@ -179,58 +183,91 @@ const URI_PATTERN: &str = "^ni:///sha-256;([a-zA-Z0-9_-]{0,86})[?](fpt=ed25519-s
 
 /// Checks that each vote belongs to one key. The common schema also accepts thresholds here.
 fn check_uris(outputs: &Value<'_>) -> CheckResult {
-    array(outputs)?.iter().try_for_each(|output| {
-        let uri = output.get("condition").and_then(|condition| condition.get("uri"));
-        let uri = uri.expect("required fields are there by now");
-        if string(uri)?.contains("fpt=threshold-sha-256") {
+    for output in as_array(outputs)? {
+        let uri = required_field(required_field(output, "condition"), "uri");
+        if as_string(uri)?.contains("fpt=threshold-sha-256") {
             return Err(no_match(SchemaFault::Value, uri, URI_PATTERN));
         }
-        Ok(())
-    })
+    }
+    Ok(())
 }
 
-/// Checks that the proposed key is 32 bytes in the encoding that its `type` names.
-fn check_proposed_key(data: &Value<'_>) -> CheckResult {
-    proposed_key(data).map(|_| ())
-}
-
-/// The key that an election proposes. The shape of `data` must have been checked.
+/// The key that an election proposes, which must be 32 bytes in the encoding that its `type` names. The shape of `data`
+/// must have been checked.
 pub(super) fn proposed_key(data: &Value<'_>) -> Result<[u8; 32], Refusal> {
-    let key = data.get("public_key").expect("required fields are there by now");
+    let key = required_field(data, "public_key");
     let text = |name| key.get(name).and_then(Value::as_str).expect("the shape was checked before");
-    let (alphabet, bits, group): (&[u8], _, _) = match text("type") {
-        "ed25519-base16" => (b"0123456789ABCDEF", 4, 2),
-        "ed25519-base32" => (b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567", 5, 8),
-        _ => (b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/", 6, 4),
-    };
-    let bytes = decode(text("value").as_bytes(), alphabet, bits, group);
-    let bytes = bytes.ok_or(Refusal::ProposedKeyEncoding)?;
+    let encoding = KeyEncoding::from_name(text("type")).unwrap_or(BASE64);
+    let bytes = encoding.decode(text("value").as_bytes()).ok_or(Refusal::ProposedKeyEncoding)?;
     bytes.try_into().map_err(|_| Refusal::ProposedKeySize)
 }
 
-/// The bytes of an RFC 4648 text. Each digit of the alphabet has `bits` bits, and `=` pads the text
-/// to a multiple of `group`. `None` when the text is invalid.
-fn decode(text: &[u8], alphabet: &[u8], bits: usize, group: usize) -> Option<Vec<u8>> {
-    let value = |digit: &u8| alphabet.iter().position(|known| known == digit);
-    let digits: Vec<usize> = text.iter().map_while(value).collect();
-    let padding = &text[digits.len()..];
-    let is_whole = text.len().is_multiple_of(group) && digits.len() * bits % 8 < bits;
-    if !is_whole || padding.len() >= group || padding.iter().any(|byte| *byte != b'=') {
-        return None;
+/// An encoding of RFC 4648.
+struct KeyEncoding {
+    /// The `type` of a proposed key in this encoding.
+    name: &'static str,
+    alphabet: &'static [u8],
+    bits_per_digit: usize,
+    /// `=` pads a text to a multiple of this length.
+    group_length: usize,
+}
+
+const BASE16: KeyEncoding = KeyEncoding {
+    name: "ed25519-base16",
+    alphabet: b"0123456789ABCDEF",
+    bits_per_digit: 4,
+    group_length: 2,
+};
+
+const BASE32: KeyEncoding = KeyEncoding {
+    name: "ed25519-base32",
+    alphabet: b"ABCDEFGHIJKLMNOPQRSTUVWXYZ234567",
+    bits_per_digit: 5,
+    group_length: 8,
+};
+
+const BASE64: KeyEncoding = KeyEncoding {
+    name: "ed25519-base64",
+    alphabet: b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/",
+    bits_per_digit: 6,
+    group_length: 4,
+};
+
+const KEY_ENCODINGS: [KeyEncoding; 3] = [BASE16, BASE32, BASE64];
+
+impl KeyEncoding {
+    fn from_name(name: &str) -> Option<Self> {
+        KEY_ENCODINGS.into_iter().find(|encoding| encoding.name == name)
     }
-    let mut bytes = Vec::with_capacity(digits.len() * bits / 8);
-    let mut buffer = 0_usize;
-    let mut held = 0;
-    for digit in digits {
-        buffer = buffer << bits | digit;
-        held += bits;
-        if held >= 8 {
-            held -= 8;
-            bytes.push(u8::try_from(buffer >> held).expect("eight bits are left"));
-            buffer &= (1 << held) - 1;
+
+    /// `None` when the text is invalid.
+    fn decode(&self, text: &[u8]) -> Option<Vec<u8>> {
+        let Self { alphabet, bits_per_digit, group_length, .. } = *self;
+        let digit_value = |character: &u8| alphabet.iter().position(|digit| digit == character);
+        let digits: Vec<usize> = text.iter().map_while(digit_value).collect();
+        let bits = digits.len() * bits_per_digit;
+        let has_unused_digit = bits % 8 >= bits_per_digit;
+        let padding = &text[digits.len()..];
+        let is_padded = text.len().is_multiple_of(group_length)
+            && padding.len() < group_length
+            && padding.iter().all(|byte| *byte == b'=');
+        if has_unused_digit || !is_padded {
+            return None;
         }
+        let mut bytes = Vec::with_capacity(bits / 8);
+        let mut buffer = 0_usize;
+        let mut buffered_bits = 0;
+        for digit in digits {
+            buffer = buffer << bits_per_digit | digit;
+            buffered_bits += bits_per_digit;
+            if buffered_bits >= 8 {
+                buffered_bits -= 8;
+                bytes.push(u8::try_from(buffer >> buffered_bits).expect("eight bits are left"));
+                buffer &= (1 << buffered_bits) - 1;
+            }
+        }
+        Some(bytes)
     }
-    Some(bytes)
 }
 
 #[cfg(test)]

@@ -8,7 +8,8 @@ use std::collections::BTreeMap;
 
 use super::{
     build,
-    canonical::{Canonical, messages},
+    canonical::{Canonical, signed_messages},
+    reserved,
 };
 use crate::{
     condition::{Condition, ConditionError, Fulfillment},
@@ -17,6 +18,9 @@ use crate::{
     limits::TRANSACTION_BYTES_MAX,
     signature::{self, Claim, SignError, SigningKey},
 };
+
+/// The signatures of an input so far, by the keys that have made them.
+type Signatures = BTreeMap<PublicKey, [u8; 64]>;
 
 /// Why a text is not a prepared transaction.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -65,20 +69,21 @@ pub struct Prepared {
 pub(super) struct PreparedInput {
     pub(super) condition: Condition,
     pub(super) spends: Option<OutputReference>,
-    pub(super) signatures: BTreeMap<PublicKey, [u8; 64]>,
+    pub(super) signatures: Signatures,
 }
 
 impl Prepared {
-    pub(super) fn of(unsigned: &Value<'_>, inputs: Vec<PreparedInput>) -> Self {
-        let nothing = vec![None; inputs.len()];
-        let text = Canonical::spelled(unsigned, Spelling::Written).filled(None, &nothing);
+    pub(super) fn new(unsigned: &Value<'_>, inputs: Vec<PreparedInput>) -> Self {
+        let no_fulfillments = vec![None; inputs.len()];
+        let text =
+            Canonical::with_spelling(unsigned, Spelling::Written).fill(None, &no_fulfillments);
         Self { text, inputs }
     }
 
     /// Reads a prepared transaction, and verifies its signatures.
     ///
     /// # Errors
-    /// What is wrong with it.
+    /// When the bytes are no prepared transaction, or a signature is invalid.
     pub fn read(bytes: &[u8]) -> Result<Self, PreparedError> {
         // Details repeat each key and signature in a longer form.
         if bytes.len() > 2 * TRANSACTION_BYTES_MAX {
@@ -92,38 +97,22 @@ impl Prepared {
             Some(_) => return Err(PreparedError::Signed),
             None => return Err(PreparedError::Shape("it has no `id`, which must be null")),
         }
-        let inputs = (0..).zip(inputs).map(|(at, input)| read_input(at, input));
-        let read = Self::of(&value, inputs.collect::<Result<_, _>>()?);
-        for (input, message) in read.inputs.iter().zip(read.messages()) {
+        let inputs = inputs.iter().enumerate().map(|(index, input)| read_input(index, input));
+        let prepared = Self::new(&value, inputs.collect::<Result<_, _>>()?);
+        for (input, message) in prepared.inputs.iter().zip(prepared.messages()) {
             for (key, signature) in &input.signatures {
-                if !signature::holds(&Claim { key: *key, message: &message, signature: *signature })
-                {
+                let claim = Claim { key: *key, message: &message, signature: *signature };
+                if !signature::holds(&claim) {
                     return Err(PreparedError::Signature(*key));
                 }
             }
         }
-        Ok(read)
-    }
-
-    /// The same inputs in another text, without signatures.
-    pub(super) fn with_value(&self, unsigned: &Value<'_>) -> Self {
-        let mut inputs = self.inputs.clone();
-        inputs.iter_mut().for_each(|input| input.signatures.clear());
-        Self::of(unsigned, inputs)
-    }
-
-    pub(super) fn value(&self) -> Value<'_> {
-        json::parse(&self.text, Strictness::Strict).expect("canonical text is JSON")
+        Ok(prepared)
     }
 
     /// The [hash of its body](super::Parsed::body_hash), which no signature changes.
     pub fn body_hash(&self) -> Hash {
-        Canonical::of(&self.value()).hash().1.body_hash()
-    }
-
-    fn messages(&self) -> Vec<[u8; 32]> {
-        let (_, signing) = Canonical::of(&self.value()).hash();
-        messages(self.inputs.iter().map(|input| (signing.clone(), input.spends)))
+        Canonical::new(&self.to_value()).hash().signing.body_hash()
     }
 
     /// Signs every input whose condition names one of these keys. Returns how many signatures it has
@@ -132,15 +121,17 @@ impl Prepared {
         self.try_sign(keys).unwrap_or(0)
     }
 
-    /// The same, with the error of an [external](SigningKey::external) signer.
+    /// Like [`Self::sign`], but returns the error of an [external](SigningKey::external) signer.
     pub fn try_sign(&mut self, keys: &[&SigningKey]) -> Result<usize, SignError> {
         let messages = self.messages();
         let mut added = 0;
         for (input, message) in self.inputs.iter_mut().zip(messages) {
-            let named = input.condition.keys();
-            for key in keys.iter().filter(|key| named.contains(&key.public())) {
+            let owners = input.condition.keys();
+            for key in keys.iter().filter(|key| owners.contains(&key.public())) {
                 let signature = key.try_sign(&message)?;
-                added += usize::from(input.signatures.insert(key.public(), signature).is_none());
+                if input.signatures.insert(key.public(), signature).is_none() {
+                    added += 1;
+                }
             }
         }
         Ok(added)
@@ -151,11 +142,14 @@ impl Prepared {
     /// # Errors
     /// When it is another transaction.
     pub fn combine(&mut self, other: Self) -> Result<(), PreparedError> {
-        let is_same =
-            |(own, other): (&PreparedInput, &PreparedInput)| own.condition == other.condition;
         // A tool may have written `0.00005` as `5e-05`. The signatures are the same for both.
-        let hash = |prepared: &Self| Canonical::of(&prepared.value()).hash().0;
-        if hash(self) != hash(&other) || !self.inputs.iter().zip(&other.inputs).all(is_same) {
+        let hash = |prepared: &Self| Canonical::new(&prepared.to_value()).hash().id;
+        let has_same_conditions = self
+            .inputs
+            .iter()
+            .zip(&other.inputs)
+            .all(|(own, other)| own.condition == other.condition);
+        if hash(self) != hash(&other) || !has_same_conditions {
             return Err(PreparedError::Different);
         }
         for (own, other) in self.inputs.iter_mut().zip(other.inputs) {
@@ -167,67 +161,100 @@ impl Prepared {
     /// How many signatures the first unfinished input lacks, and the keys that can still sign it.
     /// `None` when every input has enough, and the payer of an idempotency key has signed.
     pub fn missing(&self) -> Option<(usize, Vec<PublicKey>)> {
-        let has_signed =
-            |key: &PublicKey| self.inputs.iter().any(|it| it.signatures.contains_key(key));
-        let payer = self.payer().filter(|payer| !has_signed(payer));
-        let missing =
-            self.inputs.iter().find_map(|PreparedInput { condition, signatures, .. }| {
-                let missing = lacks(condition, signatures);
+        for PreparedInput { condition, signatures, .. } in &self.inputs {
+            let count = count_missing(condition, signatures);
+            if count > 0 {
                 let mut keys = condition.keys();
                 keys.retain(|key| !signatures.contains_key(key));
-                (missing > 0).then_some((missing, keys))
-            });
-        missing.or(payer.map(|payer| (1, vec![payer])))
-    }
-
-    /// The payer of its idempotency key.
-    fn payer(&self) -> Option<PublicKey> {
-        super::reserved::member(&self.value())?
-            .get("idempotency")?
-            .get("payer")?
-            .as_str()?
-            .parse()
-            .ok()
+                return Some((count, keys));
+            }
+        }
+        let payer = self.payer()?;
+        let has_signed = self.inputs.iter().any(|input| input.signatures.contains_key(&payer));
+        if has_signed { None } else { Some((1, vec![payer])) }
     }
 
     /// The signed transaction; `None` while signatures are missing.
     pub fn signed(&self) -> Option<Vec<u8>> {
-        let payer = self.missing().is_none().then(|| self.payer())?;
-        let fulfillment = |PreparedInput { condition, signatures, .. }: &PreparedInput| {
-            // A fulfillment has no more signatures than it needs, and that of the payer has to stay.
-            let mut signatures = signatures.clone();
-            for key in condition.keys().into_iter().filter(|key| payer.is_some_and(|it| it != *key))
-            {
-                let removed = signatures.remove_entry(&key);
-                signatures.extend(removed.filter(|_| lacks(condition, &signatures) > 0));
-            }
-            let made = Fulfillment::with(condition, &mut |key| signatures.get(key).copied())?;
-            Some(Some(made.to_text()))
-        };
-        let fulfillments: Vec<_> = self.inputs.iter().map(fulfillment).collect::<Option<_>>()?;
-        let unsigned = self.value();
-        Some(build::complete(&unsigned, &Canonical::of(&unsigned), &fulfillments))
+        if self.missing().is_some() {
+            return None;
+        }
+        let payer = self.payer();
+        let mut fulfillments = Vec::new();
+        for input in &self.inputs {
+            fulfillments.push(Some(input.fulfillment(payer)?.to_text()));
+        }
+        let unsigned = self.to_value();
+        Some(build::complete(&unsigned, &Canonical::new(&unsigned), &fulfillments))
     }
 
     /// The text that the next owner signs.
     pub fn to_json(&self) -> Vec<u8> {
-        let details = self.inputs.iter().map(|input| details(&input.condition, &input.signatures));
-        Canonical::spelled(&self.value(), Spelling::Written).replaced("null", details)
+        let details =
+            self.inputs.iter().map(|input| details_json(&input.condition, &input.signatures));
+        Canonical::with_spelling(&self.to_value(), Spelling::Written)
+            .fill_with_json("null", details)
+    }
+
+    /// A transaction with the inputs of this one, the text of `unsigned`, and no signatures.
+    pub(super) fn with_value(&self, unsigned: &Value<'_>) -> Self {
+        let mut inputs = self.inputs.clone();
+        for input in &mut inputs {
+            input.signatures.clear();
+        }
+        Self::new(unsigned, inputs)
+    }
+
+    pub(super) fn to_value(&self) -> Value<'_> {
+        json::parse(&self.text, Strictness::Strict).expect("canonical text is JSON")
+    }
+
+    /// The message that the owners of each input sign.
+    fn messages(&self) -> Vec<[u8; 32]> {
+        let signing = Canonical::new(&self.to_value()).hash().signing;
+        signed_messages(self.inputs.iter().map(|input| signing.for_input(input.spends)))
+    }
+
+    /// The payer of its idempotency key.
+    fn payer(&self) -> Option<PublicKey> {
+        let value = self.to_value();
+        let payer = reserved::member(&value)?.get("idempotency")?.get("payer")?;
+        payer.as_str()?.parse().ok()
     }
 }
 
-fn lacks(condition: &Condition, signatures: &BTreeMap<PublicKey, [u8; 64]>) -> usize {
+impl PreparedInput {
+    /// A fulfillment has no more signatures than it needs. The signature of `payer` has to stay, so the spare ones of
+    /// other keys are dropped first.
+    fn fulfillment(&self, payer: Option<PublicKey>) -> Option<Fulfillment> {
+        let mut signatures = self.signatures.clone();
+        if let Some(payer) = payer {
+            for key in self.condition.keys().into_iter().filter(|key| *key != payer) {
+                if let Some(signature) = signatures.remove(&key)
+                    && count_missing(&self.condition, &signatures) > 0
+                {
+                    signatures.insert(key, signature);
+                }
+            }
+        }
+        Fulfillment::with(&self.condition, &mut |key| signatures.get(key).copied())
+    }
+}
+
+/// The fewest further signatures that fulfil a condition.
+fn count_missing(condition: &Condition, signatures: &Signatures) -> usize {
     match condition {
         Condition::Ed25519(key) => usize::from(!signatures.contains_key(key)),
         Condition::Threshold { threshold, subconditions } => {
-            let mut all: Vec<_> = subconditions.iter().map(|sub| lacks(sub, signatures)).collect();
-            all.sort_unstable();
-            all.iter().take(*threshold as usize).sum()
+            let mut counts: Vec<_> =
+                subconditions.iter().map(|sub| count_missing(sub, signatures)).collect();
+            counts.sort_unstable();
+            counts.iter().take(*threshold as usize).sum()
         }
     }
 }
 
-fn details(condition: &Condition, signatures: &BTreeMap<PublicKey, [u8; 64]>) -> String {
+fn details_json(condition: &Condition, signatures: &Signatures) -> String {
     match condition {
         Condition::Ed25519(key) => {
             let signature = signatures.get(key).map(|signature| {
@@ -241,47 +268,46 @@ fn details(condition: &Condition, signatures: &BTreeMap<PublicKey, [u8; 64]>) ->
             format!(r#"{{"public_key":"{key}",{signature}"type":"ed25519-sha-256"}}"#)
         }
         Condition::Threshold { threshold, subconditions } => {
-            let all: Vec<_> = subconditions.iter().map(|sub| details(sub, signatures)).collect();
-            let all = all.join(",");
+            let parts: Vec<_> =
+                subconditions.iter().map(|sub| details_json(sub, signatures)).collect();
+            let parts = parts.join(",");
             format!(
-                r#"{{"subconditions":[{all}],"threshold":{threshold},"type":"threshold-sha-256"}}"#
+                r#"{{"subconditions":[{parts}],"threshold":{threshold},"type":"threshold-sha-256"}}"#
             )
         }
     }
 }
 
-fn read_input(at: usize, input: &Value<'_>) -> Result<PreparedInput, PreparedError> {
+fn read_input(index: usize, input: &Value<'_>) -> Result<PreparedInput, PreparedError> {
+    const NO_DETAILS: PreparedError =
+        PreparedError::Shape("the `fulfillment` of an input has no details of a condition");
+    let details = input.get("fulfillment").ok_or(NO_DETAILS)?;
     let mut signatures = BTreeMap::new();
-    let condition = input.get("fulfillment").and_then(|it| read_details(it, &mut signatures));
-    let condition = condition.ok_or(PreparedError::Shape(
-        "the `fulfillment` of an input has no details of a condition",
-    ))?;
-    condition.check().map_err(|error| PreparedError::Condition { input: at, error })?;
+    let condition = read_details(details, &mut signatures).ok_or(NO_DETAILS)?;
+    condition.check().map_err(|error| PreparedError::Condition { input: index, error })?;
     let spends = match input.get("fulfills") {
         None | Some(Value::Null) => None,
-        Some(output) => {
-            let index = match output.get("output_index") {
-                Some(Value::Number(digits)) => digits.parse().ok(),
-                _ => None,
-            };
-            let transaction = output.get("transaction_id").and_then(Value::as_str);
-            let transaction = transaction.and_then(|id| id.parse().ok());
-            let spends = transaction.zip(index);
-            let spends = spends.map(|(transaction, index)| OutputReference { transaction, index });
-            Some(spends.ok_or(PreparedError::Shape("`fulfills` names no output"))?)
+        Some(fulfills) => {
+            let output = read_reference(fulfills);
+            Some(output.ok_or(PreparedError::Shape("`fulfills` names no output"))?)
         }
     };
     Ok(PreparedInput { condition, spends, signatures })
 }
 
-/// The depth of JSON is limited, and with it that of this recursion.
-fn read_details(
-    details: &Value<'_>,
-    signatures: &mut BTreeMap<PublicKey, [u8; 64]>,
-) -> Option<Condition> {
+fn read_reference(fulfills: &Value<'_>) -> Option<OutputReference> {
+    let Value::Number(digits) = fulfills.get("output_index")? else { return None };
+    let transaction = fulfills.get("transaction_id")?.as_str()?.parse().ok()?;
+    Some(OutputReference { transaction, index: digits.parse().ok()? })
+}
+
+/// Reads a condition, and adds the signatures in it to `signatures`. The limit on the depth of JSON bounds the recursion.
+fn read_details(details: &Value<'_>, signatures: &mut Signatures) -> Option<Condition> {
     if let Some(key) = details.get("public_key") {
         let key = key.as_str()?.parse().ok()?;
-        if let Some(signature) = details.get("signature").filter(|it| !it.is_null()) {
+        if let Some(signature) = details.get("signature")
+            && !signature.is_null()
+        {
             let mut bytes = [0; 64];
             five8::decode_64(signature.as_str()?, &mut bytes).ok()?;
             signatures.insert(key, bytes);

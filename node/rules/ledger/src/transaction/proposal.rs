@@ -1,7 +1,7 @@
 //! What transactions say about the validators: proposals of elections, and registrations of
 //! consensus keys. They are read again from the bytes, because few transactions have them.
 
-use super::{Operation, Parsed, operation::proposed_key};
+use super::{Operation, Parsed, free_form::asset_data, operation::proposed_key};
 use crate::{
     ids::{ChainId, PublicKey},
     json::{self, Strictness, Value},
@@ -31,40 +31,40 @@ pub(crate) struct Registration {
     pub(crate) chain: Option<ChainId>,
     /// The consensus key that it replaces.
     pub(crate) replaces: Option<PublicKey>,
-    /// Whether the last two are in `asset.data`, as from protocol 3 on, or in the metadata.
+    /// Whether `chain` and `replaces` are in `asset.data`, as from protocol 3 on, or in the metadata.
     pub(crate) is_bound_in_data: bool,
     /// Whether its metadata has `recovery`: its member wants it only in a recovery.
     pub(crate) is_for_recovery: bool,
 }
 
 impl Registration {
-    pub(crate) fn of(transaction: &Parsed) -> Option<Self> {
-        // The state could refuse it, and with it the block of a recovery that members have signed.
+    /// The registration in a transaction, if it has that form. Who signed it is not checked here.
+    pub(crate) fn from_transaction(transaction: &Parsed) -> Option<Self> {
+        // The state could refuse a transaction with terms, and with it the block of a recovery that members have signed.
         if transaction.earliest_protocol().has_terms() {
             return None;
         }
         let transaction = transaction.value();
-        let data = transaction.get("asset")?.get("data")?;
-        let (is_bound_in_data, binding) = match data.as_object()?.len() {
-            2 => (false, transaction.get("metadata")),
-            4 => (true, Some(data)),
+        let data = asset_data(&transaction)?;
+        let metadata = transaction.get("metadata");
+        let is_bound_in_data = match data.as_object()?.len() {
+            2 => false,
+            4 => true,
             _ => return None,
         };
-        let chain = binding.and_then(|binding| field(binding, "chain_id"));
-        let replaces = binding.and_then(|binding| field(binding, "replaces"));
-        let validator = field(data, "validator")?;
-        let key = field(data, "consensus_key")?;
-        let is_complete = !is_bound_in_data || chain.is_some() && replaces.is_some();
-        let is_for_recovery =
-            transaction.get("metadata").and_then(|it| it.get("recovery")).is_some();
-        is_complete.then_some(Self {
-            validator,
-            key,
-            chain,
-            replaces,
+        let binding = if is_bound_in_data { Some(data) } else { metadata };
+        let registration = Self {
+            validator: parse_member(data, "validator")?,
+            key: parse_member(data, "consensus_key")?,
+            chain: binding.and_then(|binding| parse_member(binding, "chain_id")),
+            replaces: binding.and_then(|binding| parse_member(binding, "replaces")),
             is_bound_in_data,
-            is_for_recovery,
-        })
+            is_for_recovery: metadata.is_some_and(|metadata| metadata.get("recovery").is_some()),
+        };
+        if is_bound_in_data && (registration.chain.is_none() || registration.replaces.is_none()) {
+            return None;
+        }
+        Some(registration)
     }
 }
 
@@ -76,8 +76,7 @@ impl Parsed {
     /// Which field of the metadata is invalid.
     pub fn proposal(&self) -> Result<Proposal, String> {
         let transaction = self.value();
-        let data = transaction.get("asset").and_then(|asset| asset.get("data"));
-        let consensus_key = data.and_then(|data| proposed_key(data).ok());
+        let consensus_key = asset_data(&transaction).and_then(|data| proposed_key(data).ok());
         let consensus_key = consensus_key.ok_or("`asset.data.public_key` is missing")?;
         let metadata = transaction.get("metadata");
         let text = |name: &str| match metadata.and_then(|metadata| metadata.get(name)) {
@@ -101,28 +100,30 @@ impl Parsed {
 
     /// The chain that `metadata.chain_id` names.
     pub(crate) fn named_chain(&self) -> Option<ChainId> {
-        field(self.value().get("metadata")?, "chain_id")
+        parse_member(self.value().get("metadata")?, "chain_id")
     }
 
     /// The validator and the consensus key, when the transaction registers one: its `asset.data` is
     /// `{"validator": NAME, "consensus_key": KEY}`, from protocol 3 on with `chain_id` and `replaces`.
     /// Who signed it, and for which chain, is not checked here.
     pub fn registration(&self) -> Option<(String, PublicKey)> {
-        Registration::of(self).map(|it| (it.validator, it.key))
+        let Registration { validator, key, .. } = Registration::from_transaction(self)?;
+        Some((validator, key))
     }
 
     /// Whether it is a CREATE in the form of a registration or an upgrade, whoever has signed it.
     pub(crate) fn has_governance_form(&self) -> bool {
         self.may_govern
             && self.operation() == Operation::Create
-            && (self.registration().is_some() || Upgrade::of(self).is_some())
+            && (self.registration().is_some() || Upgrade::from_transaction(self).is_some())
     }
 
+    /// Parses its JSON again.
     pub(crate) fn value(&self) -> Value<'_> {
         json::parse(self.bytes(), Strictness::Lenient).expect("it was parsed before")
     }
 }
 
-fn field<T: std::str::FromStr>(object: &Value<'_>, name: &str) -> Option<T> {
+fn parse_member<T: std::str::FromStr>(object: &Value<'_>, name: &str) -> Option<T> {
     object.get(name)?.as_str()?.parse().ok()
 }

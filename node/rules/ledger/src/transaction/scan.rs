@@ -10,8 +10,8 @@ mod tests;
 use std::{ops::Range, str::FromStr};
 
 use super::{
-    Document, Input, Operation, Output, OwnedClaim, body::TransactionBody, canonical::Canonical,
-    reserved, schema,
+    Input, InputSignature, Operation, Output, body::TransactionBody, canonical::Canonical,
+    parser::Document, reserved, schema,
 };
 use crate::{
     block::DataSpans,
@@ -22,7 +22,7 @@ use crate::{
     signature,
 };
 
-/// The checked fields of a transaction.
+/// The fields that the scanner has checked, and that the tree of its [`Document`] lacks.
 pub(super) struct Scanned {
     pub(super) operation: Operation,
     pub(super) body: TransactionBody,
@@ -41,23 +41,24 @@ pub(super) fn scan<'t>(
     }
     let scanner = Scanner {
         text: std::str::from_utf8(bytes).ok()?,
-        at: START.len(),
+        offset: START.len(),
         strictness,
         scratch,
         body: TransactionBody {
             asset: None,
             inputs: Vec::with_capacity(1),
             outputs: Vec::with_capacity(1),
-            claims: Vec::with_capacity(1),
+            signatures: Vec::with_capacity(1),
         },
         fulfillments: Vec::new(),
     };
-    scanner.transaction()
+    scanner.read_transaction()
 }
 
+/// Each method that reads advances `offset`, and returns `None` if the text is not that of a usual transaction.
 struct Scanner<'t, 's> {
     text: &'t str,
-    at: usize,
+    offset: usize,
     strictness: Strictness,
     scratch: &'s mut Vec<u8>,
     body: TransactionBody,
@@ -65,29 +66,29 @@ struct Scanner<'t, 's> {
 }
 
 impl<'t> Scanner<'t, '_> {
-    fn transaction(mut self) -> Option<Document<'t>> {
+    fn read_transaction(mut self) -> Option<Document<'t>> {
         let (operation, asset, data_span) = if self.skip(r#"data":"#).is_some() {
-            let (data, span) = self.free_form(2)?;
+            let (data, span) = self.read_free_form(2)?;
             (Operation::Create, vec![("data".into(), data)], span)
         } else {
             self.skip(r#"id":"#)?;
-            self.body.asset = Some(self.hash()?);
+            self.body.asset = Some(self.read_hash()?);
             (Operation::Transfer, Vec::new(), 0..0)
         };
         self.skip(r#"},"id":"#)?;
-        let (id, id_span) = self.spanned(Self::string)?;
+        let (id, id_span) = self.read_spanned(Self::read_string)?;
         self.skip(r#","inputs":["#)?;
-        self.elements(if operation.makes_asset() { 1 } else { INPUTS_MAX }, Self::input)?;
+        self.read_elements(if operation.makes_asset() { 1 } else { INPUTS_MAX }, Self::read_input)?;
         self.skip(r#","metadata":"#)?;
-        let (metadata, metadata_span) = self.free_form(1)?;
+        let (metadata, metadata_span) = self.read_free_form(1)?;
         require(metadata.as_object().is_none_or(|members| !members.is_empty()))?;
         self.skip(r#","operation":"#)?;
-        require(self.string()? == operation.name())?;
+        require(self.read_string()? == operation.name())?;
         self.skip(r#","outputs":["#)?;
-        self.elements(OUTPUTS_MAX, Self::output)?;
+        self.read_elements(OUTPUTS_MAX, Self::read_output)?;
         self.skip(r#","version":"2.0"}"#)?;
         let total: u128 = self.body.outputs.iter().map(|output| u128::from(output.amount)).sum();
-        require(self.at == self.text.len() && total <= u128::from(AMOUNT_MAX))?;
+        require(self.offset == self.text.len() && total <= u128::from(AMOUNT_MAX))?;
 
         let value = Value::Object(vec![
             ("asset".into(), Value::Object(asset)),
@@ -104,46 +105,46 @@ impl<'t> Scanner<'t, '_> {
         })
     }
 
-    fn input(&mut self) -> Option<()> {
+    fn read_input(&mut self) -> Option<()> {
         self.skip(r#"{"fulfillment":"#)?;
-        let (text, span) = self.spanned(Self::string)?;
+        let (text, span) = self.read_spanned(Self::read_string)?;
         let Ok(Fulfillment::Ed25519 { key, signature }) = Fulfillment::parse(text, self.strictness)
         else {
             return None;
         };
         let spends = if self.body.asset.is_some() {
-            Some(self.reference()?)
+            Some(self.read_reference()?)
         } else {
             self.skip(r#","fulfills":null"#)?;
             self.require_sound(&key)?;
             None
         };
         self.skip(r#","owners_before":["#)?;
-        require(public_key(self.string()?)? == key)?;
+        require(parse_key(self.read_string()?)? == key)?;
         let fulfils = Fingerprint::of_key(&key);
         self.fulfillments.push(span);
-        self.body.claims.push(OwnedClaim { input: self.body.inputs.len(), key, signature });
+        self.body.signatures.push(InputSignature { input: self.body.inputs.len(), key, signature });
         self.body.inputs.push(Input { owners_before: vec![key], spends, fulfils });
         self.skip("]}")
     }
 
-    fn reference(&mut self) -> Option<OutputReference> {
+    fn read_reference(&mut self) -> Option<OutputReference> {
         self.skip(r#","fulfills":{"output_index":"#)?;
-        let index = self.integer()?;
+        let index = self.read_integer()?;
         self.skip(r#","transaction_id":"#)?;
-        let transaction = self.hash()?;
+        let transaction = self.read_hash()?;
         self.skip("}")?;
         Some(OutputReference { transaction, index })
     }
 
-    fn output(&mut self) -> Option<()> {
+    fn read_output(&mut self) -> Option<()> {
         self.skip(r#"{"amount":""#)?;
-        let amount = self.integer().filter(|amount| *amount > 0)?;
+        let amount = self.read_integer().filter(|amount| *amount > 0)?;
         self.skip(r#"","condition":{"details":{"public_key":"#)?;
-        let owner = self.string()?;
-        let key = public_key(owner)?;
+        let owner = self.read_string()?;
+        let key = parse_key(owner)?;
         self.skip(r#","type":"ed25519-sha-256"},"uri":"#)?;
-        require(condition::is_uri_of_key(self.string()?, &key))?;
+        require(condition::is_uri_of_key(self.read_string()?, &key))?;
         self.skip(r#"},"public_keys":[""#)?;
         self.skip(owner)?;
         self.require_sound(&key)?;
@@ -157,21 +158,25 @@ impl<'t> Scanner<'t, '_> {
     }
 
     /// Reads null or an object in canonical form, which `depth` objects enclose.
-    fn free_form(&mut self, depth: usize) -> Option<(Value<'t>, Range<usize>)> {
-        let rest = &self.text[self.at..];
+    fn read_free_form(&mut self, depth: usize) -> Option<(Value<'t>, Range<usize>)> {
+        let rest = &self.text[self.offset..];
         let (value, length) = json::parse_prefix(rest, JSON_DEPTH_MAX - depth)?;
         require(matches!(value, Value::Null | Value::Object(_)))?;
         self.scratch.clear();
         self.scratch.reserve(length);
         json::write_canonical(&value, self.scratch);
         require(self.scratch[..] == rest.as_bytes()[..length])?;
-        self.at += length;
-        Some((value, self.at - length..self.at))
+        self.offset += length;
+        Some((value, self.offset - length..self.offset))
     }
 
-    /// Reads 1 to `most` elements, and the end of their array.
-    fn elements(&mut self, most: usize, element: impl Fn(&mut Self) -> Option<()>) -> Option<()> {
-        for _ in 0..most {
+    /// Reads 1 to `count_max` elements, and the end of their array.
+    fn read_elements(
+        &mut self,
+        count_max: usize,
+        element: impl Fn(&mut Self) -> Option<()>,
+    ) -> Option<()> {
+        for _ in 0..count_max {
             element(self)?;
             if self.skip(",").is_none() {
                 return self.skip("]");
@@ -180,43 +185,48 @@ impl<'t> Scanner<'t, '_> {
         None
     }
 
-    fn hash(&mut self) -> Option<TransactionId> {
-        self.string().filter(|digits| schema::is_hash(digits))?.parse().ok()
+    fn read_hash(&mut self) -> Option<TransactionId> {
+        self.read_string().filter(|digits| schema::is_hash(digits))?.parse().ok()
     }
 
     /// Reads digits without a leading zero.
-    fn integer<T: FromStr>(&mut self) -> Option<T> {
-        let rest = &self.text[self.at..];
+    fn read_integer<T: FromStr>(&mut self) -> Option<T> {
+        let rest = &self.text[self.offset..];
         let digits = &rest[..rest.bytes().take_while(u8::is_ascii_digit).count()];
         require(digits == "0" || !digits.starts_with('0'))?;
-        self.at += digits.len();
+        self.offset += digits.len();
         digits.parse().ok()
     }
 
     /// Reads a string without escapes.
-    fn string(&mut self) -> Option<&'t str> {
+    fn read_string(&mut self) -> Option<&'t str> {
         self.skip("\"")?;
-        let rest = &self.text[self.at..];
+        let rest = &self.text[self.offset..];
         let string = &rest[..json::plain_bytes(rest.as_bytes())];
-        self.at += string.len();
+        self.offset += string.len();
         self.skip("\"")?;
         Some(string)
     }
 
-    fn spanned<T>(&mut self, read: impl Fn(&mut Self) -> Option<T>) -> Option<(T, Range<usize>)> {
-        let start = self.at;
-        Some((read(self)?, start..self.at))
+    /// Calls `read`, and returns its result with the range of the text that it has read.
+    fn read_spanned<T>(
+        &mut self,
+        read: impl Fn(&mut Self) -> Option<T>,
+    ) -> Option<(T, Range<usize>)> {
+        let start = self.offset;
+        Some((read(self)?, start..self.offset))
     }
 
+    /// Advances over `expected`, if the text continues with it.
     #[inline]
     fn skip(&mut self, expected: &str) -> Option<()> {
-        require(self.text.as_bytes()[self.at..].starts_with(expected.as_bytes()))?;
-        self.at += expected.len();
+        require(self.text.as_bytes()[self.offset..].starts_with(expected.as_bytes()))?;
+        self.offset += expected.len();
         Some(())
     }
 }
 
-fn public_key(text: &str) -> Option<PublicKey> {
+fn parse_key(text: &str) -> Option<PublicKey> {
     require(text.len() >= KEY_CHARACTERS_MIN)?;
     text.parse().ok()
 }

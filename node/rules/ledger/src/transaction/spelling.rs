@@ -4,15 +4,12 @@
 //! spells a number in its own way computes another id than protocol 1. Later protocols accept it if
 //! the number arrives in that spelling.
 
-use super::canonical::Canonical;
+use super::{canonical::Canonical, free_form::asset_data, python::ECHO_BYTES_MAX};
 use crate::{
     ids::{OutputReference, TransactionId},
     json::{self, Spelling, Strictness, Value, truncated},
     limits::TRANSACTION_BYTES_MAX,
 };
-
-/// Maximum length of a path or number in a message, in bytes.
-const ECHO_BYTES_MAX: usize = 100;
 
 /// A number that the signer spelled in another way than ids require.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,16 +30,24 @@ pub fn respelled_number(bytes: &[u8]) -> Option<RespelledNumber> {
     }
     let transaction = json::parse(bytes, Strictness::Strict).ok()?;
     let claimed: TransactionId = transaction.get("id")?.as_str()?.parse().ok()?;
-    let fits =
-        |spelling: &Spelling| Canonical::spelled(&transaction, *spelling).hash().0 == claimed;
-    let spelling = [Spelling::Written, Spelling::JavaScript].into_iter().find(fits)?;
-    let data = transaction.get("asset").and_then(|asset| asset.get("data"));
-    let places = [("asset.data", data), ("metadata", transaction.get("metadata"))];
-    places.into_iter().find_map(|(name, value)| find(value?, spelling, &mut name.to_owned()))
+    let gives_claimed_id = |spelling: &Spelling| {
+        Canonical::with_spelling(&transaction, *spelling).hash().id == claimed
+    };
+    let spelling = [Spelling::Written, Spelling::JavaScript].into_iter().find(gives_claimed_id)?;
+    let free_form =
+        [("asset.data", asset_data(&transaction)), ("metadata", transaction.get("metadata"))];
+    free_form
+        .into_iter()
+        .find_map(|(name, value)| find_respelled(value?, spelling, &mut name.to_owned()))
 }
 
-/// Extends `path` to the first number that this spelling changes. Otherwise `path` is unchanged.
-fn find(value: &Value<'_>, spelling: Spelling, path: &mut String) -> Option<RespelledNumber> {
+/// Finds the first number in `value` that `spelling` changes. `path` begins as the path of `value`, and is the buffer for
+/// the paths within it.
+fn find_respelled(
+    value: &Value<'_>,
+    spelling: Spelling,
+    path: &mut String,
+) -> Option<RespelledNumber> {
     let length = path.len();
     match value {
         Value::Number(text) => {
@@ -54,16 +59,16 @@ fn find(value: &Value<'_>, spelling: Spelling, path: &mut String) -> Option<Resp
                 canonical: cut(&canonical),
             })
         }
-        Value::Array(elements) => elements.iter().enumerate().find_map(|(at, element)| {
+        Value::Array(elements) => elements.iter().enumerate().find_map(|(index, element)| {
             path.truncate(length);
-            path.push_str(&format!("[{at}]"));
-            find(element, spelling, path)
+            path.push_str(&format!("[{index}]"));
+            find_respelled(element, spelling, path)
         }),
         Value::Object(members) => members.iter().find_map(|(key, member)| {
             path.truncate(length);
             path.push('.');
             path.push_str(key);
-            find(member, spelling, path)
+            find_respelled(member, spelling, path)
         }),
         Value::Null | Value::Bool(_) | Value::String(_) => None,
     }
@@ -81,8 +86,8 @@ pub fn written_output_index(bytes: &[u8], spends: OutputReference) -> Option<Str
         let fulfills = input.get("fulfills")?;
         let Some(Value::Number(digits)) = fulfills.get("output_index") else { return None };
         let id: TransactionId = fulfills.get("transaction_id")?.as_str()?.parse().ok()?;
-        let fits = id == spends.transaction && digits.parse().unwrap_or(u32::MAX) == spends.index;
-        fits.then(|| cut(digits))
+        let index: u32 = digits.parse().unwrap_or(u32::MAX);
+        (id == spends.transaction && index == spends.index).then(|| cut(digits))
     })
 }
 
@@ -105,10 +110,10 @@ mod tests {
         let key = SigningKey::from_seed([1; 32]);
         let made = create(data, "null", &[Share::to(key.public(), 1)], &key).unwrap();
         let value = json::parse(&made, Strictness::Strict).unwrap();
-        let id = Canonical::spelled(&value, signed).hash().0.to_string();
+        let id = Canonical::with_spelling(&value, signed).hash().id.to_string();
         let fulfillment = value.get("inputs").unwrap().as_array().unwrap()[0].get("fulfillment");
         let fulfillment = fulfillment.unwrap().as_str().unwrap().to_owned();
-        Canonical::spelled(&value, sent).filled(Some(&id), &[Some(fulfillment)])
+        Canonical::with_spelling(&value, sent).fill(Some(&id), &[Some(fulfillment)])
     }
 
     #[test]

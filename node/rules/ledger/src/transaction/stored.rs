@@ -12,26 +12,30 @@ use crate::{
     refusal::Refusal,
 };
 
-/// Parses a transaction that a block has committed. An erased one gives the same as before, but for data, salt and
-/// files. Its id cannot be checked: only its block proves it.
+/// Parses a transaction that a block has committed. An erased transaction has the same result as before, except for its
+/// data, salt and files. Its id cannot be checked: only its block proves it.
 pub fn parse_stored(bytes: Arc<[u8]>) -> Result<Parsed, Refusal> {
     parse_all_stored(&[bytes]).pop().expect("there is one result per transaction")
 }
 
-/// Does the same as [`parse_stored`] for many transactions.
-pub fn parse_all_stored(many: &[Arc<[u8]>]) -> Vec<Result<Parsed, Refusal>> {
-    let all = parse_all(many, Strictness::Lenient).into_iter().zip(many);
-    all.map(|(whole, bytes)| {
-        whole.or_else(|why| parse_erased(bytes, Strictness::Lenient).ok_or(why))
-    })
-    .collect()
+/// Like [`parse_stored`] for many transactions. The results are in the order of `texts`.
+pub fn parse_all_stored(texts: &[Arc<[u8]>]) -> Vec<Result<Parsed, Refusal>> {
+    let mut results = parse_all(texts, Strictness::Lenient);
+    for (result, bytes) in results.iter_mut().zip(texts) {
+        if result.is_err()
+            && let Some(erased) = parse_erased(bytes, Strictness::Lenient)
+        {
+            *result = Ok(erased);
+        }
+    }
+    results
 }
 
 impl Admitted {
     /// An erased transaction of a certified block, whose voters have verified its signatures.
-    pub(crate) fn erased(bytes: &Arc<[u8]>) -> Option<Self> {
+    pub(crate) fn from_erased(bytes: &Arc<[u8]>) -> Option<Self> {
         let parsed = parse_erased(bytes, Strictness::Strict)?;
-        Some(Self(parsed, PartHashes::of(bytes, &Outcome::Committed), Default::default()))
+        Some(Self::new(parsed, PartHashes::of(bytes, &Outcome::Committed)))
     }
 }
 
@@ -49,7 +53,7 @@ fn parse_erased(bytes: &Arc<[u8]>, strictness: Strictness) -> Option<Parsed> {
     }
     let id = Field::root(value.get("id")?, "id").hash().ok()?;
     let body = body::read(&value, operation, strictness).ok()?;
-    let mut parsed = Parsed::of(bytes, (id, operation), body, strictness);
+    let mut parsed = Parsed::new(bytes, id, operation, body, strictness);
     parsed.is_erased = true;
     // The signed messages are gone, so `admit` refuses it.
     parsed.messages = vec![[0; 32]; parsed.inputs.len()];

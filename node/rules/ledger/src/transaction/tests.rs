@@ -8,6 +8,9 @@ use crate::{
     condition::Fulfillment,
     election::Electorate,
     genesis::tests::founders,
+    json,
+    limits::TRANSACTION_BYTES_MAX,
+    refusal::Refusal,
     rules::{OutputRow, OutputState, Reads, View, check, reads},
     signature::SigningKey,
     transaction::build::{Share, Spend, create, transfer},
@@ -50,7 +53,7 @@ pub(in crate::transaction) fn sealed(mut value: Json) -> Json {
     value["id"] = Json::Null;
     let text = value.to_string();
     let tree = json::parse(text.as_bytes(), Strictness::Lenient).unwrap();
-    value["id"] = canonical::Canonical::of(&tree).hash().0.to_string().into();
+    value["id"] = canonical::Canonical::new(&tree).hash().id.to_string().into();
     value
 }
 
@@ -85,7 +88,7 @@ fn signing_again_gives_the_published_signatures() {
     for value in &published {
         let text = value.to_string();
         let tree = json::parse(text.as_bytes(), Strictness::Strict).unwrap();
-        let (_, signing) = canonical::Canonical::of(&tree).hash();
+        let signing = canonical::Canonical::new(&tree).hash().signing;
         for (at, input) in parse_json(value).unwrap().inputs().iter().enumerate() {
             let condition = match &input.spends {
                 None => Condition::all_of(&input.owners_before),
@@ -93,7 +96,8 @@ fn signing_again_gives_the_published_signatures() {
                     outputs[&spends.transaction][spends.index as usize].condition.clone()
                 }
             };
-            let message = canonical::messages([(signing.clone(), input.spends)].into_iter())[0];
+            let message =
+                canonical::signed_messages([signing.for_input(input.spends)].into_iter())[0];
             let proof = Fulfillment::sign(&condition, &message, &held).unwrap();
             assert_eq!(proof.to_text(), value["inputs"][at]["fulfillment"].as_str().unwrap());
             signed += 1;

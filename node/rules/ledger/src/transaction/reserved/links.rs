@@ -2,17 +2,18 @@
 
 use super::{Declaration, Parsed, Reserved};
 use crate::{
+    condition::Condition,
     field::Field,
-    ids::TransactionId,
+    ids::{ChainId, TransactionId},
     json::Value,
     limits::LINKS_MAX,
-    link::{Delivery, Direction, Link, LinkProof, Notice, Slot, frozen_by_key},
+    link::{
+        Delivery, Direction, Link, LinkProof, Move, Notice, Slot, Tally, TallyUpdate, frozen_by_key,
+    },
     protocol::Protocol,
     refusal::{Refusal, SchemaFault},
     terms::Terms,
 };
-
-type Declared = Result<Declaration, Refusal>;
 
 impl Declaration {
     /// The version of a link that it puts in force.
@@ -22,22 +23,34 @@ impl Declaration {
 
     /// Whether it has an invalid certificate of another ledger.
     pub(crate) fn is_forged(&self) -> bool {
-        matches!(self, Self::Delivery(it) if !it.evidence.block.holds())
+        matches!(self, Self::Delivery(delivery) if !delivery.evidence.block.holds())
             || matches!(self, Self::LinkProof(_, proof) if !proof.holds())
     }
 }
 
 impl Reserved {
-    pub(super) fn add_link(&mut self, data: Field<'_>, id: TransactionId) -> Declared {
+    pub(super) fn add_link(
+        &mut self,
+        data: Field<'_>,
+        id: TransactionId,
+    ) -> Result<Declaration, Refusal> {
         let link = Link::read(data.required("link")?)?;
-        data.only(if link.number == 1 { &["link", "index"] } else { &["link"] })?;
-        let index = (link.number == 1).then(|| data.required("index")?.integer(1..=LINKS_MAX));
-        let index = index.transpose()?;
+        let index = if link.number == 1 {
+            data.only(&["link", "index"])?;
+            Some(data.required("index")?.integer(1..=LINKS_MAX)?)
+        } else {
+            data.only(&["link"])?;
+            None
+        };
         self.entries = link.entries(id, index);
         Ok(Declaration::Link(Box::new(link), index))
     }
 
-    pub(super) fn add_link_proof(&mut self, data: Field<'_>, id: TransactionId) -> Declared {
+    pub(super) fn add_link_proof(
+        &mut self,
+        data: Field<'_>,
+        id: TransactionId,
+    ) -> Result<Declaration, Refusal> {
         data.only(&["link", "proof"])?;
         let link = Link::read(data.required("link")?)?;
         let proof = data.required("proof")?.binary(LinkProof::decode)?;
@@ -48,10 +61,15 @@ impl Reserved {
         Ok(Declaration::LinkProof(Box::new(link), Box::new(proof)))
     }
 
-    pub(super) fn add_notices(&mut self, data: Field<'_>, rules: Protocol) -> Declared {
+    pub(super) fn add_notices(
+        &mut self,
+        data: Field<'_>,
+        rules: Protocol,
+    ) -> Result<Declaration, Refusal> {
         data.only(&["notices"])?;
-        self.notices = data.required("notices")?.binary(Notice::decode_all)?;
-        Notice::check_protocol(self.notices.iter(), rules, data.required("notices")?)?;
+        let field = data.required("notices")?;
+        self.notices = field.binary(Notice::decode_all)?;
+        Notice::check_protocol(self.notices.iter(), rules, field)?;
         Ok(Declaration::Notices)
     }
 
@@ -60,69 +78,100 @@ impl Reserved {
         data: Field<'_>,
         id: TransactionId,
         rules: Protocol,
-    ) -> Declared {
+    ) -> Result<Declaration, Refusal> {
         let delivery = Delivery::read(data, self.terms.chain, rules)?;
-        self.counts = delivery.counts().collect();
+        self.tally_updates = delivery.tally_updates().collect();
         self.entries = delivery.entries(id);
-        self.entries.extend(self.counts.iter().map(|it| it.entry()));
+        self.entries.extend(self.tally_updates.iter().map(TallyUpdate::entry));
         self.entries.sort_unstable();
-        if self.entries.windows(2).any(|pair| pair[0].0 == pair[1].0) {
+        if !self.entries.is_sorted_by(|(left, _), (right, _)| left < right) {
             return Err(data.fault(SchemaFault::Value, "has a notice or a tally twice"));
         }
         Ok(Declaration::Delivery(Box::new(delivery)))
     }
 
-    /// Adds what follows from a lock, an arrival or a refund.
+    /// Adds the entries, the tally and the notice of a lock, an arrival or a refund.
     pub(super) fn add_move(&mut self, transaction: &Parsed) {
         let Terms { chain: Some(chain), lock, arrival, refund, .. } = &self.terms else { return };
-        let locked = lock.as_ref().map(|term| (term.record(*chain, transaction), term.tally));
-        let (record, tally, slot, direction) = match (&locked, arrival, refund) {
-            (Some((record, tally)), ..) => (record, *tally, Slot::Lock, Direction::Out),
-            (_, Some(it), _) => (&it.record, it.tally, Slot::Arrival, Direction::In),
-            (.., Some(it)) => (&it.record, it.tally, Slot::Refund, Direction::In),
-            (None, None, None) => return,
+        let id = transaction.id;
+        let mut add_step = |slot: Slot, record: &Move, direction, tally: Option<Tally>| {
+            self.entries.push((slot.key(record.id().0), id));
+            if let Some(tally) = tally {
+                let update = record.tally_update(*chain, direction, tally);
+                self.entries.push(update.entry());
+                self.tally_updates.push(update);
+            }
         };
-        self.counts.extend(tally.map(|it| record.count(*chain, direction, it)));
-        self.entries.push((slot.of(record.id().0), transaction.id));
-        self.entries.extend(self.counts.iter().map(|it| it.entry()));
-        self.entries.extend(
-            arrival.iter().filter(|it| it.first).flat_map(|it| it.voucher_entries(transaction.id)),
-        );
-        self.notices.extend(arrival.as_ref().map(|it| Notice::Arrived(it.record.clone())));
-        self.notices.extend(locked.map(|(record, _)| Notice::Locked(record)));
+        if let Some(lock) = lock {
+            let record = lock.record(*chain, transaction);
+            add_step(Slot::Lock, &record, Direction::Out, lock.tally);
+            self.notices.push(Notice::Locked(record));
+        } else if let Some(arrival) = arrival {
+            add_step(Slot::Arrival, &arrival.record, Direction::In, arrival.tally);
+            if arrival.first {
+                self.entries.extend(arrival.voucher_entries(id));
+            }
+            self.notices.push(Notice::Arrived(arrival.record.clone()));
+        } else if let Some(refund) = refund {
+            add_step(Slot::Refund, &refund.record, Direction::In, refund.tally);
+        }
     }
 }
 
-/// Anybody signs an arrival or a refund, so the record of the move fixes all of it.
+/// The values that the record of a move prescribes for its arrival or its refund.
+struct ExpectedPayout<'a> {
+    /// The name of the term.
+    name: &'static str,
+    chain: ChainId,
+    owner: &'a Condition,
+    has_tally: bool,
+}
+
+/// Checks an arrival or a refund. Anybody may sign it, so the record of the move must fix all of it.
 pub(super) fn check_payout(
     field: Field<'_>,
     terms: &Terms,
     transaction: &Parsed,
 ) -> Result<(), Refusal> {
-    let (name, payout, chain, owner, is_counted) = match (&terms.arrival, &terms.refund) {
-        (Some(it), _) => ("arrival", it, it.record.to, &it.record.receiver, true),
-        (_, Some(it)) => ("refund", it, it.record.from, &it.record.refund, it.record.counted),
-        (None, None) => return Ok(()),
+    let Some(payout) = terms.payout() else { return Ok(()) };
+    let record = &payout.record;
+    let expected = if terms.arrival.is_some() {
+        ExpectedPayout {
+            name: "arrival",
+            chain: record.to,
+            owner: &record.receiver,
+            has_tally: true,
+        }
+    } else {
+        ExpectedPayout {
+            name: "refund",
+            chain: record.from,
+            owner: &record.refund,
+            has_tally: record.counted,
+        }
     };
-    field.only(&["chain", name])?;
-    let amount = payout.record.amount;
-    let why = if terms.chain != Some(chain) {
+    field.only(&["chain", expected.name])?;
+    let pays_owner = match transaction.outputs() {
+        [output] => output.amount == record.amount && output.condition == *expected.owner,
+        _ => false,
+    };
+    let why = if terms.chain != Some(expected.chain) {
         "needs `chain`: the destination of the move in an arrival, and its source in a refund"
-    } else if !matches!(transaction.outputs(), [it] if it.amount == amount && it.condition == *owner)
-    {
+    } else if !pays_owner {
         "needs one output, with the amount and the owner that the move names"
-    } else if payout.tally.is_some() != is_counted {
+    } else if payout.tally.is_some() != expected.has_tally {
         "has `tally` in an arrival and in the refund of a counted move, and nowhere else"
     } else {
         return Ok(());
     };
-    Err(field.required(name)?.fault(SchemaFault::Value, why))
+    Err(field.required(expected.name)?.fault(SchemaFault::Value, why))
 }
 
-/// Otherwise a stranger could write into the history of an asset, past the rules of its class.
+/// Checks that an arrival or a refund has no free-form data. Otherwise a stranger could write into the history of an
+/// asset, past the rules of its class.
 pub(super) fn check_no_data(transaction: &Value<'_>, data: &Value<'_>) -> Result<(), Refusal> {
-    if data.is_null() && matches!(transaction.get("metadata").and_then(Value::as_object), Some([_]))
-    {
+    let metadata = transaction.get("metadata").and_then(Value::as_object).unwrap_or_default();
+    if data.is_null() && metadata.len() == 1 {
         return Ok(());
     }
     let expected = "null in an arrival or a refund, and the metadata only `$cairn`";

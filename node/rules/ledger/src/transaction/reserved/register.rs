@@ -1,8 +1,11 @@
 //! The checks of a register's terms that need no state, and their entries.
 
-use super::{Operation, Parsed, RESERVED, Reserved, check_members};
+use super::{
+    Operation, Parsed, RESERVED, Reserved,
+    combination::{MemberRule, check_members},
+};
 use crate::{
-    class::Power,
+    class::{Power, RegisterRules},
     field::Field,
     ids::{OutputReference, TransactionId},
     json::Value,
@@ -16,83 +19,113 @@ use crate::{
 };
 
 /// Takes the place of an optional unique value that is absent. No hash has it.
-pub(crate) const ABSENT: OutputReference =
+pub(super) const ABSENT: OutputReference =
     OutputReference { transaction: TransactionId([0; 32]), index: registry::HASHED };
 
-/// Checks that they fit each other, and the rest of the transaction.
+/// A unique value of an asset, and the claim that the transaction takes for it.
+pub(crate) struct UniqueClaim {
+    /// The index of the field among the unique fields of the class.
+    pub(crate) field_index: usize,
+    /// The key of the value in the registry.
+    pub(crate) value_key: OutputReference,
+    /// The number in the [`Series::Claims`] of the value; 0 if a record keeps the value.
+    pub(crate) number: u32,
+}
+
+/// The number that a transaction takes in a series.
+pub(crate) struct SeriesEntry<'s> {
+    pub(crate) series: Series<'s>,
+    pub(crate) number: u32,
+}
+
+/// Checks that the terms of a register fit each other, and the rest of the transaction.
 pub(super) fn check_terms(
     field: Field<'_>,
-    own: &RegisterTerms,
+    register_terms: &RegisterTerms,
     terms: &Terms,
     transaction: &Parsed,
 ) -> Result<(), Refusal> {
-    let repeats = if transaction.operation == Operation::Create { "class" } else { "revision" };
-    check_members(
-        field,
-        &[
-            ("register", &[repeats], &["issue"]),
-            ("revision", &["chain", "register"], &["move"]),
-            ("authority", &["chain"], &["group", "escrow", "move"]),
-            ("freeze", &["chain", "about"], &["class", "group", "motion", "custody"]),
-            ("custody", &["chain", "about"], &["class", "motion"]),
-            ("custody_class", &["custody"], &[]),
-            ("edit", &["revision"], &["authority", "escrow"]),
-            ("accept", &["chain"], &["revision", "authority", "escrow", "retire", "move"]),
-            ("reverses", &["chain"], &["revision", "accept", "escrow", "retire", "move"]),
-        ],
-    )?;
-    let unique = class_of(terms, Some(own)).map_or(&[][..], |it| &it.unique);
-    own.register.as_ref().map_or(Ok(()), |it| it.check_room(unique, field))?;
-    let is_record = own.revision_number().is_some();
-    let all_sign = |(at, input): (usize, &super::super::Input)| {
-        let has_signed = |key| transaction.signers(at).any(|it| it == key);
-        input.owners_before.len() == transaction.signers(at).count()
+    check_register_members(field, transaction.operation)?;
+    let unique = named_class(terms, Some(register_terms)).map_or(&[][..], |class| &class.unique);
+    if let Some(rules) = &register_terms.register {
+        rules.check_room(unique, field)?;
+    }
+
+    let invalid = |why: &str| Err(field.fault(SchemaFault::Value, why));
+    if register_terms.register.as_ref().is_some_and(RegisterRules::is_empty) {
+        return invalid("has an empty `register`: leave it out");
+    }
+    let is_record = register_terms.revision_number().is_some();
+    let terms_of_records = ["revision", "claims", "unchanged"];
+    if !is_record && terms_of_records.iter().any(|name| field.get(name).is_some()) {
+        return invalid("has `revision`, `claims` or `unchanged`, so `register` needs `records`");
+    }
+    if is_record && !terms.has_shares() {
+        return invalid("cannot make a statement in a class of records");
+    }
+    if !register_terms.claims.is_empty() && register_terms.claims.len() != unique.len() {
+        return invalid("needs in `claims` a number for each unique field");
+    }
+    if register_terms.custody.is_some() && !matches!(terms.about, Some(Subject::Asset(_))) {
+        return invalid("has `custody`, so it must be about an asset");
+    }
+    // Without salt two equal updates would be one transaction, and both callers would take it for their own.
+    if register_terms.revision.is_some() && !transaction.is_salted && !transaction.is_erased {
+        return invalid("has `revision`, so it needs a random `salt`");
+    }
+    if let Some(authority) = &register_terms.authority {
+        if (authority.act == Power::Withdraw) != terms.retire.is_some() {
+            return invalid("needs `retire` in a withdrawal, and cannot have it in a reassignment");
+        }
+        if authority.act == Power::Reassign && register_terms.revision.is_some() {
+            return invalid("cannot have `revision` in a reassignment");
+        }
+        if !lists_signers_as_owners(transaction) {
+            return invalid("has `authority`, so `owners_before` must be the keys that sign");
+        }
+    } else if register_terms.edit.is_some() && !lists_signers_as_owners(transaction) {
+        return invalid("has `edit`, so `owners_before` must be the keys that sign");
+    }
+    Ok(())
+}
+
+fn check_register_members(field: Field<'_>, operation: Operation) -> Result<(), Refusal> {
+    // The term `register` repeats rules of the class that this term names.
+    let class_term = [if operation == Operation::Create { "class" } else { "revision" }];
+    #[rustfmt::skip]
+    let rules = [
+        MemberRule { name: "register",      needs: &class_term,            excludes: &["issue"] },
+        MemberRule { name: "revision",      needs: &["chain", "register"], excludes: &["move"] },
+        MemberRule { name: "authority",     needs: &["chain"],             excludes: &["group", "escrow", "move"] },
+        MemberRule { name: "freeze",        needs: &["chain", "about"],    excludes: &["class", "group", "motion", "custody"] },
+        MemberRule { name: "custody",       needs: &["chain", "about"],    excludes: &["class", "motion"] },
+        MemberRule { name: "custody_class", needs: &["custody"],           excludes: &[] },
+        MemberRule { name: "edit",          needs: &["revision"],          excludes: &["authority", "escrow"] },
+        MemberRule { name: "accept",        needs: &["chain"],             excludes: &["revision", "authority", "escrow", "retire", "move"] },
+        MemberRule { name: "reverses",      needs: &["chain"],             excludes: &["revision", "accept", "escrow", "retire", "move"] },
+    ];
+    check_members(field, &rules)
+}
+
+/// Whether the `owners_before` of each input are the keys that sign it.
+fn lists_signers_as_owners(transaction: &Parsed) -> bool {
+    transaction.inputs.iter().enumerate().all(|(index, input)| {
+        let has_signed = |key| transaction.signers(index).any(|signer| signer == key);
+        input.owners_before.len() == transaction.signers(index).count()
             && input.owners_before.iter().all(has_signed)
-    };
-    let why = match &own.authority {
-        _ if own.register.as_ref().is_some_and(|it| it.is_empty()) => {
-            "has an empty `register`: leave it out"
-        }
-        _ if !is_record
-            && ["revision", "claims", "unchanged"].iter().any(|it| field.get(it).is_some()) =>
-        {
-            "has `revision`, `claims` or `unchanged`, so `register` needs `records`"
-        }
-        _ if is_record && !terms.has_shares() => "cannot make a statement in a class of records",
-        _ if !own.claims.is_empty() && own.claims.len() != unique.len() => {
-            "needs in `claims` a number for each unique field"
-        }
-        _ if own.custody.is_some() && !matches!(terms.about, Some(Subject::Asset(_))) => {
-            "has `custody`, so it must be about an asset"
-        }
-        // Otherwise two equal updates would be one transaction, and both callers would be told that theirs was made.
-        _ if own.revision.is_some() && !transaction.is_salted && !transaction.is_erased => {
-            "has `revision`, so it needs a random `salt`"
-        }
-        Some(it) if (it.act == Power::Withdraw) != terms.retire.is_some() => {
-            "needs `retire` in a withdrawal, and cannot have it in a reassignment"
-        }
-        Some(it) if it.act == Power::Reassign && own.revision.is_some() => {
-            "cannot have `revision` in a reassignment"
-        }
-        Some(_) if !transaction.inputs.iter().enumerate().all(all_sign) => {
-            "has `authority`, so `owners_before` must be the keys that sign"
-        }
-        None if own.edit.is_some() && !transaction.inputs.iter().enumerate().all(all_sign) => {
-            "has `edit`, so `owners_before` must be the keys that sign"
-        }
-        Some(_) | None => return Ok(()),
-    };
-    Err(field.fault(SchemaFault::Value, why))
+    })
 }
 
 /// The key that a reversal takes. It covers who pays how much to whom, so only a true repayment can use it up.
-pub(super) fn reversal_key(own: &RegisterTerms, transaction: &Parsed) -> Option<OutputReference> {
-    let payment = own.reverses?;
+pub(super) fn reversal_key(
+    register_terms: &RegisterTerms,
+    transaction: &Parsed,
+) -> Option<OutputReference> {
+    let payment = register_terms.reverses?;
     let repaid = transaction.outputs().first()?;
-    let mut debtors = match own.former_owners() {
-        Some(owners) => Vec::from_iter(owners.iter().map(|it| it.0)),
-        None => Vec::from_iter(transaction.signers(0).map(|it| it.0)),
+    let mut debtors = match register_terms.former_owners() {
+        Some(owners) => Vec::from_iter(owners.iter().map(|key| key.0)),
+        None => Vec::from_iter(transaction.signers(0).map(|key| key.0)),
     };
     debtors.sort_unstable();
     Some(registry::hashed(&[
@@ -105,86 +138,120 @@ pub(super) fn reversal_key(own: &RegisterTerms, transaction: &Parsed) -> Option<
     ]))
 }
 
-fn class_of<'t>(terms: &'t Terms, own: Option<&'t RegisterTerms>) -> Option<&'t ClassReference> {
-    terms.class.as_ref().or_else(|| Some(&own?.revision.as_ref()?.class))
+fn named_class<'t>(
+    terms: &'t Terms,
+    register_terms: Option<&'t RegisterTerms>,
+) -> Option<&'t ClassReference> {
+    match &terms.class {
+        Some(class) => Some(class),
+        None => Some(&register_terms?.revision.as_ref()?.class),
+    }
 }
 
 impl Reserved {
     /// The class of a CREATE, or that of a revision's record.
     pub(crate) fn class(&self) -> Option<&ClassReference> {
-        class_of(&self.terms, self.register.as_deref())
+        named_class(&self.terms, self.register.as_deref())
     }
 
     /// Checks the free-form data that the terms demand. Returns the asset's data: that of a CREATE, or the document of a
     /// revision. A deletion has none.
-    pub(super) fn described<'v>(
+    pub(super) fn read_document<'v>(
         &self,
         transaction: &'v Value<'v>,
         data: &'v Value<'v>,
     ) -> Result<Option<&'v Value<'v>>, Refusal> {
-        let Some(own) = &self.register else { return Ok(Some(data)) };
+        let Some(register_terms) = &self.register else { return Ok(Some(data)) };
         let metadata = Field::root(transaction.get("metadata").unwrap_or(&Value::Null), "metadata");
-        if own.freeze.is_some() {
+        if register_terms.freeze.is_some() {
             check_reason(Field::root(data, "asset.data"))?;
         }
-        if own.authority.is_some() {
-            // The class's rules on metadata are for owners. So the authority has no room for what they would refuse.
+        if register_terms.authority.is_some() {
+            // The class's rules on metadata apply to owners only. So the authority may add nothing but its reason.
             metadata.only(&[RESERVED, REASON])?;
             check_reason(metadata)?;
         }
-        match (&own.revision, self.terms.retire, metadata.value.get(DOCUMENT)) {
-            (None, ..) => Ok(Some(data)),
-            (Some(_), Some(_), None) => Ok(None),
-            (Some(_), None, Some(document @ Value::Object(_))) => Ok(Some(document)),
-            (Some(_), Some(_), Some(_)) => {
-                Err(metadata.required(DOCUMENT)?.must_be("left out in a deletion"))
-            }
-            (Some(_), None, _) => Err(metadata
-                .required(DOCUMENT)?
-                .must_be("an object: the whole new data of the record")),
+        if register_terms.revision.is_none() {
+            return Ok(Some(data));
         }
+        let document = metadata.value.get(DOCUMENT);
+        let is_deletion = self.terms.retire.is_some();
+        if is_deletion && document.is_some() {
+            return Err(metadata.required(DOCUMENT)?.must_be("left out in a deletion"));
+        }
+        if !is_deletion && !matches!(document, Some(Value::Object(_))) {
+            let expected = "an object: the whole new data of the record";
+            return Err(metadata.required(DOCUMENT)?.must_be(expected));
+        }
+        Ok(document)
     }
 
-    /// Each unique value that it has: the index of the field, the key, and the number of its claim or 0.
-    pub(crate) fn claims(&self) -> impl Iterator<Item = (usize, OutputReference, u32)> {
-        let own = self.register.as_deref();
-        let default = u32::from(own.is_none_or(|it| it.revision.is_none()));
-        let number =
-            move |at: usize| own.and_then(|it| it.claims.get(at).copied()).unwrap_or(default);
+    /// The claim of each unique value that the asset has.
+    pub(crate) fn unique_claims(&self) -> impl Iterator<Item = UniqueClaim> {
+        let register_terms = self.register.as_deref();
+        let numbers = register_terms.map_or(&[][..], |terms| &terms.claims);
+        // By default a CREATE takes the first claim of each value, and a later revision takes none.
+        let is_revision = register_terms.is_some_and(|terms| terms.revision.is_some());
+        let default_number = if is_revision { 0 } else { 1 };
         let present = self.unique_keys.iter().enumerate().filter(|(_, key)| **key != ABSENT);
-        present.map(move |(at, key)| (at, *key, number(at)))
+        present.map(move |(field_index, key)| UniqueClaim {
+            field_index,
+            value_key: *key,
+            number: numbers.get(field_index).copied().unwrap_or(default_number),
+        })
     }
 
-    /// The series in which it takes a number, beside those of its claims.
-    pub(crate) fn numbered(&self, transaction: &Parsed) -> Option<(Series<'_>, u32)> {
-        let own = self.register.as_deref()?;
-        if let Some(it) = &own.accept {
-            return Some((Series::Acceptances(transaction.asset), it.number));
+    /// The number that an acceptance, a freeze, a handover or a revision takes.
+    pub(crate) fn series_entry(&self, transaction: &Parsed) -> Option<SeriesEntry<'_>> {
+        let register_terms = self.register.as_deref()?;
+        if let Some(acceptance) = &register_terms.accept {
+            let series = Series::Acceptances(transaction.asset);
+            return Some(SeriesEntry { series, number: acceptance.number });
         }
-        match (&own.freeze, own.custody, self.terms.about) {
-            (Some(it), _, Some(subject)) => Some((Series::Freezes(&it.class, subject), it.number)),
-            (_, Some(it), Some(Subject::Asset(asset))) => {
-                Some((Series::Handovers(asset), it.number))
-            }
-            _ => Some((Series::Revisions(transaction.asset), own.revision_number()?)),
+        if let Some(freeze) = &register_terms.freeze
+            && let Some(subject) = self.terms.about
+        {
+            let series = Series::Freezes(&freeze.class, subject);
+            return Some(SeriesEntry { series, number: freeze.number });
         }
+        if let Some(handover) = register_terms.custody
+            && let Some(Subject::Asset(asset)) = self.terms.about
+        {
+            return Some(SeriesEntry { series: Series::Handovers(asset), number: handover.number });
+        }
+        let number = register_terms.revision_number()?;
+        Some(SeriesEntry { series: Series::Revisions(transaction.asset), number })
     }
 
-    /// Its entries, without its claims.
+    /// Adds the entries of the terms of a register. Those of the claims are among the exclusive keys.
     pub(super) fn add_register_entries(&self, transaction: &Parsed, entries: &mut Vec<Entry>) {
-        let (Some(own), id) = (&self.register, transaction.id) else { return };
-        entries.extend(self.figures.map(|it| (figures_key(id), TransactionId(it.0))));
-        entries.extend(self.numbered(transaction).map(|(series, number)| (series.key(number), id)));
-        entries.extend(own.custody.map(|it| (custodian_key(id), TransactionId(it.custodian.0))));
-        let accepted = own.accept.as_ref().map(|it| registry::class_key(&it.class, it.version));
-        let named = accepted.or_else(|| own.custody_class.as_ref().map(ClassReference::key));
-        entries.extend(named.map(|key| (named_version_key(id), key.transaction)));
-        if own.revision_number().is_some() {
-            entries.extend(self.claims().map(|(_, value, _)| (holding_key(id, value), id)));
+        let Some(register_terms) = &self.register else { return };
+        let id = transaction.id;
+        if let Some(figures) = self.figures {
+            entries.push((figures_key(id), TransactionId(figures.0)));
         }
-        if own.revision.is_some() {
+        if let Some(SeriesEntry { series, number }) = self.series_entry(transaction) {
+            entries.push((series.key(number), id));
+        }
+        if let Some(handover) = register_terms.custody {
+            entries.push((custodian_key(id), TransactionId(handover.custodian.0)));
+        }
+        let named_version = match &register_terms.accept {
+            Some(acceptance) => Some(registry::class_key(&acceptance.class, acceptance.version)),
+            None => register_terms.custody_class.as_ref().map(ClassReference::key),
+        };
+        if let Some(key) = named_version {
+            entries.push((named_version_key(id), key.transaction));
+        }
+        if register_terms.revision_number().is_some() {
+            entries
+                .extend(self.unique_claims().map(|claim| (holding_key(id, claim.value_key), id)));
+        }
+        if register_terms.revision.is_some() {
             entries.push((record_key(id), transaction.asset));
-            entries.extend(self.terms.retire.map(|_| (deletion_key(transaction.asset), id)));
+            if self.terms.retire.is_some() {
+                entries.push((deletion_key(transaction.asset), id));
+            }
         }
     }
 }
@@ -193,15 +260,19 @@ impl Reserved {
 impl Parsed {
     /// The keys of the entries which say that it is a revision of its record, and which unique values it has.
     pub fn revision_keys(&self) -> Vec<OutputReference> {
-        let number = self.register_terms().and_then(RegisterTerms::revision_number);
-        let Some((reserved, number)) = self.reserved().zip(number) else { return Vec::new() };
-        let holdings = reserved.claims().map(|(_, value, _)| holding_key(self.id, value));
+        let Some(reserved) = self.reserved() else { return Vec::new() };
+        let Some(number) = self.register_terms().and_then(RegisterTerms::revision_number) else {
+            return Vec::new();
+        };
+        let holdings = reserved.unique_claims().map(|claim| holding_key(self.id, claim.value_key));
         holdings.chain([Series::Revisions(self.asset).key(number)]).collect()
     }
 }
 
 fn check_reason(object: Field<'_>) -> Result<(), Refusal> {
     let reason = object.required(REASON)?;
-    let is_given = reason.value.as_str().is_some_and(|it| !it.trim_ascii().is_empty());
-    is_given.then_some(()).ok_or_else(|| reason.must_be("a text that says why the authority acts"))
+    if reason.value.as_str().is_none_or(|text| text.trim_ascii().is_empty()) {
+        return Err(reason.must_be("a text that says why the authority acts"));
+    }
+    Ok(())
 }

@@ -2,7 +2,7 @@
 
 use crate::{
     condition::Condition,
-    field::{Field, INTEGER_MAX},
+    field::{Field, INTEGER_MAX, names_if},
     idempotency::IdempotencyKey,
     ids::Hash,
     limits::{FILE_NAME_BYTES_MAX, FILES_MAX, GROUP_MEMBERS_MAX, OUTPUTS_MAX},
@@ -17,91 +17,98 @@ use crate::{
     transaction::{Operation, Output, Parsed},
 };
 
-pub(super) fn terms(
+#[rustfmt::skip]
+const NAMES_IN_CREATE: &[&str] = &[
+    "chain", "until", "idempotency", "group", "escrow", "files", "class", "issue", "parents",
+    "about", "declares", "salt", "arrival", "refund",
+];
+const NAMES_IN_TRANSFER: &[&str] =
+    &["chain", "until", "idempotency", "group", "escrow", "files", "retire", "salt", "move"];
+const NAMES_IN_GOVERNANCE: &[&str] = &["chain", "until", "idempotency"];
+
+/// Checks that the reserved member has terms, and only those that the operation can have in the protocol `rules`.
+/// Blocks of an earlier protocol record a later term as unknown.
+pub(super) fn check_names(
     reserved: Field<'_>,
-    transaction: &Parsed,
+    operation: Operation,
     rules: Protocol,
-) -> Result<(Terms, Option<Box<RegisterTerms>>), Refusal> {
-    #[rustfmt::skip]
-    let names: &[&str] = match transaction.operation {
-        Operation::Create => &[
-            "chain", "until", "idempotency", "group", "escrow", "files", "class", "issue", "parents",
-            "about", "declares", "salt", "arrival", "refund",
-        ],
-        Operation::Transfer => &["chain", "until", "idempotency", "group", "escrow", "files", "retire", "salt", "move"],
+) -> Result<(), Refusal> {
+    match operation {
+        Operation::Create => reserved.only_of(&[
+            NAMES_IN_CREATE,
+            names_if(rules.has_motions(), &["motion"]),
+            names_if(rules.has_registers(), &TERMS_OF_CREATE),
+            names_if(rules.has_living_registers(), &LATER_TERMS_OF_CREATE),
+        ])?,
+        Operation::Transfer => reserved.only_of(&[
+            NAMES_IN_TRANSFER,
+            names_if(rules.has_registers(), &TERMS_OF_TRANSFER),
+            names_if(rules.has_living_registers(), &LATER_TERMS_OF_TRANSFER),
+        ])?,
         Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
-            &["chain", "until", "idempotency"]
+            reserved.only(NAMES_IN_GOVERNANCE)?;
         }
-    };
-    // Blocks of an earlier protocol record a later term as unknown.
-    let is_create = transaction.operation == Operation::Create;
-    let motion: &[&str] = if is_create && rules.has_motions() { &["motion"] } else { &[] };
-    let of_registers: &[&str] = match rules.has_registers() {
-        true if is_create => &TERMS_OF_CREATE,
-        true if transaction.operation == Operation::Transfer => &TERMS_OF_TRANSFER,
-        true | false => &[],
-    };
-    let later: &[&str] = match rules.has_living_registers() {
-        true if is_create => &LATER_TERMS_OF_CREATE,
-        true if transaction.operation == Operation::Transfer => &LATER_TERMS_OF_TRANSFER,
-        true | false => &[],
-    };
-    reserved.only_of(&[names, motion, of_registers, later])?;
+    }
     if reserved.members()?.next().is_none() {
         return Err(reserved.fault(SchemaFault::Missing, "is empty: leave it out"));
     }
-    let register = RegisterTerms::read(reserved, rules)?;
-    let compare = register.as_ref().and_then(|it| it.register.as_ref()?.compare);
-    let outputs = transaction.outputs();
-    let parents =
-        reserved.optional("parents", |it| it.list(GROUP_MEMBERS_MAX - 1, |it| it.hash()))?;
-    let escrow =
-        reserved.optional("escrow", |it| it.list(OUTPUTS_MAX, |it| escrow(it, transaction)))?;
-    let terms = Terms {
-        chain: reserved.optional("chain", |it| it.hash())?,
-        until: reserved.optional("until", |it| it.time())?,
-        group: reserved.optional("group", group)?,
-        class: reserved.optional("class", |it| ClassReference::read(it, compare))?,
-        issue: reserved.optional("issue", |it| it.hash())?,
-        retire: reserved.optional("retire", |it| it.output_index(outputs.len()))?,
-        parents: parents.unwrap_or_default(),
-        escrow: escrow.unwrap_or_default(),
-        about: reserved.optional("about", subject)?,
-        declares: reserved.optional("declares", declares)?,
-        lock: reserved.optional("move", |it| MoveTerm::read(it, transaction).map(Box::new))?,
-        arrival: reserved.optional("arrival", |it| {
-            Payout::read(it, &["move", "delivery", "tally", "first", "keeps_class"])
-        })?,
-        refund: reserved
-            .optional("refund", |it| Payout::read(it, &["move", "delivery", "tally"]))?,
-        files: reserved.optional("files", |it| it.list(FILES_MAX, file))?.unwrap_or_default(),
-    };
-    Ok((terms, register))
+    Ok(())
 }
 
-pub(super) fn idempotency_key(
+/// Reads the members that [`Terms`] has. The first fault is the refusal, so their order is part of the protocol.
+pub(super) fn read_terms(
+    reserved: Field<'_>,
+    transaction: &Parsed,
+    register_terms: Option<&RegisterTerms>,
+) -> Result<Terms, Refusal> {
+    const ARRIVAL: &[&str] = &["move", "delivery", "tally", "first", "keeps_class"];
+    const REFUND: &[&str] = &["move", "delivery", "tally"];
+    let compare = register_terms.and_then(|terms| terms.register.as_ref()?.compare);
+    let output_count = transaction.outputs().len();
+    Ok(Terms {
+        parents: reserved.optional_list("parents", GROUP_MEMBERS_MAX - 1, |id| id.hash())?,
+        escrow: reserved
+            .optional_list("escrow", OUTPUTS_MAX, |escrow| read_escrow(escrow, transaction))?,
+        chain: reserved.optional("chain", |chain| chain.hash())?,
+        until: reserved.optional("until", |until| until.time())?,
+        group: reserved.optional("group", read_group)?,
+        class: reserved.optional("class", |class| ClassReference::read(class, compare))?,
+        issue: reserved.optional("issue", |asset| asset.hash())?,
+        retire: reserved.optional("retire", |output| output.output_index(output_count))?,
+        about: reserved.optional("about", read_subject)?,
+        declares: reserved.optional("declares", read_declares)?,
+        lock: reserved.optional("move", |term| MoveTerm::read(term, transaction).map(Box::new))?,
+        arrival: reserved.optional("arrival", |term| Payout::read(term, ARRIVAL))?,
+        refund: reserved.optional("refund", |term| Payout::read(term, REFUND))?,
+        files: reserved.optional_list("files", FILES_MAX, read_file)?,
+    })
+}
+
+pub(super) fn read_idempotency_key(
     field: Field<'_>,
     transaction: &Parsed,
 ) -> Result<IdempotencyKey, Refusal> {
     field.only(&["key", "payer", "request"])?;
-    let hash = field.required("key")?;
-    let named = field.required("payer")?;
-    field.optional("request", |it| it.hash::<Hash>())?;
-    let hash = hash.hash()?;
-    let signs = |payer: &_| transaction.claims.iter().any(|claim| claim.key == *payer);
-    let payer = named.key().ok().filter(signs);
-    let payer = payer.ok_or_else(|| named.must_be("a public key that signs an input"))?;
-    Ok(IdempotencyKey { payer, hash })
+    let key_field = field.required("key")?;
+    let payer_field = field.required("payer")?;
+    field.optional("request", |request| request.hash::<Hash>())?;
+    let hash = key_field.hash()?;
+    if let Ok(payer) = payer_field.key()
+        && transaction.signatures.iter().any(|signature| signature.key == payer)
+    {
+        return Ok(IdempotencyKey { payer, hash });
+    }
+    Err(payer_field.must_be("a public key that signs an input"))
 }
 
-fn group(field: Field<'_>) -> Result<GroupMember, Refusal> {
+fn read_group(field: Field<'_>) -> Result<GroupMember, Refusal> {
     field.only(&["hash", "index", "size"])?;
     let size = field.required("size")?.integer(2..=GROUP_MEMBERS_MAX)?;
     let index = field.required("index")?.integer(0..=size - 1)?;
     Ok(GroupMember { hash: field.required("hash")?.hash()?, index, size })
 }
 
-fn escrow(field: Field<'_>, transaction: &Parsed) -> Result<Escrow, Refusal> {
+fn read_escrow(field: Field<'_>, transaction: &Parsed) -> Result<Escrow, Refusal> {
     let outputs = transaction.outputs();
     field.only(&["output", "receiver", "until"])?;
     let output = field.required("output")?.output_index(outputs.len())?;
@@ -117,13 +124,14 @@ fn escrow(field: Field<'_>, transaction: &Parsed) -> Result<Escrow, Refusal> {
         return Err(field.required("receiver")?.must_be("one of the two keys of the output"));
     }
     // Otherwise anybody could make a payment look as if it came from another key.
-    if !transaction.claims.iter().any(|it| it.key != receiver && public_keys.contains(&it.key)) {
+    let mut signers = transaction.signatures.iter().map(|signature| signature.key);
+    if !signers.any(|signer| signer != receiver && public_keys.contains(&signer)) {
         return Err(field.fault(SchemaFault::Value, "needs a signature by the sender's key"));
     }
     Ok(Escrow { output, receiver, until: field.required("until")?.time()? })
 }
 
-fn subject(field: Field<'_>) -> Result<Subject, Refusal> {
+fn read_subject(field: Field<'_>) -> Result<Subject, Refusal> {
     field.only(&["asset", "key"])?;
     match (field.get("asset"), field.get("key")) {
         (Some(asset), None) => asset.hash().map(Subject::Asset),
@@ -132,7 +140,7 @@ fn subject(field: Field<'_>) -> Result<Subject, Refusal> {
     }
 }
 
-fn declares(field: Field<'_>) -> Result<Declares, Refusal> {
+fn read_declares(field: Field<'_>) -> Result<Declares, Refusal> {
     match field.value.as_str() {
         Some("class") => Ok(Declares::Class),
         Some("policy_vote") => Ok(Declares::PolicyVote),
@@ -151,7 +159,7 @@ fn declares(field: Field<'_>) -> Result<Declares, Refusal> {
     }
 }
 
-fn file(field: Field<'_>) -> Result<File, Refusal> {
+fn read_file(field: Field<'_>) -> Result<File, Refusal> {
     field.only(&["name", "size", "sha256"])?;
     let name = field.required("name")?.text()?;
     let is_special = |byte: u8| byte.is_ascii_control() || matches!(byte, b'/' | b'\\');

@@ -49,7 +49,7 @@ fn compare(text: &[u8]) -> bool {
     };
     let member = |id: &str| format!(r#""id":"{id}","inputs""#);
     let claimed = member(value.get("id").unwrap().as_str().unwrap());
-    let fitting = member(&canonical.hash().0.to_string());
+    let fitting = member(&canonical.hash().id.to_string());
     assert_scanner_agrees(text);
     assert_scanner_agrees(str::from_utf8(text).unwrap().replace(&claimed, &fitting).as_bytes());
     is_scanned

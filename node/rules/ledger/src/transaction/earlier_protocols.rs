@@ -1,21 +1,44 @@
-//! What protocol 1 refuses, as BigchainDB does, and later protocols accept: an id over numbers that
-//! are not spelled as in Python, and a `language` that MongoDB does not know.
+//! The refusals of earlier protocols. [`super::parse`] has the rules of the newest protocol, and accepts more.
+//!
+//! Blocks record the first refusal, so each function makes its checks in the order of the protocol that it stands for.
 
-use super::{Document, check_id, free_form, read, schema};
-use crate::{json::Strictness, refusal::Refusal};
+use super::{
+    free_form,
+    parser::{Document, check_id, hash_as_written, parse_without_scanner},
+    reserved, schema,
+};
+use crate::{json::Strictness, protocol::Protocol, refusal::Refusal};
 
 /// The refusal that a chain of protocol 1 has for these bytes in place of the result of
 /// [`super::parse`]. `None` if that result applies.
 ///
-/// Blocks contain the first refusal, so the checks are in the order of version 0.1.0.
+/// Like BigchainDB, protocol 1 refuses an id over numbers that are not spelled as in Python, and a `language` that
+/// MongoDB does not know.
 pub(crate) fn refusal_in_protocol_1(bytes: &[u8]) -> Option<Refusal> {
-    let Document { value, canonical, .. } = read(bytes, Strictness::Strict).ok()?;
-    if let Err(refusal) = check_id(&value, canonical.hash().0) {
+    let Document { value, canonical, .. } = Document::read(bytes, Strictness::Strict).ok()?;
+    if let Err(refusal) = check_id(&value, canonical.hash().id) {
         return Some(refusal);
     }
     schema::check(&value).ok()?;
     free_form::check_names(&value).ok()?;
     free_form::check_languages(&value).err()
+}
+
+/// The refusal that a chain without the reserved name `$cairn` has for these bytes in place of the result of
+/// [`super::parse`]. `None` if that result applies.
+pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
+    let Document { value, canonical, .. } = Document::read(bytes, Strictness::Strict).ok()?;
+    reserved::member(&value)?;
+    if check_id(&value, canonical.hash().id).is_err() {
+        hash_as_written(&value)?;
+    }
+    schema::check(&value).ok()?;
+    free_form::check_names(&value).err()
+}
+
+/// The refusal of these bytes by a parser that knows only the terms of the protocol `rules`.
+pub(crate) fn refusal_of_terms(bytes: &[u8], rules: Protocol) -> Option<Refusal> {
+    parse_without_scanner(bytes, Strictness::Strict, rules).err()
 }
 
 #[cfg(test)]

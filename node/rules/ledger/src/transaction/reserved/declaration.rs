@@ -1,0 +1,132 @@
+//! Reads the `asset.data` of a CREATE with the term `declares`, and adds its entries and notices.
+
+use super::Reserved;
+use crate::{
+    class::{self, Class},
+    erasure::{self, Erasure},
+    federation::ObserverChange,
+    field::{Field, check_keys},
+    ids::{Hash, TransactionId},
+    json::Value,
+    limits::DECLARATION_BYTES_MAX,
+    link::{Delivery, Link, LinkProof, Notice},
+    policy::Policy,
+    protocol::Protocol,
+    refusal::Refusal,
+    registry,
+    terms::Declares,
+    transaction::Parsed,
+};
+
+/// The content of a declaration.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Declaration {
+    /// A version of a class.
+    Class(Box<Class>),
+    /// The vote of the signer for a policy.
+    PolicyVote(Policy),
+    /// A policy that is in force from here on.
+    Policy(Policy),
+    /// The signer admits or revokes an observer.
+    Observer(ObserverChange),
+    /// The data of transactions is to be erased.
+    Erasure(Erasure),
+    /// The vote of the signer for the erasures with these [`Erasure::parts`].
+    ErasureVote(Vec<Hash>),
+    /// The vote of the signer for a version of a link.
+    LinkVote(Box<Link>),
+    /// An elected version of a link. A new link also has its index among all links, from 1.
+    Link(Box<Link>, Option<u32>),
+    /// The version of a link that follows from a proof.
+    LinkProof(Box<Link>, Box<LinkProof>),
+    /// The signer states that the [notices](Parsed::notices) of the transaction are true.
+    Notices,
+    /// Notices of another ledger.
+    Delivery(Box<Delivery>),
+}
+
+/// Whether the data of such a declaration has a limit of its own, because the registry may keep its text.
+pub(super) fn has_limited_size(kind: Declares) -> bool {
+    !matches!(
+        kind,
+        Declares::Erasure | Declares::LinkProof | Declares::Notices | Declares::Delivery
+    )
+}
+
+impl Reserved {
+    /// Does nothing without the term `declares`. Classes and policies are read from `self.data`, the text that the
+    /// registry keeps, so that this text is always valid.
+    pub(super) fn add_declaration(
+        &mut self,
+        data: &Value<'_>,
+        transaction: &Parsed,
+        rules: Protocol,
+    ) -> Result<(), Refusal> {
+        let Some(kind) = self.terms.declares else { return Ok(()) };
+        let field = Field::root(data, "asset.data");
+        let size = self.data.len();
+        let size_max =
+            if kind == Declares::Class { class::bytes_max(rules) } else { DECLARATION_BYTES_MAX };
+        if size > size_max {
+            return Err(
+                field.must_be(format_args!("at most {size_max} bytes long, and has {size}"))
+            );
+        }
+
+        let id = transaction.id;
+        let voter = transaction.signers(0).next();
+        let declaration = match kind {
+            Declares::Class => self.add_class(id, rules)?,
+            Declares::PolicyVote => {
+                let policy = Policy::parse(&self.data)?;
+                check_keys(policy.class_makers.iter().flatten())?;
+                if let Some(voter) = voter {
+                    self.entries.push((registry::vote_key(&policy.to_json(), voter), id));
+                }
+                Declaration::PolicyVote(policy)
+            }
+            Declares::Policy => {
+                let policy = Policy::parse(&self.data)?;
+                let key = registry::policy_key(policy.number);
+                self.entries = registry::text_entries(key, id, &self.data);
+                self.notices.push(Notice::Policy(self.data.clone()));
+                Declaration::Policy(policy)
+            }
+            Declares::Observer => Declaration::Observer(ObserverChange::read(data)?),
+            Declares::Erasure => Declaration::Erasure(Erasure::read(data)?),
+            Declares::ErasureVote => {
+                let parts = erasure::read_vote(data)?;
+                if let Some(voter) = voter {
+                    self.entries.push((registry::erasure_vote_key(&parts, voter), id));
+                }
+                Declaration::ErasureVote(parts)
+            }
+            Declares::LinkVote => {
+                let link = Link::read(field)?;
+                if let Some(voter) = voter {
+                    self.entries.push((link.vote_key(voter), id));
+                }
+                Declaration::LinkVote(Box::new(link))
+            }
+            Declares::Link => self.add_link(field, id)?,
+            Declares::LinkProof => self.add_link_proof(field, id)?,
+            Declares::Notices => self.add_notices(field, rules)?,
+            Declares::Delivery => self.add_delivery(field, id, rules)?,
+        };
+        self.declaration = Some(Box::new(declaration));
+        Ok(())
+    }
+
+    fn add_class(&mut self, id: TransactionId, rules: Protocol) -> Result<Declaration, Refusal> {
+        let (class, register) = Class::parse_by(&self.data, rules)?;
+        check_keys(register.authority.iter().flat_map(|authority| &authority.keys))?;
+        check_keys(register.editors.iter().flat_map(|editors| &editors.keys))?;
+        check_keys(class.administrators.iter().chain(&class.issuers))?;
+        check_keys(class.sealed.iter().flat_map(|field| &field.readers))?;
+        self.declared_rules = Some(Box::new(register));
+        let key = registry::class_key(&class.name, class.version);
+        self.entries = registry::text_entries(key, id, &self.data);
+        self.notices.push(Notice::Class(self.data.clone()));
+        Ok(Declaration::Class(Box::new(class)))
+    }
+}

@@ -1,0 +1,114 @@
+//! The entries that the terms of a transaction add to the registry.
+
+use super::Reserved;
+use crate::{
+    ids::{Hash, OutputReference, TransactionId},
+    register::Series,
+    registry::{self, Lock},
+    terms::Terms,
+    transaction::Parsed,
+};
+
+impl Reserved {
+    /// Adds the entries of all terms, after those of a declaration.
+    pub(super) fn add_entries(&mut self, transaction: &Parsed) {
+        self.add_move(transaction);
+        let id = transaction.id;
+        let mut entries = std::mem::take(&mut self.entries);
+        entries.extend(self.exclusive_keys().map(|key| (key, id)));
+        if let Some(key) = self.motion_key(transaction) {
+            entries.push((key, id));
+        }
+        if let Some(kind) = self.kind_value() {
+            entries.push((registry::kind_key(id), kind));
+        }
+        if let Some(detail) = self.detail_value(transaction) {
+            entries.push((registry::detail_key(id), detail));
+        }
+        for escrow in &self.terms.escrow {
+            // The parser has checked that the output has two owners, and that the receiver is one of them.
+            let owners = &transaction.outputs[escrow.output as usize].public_keys;
+            let lock =
+                Lock { until: escrow.until, receiver: (owners[1] == escrow.receiver).into() };
+            entries.push(lock.entry(OutputReference { transaction: id, index: escrow.output }));
+        }
+        self.add_register_entries(transaction, &mut entries);
+        self.entries = entries;
+    }
+
+    /// Adds the body hash of a CREATE, which is the message that it signs. A copy with rearranged signatures has
+    /// another id and spends nothing, so only this hash keeps the ledger from committing both. An arrival or a refund
+    /// needs none, because its move is paid once.
+    pub(in crate::transaction) fn add_created_body(
+        &mut self,
+        id: TransactionId,
+        message: [u8; 32],
+    ) {
+        if self.terms != Terms::default() && self.terms.payout().is_none() {
+            self.add_body(id, Hash(message));
+        }
+    }
+
+    pub(super) fn add_body(&mut self, id: TransactionId, hash: Hash) {
+        self.body_hash = Some(hash);
+        self.entries.push((registry::body_key(hash), id));
+    }
+
+    /// The keys of its entries that another transaction may have taken, except those of declarations.
+    pub(crate) fn exclusive_keys(&self) -> impl Iterator<Item = OutputReference> {
+        let single_keys = [
+            self.idempotency_key.map(|key| key.row()),
+            self.body_hash.map(registry::body_key),
+            self.reversal_key,
+        ];
+        let claim_keys = self
+            .unique_claims()
+            .filter(|claim| claim.number > 0)
+            .map(|claim| Series::Claims(claim.value_key).key(claim.number));
+        single_keys.into_iter().flatten().chain(claim_keys)
+    }
+
+    /// The key of its vote for a motion, or of the result if it is the declaration that carries the motion out.
+    fn motion_key(&self, transaction: &Parsed) -> Option<OutputReference> {
+        let motion = self.motion.as_ref()?;
+        if self.terms.declares.is_some() {
+            return Some(motion.result_key());
+        }
+        let voter = transaction.inputs[0].owners_before.first()?;
+        Some(motion.vote_key(voter))
+    }
+
+    /// The value at [`registry::kind_key`]: a mark for a statement or a declaration, or the key of an asset's class.
+    fn kind_value(&self) -> Option<TransactionId> {
+        // Nobody can revoke these statements, so they count as declarations. A vote for a motion cannot be withdrawn,
+        // and only the next number of its series ends a freeze or a custody.
+        let is_numbered = self
+            .register
+            .as_ref()
+            .is_some_and(|terms| terms.freeze.is_some() || terms.custody.is_some());
+        if self.motion.is_some() || is_numbered {
+            return Some(registry::DECLARATION);
+        }
+        match self.terms {
+            Terms { about: Some(_), .. } => Some(registry::STATEMENT),
+            Terms { declares: Some(_), .. } => Some(registry::DECLARATION),
+            Terms { issue: Some(_), .. } => None,
+            Terms { .. } => Some(self.class_keys?.named.transaction),
+        }
+    }
+
+    /// The value at [`registry::detail_key`], which the rule of a class on erasure needs: the class of a statement, or
+    /// the number of shares of an asset unless that is 1.
+    fn detail_value(&self, transaction: &Parsed) -> Option<TransactionId> {
+        let class_keys = self.class_keys?;
+        if self.terms.issue.is_some() {
+            return None;
+        }
+        if self.terms.about.is_some() {
+            return Some(class_keys.named.transaction);
+        }
+        let amounts = transaction.outputs.iter().map(|output| output.amount);
+        let shares = amounts.fold(0_u64, u64::saturating_add);
+        (shares != 1).then(|| registry::padded(&shares.to_be_bytes()))
+    }
+}
