@@ -37,7 +37,7 @@ pub enum Condition {
     Threshold {
         /// How many subconditions must be fulfilled.
         threshold: u32,
-        /// The subconditions.
+        /// The conditions to choose from, which may be thresholds themselves.
         subconditions: Vec<Condition>,
     },
 }
@@ -103,7 +103,9 @@ impl Condition {
         match self {
             Self::Ed25519(key) => keys.push(*key),
             Self::Threshold { subconditions, .. } => {
-                subconditions.iter().for_each(|sub| sub.collect_keys(keys));
+                for subcondition in subconditions {
+                    subcondition.collect_keys(keys);
+                }
             }
         }
     }
@@ -186,6 +188,7 @@ impl Fingerprint {
 
     /// The fingerprint of the condition that `threshold` of these subconditions are fulfilled.
     fn of_threshold(threshold: u32, subconditions: Vec<Self>) -> Self {
+        // The cost is that of the `threshold` most expensive subconditions, and a fixed amount for each subcondition.
         let mut costs: Vec<u64> = subconditions.iter().map(|sub| sub.cost).collect();
         costs.sort_unstable_by(|left, right| right.cmp(left));
         let largest = costs.iter().take(threshold as usize);
@@ -195,24 +198,24 @@ impl Fingerprint {
         let mut encoded: Vec<Vec<u8>> = subconditions.iter().map(Self::encode).collect();
         encoded.sort_unstable();
         let mut contents = Vec::new();
-        der::put_integer(&mut contents, der::PRIMITIVE_0, u64::from(threshold));
-        der::put(&mut contents, der::CONSTRUCTED_1, &encoded.concat());
+        der::write_integer(&mut contents, der::PRIMITIVE_0, u64::from(threshold));
+        der::write(&mut contents, der::CONSTRUCTED_1, &encoded.concat());
         let mut sequence = Vec::new();
-        der::put(&mut sequence, der::SEQUENCE, &contents);
+        der::write(&mut sequence, der::SEQUENCE, &contents);
         Self { threshold: true, sha256: Sha256::digest(&sequence).into(), cost }
     }
 
     /// The DER encoding of the condition, as thresholds contain it.
     fn encode(&self) -> Vec<u8> {
         let mut contents = Vec::with_capacity(48);
-        der::put(&mut contents, der::PRIMITIVE_0, &self.sha256);
-        der::put_integer(&mut contents, der::PRIMITIVE_1, self.cost);
+        der::write(&mut contents, der::PRIMITIVE_0, &self.sha256);
+        der::write_integer(&mut contents, der::PRIMITIVE_1, self.cost);
         if self.threshold {
-            der::put(&mut contents, der::PRIMITIVE_2, &der::SUBTYPES_ED25519);
+            der::write(&mut contents, der::PRIMITIVE_2, &der::SUBTYPES_ED25519);
         }
         let mut out = Vec::with_capacity(contents.len() + 4);
         let tag = if self.threshold { der::THRESHOLD } else { der::ED25519 };
-        der::put(&mut out, tag, &contents);
+        der::write(&mut out, tag, &contents);
         out
     }
 

@@ -71,6 +71,9 @@ impl Credential {
 
     /// The member key for which it speaks.
     pub fn member_key(&self) -> PublicKey {
-        self.delegation.map_or_else(|| self.key.public(), |it| it.member_key)
+        match &self.delegation {
+            Some(delegation) => delegation.member_key,
+            None => self.key.public(),
+        }
     }
 }

@@ -14,7 +14,7 @@ use crate::{
     condition::{Condition, Fingerprint},
     federation::{Federation, FederationTip},
     genesis::Genesis,
-    ids::{OutputReference, PublicKey, TransactionId},
+    ids::{ChainId, OutputReference, PublicKey, TransactionId},
     limits::{AMOUNT_MAX, OUTPUTS_MAX, VALIDATORS_MAX, VOTING_POWER_TOTAL_MAX},
     protocol::Protocol,
     quorum::reaches_thirds,
@@ -34,7 +34,7 @@ const _: () = assert!(VOTING_POWER_TOTAL_MAX <= AMOUNT_MAX);
 pub struct Electorate {
     voters: Vec<Voter>,
     total: u64,
-    /// What elections change; `None` in protocol 1.
+    /// The record that elections change; `None` in protocol 1.
     federation: Option<Arc<Federation>>,
 }
 
@@ -54,7 +54,7 @@ impl Electorate {
         FederationTip::founded(genesis).electorate()
     }
 
-    /// The validators as voters. `federation` is what elections change.
+    /// The validators as voters. `federation` is the record that elections change.
     pub(crate) fn new(set: &ValidatorSet, federation: Option<Arc<Federation>>) -> Self {
         let voters = set.validators().iter().map(|validator| Voter {
             key: validator.member_key,
@@ -85,7 +85,7 @@ impl Electorate {
     }
 
     /// The chain; `None` in protocol 1.
-    pub(crate) fn chain(&self) -> Option<crate::ids::ChainId> {
+    pub(crate) fn chain(&self) -> Option<ChainId> {
         self.federation.as_ref().map(|federation| federation.set().chain())
     }
 
@@ -163,10 +163,10 @@ pub(crate) fn check_vote(
         return Ok(());
     }
     let election = vote.asset();
-    let mut left = 0;
+    let mut uncast = 0;
     let mut seen = Vec::with_capacity(electorate.voters.len());
-    for at in electorate.ballots(election) {
-        let row = match view.output(&at) {
+    for ballot in electorate.ballots(election) {
+        let row = match view.output(&ballot) {
             OutputState::Unspent(row) => row,
             OutputState::Spent(_) => continue,
             OutputState::Unknown => return Ok(()),
@@ -176,11 +176,11 @@ pub(crate) fn check_vote(
             // The asset is not an election, so this vote cannot conclude one.
             Some(_) | None => return Ok(()),
         }
-        if !vote.inputs().iter().any(|input| input.spends == Some(at)) {
-            left += row.amount;
+        if !vote.inputs().iter().any(|input| input.spends == Some(ballot)) {
+            uncast += row.amount;
         }
     }
-    let given = electorate.total - left;
+    let given = electorate.total - uncast;
     if reaches_thirds(given, electorate.total, 2) {
         return Err(Refusal::ConclusionUnsupported { election, given, total: electorate.total });
     }

@@ -145,18 +145,18 @@ impl<'a> Reader<'a> {
     pub fn u64(&mut self) -> Result<u64, DecodeError> {
         Ok(u64::from_be_bytes(self.array()?))
     }
-    /// Takes a length prefix (u32) of at most `most`, then that many bytes.
-    pub fn bytes(&mut self, most: usize) -> Result<&'a [u8], DecodeError> {
+    /// Takes a length prefix (u32) of at most `length_max`, then that many bytes.
+    pub fn bytes(&mut self, length_max: usize) -> Result<&'a [u8], DecodeError> {
         let length = self.u32()? as usize;
-        if length > most {
+        if length > length_max {
             return Err(self.malformed());
         }
         self.raw(length)
     }
-    /// Takes a count (u32) of at most `most`.
-    pub fn count(&mut self, most: usize) -> Result<usize, DecodeError> {
+    /// Takes a count (u32) of at most `count_max`.
+    pub fn count(&mut self, count_max: usize) -> Result<usize, DecodeError> {
         let count = self.u32()? as usize;
-        if count > most { Err(self.malformed()) } else { Ok(count) }
+        if count > count_max { Err(self.malformed()) } else { Ok(count) }
     }
     /// Whether all bytes were read.
     pub fn is_done(&self) -> bool {

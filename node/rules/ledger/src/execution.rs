@@ -207,7 +207,7 @@ impl BlockExecution {
         if ObserverChange::of(transaction).is_some() {
             let member = transaction.inputs()[0].owners_before[0];
             if self.changed_observers.contains(&member) {
-                return Err(ObserverChange::stale());
+                return Err(ObserverChange::stale_refusal());
             }
             self.changed_observers.push(member);
         }

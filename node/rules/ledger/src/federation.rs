@@ -48,8 +48,10 @@ pub use observers::{
 pub use registration::REGISTRATION_BLOCKS;
 pub use tip::{FederationTip, is_named};
 
-/// Domain tags of the record, and of its second part.
+/// Domain tag of the record.
 const TAG: &[u8] = b"cairn/federation/1";
+
+/// Domain tag of the second part of the record.
 const REST_TAG: &[u8] = b"cairn/elections/1";
 
 /// Maximum number of replaced consensus keys that are remembered; the oldest are forgotten.
@@ -57,40 +59,41 @@ const RETIRED_MAX: usize = 1024;
 
 /// What the federation knows of a validator beside its keys and power.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-struct Details {
+struct ValidatorDetails {
     /// Where its connections to other validators arrive, as host:port. Empty for the validators of
     /// the genesis, whose addresses are in the configuration of the others.
     address: String,
     /// The height at which it last registered a consensus key; 0 before the first time.
     registered: Height,
-    /// How often it has registered one.
+    /// How often it has registered a consensus key.
     registrations: u32,
 }
 
 /// A validator and its address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Member {
-    /// The validator.
+    /// The name, the keys and the voting power.
     pub validator: Validator,
     /// Where its connections to other validators arrive, as host:port; empty if only the
     /// configuration of the others has it.
     pub address: String,
 }
 
-/// The record.
+/// The record of a federation: all that its blocks have decided about the validators and the observers.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Federation {
     protocol: Protocol,
     set: Arc<ValidatorSet>,
     /// In the order of the set.
-    details: Vec<Details>,
+    details: Vec<ValidatorDetails>,
     elections: Vec<Election>,
     /// For each member that has proposed since an election last concluded: the height at which it has
     /// all of its [`PROPOSALS_AT_ONCE`] again. Empty before protocol 3.
     proposals_restored: BTreeMap<PublicKey, Height>,
     /// The observers. Empty before protocol 3.
     enrolments: Enrolments,
-    /// The last block that changed more than these three, under the rules of protocol 3 or later; or 0.
+    /// The last block that changed more than `elections`, `proposals_restored` and `enrolments`. It is 0 until a block
+    /// of protocol 3 or later does so.
     since: Height,
     /// The validator that the last change removed.
     left: Option<Member>,
@@ -98,16 +101,20 @@ pub struct Federation {
     retired: Vec<PublicKey>,
 }
 
+/// The effect of a block's transactions on the record.
+struct BlockEffect {
+    /// `None` if no transaction could change the record.
+    next: Option<Federation>,
+    concluded: Vec<Election>,
+}
+
 impl Federation {
     /// The record before the first block.
     pub fn founded(genesis: &Genesis) -> Self {
-        let details = vec![Details::default(); genesis.validators().len()];
-        let set = Arc::clone(genesis.set());
-        let protocol = genesis.rules();
         Self {
-            protocol,
-            set,
-            details,
+            protocol: genesis.rules(),
+            set: Arc::clone(genesis.set()),
+            details: vec![ValidatorDetails::default(); genesis.validators().len()],
             elections: Vec::new(),
             proposals_restored: BTreeMap::new(),
             enrolments: Enrolments::default(),
@@ -117,7 +124,7 @@ impl Federation {
         }
     }
 
-    /// The same record as after upgrades to a protocol.
+    /// The record that upgrades to `protocol` would leave.
     #[cfg(test)]
     pub(crate) fn upgraded_to(self, protocol: Protocol) -> Self {
         Self { protocol, ..self }
@@ -133,7 +140,7 @@ impl Federation {
         self.protocol
     }
 
-    /// The validators.
+    /// The validators that vote on the next block.
     pub fn set(&self) -> &Arc<ValidatorSet> {
         &self.set
     }
@@ -148,7 +155,8 @@ impl Federation {
 
     /// Whether the protocol, the validators and their addresses are the same.
     pub fn has_members_of(&self, other: &Self) -> bool {
-        (self.protocol, &self.set) == (other.protocol, &other.set)
+        self.protocol == other.protocol
+            && self.set == other.set
             && self.members().eq(other.members())
     }
 
@@ -173,11 +181,10 @@ impl Federation {
         let proposed = self.elections.iter().map(|election| &election.change);
         let mut guests: Vec<Member> = Vec::new();
         for member in self.left.iter().chain(proposed).filter(|member| member.validator.power > 0) {
-            let is_known = |key: PublicKey| {
-                let mut known = self.set.validators().iter().map(|it| it.member_key);
-                known.any(|it| it == key) || guests.iter().any(|it| it.validator.member_key == key)
-            };
-            if !is_known(member.validator.member_key) {
+            let key = member.validator.member_key;
+            let votes = self.set.validators().iter().any(|validator| validator.member_key == key);
+            let is_listed = guests.iter().any(|guest| guest.validator.member_key == key);
+            if !votes && !is_listed {
                 guests.push(member.clone());
             }
         }
@@ -202,7 +209,7 @@ impl Federation {
     /// block of the upgrade, and say that they are too old.
     pub fn encode_rest(&self) -> Vec<u8> {
         let mut writer = Writer::tagged(REST_TAG);
-        for Details { address, registered, registrations } in &self.details {
+        for ValidatorDetails { address, registered, registrations } in &self.details {
             writer.bytes(address.as_bytes()).u64(registered.0).u32(*registrations);
         }
         self.write_elections(&mut writer);
@@ -210,18 +217,19 @@ impl Federation {
         if let Some(left) = &self.left {
             write_member(&mut writer, left);
         }
-        writer.u32(count(self.retired.len()));
+        writer.u32(length_u32(self.retired.len()));
         for key in &self.retired {
             writer.raw(&key.0);
         }
         if self.protocol != Protocol::V2 {
             writer.u16(self.protocol.number());
         }
-        if self.since > Height(0)
+        let has_fields_of_protocol_3 = self.since > Height(0)
             || !self.proposals_restored.is_empty()
-            || !self.enrolments.is_empty()
-        {
-            self.write_tallies(writer.u64(self.since.0));
+            || !self.enrolments.is_empty();
+        if has_fields_of_protocol_3 {
+            writer.u64(self.since.0);
+            self.write_tallies(&mut writer);
             self.enrolments.write(&mut writer);
         }
         writer.finish()
@@ -234,7 +242,10 @@ impl Federation {
         height: Height,
         committed: impl IntoIterator<Item = &'a Parsed>,
     ) -> Option<Self> {
-        let mut next = self.take_all(height, committed).0.filter(|next| next != self)?;
+        let mut next = self.apply_block(height, committed).next?;
+        if next == *self {
+            return None;
+        }
         if self.protocol.skips_ended_elections() && !next.differs_only_in_elections(self) {
             next.since = height;
         }
@@ -248,55 +259,59 @@ impl Federation {
     /// # Errors
     /// Why a validator should not accept it.
     pub fn admits(&self, height: Height, transaction: &Parsed) -> Result<(), Refusal> {
-        if !self.protocol.changes_validators() || !self.concerns(transaction) {
+        if !self.protocol.changes_validators() || !self.may_be_changed_by(transaction) {
             return Ok(());
         }
         match transaction.operation() {
-            Operation::ValidatorElection => self.admits_election(height, transaction),
+            Operation::ValidatorElection => self.check_admission_of_election(height, transaction),
             Operation::Create => {
                 self.check_enrolment_rate(height, transaction)?;
-                self.admits_registration(transaction)
+                self.check_admission_of_registration(transaction)
             }
             Operation::Vote | Operation::Transfer | Operation::ChainMigrationElection => Ok(()),
         }
     }
 
-    /// The elections that conclude in such a block, with their final votes.
+    /// The elections that these committed transactions conclude in the block at `height`, with their final votes.
     pub fn concluded<'a>(
         &self,
         height: Height,
         committed: impl IntoIterator<Item = &'a Parsed>,
     ) -> Vec<Election> {
-        self.take_all(height, committed).1
+        self.apply_block(height, committed).concluded
     }
 
-    fn take_all<'a>(
+    fn apply_block<'a>(
         &self,
         height: Height,
         committed: impl IntoIterator<Item = &'a Parsed>,
-    ) -> (Option<Self>, Vec<Election>) {
-        let mut next = None;
+    ) -> BlockEffect {
+        let mut next: Option<Self> = None;
         let mut concluded = Vec::new();
         for transaction in committed {
-            if self.concerns(transaction) {
+            if self.may_be_changed_by(transaction) {
                 let next = next.get_or_insert_with(|| self.clone());
-                concluded.extend(next.take(height, transaction, self));
+                concluded.extend(next.apply(height, transaction, self));
             }
         }
-        if let Some(next) = next.as_mut().filter(|_| !concluded.is_empty()) {
+        if !concluded.is_empty()
+            && let Some(next) = &mut next
+        {
             next.mark_orphaned_observers();
         }
-        (next, concluded)
+        BlockEffect { next, concluded }
     }
 
-    /// The record after a recovery: each member registers its consensus key, however early.
-    fn recovered<'a>(
+    /// The record after a recovery, in which each member may register a consensus key without waiting.
+    fn after_recovery<'a>(
         &self,
         height: Height,
         committed: impl IntoIterator<Item = &'a Parsed>,
     ) -> Self {
         let mut next = self.clone();
-        next.details.iter_mut().for_each(|details| details.registrations = 0);
+        for details in &mut next.details {
+            details.registrations = 0;
+        }
         if self.protocol.skips_ended_elections() {
             next.since = height;
         }
@@ -310,42 +325,47 @@ impl Federation {
 
     /// Whether a transaction may change the record. Most do not, which is found without parsing them
     /// again.
-    fn concerns(&self, transaction: &Parsed) -> bool {
+    fn may_be_changed_by(&self, transaction: &Parsed) -> bool {
         match transaction.operation() {
             Operation::ValidatorElection | Operation::Vote => true,
-            Operation::Create => self.issuer(transaction).is_some(),
+            Operation::Create => self.signer_index(transaction).is_some(),
             Operation::Transfer | Operation::ChainMigrationElection => false,
         }
     }
 
-    /// The index of the validator whose member key alone has signed a transaction that spends
-    /// nothing.
-    fn issuer(&self, transaction: &Parsed) -> Option<usize> {
+    /// The index of the validator whose member key alone is the owner of the only input of a transaction.
+    fn signer_index(&self, transaction: &Parsed) -> Option<usize> {
         let [input] = transaction.inputs() else { return None };
         let [owner] = input.owners_before.as_slice() else { return None };
-        self.set.validators().iter().position(|it| it.member_key == *owner)
+        self.set.validators().iter().position(|validator| validator.member_key == *owner)
     }
 
-    /// `before` is the record at the beginning of the block, for which its elections and votes were
-    /// checked. Returns the election that the transaction concludes.
-    fn take(&mut self, height: Height, transaction: &Parsed, before: &Self) -> Option<Election> {
+    /// The validator at [`Self::signer_index`].
+    fn signer(&self, transaction: &Parsed) -> Option<&Validator> {
+        Some(&self.set.validators()[self.signer_index(transaction)?])
+    }
+
+    /// Applies a committed transaction, and returns the election that it concludes. `before` is the record at the
+    /// beginning of the block, against which its elections and votes were checked.
+    fn apply(&mut self, height: Height, transaction: &Parsed, before: &Self) -> Option<Election> {
         if transaction.operation() == Operation::Create
             && let Some(upgrade) = Upgrade::from_transaction(transaction)
             && before.protocol().checked_add(1) == Some(upgrade.protocol)
             && upgrade.check(&self.set).is_ok()
         {
             self.protocol = Protocol::of(upgrade.protocol);
-            // They were proposed under other rules.
+            // The open elections were proposed under other rules.
             self.elections.clear();
         }
         if !before.protocol.changes_validators() {
             return None;
         }
         self.change_observers(height, transaction, before);
-        let is_open = self.electorate_is(&before.set) && self.protocol == before.protocol;
+        // After an election or an upgrade has concluded, the block's further proposals and votes are outdated.
+        let is_current = self.has_electorate_of(&before.set) && self.protocol == before.protocol;
         match transaction.operation() {
-            Operation::ValidatorElection if is_open => self.open(height, transaction),
-            Operation::Vote if is_open => return self.count(transaction),
+            Operation::ValidatorElection if is_current => self.open_election(height, transaction),
+            Operation::Vote if is_current => return self.count_vote(transaction),
             Operation::Create if !self.is_only_for_recovery(transaction, before.protocol) => {
                 self.register(height, transaction, before.protocol);
             }
@@ -359,9 +379,12 @@ impl Federation {
     }
 
     /// Whether these validators have the same votes in elections as the current ones.
-    fn electorate_is(&self, voters: &ValidatorSet) -> bool {
+    fn has_electorate_of(&self, voters: &ValidatorSet) -> bool {
         let votes = |set: &ValidatorSet| -> Vec<_> {
-            set.validators().iter().map(|it| (it.member_key, it.power)).collect()
+            set.validators()
+                .iter()
+                .map(|validator| (validator.member_key, validator.power))
+                .collect()
         };
         votes(&self.set) == votes(voters)
     }
@@ -369,10 +392,6 @@ impl Federation {
     fn check_chain(&self, named: Option<ChainId>) -> Result<(), Refusal> {
         let chain = self.set.chain();
         if named == Some(chain) { Ok(()) } else { Err(Refusal::ChainMismatch(chain)) }
-    }
-
-    fn set_of(&self, validators: Vec<Validator>) -> Result<Arc<ValidatorSet>, String> {
-        self.set.with(validators).map(Arc::new)
     }
 
     fn retire(&mut self, key: PublicKey) {
@@ -388,7 +407,7 @@ pub fn hash_of_parts(set: Hash, rest: Hash) -> Hash {
     Hash(Sha256::new().chain_update(TAG).chain_update(set.0).chain_update(rest.0).finalize().into())
 }
 
-fn count(length: usize) -> u32 {
+fn length_u32(length: usize) -> u32 {
     u32::try_from(length).expect("limits keep every list far below 2^32")
 }
 

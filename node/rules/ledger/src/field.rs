@@ -225,6 +225,11 @@ impl<'f> Field<'f> {
         let key = self.value.as_str().and_then(|text| text.parse().ok());
         key.ok_or_else(|| self.must_be("a public key in base58"))
     }
+
+    /// Reads an array of different public keys.
+    pub(crate) fn keys(&self, count_max: usize) -> Result<Vec<PublicKey>, Refusal> {
+        self.list(count_max, |element| element.key())
+    }
 }
 
 /// `names` if a protocol has them, and otherwise no names. It makes the lists for [`Field::only_of`].

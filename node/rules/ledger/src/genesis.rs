@@ -105,7 +105,7 @@ impl Genesis {
     ) -> Result<Self, GenesisError> {
         Self::of_protocol(1, name, salt, validators)
     }
-    /// The same for a chain that begins with any of [`PROTOCOLS`]. From protocol 5 on, only the second half of
+    /// Like [`Self::new`], for a chain that begins with any of [`PROTOCOLS`]. From protocol 5 on, only the second half of
     /// the salt is kept.
     pub fn of_protocol(
         protocol: u16,
@@ -114,13 +114,13 @@ impl Genesis {
         validators: Vec<Validator>,
     ) -> Result<Self, GenesisError> {
         if protocol <= *FORMATS.end() {
-            return Self::of_record(protocol, name, salt, validators);
+            return Self::from_record(protocol, name, salt, validators);
         }
         let beginning = [SALT_TAG, &protocol.to_be_bytes()].concat();
         salt[..beginning.len()].copy_from_slice(&beginning);
-        Self::of_record(FORMAT_OF_LATER_PROTOCOLS, name, salt, validators)
+        Self::from_record(FORMAT_OF_LATER_PROTOCOLS, name, salt, validators)
     }
-    fn of_record(
+    fn from_record(
         format: u16,
         name: String,
         salt: [u8; 16],
@@ -142,14 +142,15 @@ impl Genesis {
         }
         check_name(&name)?;
         let founders = validators.len();
+        // The id of the chain is a hash over the sorted validators, so a first set only checks and sorts them.
         let sorted = ValidatorSet::new(ChainId::default(), founders, validators);
         let validators = sorted.map_err(GenesisError::Invalid)?.validators().to_vec();
         let chain = ChainId(Sha256::digest(encode(format, &name, &salt, &validators)).into());
         let set = ValidatorSet::new(chain, founders, validators).map_err(GenesisError::Invalid)?;
         Ok(Self { format, protocol, name, salt, set: Arc::new(set) })
     }
-    /// The same chain as validators run it that do not look for a protocol in the salt. `None` if that makes no
-    /// difference. Its file says so in the field `protocol`.
+    /// The genesis as an earlier program reads it, which does not look for a protocol in the salt. The file of the
+    /// result has that protocol in the field `protocol`. `None` if the salt names no protocol.
     pub fn without_later_protocol(&self) -> Option<Self> {
         (self.protocol != self.format).then(|| Self { protocol: self.format, ..self.clone() })
     }
@@ -178,7 +179,7 @@ impl Genesis {
         if hex::decode_to_slice(&salt, &mut salt_bytes).is_err() {
             return invalid("salt is not 16 bytes: 32 hexadecimal digits are".to_owned());
         }
-        let mut genesis = Self::of_record(format, name, salt_bytes, validators)?;
+        let mut genesis = Self::from_record(format, name, salt_bytes, validators)?;
         match protocol {
             None => {}
             Some(protocol) if protocol == format => genesis.protocol = protocol,
@@ -195,10 +196,11 @@ impl Genesis {
     }
     /// The genesis file: indented JSON that ends in a newline.
     pub fn to_json(&self) -> String {
-        let later = later_protocol(self.format, &self.salt);
+        let ignores_salt =
+            later_protocol(self.format, &self.salt).is_some_and(|later| later != self.protocol);
         let file = GenesisFile {
             format: self.format,
-            protocol: later.is_some_and(|it| it != self.protocol).then_some(self.protocol),
+            protocol: ignores_salt.then_some(self.protocol),
             name: self.name.clone(),
             salt: hex::encode(self.salt),
             chain_id: Some(self.chain()),
@@ -228,8 +230,8 @@ impl Genesis {
     }
 }
 
-fn invalid<T>(what: String) -> Result<T, GenesisError> {
-    Err(GenesisError::Invalid(what))
+fn invalid<T>(message: String) -> Result<T, GenesisError> {
+    Err(GenesisError::Invalid(message))
 }
 
 /// The protocol that a salt names.

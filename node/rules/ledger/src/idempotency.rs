@@ -42,23 +42,25 @@ impl IdempotencyKey {
         self.add_with(None, metadata)
     }
 
-    /// The same with the hash of a request, by which a client can recognise its own payment. The rules do
+    /// Like [`Self::add_to`], with the hash of a request, by which a client can recognise its own payment. The rules do
     /// not compare it.
     #[doc(hidden)]
     pub fn add_with(&self, request: Option<&str>, metadata: &str) -> String {
         let Self { payer, hash } = self;
-        let request =
-            request.map(|it| format!(r#","request":"{}""#, Hash(Sha256::digest(it).into())));
-        let fields = format!(r#""key":"{hash}","payer":"{payer}"{}"#, request.unwrap_or_default());
+        let mut fields = format!(r#""key":"{hash}","payer":"{payer}""#);
+        if let Some(request) = request {
+            fields += &format!(r#","request":"{}""#, Hash(Sha256::digest(request).into()));
+        }
         let members = format!(r#"{{"idempotency":{{{fields}}}}}"#);
         if metadata.contains(RESERVED)
             && let Ok(merged) = terms::add_members(metadata, &members)
         {
             return merged;
         }
+        // The caller's text stays as it is, after the new member.
         let member = format!(r#""{RESERVED}":{members}"#);
         match metadata.trim_start().strip_prefix('{') {
-            Some(members) => format!("{{{member},{members}"),
+            Some(rest) => format!("{{{member},{rest}"),
             None => format!("{{{member}}}"),
         }
     }

@@ -88,9 +88,10 @@ fn write_hash(bytes: &[u8; 32], f: &mut fmt::Formatter<'_>) -> fmt::Result {
 /// Decodes 64 hexadecimal digits. It does not branch on them, because a processor cannot predict a hash.
 fn read_hash(text: &str) -> Option<[u8; 32]> {
     let digits: &[u8; 64] = text.as_bytes().try_into().ok()?;
-    let value = |at: usize| (digits[at] & 15) + 9 * (digits[at] >> 6);
+    // Only a letter has bit 6, and the low four bits of `a` to `f` are 1 to 6.
+    let value = |index: usize| (digits[index] & 15) + 9 * (digits[index] >> 6);
     let is_valid = digits.iter().fold(true, |all, digit| all & digit.is_ascii_hexdigit());
-    is_valid.then(|| std::array::from_fn(|at| value(2 * at) << 4 | value(2 * at + 1)))
+    is_valid.then(|| std::array::from_fn(|byte| value(2 * byte) << 4 | value(2 * byte + 1)))
 }
 
 /// The base58 form of 32 bytes, as in keys.

@@ -113,8 +113,9 @@ pub fn member<'v, 'a>(members: &'v [(Text<'a>, Value<'a>)], key: &str) -> Option
     if members.len() <= LINEAR_SEARCH_MAX {
         return members.iter().find_map(|(name, value)| (name == key).then_some(value));
     }
-    let at = members.binary_search_by(|(name, _)| name.as_bytes().cmp(key.as_bytes())).ok()?;
-    Some(&members[at].1)
+    let index = members.binary_search_by(|(name, _)| name.as_bytes().cmp(key.as_bytes())).ok()?;
+    let (_, value) = &members[index];
+    Some(value)
 }
 
 /// Whether Python reads this number as a float rather than as an integer.
@@ -123,10 +124,10 @@ pub fn is_float(number: &str) -> bool {
     number.bytes().any(|byte| matches!(byte, b'.' | b'e' | b'E'))
 }
 
-/// The longest prefix of `text` that has at most `most` bytes and ends at a character boundary.
+/// The longest prefix of `text` that has at most `bytes_max` bytes and ends at a character boundary.
 #[inline]
-pub fn truncated(text: &str, most: usize) -> &str {
-    let mut end = text.len().min(most);
+pub fn truncated(text: &str, bytes_max: usize) -> &str {
+    let mut end = text.len().min(bytes_max);
     while !text.is_char_boundary(end) {
         end -= 1;
     }

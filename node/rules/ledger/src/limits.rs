@@ -28,14 +28,15 @@ pub const GROUP_MEMBERS_MAX: usize = 16;
 /// the registry costs as much as the inputs of the largest transaction.
 pub const DECLARATION_BYTES_MAX: usize = 32 * INPUTS_MAX;
 
-/// The same for a class from protocol 4 on. Its delivery to a shard, with a certificate of up to 64 validators, still fits
-/// a transaction.
+/// Maximum size of the canonical `asset.data` of a class from protocol 4 on, in bytes. Its delivery to a shard, with a
+/// certificate of up to 64 validators, still fits a transaction.
 pub const CLASS_BYTES_MAX: usize = 32 * 1024;
 
-/// The steps that the check of any value against a schema may take before protocol 5, by the count of that time.
+/// The steps that the check of any value against a schema may take before protocol 5. Those protocols count steps in
+/// their own way.
 pub const SCHEMA_STEPS_BASE: usize = 10_000;
 
-/// The further steps for each byte of the value.
+/// The steps that such a check may take for each byte of the value, beyond [`SCHEMA_STEPS_BASE`].
 pub const SCHEMA_STEPS_PER_BYTE: usize = 50;
 
 /// Maximum steps of one check against a schema. A value of the maximum size has 45 for each byte.

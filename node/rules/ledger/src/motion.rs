@@ -66,10 +66,11 @@ impl Motion {
     }
 
     pub(crate) fn read(field: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
-        if let Some(name) = field.get("replace_authority").filter(|_| rules.has_living_registers())
+        if rules.has_living_registers()
+            && let Some(name) = field.get("replace_authority")
         {
             field.only(&["replace_authority", "keys", "threshold"])?;
-            let keys = field.required("keys")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
+            let keys = field.required("keys")?.keys(CONDITION_KEYS_MAX)?;
             check_keys(&keys)?;
             let threshold = field.required("threshold")?.integer(1..=keys.len())?;
             return Ok(Self::replace_authority(class::read_name(name)?, keys, threshold));
@@ -104,7 +105,7 @@ impl Motion {
     pub fn vote(&self, chain: ChainId, member: &dyn Sign) -> Result<Vec<u8>, BuildError> {
         let about = Some(Subject::Key(member.public()));
         let data = serde_json::json!({ "title": format!("Vote to {self}") }).to_string();
-        self.signed(&data, &Terms { chain: Some(chain), about, ..Terms::default() }, member)
+        self.sign(&data, &Terms { chain: Some(chain), about, ..Terms::default() }, member)
     }
 
     /// Builds and signs the declaration that carries it out. `version` is the JSON of the class or of the link.
@@ -115,16 +116,19 @@ impl Motion {
         version: &str,
         member: &dyn Sign,
     ) -> Result<Vec<u8>, BuildError> {
-        let (kind, data) = match self {
+        match self {
             Self::CloseClass { .. } | Self::ReplaceAuthority { .. } => {
-                (Declares::Class, version.to_owned())
+                self.sign(version, &Terms::declaring(Declares::Class, chain), member)
             }
-            Self::FreezeLink { .. } => (Declares::Link, format!(r#"{{"link":{version}}}"#)),
-        };
-        self.signed(&data, &Terms::declaring(kind, chain), member)
+            Self::FreezeLink { .. } => {
+                let data = format!(r#"{{"link":{version}}}"#);
+                self.sign(&data, &Terms::declaring(Declares::Link, chain), member)
+            }
+        }
     }
 
-    fn signed(&self, data: &str, terms: &Terms, key: &dyn Sign) -> Result<Vec<u8>, BuildError> {
+    /// Builds and signs a statement that has the term `motion` beside `terms`.
+    fn sign(&self, data: &str, terms: &Terms, key: &dyn Sign) -> Result<Vec<u8>, BuildError> {
         let term = format!(r#"{{"motion":{}}}"#, self.to_json());
         build::statement(data, &add_members(&terms.add_to("null")?, &term)?, key)
     }

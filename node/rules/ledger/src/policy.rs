@@ -38,9 +38,10 @@ impl Policy {
     pub(crate) fn read(data: &Value<'_>) -> Result<Self, Refusal> {
         let data = Field::root(data, "asset.data");
         data.only(&["number", "classes_only", "class_makers"])?;
-        let mut class_makers =
-            data.optional("class_makers", |it| it.list(CLASS_KEYS_MAX, |it| it.key()))?;
-        class_makers.iter_mut().for_each(|keys| keys.sort_unstable());
+        let mut class_makers = data.optional("class_makers", |keys| keys.keys(CLASS_KEYS_MAX))?;
+        if let Some(keys) = &mut class_makers {
+            keys.sort_unstable();
+        }
         Ok(Self {
             number: data.required("number")?.integer(1..=u32::MAX - 1)?,
             classes_only: data.required("classes_only")?.boolean()?,
@@ -51,28 +52,25 @@ impl Policy {
     /// Its `asset.data`, which is the same in any order of the keys.
     pub fn to_json(&self) -> String {
         let mut sorted = self.clone();
-        sorted.class_makers.iter_mut().for_each(|keys| keys.sort_unstable());
+        if let Some(keys) = &mut sorted.class_makers {
+            keys.sort_unstable();
+        }
         serde_json::to_string(&sorted).expect("all names are texts")
     }
 
     /// Builds and signs the vote of a member.
     #[doc(hidden)]
     pub fn vote(&self, chain: ChainId, member: &dyn Sign) -> Result<Vec<u8>, BuildError> {
-        self.signed(Declares::PolicyVote, chain, member)
+        self.sign(Declares::PolicyVote, chain, member)
     }
 
     /// Builds and signs the declaration that puts it in force.
     #[doc(hidden)]
     pub fn declaration(&self, chain: ChainId, signer: &dyn Sign) -> Result<Vec<u8>, BuildError> {
-        self.signed(Declares::Policy, chain, signer)
+        self.sign(Declares::Policy, chain, signer)
     }
 
-    fn signed(
-        &self,
-        kind: Declares,
-        chain: ChainId,
-        key: &dyn Sign,
-    ) -> Result<Vec<u8>, BuildError> {
+    fn sign(&self, kind: Declares, chain: ChainId, key: &dyn Sign) -> Result<Vec<u8>, BuildError> {
         build::statement(&self.to_json(), &Terms::declaring(kind, chain).add_to("null")?, key)
     }
 }

@@ -37,7 +37,7 @@ pub fn is_recovery(header: &Header) -> bool {
     header.federation.as_ref().is_some_and(|link| link.extension == MARK)
 }
 
-/// Why a chain cannot be recovered like this.
+/// Why a recovery, or its document, is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum RecoveryError {
     /// Too few consensus keys are replaced: in protocol 2 those that stay must be no quorum, and later
@@ -68,16 +68,16 @@ impl From<DecodeError> for RecoveryError {
     }
 }
 
-/// Whether a recovery replaces enough consensus keys. One is enough to end the epoch, and with it an
+/// Checks that a recovery replaces enough consensus keys. From protocol 3 on, one is enough to end the epoch, and with it an
 /// ordered log that is stuck.
 pub(crate) fn check(
     rules: Protocol,
     before: &ValidatorSet,
     after: &ValidatorSet,
 ) -> Result<(), RecoveryError> {
-    let both = before.validators().iter().zip(after.validators());
-    let kept = both.filter(|(old, new)| old.consensus_key == new.consensus_key);
-    let kept = kept.map(|(old, _)| old.power).sum();
+    let pairs = before.validators().iter().zip(after.validators());
+    let unchanged = pairs.filter(|(old, new)| old.consensus_key == new.consensus_key);
+    let kept = unchanged.map(|(old, _)| old.power).sum();
     let total = before.total_power();
     let keeps_too_many =
         if rules.recovers_with_kept_keys() { kept == total } else { is_quorum(kept, total) };

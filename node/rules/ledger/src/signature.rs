@@ -59,7 +59,7 @@ struct Equation {
 
 impl Equation {
     /// `None` when `s` is not canonical; the signature is invalid then.
-    fn of(claim: &Claim<'_>) -> Option<Self> {
+    fn new(claim: &Claim<'_>) -> Option<Self> {
         let (r_bytes, s_bytes) = claim.signature.split_first_chunk::<32>()?;
         let s_bytes: [u8; 32] = s_bytes.try_into().ok()?;
         let s = Option::<Scalar>::from(Scalar::from_canonical_bytes(s_bytes))?;
@@ -90,29 +90,30 @@ impl Equation {
 /// Whether the signature is valid by ZIP-215.
 #[doc(hidden)]
 pub fn holds(claim: &Claim<'_>) -> bool {
-    Equation::of(claim).is_some_and(|equation| equation.holds())
+    Equation::new(claim).is_some_and(|equation| equation.holds())
 }
 
 /// Verifies many signatures; each result equals that of [`holds`]. Takes less than half the time
 /// when all are valid. A batch can only accept: each rejection comes from the single check.
 #[doc(hidden)]
 pub fn all_hold(claims: &[Claim<'_>]) -> Vec<bool> {
-    let mut answers = vec![false; claims.len()];
+    let mut verdicts = vec![false; claims.len()];
+    // Each equation has the index of its claim. A claim without an equation is invalid.
     let equations: Vec<(usize, Equation)> = claims
         .iter()
         .enumerate()
-        .filter_map(|(at, claim)| Some((at, Equation::of(claim)?)))
+        .filter_map(|(index, claim)| Some((index, Equation::new(claim)?)))
         .collect();
     for large in equations.chunks(LARGE_BATCH) {
-        let all = large.len() > SMALL_BATCH && batch_holds(large);
+        let large_holds = large.len() > SMALL_BATCH && batch_holds(large);
         for small in large.chunks(SMALL_BATCH) {
-            let all = all || small.len() > 1 && batch_holds(small);
-            for (at, equation) in small {
-                answers[*at] = all || equation.holds();
+            let small_holds = large_holds || (small.len() > 1 && batch_holds(small));
+            for (index, equation) in small {
+                verdicts[*index] = small_holds || equation.holds();
             }
         }
     }
-    answers
+    verdicts
 }
 
 /// Whether a random linear combination of the equations holds. If all are valid, it always does; if
@@ -127,20 +128,23 @@ fn batch_holds(equations: &[(usize, Equation)]) -> bool {
     portable_sum(equations, &terms).is_some_and(|sum| sum.is_small_order())
 }
 
-/// The terms of the linear combination: the base point, each R, then each distinct key once.
+/// The terms of the linear combination `Σ z·(R + k·A − s·B)`, in which each equation has its own coefficient `z`. The
+/// terms are the base point B, each R, then each distinct key A once.
 fn combination(equations: &[(usize, Equation)]) -> Vec<Term> {
     let coefficients = coefficients(equations);
     let mut terms = Vec::with_capacity(2 * equations.len() + 1);
     terms.push((Scalar::ZERO, ED25519_BASEPOINT_COMPRESSED));
     terms.extend(coefficients.iter().zip(equations).map(|(z, (_, equation))| (*z, equation.r)));
-    let mut by_key = HashMap::with_capacity(equations.len());
+    let mut term_of_key = HashMap::with_capacity(equations.len());
     for (z, (_, equation)) in coefficients.iter().zip(equations) {
-        let at = *by_key.entry(&equation.key).or_insert_with(|| {
+        let index = *term_of_key.entry(&equation.key).or_insert_with(|| {
             terms.push((Scalar::ZERO, CompressedEdwardsY(equation.key.0)));
             terms.len() - 1
         });
-        terms[at].0 += z * equation.k;
-        terms[0].0 -= z * equation.s;
+        let (key_scalar, _) = &mut terms[index];
+        *key_scalar += z * equation.k;
+        let (base_scalar, _) = &mut terms[0];
+        *base_scalar -= z * equation.s;
     }
     terms
 }
@@ -158,8 +162,10 @@ fn portable_sum(equations: &[(usize, Equation)], terms: &[Term]) -> Option<Edwar
 /// can be chosen to fit them, and no random numbers are needed.
 fn coefficients(equations: &[(usize, Equation)]) -> Vec<Scalar> {
     // `k` is a hash over R, A and the message. BLAKE3 is fastest with all bytes in one call.
-    let scalars: Vec<_> =
-        equations.iter().map(|(_, it)| [it.k.to_bytes(), it.s.to_bytes()]).collect();
+    let scalars: Vec<_> = equations
+        .iter()
+        .map(|(_, equation)| [equation.k.to_bytes(), equation.s.to_bytes()])
+        .collect();
     let mut numbers = vec![[0; 16]; equations.len()];
     blake3::Hasher::new_derive_key("cairn ledger: ed25519 batch coefficients v1")
         .update(scalars.as_flattened().as_flattened())
@@ -191,7 +197,7 @@ fn has_canonical_y(key: &PublicKey) -> bool {
 
 /// A private key as the builders of a member's statements use it. It may be outside this process.
 pub trait Sign {
-    /// The public key.
+    /// The key that verifies its signatures.
     fn public(&self) -> PublicKey;
 
     /// Signs a message.
@@ -227,7 +233,7 @@ pub struct SigningKey {
     key: ed25519_dalek::SigningKey,
     /// Changes all signatures; see [`SigningKey::with_entropy`].
     entropy: Option<[u8; 32]>,
-    /// If it is there, it signs, and `key` is only a secret that was derived from it.
+    /// An external signer makes all signatures. `key` is then only a secret that was derived from one of them.
     external: Option<External>,
 }
 
@@ -243,14 +249,15 @@ impl SigningKey {
         self.key.to_bytes()
     }
 
-    /// The public key.
+    /// The key that verifies its signatures.
     pub fn public(&self) -> PublicKey {
-        self.external
-            .as_ref()
-            .map_or(PublicKey(self.key.verifying_key().to_bytes()), |it| it.public)
+        match &self.external {
+            Some(external) => external.public,
+            None => PublicKey(self.key.verifying_key().to_bytes()),
+        }
     }
 
-    /// The same key, whose signatures also depend on `entropy`. A transaction's id covers its
+    /// A copy of the key whose signatures also depend on `entropy`. A transaction's id covers its
     /// signatures, so with other entropy the same content becomes another transaction.
     #[must_use]
     pub fn with_entropy(&self, entropy: [u8; 32]) -> Self {

@@ -48,13 +48,14 @@ impl<'t, T: Iterator<Item = &'t [u8]>> PendingText<'_, 't, T> {
         loop {
             let filled = self.sponge.filled;
             if let (0, Some((block, rest))) = (filled, self.rest.split_first_chunk::<RATE>()) {
-                mix_words(state, block.as_chunks().0);
+                xor_words(state, block.as_chunks().0);
                 self.rest = rest;
                 return true;
             }
-            let (now, rest) = self.rest.split_at(self.rest.len().min(RATE - filled));
-            mix(state, filled, now);
-            (self.sponge.filled, self.rest) = (filled + now.len(), rest);
+            let (fitting, rest) = self.rest.split_at(self.rest.len().min(RATE - filled));
+            xor(state, filled, fitting);
+            self.sponge.filled = filled + fitting.len();
+            self.rest = rest;
             if self.sponge.filled == RATE {
                 self.sponge.filled = 0;
                 return true;
@@ -66,22 +67,23 @@ impl<'t, T: Iterator<Item = &'t [u8]>> PendingText<'_, 't, T> {
 }
 
 /// XORs bytes into a state, starting at byte `from`.
-fn mix(state: &mut State1600, from: usize, bytes: &[u8]) {
-    let (begun, bytes) = bytes.split_at(bytes.len().min(from.next_multiple_of(8) - from));
+fn xor(state: &mut State1600, from: usize, bytes: &[u8]) {
+    // The head completes a lane that earlier bytes have begun.
+    let (head, bytes) = bytes.split_at(bytes.len().min(from.next_multiple_of(8) - from));
     let word = |bytes: &[u8]| bytes.iter().rfold(0, |word, byte| word << 8 | u64::from(*byte));
-    if !begun.is_empty() {
-        state[from / 8] ^= word(begun) << (from % 8 * 8);
+    if !head.is_empty() {
+        state[from / 8] ^= word(head) << (from % 8 * 8);
     }
     let state = &mut state[from.div_ceil(8)..];
     let (whole, last) = bytes.as_chunks();
-    mix_words(state, whole);
+    xor_words(state, whole);
     if !last.is_empty() {
         state[whole.len()] ^= word(last);
     }
 }
 
 #[inline]
-fn mix_words(lanes: &mut [u64], words: &[[u8; 8]]) {
+fn xor_words(lanes: &mut [u64], words: &[[u8; 8]]) {
     for (lane, word) in lanes.iter_mut().zip(words) {
         *lane ^= u64::from_le_bytes(*word);
     }
@@ -123,20 +125,21 @@ where
         let permute_all = B::get_par_f1600();
         let mut texts = self.0;
         let mut states = ParState1600::<B>::default();
-        let mut under_way: Vec<Option<PendingText<'s, 't, T>>> =
-            states.iter().map(|_| None).collect();
+        // Each of the parallel states has a slot for the text that it absorbs.
+        let mut slots: Vec<Option<PendingText<'s, 't, T>>> = states.iter().map(|_| None).collect();
         loop {
-            for (state, place) in states.iter_mut().zip(&mut under_way) {
-                while place.as_mut().is_none_or(|text| !text.fill(state)) {
-                    if let Some(done) = place.take() {
+            // Fill a block in each state. When a text ends, the next one takes its slot.
+            for (state, slot) in states.iter_mut().zip(&mut slots) {
+                while slot.as_mut().is_none_or(|text| !text.fill(state)) {
+                    if let Some(done) = slot.take() {
                         done.sponge.state = *state;
                     }
-                    *place = texts.next();
-                    let Some(next) = place else { break };
+                    *slot = texts.next();
+                    let Some(next) = slot else { break };
                     *state = next.sponge.state;
                 }
             }
-            let mut full = states.iter_mut().zip(&under_way).filter(|(_, place)| place.is_some());
+            let mut full = states.iter_mut().zip(&slots).filter(|(_, slot)| slot.is_some());
             match (full.next(), full.next()) {
                 (None, _) => return,
                 (Some((state, _)), None) => permute(state),

@@ -36,7 +36,7 @@ pub struct Trust {
 /// A block of the chain, and the validators after it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Checkpoint {
-    /// The block.
+    /// The height and the id of the block.
     pub block: BlockReference,
     /// The validators that vote on the next block.
     pub validators: Arc<ValidatorSet>,
@@ -91,19 +91,20 @@ impl Trust {
     /// [`TrustError::Invalid`], with the field.
     pub fn from_json(text: &str) -> Result<Self, TrustError> {
         let invalid = |why: &dyn std::fmt::Display| TrustError::Invalid(why.to_string());
-        let genesis = |text| Genesis::from_json(text).map(Arc::new).map_err(|it| invalid(&it));
+        let read_genesis =
+            |text| Genesis::from_json(text).map(Arc::new).map_err(|error| invalid(&error));
         if !is_trust_file(text) {
-            return genesis(text).map(Self::of);
+            return read_genesis(text).map(Self::of);
         }
         let file: TrustFile<&RawValue> = serde_json::from_str(text)
             .map_err(|error| invalid(&format!("not a trust file: {error}")))?;
         if file.format != FORMAT {
             return Err(invalid(&"its format is that of a later version"));
         }
-        if !file.recoveries.is_sorted_by(|a, b| a.height < b.height) {
+        if !file.recoveries.is_sorted_by(|earlier, later| earlier.height < later.height) {
             return Err(invalid(&"recoveries must be in the order of the chain, each once"));
         }
-        let mut trust = Self::of(genesis(file.genesis.get())?);
+        let mut trust = Self::of(read_genesis(file.genesis.get())?);
         trust.recoveries = file.recoveries;
         if let Some(CheckpointField { height, block_id, validators }) = file.checkpoint {
             let validators = trust.genesis.set().with(validators);
@@ -126,11 +127,12 @@ impl Trust {
             .as_object_mut()
             .expect("a genesis is an object")
             .retain(|name, _| name != "protocol");
-        let checkpoint = self.checkpoint.as_ref().map(|it| CheckpointField {
-            height: it.block.height,
-            block_id: it.block.block_id,
-            validators: it.validators.validators().to_vec(),
-        });
+        let checkpoint =
+            self.checkpoint.as_ref().map(|Checkpoint { block, validators }| CheckpointField {
+                height: block.height,
+                block_id: block.block_id,
+                validators: validators.validators().to_vec(),
+            });
         let recoveries = self.recoveries.clone();
         let file = TrustFile { format: FORMAT, genesis, recoveries, checkpoint };
         serde_json::to_string_pretty(&file).expect("these fields always serialise") + "\n"
@@ -149,7 +151,7 @@ impl Trust {
         Hash(Sha256::digest(writer.finish()).into())
     }
 
-    /// The genesis.
+    /// The genesis, which fixes the chain and its first validators.
     pub fn genesis(&self) -> &Arc<Genesis> {
         &self.genesis
     }
@@ -159,14 +161,17 @@ impl Trust {
         &self.recoveries
     }
 
-    /// The checkpoint.
+    /// The confirmed checkpoint, if the file has one.
     pub fn checkpoint(&self) -> Option<&Checkpoint> {
         self.checkpoint.as_ref()
     }
 
     /// All blocks that the file names: the recoveries, then the checkpoint.
     pub fn blocks(&self) -> impl Iterator<Item = BlockReference> + '_ {
-        self.recoveries.iter().copied().chain(self.checkpoint.as_ref().map(|it| it.block))
+        self.recoveries
+            .iter()
+            .copied()
+            .chain(self.checkpoint.as_ref().map(|checkpoint| checkpoint.block))
     }
 
     /// Names a recovery. Naming it again changes nothing.
@@ -175,8 +180,8 @@ impl Trust {
     /// When the file has another block at that height.
     pub fn add_recovery(&mut self, recovery: BlockReference) -> Result<(), TrustError> {
         self.check_block(recovery)?;
-        if let Err(at) = self.recoveries.binary_search(&recovery) {
-            self.recoveries.insert(at, recovery);
+        if let Err(index) = self.recoveries.binary_search(&recovery) {
+            self.recoveries.insert(index, recovery);
         }
         Ok(())
     }
@@ -201,9 +206,10 @@ impl Trust {
     }
 
     fn check_block(&self, block: BlockReference) -> Result<(), TrustError> {
-        let other = self.blocks().find(|it| it.height == block.height && *it != block);
-        let found = block.block_id;
-        other.map_or(Ok(()), |trusted| Err(TrustError::OtherBlock { trusted, found }))
+        match self.blocks().find(|trusted| trusted.height == block.height && *trusted != block) {
+            Some(trusted) => Err(TrustError::OtherBlock { trusted, found: block.block_id }),
+            None => Ok(()),
+        }
     }
 }
 
@@ -213,5 +219,5 @@ pub fn is_trust_file(text: &str) -> bool {
     struct Outline {
         genesis: Option<serde::de::IgnoredAny>,
     }
-    serde_json::from_str(text).is_ok_and(|it: Outline| it.genesis.is_some())
+    serde_json::from_str(text).is_ok_and(|outline: Outline| outline.genesis.is_some())
 }

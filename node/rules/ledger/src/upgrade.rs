@@ -29,7 +29,7 @@ const TAG: &[u8] = b"cairn/upgrade/1";
 pub struct Consent {
     /// Whether its member wants the upgrade.
     approves: bool,
-    /// By the member key, in hexadecimal digits.
+    /// The signature by the member key, in hexadecimal digits.
     signature: String,
 }
 
@@ -85,21 +85,24 @@ impl Upgrade {
         struct Asset {
             data: Upgrade,
         }
-        serde_json::from_slice(transaction.bytes()).ok().map(|it: Transaction| it.asset.data)
+        let transaction: Transaction = serde_json::from_slice(transaction.bytes()).ok()?;
+        Some(transaction.asset.data)
     }
 
     /// Checks that all of these validators support the protocol, and that a quorum approves.
     ///
     /// # Errors
-    /// What is missing.
+    /// When a consent is missing or invalid, or too few members approve.
     pub fn check(&self, set: &ValidatorSet) -> Result<(), UpgradeError> {
         let mut approving = 0;
         let total = set.total_power();
-        for (at, validator) in set.validators().iter().enumerate() {
-            let is_signed =
-                |it: &&Consent| it.is_signed_by(validator.member_key, set.chain(), self.protocol);
-            let consent = self.consents.get(at).filter(is_signed);
-            if consent.ok_or_else(|| UpgradeError::Unsupported(validator.name.clone()))?.approves {
+        for (index, validator) in set.validators().iter().enumerate() {
+            let unsupported = || UpgradeError::Unsupported(validator.name.clone());
+            let consent = self.consents.get(index).ok_or_else(unsupported)?;
+            if !consent.is_signed_by(validator.member_key, set.chain(), self.protocol) {
+                return Err(unsupported());
+            }
+            if consent.approves {
                 approving += validator.power;
             }
         }
@@ -113,7 +116,7 @@ impl Upgrade {
     /// The signed transaction. `height` gives a later attempt another id.
     pub fn transaction(&self, height: Height, member: &dyn Sign) -> Vec<u8> {
         let data = serde_json::to_string(self).expect("these fields always serialise");
-        create(&data, &format!(r#"{{"height":{height}}}"#), member)
+        sign_statement(&data, &format!(r#"{{"height":{height}}}"#), member)
     }
 }
 
@@ -123,13 +126,13 @@ pub fn approval(chain: ChainId, protocol: u16, member: &dyn Sign) -> Vec<u8> {
     approval_on(Protocol::V1, chain, protocol, member)
 }
 
-/// The same on a chain that has the protocol `current`. From protocol 3 on it is an attestation, because a policy
+/// Like [`approval`], on a chain that has the protocol `current`. From protocol 3 on it is an attestation, because a policy
 /// can refuse every asset without a class.
 pub fn approval_on(current: Protocol, chain: ChainId, protocol: u16, member: &dyn Sign) -> Vec<u8> {
     let data = format!(r#"{{"approves_protocol":{protocol},"chain_id":"{chain}"}}"#);
     let about = current.has_terms().then(|| Subject::Key(member.public()));
     let metadata = Terms { about, ..Terms::default() }.add_to("null").expect("null is JSON");
-    create(&data, &metadata, &Deterministic(member))
+    sign_statement(&data, &metadata, &Deterministic(member))
 }
 
 /// A key without the entropy that it may have for its signatures.
@@ -145,7 +148,7 @@ impl Sign for Deterministic<'_> {
     }
 }
 
-fn create(data: &str, metadata: &str, member: &dyn Sign) -> Vec<u8> {
+fn sign_statement(data: &str, metadata: &str, member: &dyn Sign) -> Vec<u8> {
     build::statement(data, metadata, member)
         .expect("the consents of 128 validators fit into a transaction")
 }

@@ -33,7 +33,7 @@ impl ValidatorSet {
         mut validators: Vec<Validator>,
     ) -> Result<Self, String> {
         check(&validators)?;
-        validators.sort_by(|a, b| a.name.cmp(&b.name));
+        validators.sort_by(|left, right| left.name.cmp(&right.name));
         Ok(Self { chain, founders, validators })
     }
     /// Other validators of the same chain.
@@ -57,8 +57,11 @@ impl ValidatorSet {
     }
     /// The index of the validator with this consensus key.
     pub fn index_of(&self, consensus_key: &PublicKey) -> Option<u16> {
-        let at = self.validators.iter().position(|v| v.consensus_key == *consensus_key)?;
-        u16::try_from(at).ok()
+        let index = self
+            .validators
+            .iter()
+            .position(|validator| validator.consensus_key == *consensus_key)?;
+        u16::try_from(index).ok()
     }
     /// The binary form: domain tag, number of validators, and for each its name, consensus key, member
     /// key and power.
@@ -79,13 +82,14 @@ impl ValidatorSet {
                 power: reader.u64()?,
             });
         }
-        let is_canonical = is_tagged && validators.is_sorted_by_key(|it| &it.name);
-        let set = Self::new(chain, validators.len(), validators).ok();
-        set.filter(|_| is_canonical).ok_or_else(|| reader.malformed())
+        if !is_tagged || !validators.is_sorted_by_key(|validator| &validator.name) {
+            return Err(reader.malformed());
+        }
+        Self::new(chain, validators.len(), validators).map_err(|_| reader.malformed())
     }
     /// The total voting power.
     pub fn total_power(&self) -> u64 {
-        self.validators.iter().map(|v| v.power).sum()
+        self.validators.iter().map(|validator| validator.power).sum()
     }
 }
 
@@ -142,10 +146,10 @@ pub(crate) fn check(validators: &[Validator]) -> Result<(), String> {
 
 /// Whether this is a DNS label (RFC 1123): validators give their names to pods and certificates.
 pub(crate) fn is_dns_label(name: &str) -> bool {
-    let inside = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'-';
+    let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
     !name.is_empty()
         && name.len() <= NAME_BYTES_MAX
-        && name.bytes().all(inside)
+        && name.bytes().all(is_allowed)
         && !name.starts_with('-')
         && !name.ends_with('-')
 }

@@ -14,7 +14,7 @@ pub(super) const ED25519: u8 = 0xA4;
 pub(super) const SUBTYPES_ED25519: [u8; 2] = [3, 0x08];
 
 /// Appends an element: tag, length, contents.
-pub(super) fn put(out: &mut Vec<u8>, tag: u8, contents: &[u8]) {
+pub(super) fn write(out: &mut Vec<u8>, tag: u8, contents: &[u8]) {
     out.push(tag);
     let length = contents.len();
     if length < 0x80 {
@@ -29,7 +29,7 @@ pub(super) fn put(out: &mut Vec<u8>, tag: u8, contents: &[u8]) {
 }
 
 /// Appends a non-negative integer in its shortest form.
-pub(super) fn put_integer(out: &mut Vec<u8>, tag: u8, value: u64) {
+pub(super) fn write_integer(out: &mut Vec<u8>, tag: u8, value: u64) {
     // A leading zero byte keeps the sign bit clear; further ones are not minimal.
     let mut bytes = [0; 9];
     bytes[1..].copy_from_slice(&value.to_be_bytes());
@@ -37,49 +37,59 @@ pub(super) fn put_integer(out: &mut Vec<u8>, tag: u8, value: u64) {
     while start < 8 && bytes[start] == 0 && bytes[start + 1] < 0x80 {
         start += 1;
     }
-    put(out, tag, &bytes[start..]);
+    write(out, tag, &bytes[start..]);
 }
 
-/// Takes one element from the front of `from`: its tag, its contents, and all of its bytes. `None`
-/// when the length is not encoded in the shortest form or exceeds the input.
-pub(super) fn take<'a>(from: &mut &'a [u8]) -> Option<(u8, &'a [u8], &'a [u8])> {
-    let whole = *from;
+/// An element that was read.
+pub(super) struct Element<'a> {
+    pub(super) tag: u8,
+    pub(super) contents: &'a [u8],
+    /// All of its bytes: tag, length and contents.
+    pub(super) encoding: &'a [u8],
+}
+
+/// Takes one element from the front of `input`. `None` when the length is not encoded in the shortest form, or exceeds
+/// the input.
+pub(super) fn read<'a>(input: &mut &'a [u8]) -> Option<Element<'a>> {
+    let whole = *input;
     let (&tag, rest) = whole.split_first()?;
     let (&first, rest) = rest.split_first()?;
     let (length, rest) = match first {
         0..=0x7F => (usize::from(first), rest),
-        0x81 => {
-            let (&byte, rest) = rest.split_first()?;
-            (Some(usize::from(byte)).filter(|length| *length >= 0x80)?, rest)
-        }
-        0x82 => {
-            let (bytes, rest) = rest.split_first_chunk::<2>()?;
-            let length = usize::from(u16::from_be_bytes(*bytes));
-            (Some(length).filter(|length| *length >= 0x100)?, rest)
-        }
+        0x81 => match rest {
+            [length @ 0x80..=0xFF, rest @ ..] => (usize::from(*length), rest),
+            _ => return None,
+        },
+        0x82 => match rest {
+            [high @ 1..=0xFF, low, rest @ ..] => {
+                (usize::from(u16::from_be_bytes([*high, *low])), rest)
+            }
+            _ => return None,
+        },
         // A transaction has at most 64 KiB, so no element in it is longer.
         _ => return None,
     };
     let contents = rest.get(..length)?;
-    *from = &rest[length..];
-    Some((tag, contents, &whole[..whole.len() - from.len()]))
+    *input = &rest[length..];
+    Some(Element { tag, contents, encoding: &whole[..whole.len() - input.len()] })
 }
 
 /// Takes one element and returns its contents. `None` when it has another tag.
-pub(super) fn expect<'a>(from: &mut &'a [u8], wanted: u8) -> Option<&'a [u8]> {
-    take(from).filter(|(tag, ..)| *tag == wanted).map(|(_, contents, _)| contents)
+pub(super) fn read_contents<'a>(input: &mut &'a [u8], tag: u8) -> Option<&'a [u8]> {
+    let element = read(input)?;
+    (element.tag == tag).then_some(element.contents)
 }
 
 /// Decodes the contents of a non-negative integer. `None` when they are not in the shortest form.
-pub(super) fn integer(contents: &[u8]) -> Option<u64> {
-    let minimal = match contents {
+pub(super) fn decode_integer(contents: &[u8]) -> Option<u64> {
+    let is_minimal = match contents {
         [] => false,
         [first, ..] if *first >= 0x80 => false,
         [0, second, ..] => *second >= 0x80,
         _ => true,
     };
     let digits = contents.strip_prefix(&[0]).unwrap_or(contents);
-    if !minimal || digits.len() > 8 {
+    if !is_minimal || digits.len() > 8 {
         return None;
     }
     Some(digits.iter().fold(0, |value, byte| value << 8 | u64::from(*byte)))
@@ -89,6 +99,7 @@ const ALPHABET: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwx
 
 const NOT_A_DIGIT: u8 = 0xFF;
 
+/// The value of each character in [`ALPHABET`].
 const DIGITS: [u8; 256] = {
     let mut digits = [NOT_A_DIGIT; 256];
     let mut value = 0;
@@ -105,7 +116,7 @@ pub fn to_base64url(bytes: &[u8]) -> String {
     let mut last = [0; 3];
     last[..rest.len()].copy_from_slice(rest);
     let encode = |&[a, b, c]: &[u8; 3]| {
-        [a >> 2, a << 4 | b >> 4, b << 2 | c >> 6, c].map(|it| ALPHABET[usize::from(it & 63)])
+        [a >> 2, a << 4 | b >> 4, b << 2 | c >> 6, c].map(|digit| ALPHABET[usize::from(digit & 63)])
     };
     let mut text = groups.iter().chain([&last]).map(encode).collect::<Vec<_>>().into_flattened();
     text.truncate((bytes.len() * 4).div_ceil(3));
@@ -130,6 +141,10 @@ pub fn from_base64url(text: &[u8], exact: bool) -> Option<Vec<u8>> {
     decoded.push(decode(&last));
     let mut bytes = decoded.into_flattened();
     let length = groups.len() * 3 + rest.len() * 3 / 4;
-    let is_exact = bytes.drain(length..).all(|byte| byte == 0);
-    (union != NOT_A_DIGIT && rest.len() != 1 && (is_exact || !exact)).then_some(bytes)
+    let has_unused_bits = bytes.drain(length..).any(|byte| byte != 0);
+    // A single character at the end has too few bits for a byte.
+    if union == NOT_A_DIGIT || rest.len() == 1 || (exact && has_unused_bits) {
+        return None;
+    }
+    Some(bytes)
 }

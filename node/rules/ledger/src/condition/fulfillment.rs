@@ -64,24 +64,24 @@ impl Fulfillment {
         let mut contents = Vec::new();
         let tag = match self {
             Self::Ed25519 { key, signature } => {
-                der::put(&mut contents, der::PRIMITIVE_0, &key.0);
-                der::put(&mut contents, der::PRIMITIVE_1, signature);
+                der::write(&mut contents, der::PRIMITIVE_0, &key.0);
+                der::write(&mut contents, der::PRIMITIVE_1, signature);
                 der::ED25519
             }
             Self::Threshold { fulfillments, conditions } => {
-                let set = |mut elements: Vec<Vec<u8>>| {
+                let encode_set = |mut elements: Vec<Vec<u8>>| {
                     elements.sort_unstable();
                     elements.concat()
                 };
-                let met = set(fulfillments.iter().map(Self::encode).collect());
-                let unmet = set(conditions.iter().map(Fingerprint::encode).collect());
-                der::put(&mut contents, der::CONSTRUCTED_0, &met);
-                der::put(&mut contents, der::CONSTRUCTED_1, &unmet);
+                let fulfilled = encode_set(fulfillments.iter().map(Self::encode).collect());
+                let unfulfilled = encode_set(conditions.iter().map(Fingerprint::encode).collect());
+                der::write(&mut contents, der::CONSTRUCTED_0, &fulfilled);
+                der::write(&mut contents, der::CONSTRUCTED_1, &unfulfilled);
                 der::THRESHOLD
             }
         };
         let mut out = Vec::new();
-        der::put(&mut out, tag, &contents);
+        der::write(&mut out, tag, &contents);
         out
     }
 
@@ -92,10 +92,10 @@ impl Fulfillment {
             Self::Threshold { fulfillments, conditions } => {
                 let threshold =
                     u32::try_from(fulfillments.len()).expect("limits bound the number of keys");
-                let met = fulfillments.iter().map(Self::fingerprint);
+                let fulfilled = fulfillments.iter().map(Self::fingerprint);
                 Fingerprint::of_threshold(
                     threshold,
-                    met.chain(conditions.iter().copied()).collect(),
+                    fulfilled.chain(conditions.iter().copied()).collect(),
                 )
             }
         }
@@ -123,7 +123,9 @@ impl Fulfillment {
         match self {
             Self::Ed25519 { key, signature } => signed(*key, *signature),
             Self::Threshold { fulfillments, conditions } => {
-                fulfillments.iter().for_each(|met| met.visit(signed, unsigned));
+                for fulfillment in fulfillments {
+                    fulfillment.visit(signed, unsigned);
+                }
                 conditions.iter().copied().for_each(unsigned);
             }
         }
@@ -135,7 +137,7 @@ impl Fulfillment {
         Self::signed_by(condition, message, keys)
     }
 
-    /// The same for any kind of key.
+    /// Like [`Self::sign`], for any kind of key.
     pub fn signed_by(
         condition: &Condition,
         message: &[u8],
@@ -162,7 +164,9 @@ impl Fulfillment {
                 let mut conditions = Vec::new();
                 for sub in subconditions {
                     match Self::with(sub, signature_of) {
-                        Some(met) if fulfillments.len() < needed => fulfillments.push(met),
+                        Some(fulfilled) if fulfillments.len() < needed => {
+                            fulfillments.push(fulfilled)
+                        }
                         _ => conditions.push(sub.fingerprint()),
                     }
                 }
@@ -173,15 +177,16 @@ impl Fulfillment {
     }
 }
 
-/// Decodes one fulfillment from the front of `from`, at nesting depth `depth`. `remaining` is the number
+/// Decodes one fulfillment from the front of `input`, at nesting depth `depth`. `remaining` is the number
 /// of keys and conditions that may still follow.
 fn read(
-    from: &mut &[u8],
+    input: &mut &[u8],
     depth: usize,
     remaining: &mut usize,
     strict: bool,
 ) -> Result<Fulfillment, FulfillmentError> {
-    let (tag, mut contents, _) = der::take(from).ok_or(FulfillmentError::Malformed)?;
+    let der::Element { tag, mut contents, .. } =
+        der::read(input).ok_or(FulfillmentError::Malformed)?;
     let fulfillment = match tag {
         der::ED25519 => {
             *remaining = remaining.checked_sub(1).ok_or(FulfillmentError::Keys)?;
@@ -189,21 +194,23 @@ fn read(
         }
         der::THRESHOLD if depth == CONDITION_DEPTH_MAX => return Err(FulfillmentError::Depth),
         der::THRESHOLD => {
-            let mut met = der::expect(&mut contents, der::CONSTRUCTED_0)
+            let mut fulfilled = der::read_contents(&mut contents, der::CONSTRUCTED_0)
                 .ok_or(FulfillmentError::Malformed)?;
-            let mut unmet = der::expect(&mut contents, der::CONSTRUCTED_1)
+            let mut unfulfilled = der::read_contents(&mut contents, der::CONSTRUCTED_1)
                 .ok_or(FulfillmentError::Malformed)?;
-            if met.is_empty() || strict && !(in_order(met) && in_order(unmet)) {
+            let is_misordered = strict && !(is_sorted(fulfilled) && is_sorted(unfulfilled));
+            if fulfilled.is_empty() || is_misordered {
                 return Err(FulfillmentError::Malformed);
             }
             let mut fulfillments = Vec::new();
-            while !met.is_empty() {
-                fulfillments.push(read(&mut met, depth + 1, remaining, strict)?);
+            while !fulfilled.is_empty() {
+                fulfillments.push(read(&mut fulfilled, depth + 1, remaining, strict)?);
             }
             let mut conditions = Vec::new();
-            while !unmet.is_empty() {
+            while !unfulfilled.is_empty() {
                 *remaining = remaining.checked_sub(1).ok_or(FulfillmentError::Keys)?;
-                conditions.push(read_condition(&mut unmet).ok_or(FulfillmentError::Malformed)?);
+                conditions
+                    .push(read_condition(&mut unfulfilled).ok_or(FulfillmentError::Malformed)?);
             }
             Fulfillment::Threshold { fulfillments, conditions }
         }
@@ -213,34 +220,34 @@ fn read(
 }
 
 fn read_ed25519(contents: &mut &[u8]) -> Option<Fulfillment> {
-    let key = der::expect(contents, der::PRIMITIVE_0)?.try_into().ok()?;
-    let signature = der::expect(contents, der::PRIMITIVE_1)?.try_into().ok()?;
+    let key = der::read_contents(contents, der::PRIMITIVE_0)?.try_into().ok()?;
+    let signature = der::read_contents(contents, der::PRIMITIVE_1)?.try_into().ok()?;
     Some(Fulfillment::Ed25519 { key: PublicKey(key), signature })
 }
 
-fn read_condition(from: &mut &[u8]) -> Option<Fingerprint> {
-    let (tag, mut contents, _) = der::take(from)?;
+fn read_condition(input: &mut &[u8]) -> Option<Fingerprint> {
+    let der::Element { tag, mut contents, .. } = der::read(input)?;
     let threshold = match tag {
         der::ED25519 => false,
         der::THRESHOLD => true,
         _ => return None,
     };
-    let sha256 = der::expect(&mut contents, der::PRIMITIVE_0)?.try_into().ok()?;
-    let cost = der::integer(der::expect(&mut contents, der::PRIMITIVE_1)?)?;
-    if threshold && der::expect(&mut contents, der::PRIMITIVE_2)? != der::SUBTYPES_ED25519 {
+    let sha256 = der::read_contents(&mut contents, der::PRIMITIVE_0)?.try_into().ok()?;
+    let cost = der::decode_integer(der::read_contents(&mut contents, der::PRIMITIVE_1)?)?;
+    if threshold && der::read_contents(&mut contents, der::PRIMITIVE_2)? != der::SUBTYPES_ED25519 {
         return None;
     }
     contents.is_empty().then_some(Fingerprint { threshold, sha256, cost })
 }
 
 /// Whether the elements of a set are sorted by their bytes.
-fn in_order(mut set: &[u8]) -> bool {
+fn is_sorted(mut set: &[u8]) -> bool {
     let mut last: &[u8] = &[];
-    while let Some((_, _, element)) = der::take(&mut set) {
-        if element < last {
+    while let Some(der::Element { encoding, .. }) = der::read(&mut set) {
+        if encoding < last {
             return false;
         }
-        last = element;
+        last = encoding;
     }
     true
 }

@@ -35,12 +35,13 @@ fn strict_base64url_has_one_spelling() {
 fn integers_in_longer_forms_are_rejected() {
     for value in [0, 1, 127, 128, 255, 256, 131_072, u64::MAX >> 1, u64::MAX] {
         let mut out = Vec::new();
-        der::put_integer(&mut out, der::PRIMITIVE_1, value);
-        let contents = der::expect(&mut out.as_slice(), der::PRIMITIVE_1).map(<[u8]>::to_vec);
-        assert_eq!(der::integer(&contents.unwrap()), Some(value));
+        der::write_integer(&mut out, der::PRIMITIVE_1, value);
+        let contents =
+            der::read_contents(&mut out.as_slice(), der::PRIMITIVE_1).map(<[u8]>::to_vec);
+        assert_eq!(der::decode_integer(&contents.unwrap()), Some(value));
     }
     for bad in [&[][..], &[0x80], &[0, 1], &[0xFF; 9], &[0, 1, 2, 3, 4, 5, 6, 7, 8, 9]] {
-        assert_eq!(der::integer(bad), None, "{bad:?}");
+        assert_eq!(der::decode_integer(bad), None, "{bad:?}");
     }
 }
 

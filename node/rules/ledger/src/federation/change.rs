@@ -6,10 +6,15 @@
 //! * From protocol 3 on a change may always concern a power of 1. Otherwise a federation with a total
 //!   power of 2 could never change. With a total of 3 or less, every member has to vote for it.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
-use super::{Details, Federation, Member};
-use crate::{genesis::Validator, quorum::reaches_thirds, refusal::Refusal, transaction::Parsed};
+use super::{Federation, Member, ValidatorDetails};
+use crate::{
+    genesis::Validator,
+    quorum::reaches_thirds,
+    refusal::Refusal,
+    transaction::{Parsed, Proposal},
+};
 
 /// Maximum length of an address, in bytes: a DNS name and a port.
 pub(super) const ADDRESS_BYTES_MAX: usize = 260;
@@ -28,118 +33,150 @@ pub struct Difference {
 impl Member {
     /// The fields that differ from those of the validator as it is, if it exists.
     pub fn differences(&self, before: Option<&Self>) -> Vec<Difference> {
-        let values = |Self { validator, address }: &Self| {
-            let Validator { power, consensus_key, member_key, .. } = validator;
-            [power.to_string(), consensus_key.to_string(), member_key.to_string(), address.clone()]
-        };
-        let fields = ["power", "consensus_key", "member_key", "address"].into_iter();
-        let all = fields.zip(before.map(values).unwrap_or_default()).zip(values(self));
-        let all = all.map(|((field, before), after)| Difference { field, before, after });
-        all.filter(|it| it.before != it.after).collect()
+        const FIELDS: [&str; 4] = ["power", "consensus_key", "member_key", "address"];
+        let old_values = before.map(Self::field_values).unwrap_or_default();
+        let mut differences = Vec::new();
+        for ((field, before), after) in FIELDS.into_iter().zip(old_values).zip(self.field_values())
+        {
+            if before != after {
+                differences.push(Difference { field, before, after });
+            }
+        }
+        differences
+    }
+
+    fn field_values(&self) -> [String; 4] {
+        let Validator { power, consensus_key, member_key, .. } = &self.validator;
+        [power.to_string(), consensus_key.to_string(), member_key.to_string(), self.address.clone()]
     }
 }
 
 impl Federation {
-    /// What an election would change.
+    /// The validator as it would be after an election, with the power 0 if the election removes it.
     ///
     /// # Errors
-    /// Why it cannot be done.
+    /// When the change is not possible.
     pub fn change(&self, election: &Parsed) -> Result<Member, Refusal> {
         if self.protocol.binds_governance_to_chain() {
             self.check_chain(election.named_chain())?;
         }
-        let change = self.proposed(election).map_err(Refusal::ElectionChange)?;
-        self.with(&change)?;
+        let change = self.read_change(election).map_err(Refusal::ElectionChange)?;
+        self.with_change(&change)?;
         Ok(change)
     }
 
-    fn proposed(&self, election: &Parsed) -> Result<Member, String> {
-        let proposal = election.proposal()?;
-        let members: Vec<_> = self.members().collect();
-        let known = members.iter().find(|member| match &proposal.name {
+    /// Reads the proposal of an election, and takes the fields that it leaves out from the current validator.
+    fn read_change(&self, election: &Parsed) -> Result<Member, String> {
+        let Proposal { consensus_key, power, name, member_key, address } = election.proposal()?;
+        let current = self.members().find(|member| match &name {
             Some(name) => member.validator.name == *name,
-            None => member.validator.consensus_key == proposal.consensus_key,
+            None => member.validator.consensus_key == consensus_key,
         });
+        let Some(mut member) = current else {
+            let name = name.ok_or(
+                "no validator has that public_key: a new one also needs `name`, `member_key` and `address` in the metadata",
+            )?;
+            let member_key = member_key.ok_or_else(|| {
+                format!("{name} is new: its `member_key` belongs in the metadata")
+            })?;
+            let address = address
+                .ok_or_else(|| format!("{name} is new: its `address` belongs in the metadata"))?;
+            check_address(&address)?;
+            let validator = Validator { name, consensus_key, member_key, power };
+            return Ok(Member { validator, address });
+        };
+        member.validator.power = power;
         // All removals of a validator are equal, whatever else they say.
-        if let Some(Member { validator, address }) = known
-            && proposal.power == 0
-            && self.protocol.counts_votes_by_change()
-        {
-            let validator = Validator { power: 0, ..validator.clone() };
-            return Ok(Member { validator, address: address.clone() });
+        if power == 0 && self.protocol.counts_votes_by_change() {
+            return Ok(member);
         }
-        let name = proposal.name.or_else(|| known.map(|it| it.validator.name.clone()));
-        let name = name.ok_or(
-            "no validator has that public_key: a new one also needs `name`, `member_key` and `address` in the metadata",
-        )?;
-        let member_key = proposal.member_key.or_else(|| known.map(|it| it.validator.member_key));
-        let member_key = member_key
-            .ok_or_else(|| format!("{name} is new: its `member_key` belongs in the metadata"))?;
-        let address = proposal.address.clone().or_else(|| known.map(|it| it.address.clone()));
-        let address = address
-            .ok_or_else(|| format!("{name} is new: its `address` belongs in the metadata"))?;
-        if !is_host_port(&address) && (proposal.address.is_some() || known.is_none()) {
-            return Err("`address` in the metadata is not host:port".to_owned());
+        member.validator.consensus_key = consensus_key;
+        if let Some(member_key) = member_key {
+            member.validator.member_key = member_key;
         }
-        let consensus_key = proposal.consensus_key;
-        let power = proposal.power;
-        Ok(Member { validator: Validator { name, consensus_key, member_key, power }, address })
+        if let Some(address) = address {
+            check_address(&address)?;
+            member.address = address;
+        }
+        Ok(member)
     }
 
     /// The record with one validator added, changed or removed.
-    pub(super) fn with(&self, change: &Member) -> Result<Self, Refusal> {
-        let refused = |why: &str| Err(Refusal::ElectionChange(why.to_owned()));
-        let Validator { name, consensus_key, member_key, power } = &change.validator;
-        let mut members: Vec<_> = self.members().zip(self.details.clone()).collect();
-        let at = members.iter().position(|(member, _)| member.validator.name == *name);
-        let before = at.map(|at| members[at].0.validator.clone());
+    pub(super) fn with_change(&self, change: &Member) -> Result<Self, Refusal> {
+        let refuse = |why: &str| Err(Refusal::ElectionChange(why.to_owned()));
+        let new = &change.validator;
+        let is_removal = new.power == 0;
+        let mut validators = self.set.validators().to_vec();
+        let mut details = self.details.clone();
         let mut left = None;
-        let details = |old: Details| Details { address: change.address.clone(), ..old };
-        match at {
-            None if *power == 0 => return refused("there is no such validator to remove"),
-            None => members.push((change.clone(), details(Details::default()))),
-            Some(at) if *power == 0 => left = Some(members.remove(at).0),
-            Some(at) => members[at] = (change.clone(), details(members[at].1.clone())),
-        }
-        if members.is_empty() {
-            return refused("the last validator cannot be removed");
-        }
-        members.sort_by(|(a, _), (b, _)| a.validator.name.cmp(&b.validator.name));
-        let (members, details): (Vec<_>, Vec<_>) = members.into_iter().unzip();
-        let set = self.set_of(members.into_iter().map(|it| it.validator).collect());
-        let set = set.map_err(Refusal::ElectionChange)?;
-        let old_key = before.as_ref().map(|it| it.consensus_key);
-        if *power > 0 && old_key != Some(*consensus_key) && self.retired.contains(consensus_key) {
-            return refused("the consensus key was replaced once: make a new one");
-        }
-        // The power that may not vote, if the new validator or its new machine does not run.
-        let concerned = match &before {
-            Some(old) if *power > 0 => match (old.consensus_key, old.member_key) {
-                keys if keys == (*consensus_key, *member_key) => old.power.abs_diff(*power),
-                _ => old.power.max(*power),
-            },
-            Some(old) => old.power,
-            None => *power,
+        // The validators are sorted by name, and the details are in their order.
+        let old = match validators.binary_search_by(|validator| validator.name.cmp(&new.name)) {
+            Err(_) if is_removal => return refuse("there is no such validator to remove"),
+            Err(index) => {
+                validators.insert(index, new.clone());
+                let address = change.address.clone();
+                details.insert(index, ValidatorDetails { address, ..ValidatorDetails::default() });
+                None
+            }
+            Ok(index) if is_removal => {
+                let address = details.remove(index).address;
+                left = Some(Member { validator: validators.remove(index), address });
+                Some(&self.set.validators()[index])
+            }
+            Ok(index) => {
+                validators[index] = new.clone();
+                details[index].address.clone_from(&change.address);
+                Some(&self.set.validators()[index])
+            }
         };
+        if validators.is_empty() {
+            return refuse("the last validator cannot be removed");
+        }
+        let set = self.set.with(validators).map_err(Refusal::ElectionChange)?;
+
+        let keeps_key = old.is_some_and(|old| old.consensus_key == new.consensus_key);
+        if !is_removal && !keeps_key && self.is_retired(&new.consensus_key) {
+            return refuse("the consensus key was replaced once: make a new one");
+        }
+        let concerned = concerned_power(old, new);
         let total = self.set.total_power().max(set.total_power());
         let is_smallest = concerned == 1 && self.protocol.allows_smallest_change();
         if reaches_thirds(concerned, total, 1) && !is_smallest {
             return Err(Refusal::PowerChange);
         }
-        let elections = Vec::new();
-        let proposals_restored = BTreeMap::new();
-        let mut next = Self { set, details, elections, proposals_restored, left, ..self.clone() };
-        if let Some(old) = old_key.filter(|old| *power == 0 || old != consensus_key) {
-            next.retire(old);
+
+        let mut next = Self {
+            set: Arc::new(set),
+            details,
+            elections: Vec::new(),
+            proposals_restored: BTreeMap::new(),
+            left,
+            ..self.clone()
+        };
+        if let Some(old) = old
+            && (is_removal || !keeps_key)
+        {
+            next.retire(old.consensus_key);
         }
         Ok(next)
     }
 }
 
-fn is_host_port(address: &str) -> bool {
-    let parts = address.rsplit_once(':').filter(|_| address.len() <= ADDRESS_BYTES_MAX);
-    parts.is_some_and(|(host, port)| {
-        let is_host = !host.is_empty() && host.chars().all(|it| it.is_ascii_graphic());
-        is_host && port.parse::<u16>().is_ok_and(|port| port > 0)
-    })
+/// The power that may not vote after a change, if the new validator or its new machine does not run.
+fn concerned_power(old: Option<&Validator>, new: &Validator) -> u64 {
+    let Some(old) = old else { return new.power };
+    let keeps_keys = old.consensus_key == new.consensus_key && old.member_key == new.member_key;
+    if keeps_keys { old.power.abs_diff(new.power) } else { old.power.max(new.power) }
+}
+
+fn check_address(address: &str) -> Result<(), String> {
+    if address.len() <= ADDRESS_BYTES_MAX
+        && let Some((host, port)) = address.rsplit_once(':')
+        && !host.is_empty()
+        && host.chars().all(|character| character.is_ascii_graphic())
+        && port.parse::<u16>().is_ok_and(|port| port > 0)
+    {
+        return Ok(());
+    }
+    Err("`address` in the metadata is not host:port".to_owned())
 }

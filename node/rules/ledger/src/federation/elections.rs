@@ -12,7 +12,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Enrolments, Federation, Member, change::ADDRESS_BYTES_MAX, count, write_member};
+use super::{Enrolments, Federation, Member, change::ADDRESS_BYTES_MAX, length_u32, write_member};
 use crate::{
     condition::Condition,
     encoding::{DecodeError, Reader, Writer},
@@ -58,13 +58,13 @@ impl Federation {
 
     /// Whether both records are equal, apart from the fields of [`Self::encode_elections`].
     pub fn differs_only_in_elections(&self, other: &Self) -> bool {
-        let without = |record: &Self| Self {
+        let without_elections = |record: &Self| Self {
             elections: Vec::new(),
             proposals_restored: BTreeMap::new(),
             enrolments: Enrolments::default(),
             ..record.clone()
         };
-        without(self) == without(other)
+        without_elections(self) == without_elections(other)
     }
 
     /// The open elections, the rate of proposals and the observers: all that changes within an
@@ -93,7 +93,9 @@ impl Federation {
             proposals_restored.insert(PublicKey(reader.array()?), Height(reader.u64()?));
         }
         // The hash of a record without a rate does not cover the tallies.
-        let has_tally = |it: &Election| it.shares != it.votes || !it.approvers.is_empty();
+        let has_tally = |election: &Election| {
+            election.shares != election.votes || !election.approvers.is_empty()
+        };
         if proposals_restored.is_empty() && elections.iter().any(has_tally) {
             return Err(reader.malformed());
         }
@@ -102,7 +104,7 @@ impl Federation {
     }
 
     pub(super) fn write_elections(&self, writer: &mut Writer) {
-        writer.u32(count(self.elections.len()));
+        writer.u32(length_u32(self.elections.len()));
         for Election { id, proposer, change, votes, .. } in &self.elections {
             writer.raw(&id.0).raw(&proposer.0).u64(*votes);
             write_member(writer, change);
@@ -112,31 +114,40 @@ impl Federation {
     /// Writes the fields that protocol 3 adds to elections.
     pub(super) fn write_tallies(&self, writer: &mut Writer) {
         for Election { shares, approvers, .. } in &self.elections {
-            writer.u64(*shares).u32(count(approvers.len()));
+            writer.u64(*shares).u32(length_u32(approvers.len()));
             for approver in approvers {
                 writer.raw(&approver.0);
             }
         }
-        writer.u32(count(self.proposals_restored.len()));
+        writer.u32(length_u32(self.proposals_restored.len()));
         for (member, height) in &self.proposals_restored {
             writer.raw(&member.0).u64(height.0);
         }
     }
 
-    /// An election that names no chain has the form of BigchainDB: the rules decide on it.
-    pub(super) fn admits_election(&self, height: Height, election: &Parsed) -> Result<(), Refusal> {
+    /// Refuses an election that names another chain, or that is too early for its member's rate. An election that names
+    /// no chain has the form of BigchainDB, and the rules decide on it.
+    pub(super) fn check_admission_of_election(
+        &self,
+        height: Height,
+        election: &Parsed,
+    ) -> Result<(), Refusal> {
         if let Some(named) = election.named_chain() {
             self.check_chain(Some(named))?;
         }
-        let proposer = self.issuer(election).map(|at| self.set.validators()[at].member_key);
-        let from = proposer.map(|proposer| self.proposes_from(&proposer));
-        from.filter(|from| height < *from).map_or(Ok(()), |from| Err(Refusal::ProposalRate(from)))
+        let Some(proposer) = self.signer(election) else { return Ok(()) };
+        let earliest = self.proposes_from(&proposer.member_key);
+        if height < earliest {
+            return Err(Refusal::ProposalRate(earliest));
+        }
+        Ok(())
     }
 
-    pub(super) fn open(&mut self, height: Height, transaction: &Parsed) {
+    /// Opens the election in a committed transaction, unless its change is impossible or it comes too early.
+    pub(super) fn open_election(&mut self, height: Height, transaction: &Parsed) {
         let Ok(change) = self.change(transaction) else { return };
-        let Some(proposer) = self.issuer(transaction) else { return };
-        let proposer = self.set.validators()[proposer].member_key;
+        let Some(signer) = self.signer(transaction) else { return };
+        let proposer = signer.member_key;
         if self.protocol.limits_proposals() {
             let is_early = height < self.proposes_from(&proposer);
             if is_early && !planted!(ProposalsWithoutRate) {
@@ -145,8 +156,9 @@ impl Federation {
             let restored = self.proposals_restored.entry(proposer).or_default();
             *restored = Height(restored.0.max(height.0) + PROPOSAL_BLOCKS);
         }
-        let equal = self.elections.iter().filter(|it| it.change == change);
-        let approvers: BTreeSet<_> = equal.flat_map(|it| &it.approvers).copied().collect();
+        let equal_elections = self.elections.iter().filter(|election| election.change == change);
+        let approvers: BTreeSet<_> =
+            equal_elections.flat_map(|election| &election.approvers).copied().collect();
         let id = transaction.id();
         let votes = power_of(&approvers, self.set.validators());
         self.elections.retain(|election| election.proposer != proposer);
@@ -155,41 +167,47 @@ impl Federation {
 
     /// Counts a vote. Votes that are given to another key than the election's are delegated, and
     /// count when that key votes. Returns the election if the vote concludes it.
-    pub(super) fn count(&mut self, vote: &Parsed) -> Option<Election> {
+    pub(super) fn count_vote(&mut self, vote: &Parsed) -> Option<Election> {
         let id = vote.asset();
-        let at = self.elections.iter().position(|it| it.id == id)?;
+        let index = self.elections.iter().position(|election| election.id == id)?;
         let yes = Condition::Ed25519(PublicKey(id.0));
         let outputs = vote.outputs().iter().filter(|output| output.condition == yes);
         // The votes of an election are at most the total power, so this cannot overflow.
         let shares = outputs.map(|output| output.amount).sum::<u64>();
-        self.elections[at].shares += shares;
-        let voter = self.issuer(vote).map(|at| &self.set.validators()[at]);
-        let approver = voter
-            .filter(|voter| self.protocol.counts_votes_by_change() && shares >= voter.power)
-            .map(|voter| voter.member_key);
-        let change = self.elections[at].change.clone();
-        for election in self.elections.iter_mut().filter(|it| it.change == change) {
+        self.elections[index].shares += shares;
+
+        // A member that votes with all of its power approves the change in every election that has it.
+        let approver = match self.signer(vote) {
+            Some(voter) if self.protocol.counts_votes_by_change() && shares >= voter.power => {
+                Some(voter.member_key)
+            }
+            Some(_) | None => None,
+        };
+        let change = self.elections[index].change.clone();
+        for election in self.elections.iter_mut().filter(|election| election.change == change) {
             election.approvers.extend(approver);
             let power = power_of(&election.approvers, self.set.validators());
             election.votes = election.shares.max(power);
         }
+
         // The election that was voted for is preferred.
-        let equal = self.elections.iter().filter(|it| it.change == change);
-        let mut candidates = std::iter::once(&self.elections[at]).chain(equal);
-        let election = candidates.find(|it| is_quorum(it.votes, self.set.total_power()))?.clone();
-        let Ok(next) = self.with(&change) else {
-            // Another key was registered since it was proposed.
-            let total = self.set.total_power();
-            self.elections.retain(|it| !is_quorum(it.votes, total));
+        let total = self.set.total_power();
+        let equal_elections = self.elections.iter().filter(|election| election.change == change);
+        let mut candidates = std::iter::once(&self.elections[index]).chain(equal_elections);
+        let concluded = candidates.find(|election| is_quorum(election.votes, total))?.clone();
+        let Ok(next) = self.with_change(&change) else {
+            // A key that was registered after the proposal has made the change impossible.
+            self.elections.retain(|election| !is_quorum(election.votes, total));
             return None;
         };
         *self = next;
-        Some(election)
+        Some(concluded)
     }
 }
 
 fn power_of(members: &BTreeSet<PublicKey>, validators: &[Validator]) -> u64 {
-    validators.iter().filter(|it| members.contains(&it.member_key)).map(|it| it.power).sum()
+    let of_members = validators.iter().filter(|validator| members.contains(&validator.member_key));
+    of_members.map(|validator| validator.power).sum()
 }
 
 fn read_election(reader: &mut Reader<'_>) -> Result<Election, DecodeError> {
@@ -206,6 +224,6 @@ fn read_election(reader: &mut Reader<'_>) -> Result<Election, DecodeError> {
     Ok(Election { id, proposer, change, votes, shares: 0, approvers: BTreeSet::new() })
 }
 
-pub(super) fn read_text(reader: &mut Reader<'_>, most: usize) -> Result<String, DecodeError> {
-    String::from_utf8(reader.bytes(most)?.to_vec()).map_err(|_| reader.malformed())
+pub(super) fn read_text(reader: &mut Reader<'_>, bytes_max: usize) -> Result<String, DecodeError> {
+    String::from_utf8(reader.bytes(bytes_max)?.to_vec()).map_err(|_| reader.malformed())
 }

@@ -13,9 +13,10 @@ use std::collections::BTreeMap;
 
 pub use change::{ObserverAction, ObserverChange};
 
-use super::{Federation, count, elections::read_text};
+use super::{Federation, elections::read_text, length_u32};
 use crate::{
     encoding::{DecodeError, Reader, Writer},
+    genesis::Validator,
     ids::{Height, PublicKey, TransactionId},
     limits::{NAME_BYTES_MAX, VALIDATORS_MAX},
     refusal::{Refusal, Rule},
@@ -83,12 +84,12 @@ impl Federation {
 
     /// The oldest enrolment of a key.
     pub fn observer(&self, key: &PublicKey) -> Option<&Observer> {
-        self.observers().iter().find(|it| it.key == *key)
+        self.observers().iter().find(|observer| observer.key == *key)
     }
 
     /// The transaction that the next [`ObserverChange`] by this member key has to name.
     pub fn last_observer_change(&self, member: &PublicKey) -> Option<TransactionId> {
-        self.enrolments.last.get(member).map(|it| it.id)
+        self.enrolments.last.get(member).map(|last| last.id)
     }
 
     /// Checks a transaction that declares an [`ObserverChange`], apart from its rate. Others pass.
@@ -97,19 +98,19 @@ impl Federation {
     /// The rule that it breaks.
     pub fn check_observer_change(&self, transaction: &Parsed) -> Result<(), Refusal> {
         let Some(change) = ObserverChange::of(transaction) else { return Ok(()) };
-        let Some(signer) = self.issuer(transaction).map(|at| &self.set.validators()[at]) else {
+        let Some(signer) = self.signer(transaction) else {
             let why = "must be the member key of one validator";
             return Err(Rule::ObserverMember.at("inputs[0].owners_before", why));
         };
         if change.previous != self.last_observer_change(&signer.member_key)
             && !planted!(StaleAdmission)
         {
-            return Err(ObserverChange::stale());
+            return Err(ObserverChange::stale_refusal());
         }
         if let ObserverAction::Admit(name) = &change.action {
             return self.check_enrolment(&signer.name, name, &change.key);
         }
-        if self.observers().iter().any(|it| change.revokes(it, &signer.name)) {
+        if self.observers().iter().any(|observer| change.revokes(observer, &signer.name)) {
             return Ok(());
         }
         let is_own = change.action == ObserverAction::Revoke;
@@ -119,19 +120,25 @@ impl Federation {
     }
 
     fn check_enrolment(&self, member: &str, name: &str, key: &PublicKey) -> Result<(), Refusal> {
-        let mut validators = self.set.validators().iter();
-        if let Some(it) = validators.find(|it| [it.member_key, it.consensus_key].contains(key)) {
-            let why = format_args!("belongs to the validator {}: an observer has its own", it.name);
+        let has_key = |validator: &&Validator| {
+            validator.member_key == *key || validator.consensus_key == *key
+        };
+        if let Some(Validator { name, .. }) = self.set.validators().iter().find(has_key) {
+            let why = format_args!("belongs to the validator {name}: an observer has its own");
             return Err(Rule::ObserverExists.at("asset.data.public_key", why));
         }
-        let own: Vec<_> = self.observers().iter().filter(|it| it.is_of(member)).collect();
-        if let Some(it) = own.iter().find(|it| it.name == name || it.key == *key) {
-            let field = if it.key == *key { "asset.data.public_key" } else { "asset.data.name" };
-            let Observer { name, key, .. } = it;
+        let own: Vec<_> =
+            self.observers().iter().filter(|observer| observer.is_of(member)).collect();
+        if let Some(existing) =
+            own.iter().find(|observer| observer.name == name || observer.key == *key)
+        {
+            let field =
+                if existing.key == *key { "asset.data.public_key" } else { "asset.data.name" };
+            let Observer { name, key, .. } = existing;
             let why = format!("is taken: {member} has admitted {key} as {name}; revoke that first");
             return Err(Rule::ObserverExists.at(field, why));
         }
-        let orphaned = self.observers().iter().filter(|it| it.member_left).count();
+        let orphaned = self.observers().iter().filter(|observer| observer.member_left).count();
         let why = if own.len() >= OBSERVERS_PER_MEMBER_MAX {
             format!("exceeds the {OBSERVERS_PER_MEMBER_MAX} observers of {member}: revoke one")
         } else if orphaned > ORPHANED_MAX {
@@ -149,11 +156,10 @@ impl Federation {
         transaction: &Parsed,
     ) -> Result<(), Refusal> {
         let action = ObserverChange::of(transaction).map(|change| &change.action);
-        let (Some(ObserverAction::Admit(_)), Some(at)) = (action, self.issuer(transaction)) else {
-            return Ok(());
-        };
-        let last = self.enrolments.last.get(&self.set.validators()[at].member_key);
-        let restored = last.map_or(0, |it| it.restored.0);
+        let Some(ObserverAction::Admit(_)) = action else { return Ok(()) };
+        let Some(signer) = self.signer(transaction) else { return Ok(()) };
+        let restored =
+            self.enrolments.last.get(&signer.member_key).map_or(0, |last| last.restored.0);
         let from = restored.saturating_sub((ADMISSIONS_AT_ONCE - 1) * ADMISSION_BLOCKS);
         if height.0 < from {
             let why = format_args!("exceeds this member's rate of admissions until block {from}");
@@ -165,23 +171,20 @@ impl Federation {
     /// Applies a committed change. It was checked against `before`, the record at the beginning of its block.
     pub(super) fn change_observers(&mut self, height: Height, transaction: &Parsed, before: &Self) {
         let Some(change) = ObserverChange::of(transaction) else { return };
-        let Some(at) = before.issuer(transaction) else { return };
+        let Some(signer) = before.signer(transaction) else { return };
         if before.check_enrolment_rate(height, transaction).is_err() {
             return;
         }
-        let signer = &before.set.validators()[at];
         let Enrolments { list, last } = &mut self.enrolments;
         let last = last.entry(signer.member_key).or_default();
         last.id = transaction.id();
-        list.retain(|it| !change.revokes(it, &signer.name));
+        list.retain(|observer| !change.revokes(observer, &signer.name));
         if let ObserverAction::Admit(name) = &change.action {
             last.restored = Height(last.restored.max(height).0 + ADMISSION_BLOCKS);
-            let name = name.clone();
-            let member = signer.name.clone();
             list.push(Observer {
-                name,
+                name: name.clone(),
                 key: change.key,
-                member,
+                member: signer.name.clone(),
                 since: height,
                 member_left: false,
             });
@@ -192,8 +195,9 @@ impl Federation {
     /// change has the effect for which it was checked.
     pub(super) fn mark_orphaned_observers(&mut self) {
         for observer in &mut self.enrolments.list {
-            observer.member_left |=
-                self.set.validators().iter().all(|it| it.name != observer.member);
+            if !self.set.validators().iter().any(|validator| validator.name == observer.member) {
+                observer.member_left = true;
+            }
         }
     }
 }
@@ -208,7 +212,7 @@ impl Enrolments {
         if self.is_empty() {
             return;
         }
-        writer.u32(count(self.list.len()));
+        writer.u32(length_u32(self.list.len()));
         for Observer { name, key, member, since, member_left } in &self.list {
             writer.bytes(name.as_bytes()).raw(&key.0).bytes(member.as_bytes());
             writer.u64(since.0).u8((*member_left).into());
@@ -220,12 +224,12 @@ impl Enrolments {
 
     /// Reads all bytes that are left.
     pub(super) fn read(reader: &mut Reader<'_>) -> Result<Self, DecodeError> {
-        let mut read = Self::default();
+        let mut enrolments = Self::default();
         if reader.is_done() {
-            return Ok(read);
+            return Ok(enrolments);
         }
         for _ in 0..reader.count(OBSERVERS_MAX)? {
-            read.list.push(Observer {
+            enrolments.list.push(Observer {
                 name: read_text(reader, NAME_BYTES_MAX)?,
                 key: PublicKey(reader.array()?),
                 member: read_text(reader, NAME_BYTES_MAX)?,
@@ -236,8 +240,8 @@ impl Enrolments {
         while !reader.is_done() {
             let member = PublicKey(reader.array()?);
             let id = TransactionId(reader.array()?);
-            read.last.insert(member, LastChange { id, restored: Height(reader.u64()?) });
+            enrolments.last.insert(member, LastChange { id, restored: Height(reader.u64()?) });
         }
-        Ok(read)
+        Ok(enrolments)
     }
 }

@@ -1,13 +1,15 @@
 //! Registrations: a member replaces the consensus key of its own validator.
 //!
 //! A registration is a CREATE by the member key. It names its chain and the key that it replaces, so it
-//! takes effect once, and on one chain. In protocol 2 these two are in the metadata, and only the
-//! admission checks them. From protocol 3 on they are in `asset.data`, and a rule.
+//! takes effect once, and on one chain. In protocol 2 the chain and that key are in the metadata, and only
+//! admission checks them. From protocol 3 on they are in `asset.data`, and blocks check them too.
 //!
 //! A recovery document is passed around before anybody has agreed to it. So its registrations are marked,
 //! and count in no other block: in protocol 2 by the admission, from protocol 3 on by a rule.
 
-use super::{Details, Federation};
+use std::sync::Arc;
+
+use super::{Federation, ValidatorDetails};
 use crate::{
     ids::{Height, PublicKey},
     protocol::Protocol,
@@ -33,30 +35,31 @@ impl Federation {
         height: Height,
         member: &dyn Sign,
     ) -> Option<Vec<u8>> {
-        self.signed_registration(key, &format!(r#""height":{height}"#), member)
+        self.sign_registration(key, &format!(r#""height":{height}"#), member)
     }
 
-    /// The same for a recovery after the block at `height`.
+    /// Like [`Self::registration`], for a recovery after the block at `height`.
     pub fn registration_for_recovery(
         &self,
         key: &PublicKey,
         height: Height,
         member: &dyn Sign,
     ) -> Option<Vec<u8>> {
-        self.signed_registration(key, &format!(r#""height":{height},"recovery":true"#), member)
+        self.sign_registration(key, &format!(r#""height":{height},"recovery":true"#), member)
     }
 
-    /// `fields` are those of its metadata.
-    fn signed_registration(
+    /// `fields` are members of the metadata, as JSON without the braces.
+    fn sign_registration(
         &self,
         key: &PublicKey,
         fields: &str,
         member: &dyn Sign,
     ) -> Option<Vec<u8>> {
-        let known = self.set.validators().iter().find(|it| it.member_key == member.public())?;
-        let name = &known.name;
+        let mut validators = self.set.validators().iter();
+        let validator = validators.find(|validator| validator.member_key == member.public())?;
+        let name = &validator.name;
         let chain = self.set.chain();
-        let old = known.consensus_key;
+        let old = validator.consensus_key;
         let new = format!(r#""consensus_key":"{key}","validator":"{name}""#);
         let binding = format!(r#""chain_id":"{chain}","replaces":"{old}""#);
         let (data, metadata) = if self.protocol.binds_governance_to_chain() {
@@ -70,19 +73,21 @@ impl Federation {
 
     /// The first block in which the validator at an index can register another consensus key.
     pub fn registers_from(&self, index: usize) -> Height {
-        let earlier = self.details.get(index).filter(|details| details.registrations > 0);
-        earlier.map_or(Height(0), |Details { registered, registrations, .. }| {
-            let doubled = (registrations - 1).min(REGISTRATION_DOUBLED_MAX);
-            Height(registered.0 + (REGISTRATION_BLOCKS << doubled))
-        })
+        match self.details.get(index) {
+            Some(ValidatorDetails { registered, registrations, .. }) if *registrations > 0 => {
+                let doublings = (registrations - 1).min(REGISTRATION_DOUBLED_MAX);
+                Height(registered.0 + (REGISTRATION_BLOCKS << doublings))
+            }
+            Some(_) | None => Height(0),
+        }
     }
 
     /// Replaces the consensus key of the member that signed the transaction, if it says so. `rules` are
     /// those of its block.
     pub(super) fn register(&mut self, height: Height, transaction: &Parsed, rules: Protocol) {
-        let Some((at, registration)) = self.own_registration(transaction) else { return };
+        let Some((index, registration)) = self.own_registration(transaction) else { return };
         let key = registration.key;
-        let old = self.set.validators()[at].consensus_key;
+        let old = self.set.validators()[index].consensus_key;
         let is_bound =
             registration.chain == Some(self.set.chain()) || planted!(RegistrationOfAnyChain);
         let is_valid = if rules.binds_governance_to_chain() {
@@ -90,22 +95,24 @@ impl Federation {
         } else {
             !registration.is_bound_in_data
         };
-        let is_early = height < self.registers_from(at);
-        if !is_valid || key == old || is_early || self.retired.contains(&key) {
+        let is_early = height < self.registers_from(index);
+        if !is_valid || key == old || is_early || self.is_retired(&key) {
             return;
         }
         let mut validators = self.set.validators().to_vec();
-        validators[at].consensus_key = key;
-        let Ok(set) = self.set_of(validators) else { return };
-        self.set = set;
-        self.details[at].registered = height;
-        self.details[at].registrations = self.details[at].registrations.saturating_add(1);
+        validators[index].consensus_key = key;
+        let Ok(set) = self.set.with(validators) else { return };
+        self.set = Arc::new(set);
+        self.details[index].registered = height;
+        self.details[index].registrations = self.details[index].registrations.saturating_add(1);
         self.retire(old);
         if rules.counts_votes_by_change() {
             // An election that left the key as it was goes on with the new one.
-            let proposed = self.elections.iter_mut().map(|it| &mut it.change.validator);
-            for validator in proposed.filter(|it| it.consensus_key == old) {
-                validator.consensus_key = key;
+            for election in &mut self.elections {
+                let proposed = &mut election.change.validator;
+                if proposed.consensus_key == old {
+                    proposed.consensus_key = key;
+                }
             }
         }
     }
@@ -113,10 +120,16 @@ impl Federation {
     /// Whether a transaction is a registration that an ordinary block under these rules ignores.
     pub(super) fn is_only_for_recovery(&self, transaction: &Parsed, rules: Protocol) -> bool {
         rules.binds_governance_to_chain()
-            && self.own_registration(transaction).is_some_and(|(_, it)| it.is_for_recovery)
+            && self
+                .own_registration(transaction)
+                .is_some_and(|(_, registration)| registration.is_for_recovery)
     }
 
-    pub(super) fn admits_registration(&self, transaction: &Parsed) -> Result<(), Refusal> {
+    /// Refuses a registration that belongs to a recovery, or that does not name this chain.
+    pub(super) fn check_admission_of_registration(
+        &self,
+        transaction: &Parsed,
+    ) -> Result<(), Refusal> {
         let Some((_, registration)) = self.own_registration(transaction) else { return Ok(()) };
         if registration.is_for_recovery {
             let why = "this registration of a key belongs to a recovery, and counts only there";
@@ -127,8 +140,9 @@ impl Federation {
 
     /// The registration in a transaction and the index of its validator, if its member has signed it.
     fn own_registration(&self, transaction: &Parsed) -> Option<(usize, Registration)> {
-        let at = self.issuer(transaction)?;
+        let index = self.signer_index(transaction)?;
         let registration = Registration::from_transaction(transaction)?;
-        (registration.validator == self.set.validators()[at].name).then_some((at, registration))
+        (registration.validator == self.set.validators()[index].name)
+            .then_some((index, registration))
     }
 }

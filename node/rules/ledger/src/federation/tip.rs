@@ -23,23 +23,24 @@ pub struct FederationTip {
     hash: Hash,
     /// The height of the block that changed it last.
     changed: Height,
-    /// Oldest first. They are not in the record, whose hash protocol 2 has fixed without them.
+    /// Oldest first. The record cannot have them, because protocol 2 has fixed its hash without them.
     recoveries: Arc<[BlockReference]>,
 }
 
 impl FederationTip {
-    /// Before the first block.
+    /// The federation before the first block.
     pub fn founded(genesis: &Genesis) -> Self {
         let record = Arc::new(Federation::founded(genesis));
         Self { hash: record.hash(), record, changed: Height(0), recoveries: Arc::default() }
     }
 
-    fn with(&self, record: Federation, changed: Height) -> Self {
+    fn with_record(&self, record: Federation, changed: Height) -> Self {
         let recoveries = Arc::clone(&self.recoveries);
         Self { hash: record.hash(), record: Arc::new(record), changed, recoveries }
     }
 
-    fn link(&self, next: &Self, extension: [u8; 16]) -> FederationLink {
+    /// What the header of a block says that leads from this federation to `next`.
+    fn link_to(&self, next: &Self, extension: [u8; 16]) -> FederationLink {
         let has_lineage = self.rules().commits_to_recoveries();
         let lineage = has_lineage.then(|| Lineage::of(self.set(), &self.recoveries));
         let changed = self.changed;
@@ -56,7 +57,7 @@ impl FederationTip {
         self.record.rules()
     }
 
-    /// The record.
+    /// The validators, open elections and observers.
     pub fn record(&self) -> &Arc<Federation> {
         &self.record
     }
@@ -77,7 +78,7 @@ impl FederationTip {
     /// # Errors
     /// When the bytes are malformed.
     pub fn with_elections(&self, elections: &[u8], changed: Height) -> Result<Self, DecodeError> {
-        Ok(self.with(self.record.with_elections(elections)?, changed))
+        Ok(self.with_record(self.record.with_elections(elections)?, changed))
     }
 
     /// The blocks with which the chain continued after the loss of a quorum, oldest first.
@@ -87,10 +88,8 @@ impl FederationTip {
 
     /// The voters in elections.
     pub fn electorate(&self) -> Electorate {
-        Electorate::new(
-            self.set(),
-            self.rules().changes_validators().then(|| Arc::clone(&self.record)),
-        )
+        let record = self.rules().changes_validators().then(|| Arc::clone(&self.record));
+        Electorate::new(self.set(), record)
     }
 
     /// The federation after the block at `height`, in which these transactions were committed; and
@@ -100,13 +99,15 @@ impl FederationTip {
         height: Height,
         committed: impl IntoIterator<Item = &'a Parsed>,
     ) -> (Self, Option<FederationLink>) {
-        let record = self.record.after(height, committed);
-        let next = record.map_or_else(|| self.clone(), |record| self.with(record, height));
-        let link = next.rules().changes_validators().then(|| self.link(&next, [0; 16]));
+        let next = match self.record.after(height, committed) {
+            Some(record) => self.with_record(record, height),
+            None => self.clone(),
+        };
+        let link = next.rules().changes_validators().then(|| self.link_to(&next, [0; 16]));
         (next, link)
     }
 
-    /// The same for a [`recovery`] with these registrations. Its id is not known yet:
+    /// Like [`Self::after`], for a [`recovery`] with these registrations. The id of its block is not known yet:
     /// [`FederationTip::decided`] adds it.
     ///
     /// # Errors
@@ -119,16 +120,16 @@ impl FederationTip {
         if !self.rules().changes_validators() {
             return Err(RecoveryError::Protocol);
         }
-        let record = self.record.recovered(height, committed);
+        let record = self.record.after_recovery(height, committed);
         recovery::check(self.rules(), self.set(), record.set())?;
-        let next = self.with(record, height);
-        let link = self.link(&next, recovery::MARK);
+        let next = self.with_record(record, height);
+        let link = self.link_to(&next, recovery::MARK);
         Ok((next, link))
     }
 
     /// Whether a transaction replaces a consensus key if a recovery at `height` has it.
     pub fn registers(&self, height: Height, transaction: &Parsed) -> bool {
-        self.record.recovered(height, [transaction]).set() != self.set()
+        self.record.after_recovery(height, [transaction]).set() != self.set()
     }
 
     /// Completes the federation after a block, once that block is decided.
@@ -165,13 +166,13 @@ impl FederationTip {
     }
 }
 
-/// Whether a header says what it must, whatever its extension.
+/// Whether a header names the federations of `link`, whatever its extension is.
 pub fn is_named(header: &Header, link: Option<&FederationLink>) -> bool {
     match (&header.federation, link) {
-        (Some(said), Some(link)) => {
-            *said == FederationLink { extension: said.extension, ..link.clone() }
+        (Some(in_header), Some(link)) => {
+            *in_header == FederationLink { extension: in_header.extension, ..link.clone() }
         }
-        (said, link) => said.as_ref() == link,
+        (in_header, link) => in_header.as_ref() == link,
     }
 }
 

@@ -45,6 +45,7 @@ pub fn write_spelled(value: &Value<'_>, spelling: Spelling, out: &mut Vec<u8>) {
     }
 }
 
+/// Appends `value`, and leaves each of its numbers to the function `number`.
 fn write_with(value: &Value<'_>, out: &mut Vec<u8>, number: impl Fn(&str, &mut Vec<u8>) + Copy) {
     match value {
         Value::Null => out.extend_from_slice(b"null"),
@@ -53,28 +54,24 @@ fn write_with(value: &Value<'_>, out: &mut Vec<u8>, number: impl Fn(&str, &mut V
         Value::Number(text) => number(text, out),
         Value::String(text) => write_canonical_text(text, out),
         Value::Array(elements) => {
-            let mut before = b'[';
-            for element in elements {
-                out.push(before);
-                before = b',';
+            out.push(b'[');
+            for (index, element) in elements.iter().enumerate() {
+                if index > 0 {
+                    out.push(b',');
+                }
                 write_with(element, out, number);
-            }
-            if elements.is_empty() {
-                out.push(b'[');
             }
             out.push(b']');
         }
         Value::Object(members) => {
-            let mut before = b'{';
-            for (key, value) in members {
-                out.push(before);
-                before = b',';
+            out.push(b'{');
+            for (index, (key, value)) in members.iter().enumerate() {
+                if index > 0 {
+                    out.push(b',');
+                }
                 write_canonical_text(key, out);
                 out.push(b':');
                 write_with(value, out, number);
-            }
-            if members.is_empty() {
-                out.push(b'{');
             }
             out.push(b'}');
         }
@@ -165,15 +162,15 @@ fn write_float(value: f64, out: &mut Vec<u8>) {
 fn write_as_in_javascript(text: &str, out: &mut Vec<u8>) {
     let value: f64 = text.parse().unwrap_or(f64::NAN);
     if !value.is_finite() {
-        return out.extend_from_slice(b"null");
+        out.extend_from_slice(b"null");
+    } else if value == 0.0 {
+        out.push(b'0');
+    } else if (1e-6..1e21).contains(&value.abs()) {
+        out.extend_from_slice(value.to_string().as_bytes());
+    } else if value.abs() < 1.0 {
+        out.extend_from_slice(format!("{value:e}").as_bytes());
+    } else {
+        // JavaScript writes the sign of a positive exponent.
+        out.extend_from_slice(format!("{value:e}").replace('e', "e+").as_bytes());
     }
-    if value == 0.0 {
-        return out.push(b'0');
-    }
-    if (1e-6..1e21).contains(&value.abs()) {
-        return out.extend_from_slice(value.to_string().as_bytes());
-    }
-    let scientific = format!("{value:e}");
-    let signed = if value.abs() < 1.0 { scientific } else { scientific.replace('e', "e+") };
-    out.extend_from_slice(signed.as_bytes());
 }

@@ -3,11 +3,13 @@
 
 use std::borrow::Cow;
 
-use super::{JsonError, Strictness, Text, Value, is_float, truncated};
-use crate::json::JSON_DEPTH_MAX;
+use super::{JSON_DEPTH_MAX, JsonError, Strictness, Text, Value, is_float, truncated};
 
 /// Maximum length of the path in an error, in bytes.
 const PATH_BYTES_MAX: usize = 100;
+
+/// The members of an object: each key with its value.
+type Members<'a> = Vec<(Text<'a>, Value<'a>)>;
 
 /// Parses one JSON value that spans all of `bytes`. By the strict rules a repeated key is an error;
 /// otherwise the last one counts, as in BigchainDB.
@@ -24,17 +26,17 @@ pub fn parse_nested(
 ) -> Result<Value<'_>, JsonError> {
     let text = match std::str::from_utf8(bytes) {
         Ok(text) => text,
-        Err(error) => return Err(syntax_at(bytes, error.valid_up_to(), "text must be UTF-8")),
+        Err(error) => return Err(syntax_error(bytes, error.valid_up_to(), "text must be UTF-8")),
     };
-    let mut parser = Parser { text, bytes, at: 0, depth: 0, depth_max, strictness };
+    let mut parser = Parser { text, bytes, offset: 0, depth: 0, depth_max, strictness };
     parser.skip_space();
-    if parser.at == bytes.len() {
+    if parser.offset == bytes.len() {
         return Err(JsonError::Empty);
     }
-    let value = parser.value().map_err(|fault| fault.report(bytes))?;
+    let value = parser.parse_value().map_err(|fault| fault.into_error(bytes))?;
     parser.skip_space();
-    if parser.at < bytes.len() {
-        return Err(syntax_at(bytes, parser.at, "nothing may follow the value"));
+    if parser.offset < bytes.len() {
+        return Err(syntax_error(bytes, parser.offset, "nothing may follow the value"));
     }
     Ok(value)
 }
@@ -43,13 +45,13 @@ pub fn parse_nested(
 pub fn parse_prefix(text: &str, depth_max: usize) -> Option<(Value<'_>, usize)> {
     let bytes = text.as_bytes();
     let strictness = Strictness::Strict;
-    let mut parser = Parser { text, bytes, at: 0, depth: 0, depth_max, strictness };
-    Some((parser.value().ok()?, parser.at))
+    let mut parser = Parser { text, bytes, offset: 0, depth: 0, depth_max, strictness };
+    Some((parser.parse_value().ok()?, parser.offset))
 }
 
 /// A parse error before its position is converted to line and column.
 enum ParseFault {
-    Syntax { at: usize, expected: &'static str },
+    Syntax { offset: usize, expected: &'static str },
     // Innermost segment first: each enclosing level appends its own.
     Duplicate { segments: Vec<PathSegment> },
 }
@@ -60,9 +62,9 @@ enum PathSegment {
 }
 
 impl ParseFault {
-    fn report(self, bytes: &[u8]) -> JsonError {
+    fn into_error(self, bytes: &[u8]) -> JsonError {
         match self {
-            ParseFault::Syntax { at, expected } => syntax_at(bytes, at, expected),
+            ParseFault::Syntax { offset, expected } => syntax_error(bytes, offset, expected),
             ParseFault::Duplicate { segments } => {
                 let mut path = String::new();
                 for segment in segments.into_iter().rev() {
@@ -80,6 +82,7 @@ impl ParseFault {
         }
     }
 
+    /// Adds the enclosing level to the path of a duplicate key.
     fn within(mut self, segment: impl FnOnce() -> PathSegment) -> Self {
         if let ParseFault::Duplicate { segments } = &mut self {
             segments.push(segment());
@@ -88,8 +91,8 @@ impl ParseFault {
     }
 }
 
-fn syntax_at(bytes: &[u8], at: usize, expected: &'static str) -> JsonError {
-    let before = &bytes[..at.min(bytes.len())];
+fn syntax_error(bytes: &[u8], offset: usize, expected: &'static str) -> JsonError {
+    let before = &bytes[..offset.min(bytes.len())];
     let line = 1 + before.iter().filter(|byte| **byte == b'\n').count();
     let start = before.iter().rposition(|byte| *byte == b'\n').map_or(0, |newline| newline + 1);
     JsonError::Syntax { line, column: before.len() - start + 1, expected }
@@ -98,7 +101,7 @@ fn syntax_at(bytes: &[u8], at: usize, expected: &'static str) -> JsonError {
 struct Parser<'a> {
     text: &'a str,
     bytes: &'a [u8],
-    at: usize,
+    offset: usize,
     depth: usize,
     depth_max: usize,
     strictness: Strictness,
@@ -106,49 +109,50 @@ struct Parser<'a> {
 
 impl<'a> Parser<'a> {
     fn peek(&self) -> Option<u8> {
-        self.bytes.get(self.at).copied()
+        self.bytes.get(self.offset).copied()
     }
 
     fn skip_space(&mut self) {
         while matches!(self.peek(), Some(b' ' | b'\n' | b'\r' | b'\t')) {
-            self.at += 1;
+            self.offset += 1;
         }
     }
 
-    fn syntax<T>(&self, expected: &'static str) -> Result<T, ParseFault> {
-        Err(ParseFault::Syntax { at: self.at, expected })
+    fn fail<T>(&self, expected: &'static str) -> Result<T, ParseFault> {
+        Err(ParseFault::Syntax { offset: self.offset, expected })
     }
 
-    fn value(&mut self) -> Result<Value<'a>, ParseFault> {
+    fn parse_value(&mut self) -> Result<Value<'a>, ParseFault> {
         match self.peek() {
-            Some(b'"') => self.string().map(Value::String),
-            Some(b'{') => self.nested(Self::object),
-            Some(b'[') => self.nested(Self::array),
-            Some(b'-' | b'0'..=b'9') => self.number(),
-            Some(b'n') => self.literal("null", Value::Null),
-            Some(b't') => self.literal("true", Value::Bool(true)),
-            Some(b'f') => self.literal("false", Value::Bool(false)),
-            _ => self.syntax("a JSON value was expected"),
+            Some(b'"') => self.parse_string().map(Value::String),
+            Some(b'{') => self.parse_nested(Self::parse_object),
+            Some(b'[') => self.parse_nested(Self::parse_array),
+            Some(b'-' | b'0'..=b'9') => self.parse_number(),
+            Some(b'n') => self.parse_literal("null", Value::Null),
+            Some(b't') => self.parse_literal("true", Value::Bool(true)),
+            Some(b'f') => self.parse_literal("false", Value::Bool(false)),
+            _ => self.fail("a JSON value was expected"),
         }
     }
 
-    fn literal(&mut self, word: &str, value: Value<'a>) -> Result<Value<'a>, ParseFault> {
-        if self.bytes[self.at..].starts_with(word.as_bytes()) {
-            self.at += word.len();
+    fn parse_literal(&mut self, word: &str, value: Value<'a>) -> Result<Value<'a>, ParseFault> {
+        if self.bytes[self.offset..].starts_with(word.as_bytes()) {
+            self.offset += word.len();
             return Ok(value);
         }
-        self.syntax("a JSON value was expected")
+        self.fail("a JSON value was expected")
     }
 
-    fn nested(
+    /// Skips the opening bracket, and calls `read` one level deeper.
+    fn parse_nested(
         &mut self,
         read: fn(&mut Self) -> Result<Value<'a>, ParseFault>,
     ) -> Result<Value<'a>, ParseFault> {
         if self.depth == self.depth_max {
-            return self.syntax("values may be nested 64 deep");
+            return self.fail("values may be nested 64 deep");
         }
         self.depth += 1;
-        self.at += 1;
+        self.offset += 1;
         self.skip_space();
         let value = read(self)?;
         self.depth -= 1;
@@ -156,33 +160,34 @@ impl<'a> Parser<'a> {
     }
 
     /// Parses the rest of an array, after the `[`.
-    fn array(&mut self) -> Result<Value<'a>, ParseFault> {
+    fn parse_array(&mut self) -> Result<Value<'a>, ParseFault> {
         let mut elements = Vec::new();
         if self.peek() == Some(b']') {
-            self.at += 1;
+            self.offset += 1;
             return Ok(Value::Array(elements));
         }
         loop {
             self.skip_space();
-            let value = self.value();
-            elements
-                .push(value.map_err(|fault| fault.within(|| PathSegment::Index(elements.len())))?);
+            let index = elements.len();
+            let element =
+                self.parse_value().map_err(|fault| fault.within(|| PathSegment::Index(index)))?;
+            elements.push(element);
             self.skip_space();
             match self.peek() {
-                Some(b',') => self.at += 1,
+                Some(b',') => self.offset += 1,
                 Some(b']') => break,
-                _ => return self.syntax("`,` or `]` was expected"),
+                _ => return self.fail("`,` or `]` was expected"),
             }
         }
-        self.at += 1;
+        self.offset += 1;
         Ok(Value::Array(elements))
     }
 
     /// Parses the rest of an object, after the `{`.
-    fn object(&mut self) -> Result<Value<'a>, ParseFault> {
-        let mut members: Vec<(Text<'a>, Value<'a>)> = Vec::new();
+    fn parse_object(&mut self) -> Result<Value<'a>, ParseFault> {
+        let mut members: Members<'a> = Vec::new();
         if self.peek() == Some(b'}') {
-            self.at += 1;
+            self.offset += 1;
             return Ok(Value::Object(members));
         }
         // When the keys ascend, as they do in canonical text, no sorting is needed and no key is
@@ -191,17 +196,18 @@ impl<'a> Parser<'a> {
         loop {
             self.skip_space();
             if self.peek() != Some(b'"') {
-                return self.syntax("a key in double quotes was expected");
+                return self.fail("a key in double quotes was expected");
             }
-            let key = self.string()?;
+            let key = self.parse_string()?;
             self.skip_space();
             if self.peek() != Some(b':') {
-                return self.syntax("`:` was expected");
+                return self.fail("`:` was expected");
             }
-            self.at += 1;
+            self.offset += 1;
             self.skip_space();
-            let value =
-                self.value().map_err(|fault| fault.within(|| PathSegment::Key(path_key(&key))))?;
+            let value = self
+                .parse_value()
+                .map_err(|fault| fault.within(|| PathSegment::Key(path_key(&key))))?;
             if let Some((last, _)) = members.last() {
                 ascending &= last.as_bytes() < key.as_bytes();
             } else {
@@ -210,119 +216,119 @@ impl<'a> Parser<'a> {
             members.push((key, value));
             self.skip_space();
             match self.peek() {
-                Some(b',') => self.at += 1,
+                Some(b',') => self.offset += 1,
                 Some(b'}') => break,
-                _ => return self.syntax("`,` or `}` was expected"),
+                _ => return self.fail("`,` or `}` was expected"),
             }
         }
-        self.at += 1;
+        self.offset += 1;
         if !ascending {
             members = self.sort_members(members)?;
         }
         Ok(Value::Object(members))
     }
 
-    fn sort_members(
-        &self,
-        mut members: Vec<(Text<'a>, Value<'a>)>,
-    ) -> Result<Vec<(Text<'a>, Value<'a>)>, ParseFault> {
+    /// Sorts members by key. A repeated key is an error by the strict rules, and otherwise its last value stays.
+    fn sort_members(&self, mut members: Members<'a>) -> Result<Members<'a>, ParseFault> {
         // The sort is stable, so of equal keys the last in the text stays last.
         members.sort_by(|(left, _), (right, _)| left.as_bytes().cmp(right.as_bytes()));
-        if let Some(twice) = members.windows(2).find(|pair| pair[0].0 == pair[1].0) {
-            if self.strictness == Strictness::Strict {
-                return Err(ParseFault::Duplicate {
-                    segments: vec![PathSegment::Key(path_key(&twice[0].0))],
-                });
-            }
-            let mut once: Vec<(Text<'a>, Value<'a>)> = Vec::with_capacity(members.len());
-            for member in members {
-                if once.last().is_some_and(|(key, _)| *key == member.0) {
-                    once.pop();
-                }
-                once.push(member);
-            }
-            return Ok(once);
+        let Some(index) = members.windows(2).position(|pair| pair[0].0 == pair[1].0) else {
+            return Ok(members);
+        };
+        if self.strictness == Strictness::Strict {
+            let (key, _) = &members[index];
+            return Err(ParseFault::Duplicate { segments: vec![PathSegment::Key(path_key(key))] });
         }
-        Ok(members)
+        let mut distinct: Members<'a> = Vec::with_capacity(members.len());
+        for (key, value) in members {
+            if distinct.last().is_some_and(|(last, _)| *last == key) {
+                distinct.pop();
+            }
+            distinct.push((key, value));
+        }
+        Ok(distinct)
     }
 
-    fn number(&mut self) -> Result<Value<'a>, ParseFault> {
-        let start = self.at;
+    fn parse_number(&mut self) -> Result<Value<'a>, ParseFault> {
+        let start = self.offset;
         if self.peek() == Some(b'-') {
-            self.at += 1;
+            self.offset += 1;
         }
         match self.peek() {
-            Some(b'0') => self.at += 1,
-            Some(b'1'..=b'9') => self.digits()?,
-            _ => return self.syntax("a digit was expected"),
+            Some(b'0') => self.offset += 1,
+            Some(b'1'..=b'9') => self.skip_digits()?,
+            _ => return self.fail("a digit was expected"),
         }
         if self.peek() == Some(b'.') {
-            self.at += 1;
-            self.digits()?;
+            self.offset += 1;
+            self.skip_digits()?;
         }
         if matches!(self.peek(), Some(b'e' | b'E')) {
-            self.at += 1;
+            self.offset += 1;
             if matches!(self.peek(), Some(b'+' | b'-')) {
-                self.at += 1;
+                self.offset += 1;
             }
-            self.digits()?;
+            self.skip_digits()?;
         }
-        let number = &self.text[start..self.at];
+        let number = &self.text[start..self.offset];
         if is_float(number) && !number.parse::<f64>().is_ok_and(f64::is_finite) {
-            return Err(ParseFault::Syntax { at: start, expected: "a number must fit a double" });
+            return Err(ParseFault::Syntax {
+                offset: start,
+                expected: "a number must fit a double",
+            });
         }
         Ok(Value::Number(number))
     }
 
-    fn digits(&mut self) -> Result<(), ParseFault> {
+    fn skip_digits(&mut self) -> Result<(), ParseFault> {
         if !matches!(self.peek(), Some(b'0'..=b'9')) {
-            return self.syntax("a digit was expected");
+            return self.fail("a digit was expected");
         }
         while matches!(self.peek(), Some(b'0'..=b'9')) {
-            self.at += 1;
+            self.offset += 1;
         }
         Ok(())
     }
 
     /// Parses a string, from the opening quote to after the closing one.
     #[inline]
-    fn string(&mut self) -> Result<Text<'a>, ParseFault> {
-        self.at += 1;
-        let start = self.at;
-        self.at += plain_bytes(&self.bytes[start..]);
+    fn parse_string(&mut self) -> Result<Text<'a>, ParseFault> {
+        self.offset += 1;
+        let start = self.offset;
+        self.offset += plain_bytes(&self.bytes[start..]);
         if self.peek() == Some(b'"') {
-            let text = &self.text[start..self.at];
-            self.at += 1;
+            let text = &self.text[start..self.offset];
+            self.offset += 1;
             return Ok(Cow::Borrowed(text));
         }
-        self.escaped_string(start)
+        self.parse_escaped_string(start)
     }
 
     /// Parses the rest of the string that begins at `start`, from its first special byte.
     #[inline(never)]
-    fn escaped_string(&mut self, start: usize) -> Result<Text<'a>, ParseFault> {
-        let mut owned = self.text[start..self.at].to_owned();
+    fn parse_escaped_string(&mut self, start: usize) -> Result<Text<'a>, ParseFault> {
+        let mut owned = self.text[start..self.offset].to_owned();
         loop {
             match self.peek() {
                 Some(b'"') => {
-                    self.at += 1;
+                    self.offset += 1;
                     return Ok(Cow::Owned(owned));
                 }
-                Some(b'\\') => owned.push(self.escape()?),
+                Some(b'\\') => owned.push(self.parse_escape()?),
                 Some(_) => {
-                    return self.syntax("control characters in strings must be escaped");
+                    return self.fail("control characters in strings must be escaped");
                 }
-                None => return self.syntax("the string must end with a double quote"),
+                None => return self.fail("the string must end with a double quote"),
             }
-            let from = self.at;
-            self.at += plain_bytes(&self.bytes[from..]);
-            owned.push_str(&self.text[from..self.at]);
+            let from = self.offset;
+            self.offset += plain_bytes(&self.bytes[from..]);
+            owned.push_str(&self.text[from..self.offset]);
         }
     }
 
     /// Parses an escape, from the backslash to its end.
-    fn escape(&mut self) -> Result<char, ParseFault> {
-        self.at += 1;
+    fn parse_escape(&mut self) -> Result<char, ParseFault> {
+        self.offset += 1;
         let character = match self.peek() {
             Some(b'"') => '"',
             Some(b'\\') => '\\',
@@ -332,28 +338,26 @@ impl<'a> Parser<'a> {
             Some(b'n') => '\n',
             Some(b'r') => '\r',
             Some(b't') => '\t',
-            Some(b'u') => return self.escaped_unit(),
-            _ => return self.syntax(r#"one of "\/bfnrtu was expected after the backslash"#),
+            Some(b'u') => return self.parse_unicode_escape(),
+            _ => return self.fail(r#"one of "\/bfnrtu was expected after the backslash"#),
         };
-        self.at += 1;
+        self.offset += 1;
         Ok(character)
     }
 
     /// Parses a `\u` escape, from the `u`. Two surrogates give one character; a lone one is an
     /// error.
-    fn escaped_unit(&mut self) -> Result<char, ParseFault> {
-        const LONE: &str = "surrogates must come in pairs";
-        let at = self.at;
-        let lone = Err(ParseFault::Syntax { at, expected: LONE });
-        let unit = self.four_digits()?;
+    fn parse_unicode_escape(&mut self) -> Result<char, ParseFault> {
+        let lone = self.fail("surrogates must come in pairs");
+        let unit = self.parse_four_digits()?;
         if !(0xD800..0xDC00).contains(&unit) {
             return char::from_u32(unit).map_or(lone, Ok);
         }
-        if !self.bytes[self.at..].starts_with(b"\\u") {
+        if !self.bytes[self.offset..].starts_with(b"\\u") {
             return lone;
         }
-        self.at += 1;
-        let low = self.four_digits()?;
+        self.offset += 1;
+        let low = self.parse_four_digits()?;
         if !(0xDC00..0xE000).contains(&low) {
             return lone;
         }
@@ -361,15 +365,15 @@ impl<'a> Parser<'a> {
         char::from_u32(code).map_or(lone, Ok)
     }
 
-    fn four_digits(&mut self) -> Result<u32, ParseFault> {
-        self.at += 1;
+    fn parse_four_digits(&mut self) -> Result<u32, ParseFault> {
+        self.offset += 1;
         let mut unit = 0;
         for _ in 0..4 {
             let Some(digit) = self.peek().and_then(|byte| char::from(byte).to_digit(16)) else {
-                return self.syntax("four hexadecimal digits were expected");
+                return self.fail("four hexadecimal digits were expected");
             };
             unit = unit * 16 + digit;
-            self.at += 1;
+            self.offset += 1;
         }
         Ok(unit)
     }
@@ -402,9 +406,6 @@ pub fn plain_bytes(bytes: &[u8]) -> usize {
         }
         count += 8;
     }
-    count
-        + bytes[count..]
-            .iter()
-            .take_while(|byte| **byte >= 0x20 && !matches!(byte, b'"' | b'\\'))
-            .count()
+    let is_plain = |byte: &&u8| **byte >= 0x20 && !matches!(byte, b'"' | b'\\');
+    count + bytes[count..].iter().take_while(is_plain).count()
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{RecoveryError, is_recovery};
 use crate::{
-    block::{Block, Header},
+    block::{Block, Header, front},
     encoding::Writer,
     genesis::Validator,
     ids::{BlockId, ChainId, Height, PublicKey},
@@ -19,8 +19,10 @@ use crate::{
 /// Domain tag of an approval.
 const APPROVAL_TAG: &[u8] = b"cairn/recovery-approval/1";
 
-/// The versions of the file: without and with [`Terms`].
+/// The version of the file that has no [`Terms`].
 const FORMAT_1: u32 = 1;
+
+/// The version of the file that has [`Terms`].
 const FORMAT_2: u32 = 2;
 
 /// A recovery on its way to a certificate.
@@ -28,7 +30,7 @@ const FORMAT_2: u32 = 2;
 #[serde(deny_unknown_fields)]
 pub struct Document {
     format: u32,
-    /// The chain.
+    /// The chain that is recovered.
     pub chain_id: ChainId,
     /// The last block that the chain keeps.
     pub height: Height,
@@ -50,7 +52,7 @@ pub struct Document {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Terms {
-    /// The round.
+    /// The round of the recovery. A later round replaces an earlier one.
     pub round: u32,
     /// The validators that were not asked, and promise nothing.
     pub without: Vec<String>,
@@ -74,23 +76,29 @@ struct MemberSignature {
     signature: String,
 }
 
+/// A signature that holds, with its validator.
+struct ValidSignature<'a> {
+    validator: &'a Validator,
+    signature: &'a MemberSignature,
+}
+
 impl Document {
     /// The document for a block, without terms and signatures. `validators` are those after it.
     pub fn new(block: &Block, validators: &ValidatorSet) -> Self {
-        let (chain, _) = block.encode_apart(validators.founders());
+        let (unsigned_block, _) = block.encode_apart(validators.founders());
         Self {
             format: FORMAT_1,
             chain_id: block.header.chain,
             height: Height(block.header.height.0 - 1),
             validators: validators.validators().to_vec(),
-            block: hex::encode(chain),
+            block: hex::encode(unsigned_block),
             round: None,
             carries: None,
             signatures: Vec::new(),
         }
     }
 
-    /// The same block on other terms, without approvals. It carries forward the round in which a quorum
+    /// The document for the same block on other terms, without approvals. It carries forward the round in which a quorum
     /// has approved this document.
     #[must_use]
     pub fn on_terms(self, terms: Terms) -> Self {
@@ -110,24 +118,26 @@ impl Document {
     /// # Errors
     /// When the document is damaged, or says something else than its block.
     pub fn block(&self) -> Result<Block, RecoveryError> {
-        if self.format != if self.round.is_some() { FORMAT_2 } else { FORMAT_1 } {
+        let expected_format = if self.round.is_some() { FORMAT_2 } else { FORMAT_1 };
+        if self.format != expected_format {
             return Err(damaged("its format is that of a later version"));
         }
         if self.validators.len() > VALIDATORS_MAX {
             return Err(damaged("it has too many validators"));
         }
-        let (chain, header) = self.unsigned_block()?;
+        let unsigned_block = self.unsigned_block()?;
+        let header = front(&unsigned_block)?;
         let mut signatures = Vec::new();
         for (index, validator) in (0..).zip(&self.validators) {
-            if let Some(own) = self.signatures.iter().find(|it| it.validator == validator.name) {
-                let bytes = own.bytes();
-                let bytes =
-                    bytes.ok_or_else(|| damaged("a signature is not 128 hexadecimal digits"));
-                signatures.push((index, bytes?));
-            }
+            let Some(signature) = find_signature(&self.signatures, validator) else { continue };
+            let bytes = signature.bytes();
+            let bytes =
+                bytes.ok_or_else(|| damaged("a signature is not 128 hexadecimal digits"))?;
+            signatures.push((index, bytes));
         }
-        let says = (self.chain_id, self.height.0.checked_add(1));
-        if !is_recovery(&header) || says != (header.chain, Some(header.height.0)) {
+        let is_next_block =
+            header.chain == self.chain_id && self.height.0.checked_add(1) == Some(header.height.0);
+        if !is_recovery(&header) || !is_next_block {
             return Err(damaged("its block is no recovery of this chain at this height"));
         }
         let height = header.height;
@@ -135,9 +145,11 @@ impl Document {
         let block = header.id();
         let certificate = Certificate { height, round, block, signatures }.encode(VALIDATORS_MAX);
         // From protocol 2 on, the number of founders does not count.
-        let block = Block::decode(&Block::join(&chain, &certificate)?, 0)?;
+        let block = Block::decode(&Block::join(&unsigned_block, &certificate)?, 0)?;
         for (name, key) in registrations(&block)? {
-            if !self.validators.iter().any(|it| (&it.name, it.consensus_key) == (&name, key)) {
+            let has_key =
+                |validator: &Validator| validator.name == name && validator.consensus_key == key;
+            if !self.validators.iter().any(has_key) {
                 return Err(damaged("`validators` lacks a key that its block registers"));
             }
         }
@@ -158,7 +170,7 @@ impl Document {
     /// When the document is damaged, or has no terms.
     pub fn approval_bytes(&self) -> Result<Vec<u8>, RecoveryError> {
         let terms = self.terms().ok_or_else(|| damaged("it has no terms"))?;
-        Ok(approval_bytes(&self.unsigned_block()?.1, terms))
+        Ok(approval_bytes(&self.header()?, terms))
     }
 
     /// Adds the approval of a member. Only its validator may do that, after its [`super::Promise`] is
@@ -167,8 +179,10 @@ impl Document {
     /// # Errors
     /// As [`Document::approval_bytes`], and when the key is not that of a member.
     pub fn approve(&mut self, member: &dyn Sign) -> Result<(), RecoveryError> {
-        let approval = self.signature_of(member, &self.approval_bytes()?)?;
-        self.round.iter_mut().for_each(|round| approval.clone().put(&mut round.approvals));
+        let approval = self.sign_as(member, &self.approval_bytes()?)?;
+        if let Some(round) = &mut self.round {
+            approval.insert_into(&mut round.approvals);
+        }
         Ok(())
     }
 
@@ -178,9 +192,9 @@ impl Document {
     /// # Errors
     /// As [`Document::block`], and when the key is not that of a member.
     pub fn sign(&mut self, member: &dyn Sign) -> Result<String, RecoveryError> {
-        let signature = self.signature_of(member, &self.sign_bytes(&self.block()?.header))?;
+        let signature = self.sign_as(member, &self.sign_bytes(&self.block()?.header))?;
         let name = signature.validator.clone();
-        signature.put(&mut self.signatures);
+        signature.insert_into(&mut self.signatures);
         Ok(name)
     }
 
@@ -189,23 +203,28 @@ impl Document {
     /// # Errors
     /// When it is for another block, or has other terms.
     pub fn merge(&mut self, other: Self) -> Result<(), RecoveryError> {
-        let subject = |it: &Self| (it.block.clone(), it.validators.clone(), it.terms().cloned());
-        if subject(self) != subject(&other) {
+        let is_same_recovery = self.block == other.block
+            && self.validators == other.validators
+            && self.terms() == other.terms();
+        if !is_same_recovery {
             return Err(damaged("the copies are of different recoveries"));
         }
-        let header = self.unsigned_block()?.1;
-        for (_, signature) in other.valid(&other.signatures, &self.sign_bytes(&header)) {
-            signature.clone().put(&mut self.signatures);
+        let header = self.header()?;
+        for valid in other.valid_signatures(&other.signatures, &self.sign_bytes(&header)) {
+            valid.signature.clone().insert_into(&mut self.signatures);
         }
-        if let (Some(own), Some(Round { terms, approvals })) = (&mut self.round, &other.round) {
-            for (_, approval) in other.valid(approvals, &approval_bytes(&header, terms)) {
-                approval.clone().put(&mut own.approvals);
+        if let Some(own) = &mut self.round
+            && let Some(Round { terms, approvals }) = &other.round
+        {
+            for valid in other.valid_signatures(approvals, &approval_bytes(&header, terms)) {
+                valid.signature.clone().insert_into(&mut own.approvals);
             }
         }
         Ok(())
     }
 
-    /// The voting power of those who approved, in format 1 of those who signed; and that of all.
+    /// The voting power of the members that have approved, and the total power. In format 1 a signature counts as an
+    /// approval.
     pub fn approved(&self) -> (u64, u64) {
         let power = match &self.round {
             Some(round) => power_of(self.approvers(round)),
@@ -246,10 +265,12 @@ impl Document {
         self.terms().map_or(0, |terms| terms.round)
     }
 
-    fn unsigned_block(&self) -> Result<(Vec<u8>, Header), RecoveryError> {
-        let chain = hex::decode(&self.block).map_err(|_| damaged("`block` is not hexadecimal"))?;
-        let header = crate::block::front(&chain)?;
-        Ok((chain, header))
+    fn unsigned_block(&self) -> Result<Vec<u8>, RecoveryError> {
+        hex::decode(&self.block).map_err(|_| damaged("`block` is not hexadecimal"))
+    }
+
+    fn header(&self) -> Result<Header, RecoveryError> {
+        Ok(front(&self.unsigned_block()?)?)
     }
 
     fn sign_bytes(&self, header: &Header) -> Vec<u8> {
@@ -259,46 +280,48 @@ impl Document {
     }
 
     fn total_power(&self) -> u64 {
-        power_of(self.validators.iter().collect())
+        power_of(&self.validators)
     }
 
     fn signed_power(&self) -> u64 {
-        let Ok((_, header)) = self.unsigned_block() else { return 0 };
-        let signers = self.valid(&self.signatures, &self.sign_bytes(&header));
-        power_of(signers.into_iter().map(|(signer, _)| signer).collect())
+        let Ok(header) = self.header() else { return 0 };
+        let signatures = self.valid_signatures(&self.signatures, &self.sign_bytes(&header));
+        power_of(signatures.iter().map(|valid| valid.validator))
     }
 
     fn has_quorum(&self, round: &Round) -> bool {
         is_quorum(power_of(self.approvers(round)), self.total_power())
     }
 
-    fn approvers(&self, round: &Round) -> Vec<&Validator> {
-        let Ok((_, header)) = self.unsigned_block() else { return Vec::new() };
-        let valid = self.valid(&round.approvals, &approval_bytes(&header, &round.terms));
-        valid.into_iter().map(|(approver, _)| approver).collect()
+    fn approvers<'a>(&'a self, round: &'a Round) -> Vec<&'a Validator> {
+        let Ok(header) = self.header() else { return Vec::new() };
+        let message = approval_bytes(&header, &round.terms);
+        let approvals = self.valid_signatures(&round.approvals, &message);
+        approvals.iter().map(|valid| valid.validator).collect()
     }
 
-    /// The validators whose first signature in a list holds for a message, each with that signature.
-    fn valid<'a>(
-        &self,
+    /// The signatures in a list that hold for a message. Only the first signature of each validator counts.
+    fn valid_signatures<'a>(
+        &'a self,
         signatures: &'a [MemberSignature],
         message: &[u8],
-    ) -> Vec<(&Validator, &'a MemberSignature)> {
-        let signed = self.validators.iter().take(VALIDATORS_MAX).filter_map(|validator| {
-            let own = signatures.iter().find(|it| it.validator == validator.name)?;
-            let claim = Claim { key: validator.member_key, message, signature: own.bytes()? };
-            signature::holds(&claim).then_some((validator, own))
-        });
-        signed.collect()
+    ) -> Vec<ValidSignature<'a>> {
+        let mut valid = Vec::new();
+        for validator in self.validators.iter().take(VALIDATORS_MAX) {
+            if let Some(signature) = find_signature(signatures, validator)
+                && let Some(bytes) = signature.bytes()
+                && signature::holds(&Claim { key: validator.member_key, message, signature: bytes })
+            {
+                valid.push(ValidSignature { validator, signature });
+            }
+        }
+        valid
     }
 
-    fn signature_of(
-        &self,
-        member: &dyn Sign,
-        message: &[u8],
-    ) -> Result<MemberSignature, RecoveryError> {
-        let known = self.validators.iter().find(|it| it.member_key == member.public());
-        let validator = known.ok_or(RecoveryError::Stranger(member.public()))?.name.clone();
+    fn sign_as(&self, member: &dyn Sign, message: &[u8]) -> Result<MemberSignature, RecoveryError> {
+        let key = member.public();
+        let validator = self.validators.iter().find(|validator| validator.member_key == key);
+        let validator = validator.ok_or(RecoveryError::Stranger(key))?.name.clone();
         Ok(MemberSignature { validator, signature: hex::encode(member.sign(message)) })
     }
 }
@@ -306,18 +329,27 @@ impl Document {
 impl MemberSignature {
     fn bytes(&self) -> Option<[u8; 64]> {
         let mut bytes = [0; 64];
-        hex::decode_to_slice(&self.signature, &mut bytes).ok().map(|()| bytes)
+        hex::decode_to_slice(&self.signature, &mut bytes).ok()?;
+        Some(bytes)
     }
 
     /// Adds it to a list, in place of an earlier one of its validator.
-    fn put(self, list: &mut Vec<Self>) {
-        list.retain(|it| it.validator != self.validator);
+    fn insert_into(self, list: &mut Vec<Self>) {
+        list.retain(|earlier| earlier.validator != self.validator);
         list.push(self);
     }
 }
 
-fn power_of(validators: Vec<&Validator>) -> u64 {
-    validators.into_iter().fold(0, |sum, it| sum.saturating_add(it.power))
+fn find_signature<'a>(
+    signatures: &'a [MemberSignature],
+    validator: &Validator,
+) -> Option<&'a MemberSignature> {
+    signatures.iter().find(|signature| signature.validator == validator.name)
+}
+
+/// The sum saturates, because the validators of a document are not checked.
+fn power_of<'a>(validators: impl IntoIterator<Item = &'a Validator>) -> u64 {
+    validators.into_iter().fold(0, |sum, validator| sum.saturating_add(validator.power))
 }
 
 fn approval_bytes(header: &Header, Terms { round, without, discards }: &Terms) -> Vec<u8> {
@@ -333,15 +365,14 @@ fn approval_bytes(header: &Header, Terms { round, without, discards }: &Terms) -
     writer.finish()
 }
 
-fn damaged(what: &str) -> RecoveryError {
-    RecoveryError::Damaged(what.to_owned())
+fn damaged(why: &str) -> RecoveryError {
+    RecoveryError::Damaged(why.to_owned())
 }
 
 /// The consensus keys that a recovery registers, with the names of their validators.
 fn registrations(block: &Block) -> Result<Vec<(String, PublicKey)>, RecoveryError> {
-    let read = parse_all(&block.body, Strictness::Strict).into_iter().map(|parsed| {
-        let registration = parsed.ok().and_then(|parsed| parsed.registration());
-        registration.ok_or_else(|| damaged("a transaction of its block registers no key"))
-    });
-    read.collect()
+    let results = parse_all(&block.body, Strictness::Strict);
+    let registrations = results.into_iter().map(|result| result.ok()?.registration());
+    let registrations: Option<Vec<_>> = registrations.collect();
+    registrations.ok_or_else(|| damaged("a transaction of its block registers no key"))
 }

@@ -69,10 +69,10 @@ impl Promise {
         block: BlockId,
         proven: Option<u32>,
     ) -> Result<(), PromiseError> {
-        if let Some((own, approved)) = self.latest
-            && (own > round || own == round && approved != block)
+        if let Some((latest_round, approved)) = self.latest
+            && (latest_round > round || (latest_round == round && approved != block))
         {
-            return Err(PromiseError::Superseded(own));
+            return Err(PromiseError::Superseded(latest_round));
         }
         if round > self.round().unwrap_or(0).saturating_add(ROUND_STEP_MAX) {
             return Err(PromiseError::TooFar);
@@ -91,13 +91,16 @@ impl Promise {
     /// # Errors
     /// When the validator has left the round. Nothing changes then.
     pub fn sign(&mut self, round: u32, block: BlockId) -> Result<(), PromiseError> {
-        if let Some(own) = self.round().filter(|own| *own > round) {
-            return Err(PromiseError::Superseded(own));
+        if let Some(latest_round) = self.round()
+            && latest_round > round
+        {
+            return Err(PromiseError::Superseded(latest_round));
         }
         if self.locked.is_some_and(|(since, locked)| since == round && locked != block) {
             return Err(PromiseError::Locked(round));
         }
-        (self.latest, self.locked) = (Some((round, block)), Some((round, block)));
+        self.latest = Some((round, block));
+        self.locked = Some((round, block));
         Ok(())
     }
 }

@@ -5,6 +5,7 @@ use std::{fmt::Display, panic::AssertUnwindSafe, sync::Arc};
 use super::{Claim, SigningKey, holds};
 use crate::ids::PublicKey;
 
+/// Asks the external signer for the signature of a message.
 type Request = dyn Fn(&[u8]) -> Result<[u8; 64], SignError> + Send + Sync;
 
 /// Why an external signer gave no valid signature.
@@ -22,27 +23,27 @@ impl External {
     pub(super) fn sign(&self, message: &[u8]) -> Result<[u8; 64], SignError> {
         let key = self.public;
         let signature = (self.request.0)(message)?;
-        let wrong = || SignError(format!("the signer has signed with another key than {key}"));
-        holds(&Claim { key, message, signature }).then_some(signature).ok_or_else(wrong)
+        if !holds(&Claim { key, message, signature }) {
+            return Err(SignError(format!("the signer has signed with another key than {key}")));
+        }
+        Ok(signature)
     }
 }
 
 impl SigningKey {
     /// A key for which `sign` makes the Ed25519 signatures of RFC 8032. It ignores entropy.
     ///
-    /// This call asks for one signature. That is never sent, and is the secret from which salts are derived.
+    /// This call asks for one signature. The signature is never sent, and is the secret from which salts are derived.
     pub fn external<E: Display>(
         public: PublicKey,
         sign: impl Fn(&[u8]) -> Result<[u8; 64], E> + Send + Sync + 'static,
     ) -> Result<Self, SignError> {
         let request: Box<Request> =
-            Box::new(move |message| sign(message).map_err(|it| SignError(it.to_string())));
+            Box::new(move |message| sign(message).map_err(|error| SignError(error.to_string())));
         let external = External { public, request: Arc::new(AssertUnwindSafe(request)) };
-        let secret = external.sign(b"cairn/secret/1")?;
-        Ok(Self {
-            external: Some(external),
-            ..Self::from_seed(std::array::from_fn(|at| secret[32 + at]))
-        })
+        let signature = external.sign(b"cairn/secret/1")?;
+        let secret = *signature.last_chunk().expect("a signature has 64 bytes");
+        Ok(Self { external: Some(external), ..Self::from_seed(secret) })
     }
 
     /// Whether it was made by [`Self::external`].
@@ -50,8 +51,11 @@ impl SigningKey {
         self.external.is_some()
     }
 
-    /// The same as [`Self::sign`], with the error of an external signer.
+    /// Like [`Self::sign`], but returns the error of an external signer.
     pub fn try_sign(&self, message: &[u8]) -> Result<[u8; 64], SignError> {
-        self.external.as_ref().map_or_else(|| Ok(self.sign(message)), |it| it.sign(message))
+        match &self.external {
+            Some(external) => external.sign(message),
+            None => Ok(self.sign(message)),
+        }
     }
 }

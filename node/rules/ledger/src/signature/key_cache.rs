@@ -28,17 +28,17 @@ static KEY_CACHE: LazyLock<RwLock<HashMap<PublicKey, DecodedKey>>> = LazyLock::n
 /// Decodes a key in any encoding. `None` when it is not a point on the curve.
 pub(super) fn decode_key(key: &PublicKey) -> Option<DecodedKey> {
     // The cache is valid even when a thread panicked while it held the lock.
-    let known = KEY_CACHE.read().unwrap_or_else(PoisonError::into_inner).get(key).copied();
-    if known.is_some() {
-        return known;
+    let cached = KEY_CACHE.read().unwrap_or_else(PoisonError::into_inner).get(key).copied();
+    if cached.is_some() {
+        return cached;
     }
     let point = CompressedEdwardsY(key.0).decompress()?;
     let decoded = DecodedKey { point, is_small_order: point.is_small_order() };
-    let mut all = KEY_CACHE.write().unwrap_or_else(PoisonError::into_inner);
-    if all.len() >= KEYS_MAX {
-        all.clear();
+    let mut cache = KEY_CACHE.write().unwrap_or_else(PoisonError::into_inner);
+    if cache.len() >= KEYS_MAX {
+        cache.clear();
     }
-    all.insert(*key, decoded);
+    cache.insert(*key, decoded);
     Some(decoded)
 }
 

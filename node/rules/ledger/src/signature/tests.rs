@@ -9,7 +9,7 @@ fn bytes<const N: usize>(digits: &str) -> [u8; N] {
 
 /// The equation as ZIP-215 writes it.
 fn plainly_holds(claim: &Claim<'_>) -> bool {
-    let difference = Equation::of(claim).and_then(|Equation { key, r, s, k, .. }| {
+    let difference = Equation::new(claim).and_then(|Equation { key, r, s, k, .. }| {
         Some(
             EdwardsPoint::mul_base(&s)
                 - r.decompress()?
@@ -26,7 +26,7 @@ fn verdicts(claims: &[Claim<'_>]) -> Vec<bool> {
     assert_eq!(claims.iter().map(holds).collect::<Vec<_>>(), plain);
     assert_eq!(all_hold(claims), plain);
     let equations: Vec<_> =
-        claims.iter().enumerate().filter_map(|(at, it)| Some((at, Equation::of(it)?))).collect();
+        claims.iter().enumerate().filter_map(|(at, it)| Some((at, Equation::new(it)?))).collect();
     let terms = combination(&equations);
     let all = equations.iter().all(|(at, _)| plain[*at]);
     assert_eq!(portable_sum(&equations, &terms).is_some_and(|sum| sum.is_small_order()), all);
@@ -212,7 +212,7 @@ fn large_batches_agree_with_single_verification() {
 fn each_coefficient_depends_on_all_parts_of_every_claim() {
     let claim = Claim { key: PublicKey([0; 32]), message: b"", signature: [0; 64] };
     let of = |claims: [Claim<'_>; 3]| {
-        coefficients(&claims.iter().filter_map(Equation::of).enumerate().collect::<Vec<_>>())
+        coefficients(&claims.iter().filter_map(Equation::new).enumerate().collect::<Vec<_>>())
     };
     let mut others = [claim; 4];
     others[0].key.0[0] = 1;
@@ -232,7 +232,7 @@ fn a_key_is_multiplied_once_and_errors_of_its_signatures_do_not_cancel() {
     let signer = SigningKey::from_seed([7; 32]);
     let mut claims =
         [Claim { key: signer.public(), message: b"", signature: signer.sign(b"") }; 20];
-    let equations: Vec<_> = claims.iter().filter_map(Equation::of).enumerate().collect();
+    let equations: Vec<_> = claims.iter().filter_map(Equation::new).enumerate().collect();
     assert_eq!(combination(&equations).len(), 1 + 20 + 1);
     for (at, error) in [(3, Scalar::ONE), (4, -Scalar::ONE)] {
         claims[at].signature[32..].copy_from_slice((equations[at].1.s + error).as_bytes());

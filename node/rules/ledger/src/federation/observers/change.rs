@@ -2,7 +2,7 @@
 
 use super::Observer;
 use crate::{
-    field::{Field, check_keys},
+    field::{Field, check_keys, names_if},
     ids::{ChainId, Height, PublicKey, TransactionId},
     json::Value,
     limits::NAME_BYTES_MAX,
@@ -54,11 +54,10 @@ impl ObserverChange {
         if let Some(previous) = self.previous {
             data["previous"] = previous.to_string().into();
         }
-        let terms =
-            Terms { chain: Some(chain), declares: Some(Declares::Observer), ..Terms::default() };
-        let metadata = terms.add_to(&format!(r#"{{"height":{height}}}"#));
-        let built = metadata.and_then(|it| build::statement(&data.to_string(), &it, member));
-        built.expect("both texts were written as JSON")
+        let expected = "both texts were written as JSON";
+        let terms = Terms::declaring(Declares::Observer, chain);
+        let metadata = terms.add_to(&format!(r#"{{"height":{height}}}"#)).expect(expected);
+        build::statement(&data.to_string(), &metadata, member).expect(expected)
     }
 
     /// Whether it ends an enrolment, if the member of the validator `signer` signs it.
@@ -72,22 +71,23 @@ impl ObserverChange {
     }
 
     pub(crate) fn read(data: &Value<'_>) -> Result<Self, Refusal> {
-        const MEMBERS: [&str; 4] = ["action", "public_key", "previous", "name"];
         let data = Field::root(data, "asset.data");
-        let action = data.required("action")?;
-        let (action, members) = match action.value.as_str() {
-            Some("admit") => (ObserverAction::Admit(name(data.required("name")?)?), &MEMBERS[..]),
-            Some("revoke") => (ObserverAction::Revoke, &MEMBERS[..3]),
-            Some("revoke_orphaned") => (ObserverAction::RevokeOrphaned, &MEMBERS[..3]),
-            _ => return Err(action.must_be("one of admit, revoke, revoke_orphaned")),
+        let action_field = data.required("action")?;
+        let action = match action_field.value.as_str() {
+            Some("admit") => ObserverAction::Admit(read_name(data.required("name")?)?),
+            Some("revoke") => ObserverAction::Revoke,
+            Some("revoke_orphaned") => ObserverAction::RevokeOrphaned,
+            _ => return Err(action_field.must_be("one of admit, revoke, revoke_orphaned")),
         };
-        data.only(members)?;
+        let has_name = matches!(action, ObserverAction::Admit(_));
+        data.only_of(&[&["action", "public_key", "previous"], names_if(has_name, &["name"])])?;
         let key = data.required("public_key")?.key()?;
         check_keys([&key])?;
-        Ok(Self { action, key, previous: data.optional("previous", |it| it.hash())? })
+        Ok(Self { action, key, previous: data.optional("previous", |id| id.hash())? })
     }
 
-    pub(crate) fn stale() -> Refusal {
+    /// The refusal of a change that does not name its member's last one.
+    pub(crate) fn stale_refusal() -> Refusal {
         let why = "must be the id of this member's last change of observers, in an earlier block";
         Rule::ObserverStale.at("asset.data.previous", why)
     }
@@ -99,13 +99,15 @@ impl Observer {
     /// # Errors
     /// What a name must be.
     pub fn check_name(name: &str) -> Result<(), String> {
-        is_dns_label(name).then_some(()).ok_or_else(|| {
-            format!("1 to {NAME_BYTES_MAX} of a-z, 0-9 and '-', with no '-' at either end")
-        })
+        if is_dns_label(name) {
+            return Ok(());
+        }
+        Err(format!("1 to {NAME_BYTES_MAX} of a-z, 0-9 and '-', with no '-' at either end"))
     }
 }
 
-fn name(field: Field<'_>) -> Result<String, Refusal> {
+fn read_name(field: Field<'_>) -> Result<String, Refusal> {
     let name = field.text()?;
-    Observer::check_name(&name).map(|()| name).map_err(|form| field.must_be(form))
+    Observer::check_name(&name).map_err(|expected| field.must_be(expected))?;
+    Ok(name)
 }
