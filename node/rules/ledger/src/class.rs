@@ -24,7 +24,7 @@ pub use unique::{UniqueField, unique_form};
 
 use crate::{
     erasure::Ground,
-    field::Field,
+    field::{Field, names_if},
     ids::{ChainId, PublicKey},
     json::{self, Strictness, Value},
     limits::{
@@ -75,10 +75,11 @@ impl Class {
     /// Which field is invalid.
     #[doc(hidden)]
     pub fn parse(text: &[u8]) -> Result<Self, Refusal> {
-        Ok(Self::parse_by(text, Protocol::NEWEST)?.0)
+        let (class, _) = Self::parse_by(text, Protocol::NEWEST)?;
+        Ok(class)
     }
 
-    /// The same as a chain of some protocol reads it, and with the rules of a register.
+    /// Like [`Self::parse`], as a chain of the protocol `rules` reads the class. Returns its rules of a register too.
     ///
     /// # Errors
     /// Which field is invalid.
@@ -87,10 +88,10 @@ impl Class {
         let data = json::parse(text, Strictness::Strict).map_err(Refusal::Json)?;
         let data = Field::root(&data, "asset.data");
         let size = text.len();
-        let most = bytes_max(rules);
-        // A declaration has the canonical text, which others may have given white space.
-        if size > most && canonical_size(data.value) > most {
-            return Err(data.must_be(format_args!("at most {most} bytes long, and has {size}")));
+        let size_max = bytes_max(rules);
+        // The limit is for the canonical text, so white space in `text` does not count.
+        if size > size_max && canonical_size(data.value) > size_max {
+            return Err(data.must_be(format_args!("at most {size_max} bytes long, and has {size}")));
         }
         Self::read(data, rules)
     }
@@ -112,58 +113,71 @@ impl Class {
             "sealed",
             "erasure",
         ];
-        let [repeated, others] =
-            if rules.has_registers() { register::MEMBERS } else { [&[][..]; 2] };
-        let editors: &[&str] = if rules.has_living_registers() { &["editors"] } else { &[] };
-        data.only_of(&[members, repeated, others, editors])?;
+        data.only_of(&[
+            members,
+            names_if(rules.has_registers(), &register::REPEATED_MEMBERS),
+            names_if(rules.has_registers(), &register::OTHER_MEMBERS),
+            names_if(rules.has_living_registers(), &["editors"]),
+        ])?;
+        // The first fault is the refusal, so the order of the members is part of the protocol.
         let register = RegisterRules::read(data, rules)?;
-        data.optional("description", |it| it.text())?;
-        let administrators =
-            data.required("administrators")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
-        let threshold = data.optional("threshold", |it| it.integer(1..=administrators.len()))?;
-        let sealed = data.optional("sealed", |it| it.list(SEALED_FIELDS_MAX, SealedField::read))?;
+        data.optional("description", |description| description.text())?;
+        let administrators = data.required("administrators")?.keys(CONDITION_KEYS_MAX)?;
+        let threshold =
+            data.optional("threshold", |threshold| threshold.integer(1..=administrators.len()))?;
         let class = Self {
+            sealed: data.optional_list("sealed", SEALED_FIELDS_MAX, SealedField::read)?,
             name: read_name(data.required("name")?)?,
             version: read_version(data.required("version")?)?,
             threshold: threshold.unwrap_or(administrators.len().max(1)),
             administrators,
-            issuers: data.required("issuers")?.list(CLASS_KEYS_MAX, |it| it.key())?,
-            data_schema: data.optional("data_schema", |it| Schema::read(it, rules))?,
-            metadata_schema: data.optional("metadata_schema", |it| Schema::read(it, rules))?,
+            issuers: data.required("issuers")?.keys(CLASS_KEYS_MAX)?,
+            data_schema: data.optional("data_schema", |schema| Schema::read(schema, rules))?,
+            metadata_schema: data
+                .optional("metadata_schema", |schema| Schema::read(schema, rules))?,
             unique: data
-                .optional("unique", |it| read_unique(it, register.compare))?
+                .optional("unique", |unique| read_unique(unique, register.compare))?
                 .unwrap_or_default(),
-            home: data.optional("home", |it| it.hash())?,
+            home: data.optional("home", |chain| chain.hash())?,
             reissuable: data.flag("reissuable")?,
             salted: data.flag("salted")?,
-            sealed: sealed.unwrap_or_default(),
             erasure: data.optional("erasure", ErasureRule::read)?.unwrap_or_default(),
         };
-        if let (Some(schema), None) = (&class.data_schema, register.compare)
-            && !class.unique.iter().all(|name| schema.allows_member(name))
+        class.check_members(&register, data)?;
+        Ok((class, register))
+    }
+
+    /// Checks that the members fit each other. `data` is the object from which they were read.
+    fn check_members(&self, register: &RegisterRules, data: Field<'_>) -> Result<(), Refusal> {
+        // With `compare` the unique fields are paths, which the rules of a register check.
+        if register.compare.is_none()
+            && let Some(schema) = &self.data_schema
+            && !self.unique.iter().all(|name| schema.allows_member(name))
         {
             return Err(data.required("unique")?.must_be("fields that `data_schema` allows"));
         }
-        if class.home.is_some() && class.unique.is_empty() {
+        if self.home.is_some() && self.unique.is_empty() {
             return Err(data.required("home")?.must_be("left out without unique fields"));
         }
-        let mut sealed = class.sealed.iter().filter_map(|it| it.names_in("asset.data")?.next());
-        if sealed.any(|name| class.unique.iter().any(|it| it == name)) {
+        let mut sealed_members =
+            self.sealed.iter().filter_map(|field| field.names_in("asset.data")?.next());
+        if sealed_members.any(|sealed| self.unique.iter().any(|unique| unique == sealed)) {
             let expected = "without unique fields, whose values stay as hashes that can be guessed";
             return Err(data.required("sealed")?.must_be(expected));
         }
-        if class.reissuable && class.erasure.allows(Ground::Owner) {
+        if self.reissuable && self.erasure.allows(Ground::Owner) {
             let expected =
                 "without `owner` in a reissuable class: nobody can show that they own all shares";
             return Err(data.required("erasure")?.must_be(expected));
         }
         if !register.is_empty() {
-            register.check_with(&class, data)?;
+            register.check_with(self, data)?;
         }
-        Ok((class, register))
+        Ok(())
     }
 
-    /// Checks the sealed fields in the value of `root`, and all others against `schema`.
+    /// Checks that the sealed fields of `value` are sealed, and that all others fit `schema`. `root` is the name of the
+    /// value: `asset.data` or `metadata`.
     pub(crate) fn check(
         &self,
         root: &str,
@@ -172,11 +186,13 @@ impl Class {
         rules: Protocol,
         meter: &mut Meter,
     ) -> Result<(), Refusal> {
-        let envelopes = privacy::envelopes(self.sealed.iter(), root, value)?;
-        schema.map_or(Ok(()), |schema| schema.check_except(value, root, &envelopes, rules, meter))
+        let envelopes = privacy::find_envelopes(self.sealed.iter(), root, value)?;
+        let Some(schema) = schema else { return Ok(()) };
+        schema.check_except(value, root, &envelopes, rules, meter)
     }
 
-    /// The same for the document of a revision. The fields that a `later` version seals must be sealed too, for any readers.
+    /// Like [`Self::check`], for the document of a revision. The fields that a `later` version seals must be sealed too,
+    /// for any readers.
     pub(crate) fn check_document(
         &self,
         document: &Value<'_>,
@@ -185,18 +201,18 @@ impl Class {
         meter: &mut Meter,
     ) -> Result<(), Refusal> {
         const ROOT: &str = "asset.data";
-        let for_any =
-            |it: &SealedField| SealedField { field: it.field.clone(), readers: Vec::new() };
-        let later = Vec::from_iter(later.iter().map(for_any));
-        let envelopes = privacy::envelopes(self.sealed.iter().chain(&later), ROOT, document)?;
-        let check = |it: &Schema| it.check_except(document, ROOT, &envelopes, rules, meter);
-        self.data_schema.as_ref().map_or(Ok(()), check)
+        let without_readers =
+            |sealed: &SealedField| SealedField { field: sealed.field.clone(), readers: Vec::new() };
+        let later = Vec::from_iter(later.iter().map(without_readers));
+        let envelopes = privacy::find_envelopes(self.sealed.iter().chain(&later), ROOT, document)?;
+        let Some(schema) = &self.data_schema else { return Ok(()) };
+        schema.check_except(document, ROOT, &envelopes, rules, meter)
     }
 
     /// Whether it has rules for every transaction of an asset. Such an asset only moves between shards.
     pub fn restricts_transfers(&self) -> bool {
-        let seals = self.sealed.iter().any(|it| it.field.starts_with("metadata"));
-        seals || self.salted || self.metadata_schema.is_some()
+        let seals_metadata = self.sealed.iter().any(|sealed| sealed.field.starts_with("metadata"));
+        seals_metadata || self.salted || self.metadata_schema.is_some()
     }
 
     /// Whether it gets neither assets nor further versions.
@@ -204,11 +220,13 @@ impl Class {
         self.issuers.is_empty() && self.administrators.is_empty()
     }
 
-    /// What the CREATE of an asset says about this version.
+    /// The term `class` with which the CREATE of an asset names this version.
     pub fn reference(&self) -> ClassReference {
-        let name = self.name.clone();
-        let unique = self.unique.clone();
-        ClassReference { name, version: self.version, unique }
+        ClassReference {
+            name: self.name.clone(),
+            version: self.version,
+            unique: self.unique.clone(),
+        }
     }
 }
 
@@ -217,7 +235,7 @@ impl Class {
 pub fn is_name(name: &str) -> bool {
     name.len() <= NAME_BYTES_MAX
         && name.starts_with(|first: char| first.is_ascii_lowercase())
-        && name.bytes().all(|it| matches!(it, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'))
+        && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-' | b'_'))
 }
 
 /// The greatest size of a declaration's `asset.data`.
@@ -233,14 +251,16 @@ fn canonical_size(value: &Value<'_>) -> usize {
 }
 
 pub(crate) fn read_name(field: Field<'_>) -> Result<String, Refusal> {
-    Some(field.text()?).filter(|name| is_name(name)).ok_or_else(|| {
-        field.must_be(format_args!(
+    let name = field.text()?;
+    if !is_name(&name) {
+        return Err(field.must_be(format_args!(
             "at most {NAME_BYTES_MAX} of a to z, digits, `-` and `_`, beginning with a letter"
-        ))
-    })
+        )));
+    }
+    Ok(name)
 }
 
-/// Every version has a next one.
+/// Refuses the greatest number, so that every version has a next one.
 pub(crate) fn read_version(field: Field<'_>) -> Result<u32, Refusal> {
     field.integer(1..=u32::MAX - 1)
 }
@@ -249,7 +269,7 @@ fn is_member_name(name: &str) -> bool {
     !name.is_empty() && !name.starts_with('$') && !name.contains(['.', '\0'])
 }
 
-/// Whether it is names of members, with dots between them.
+/// Whether a text consists of names of members, with dots between them.
 fn is_path(path: &str) -> bool {
     path.split('.').all(is_member_name)
 }
@@ -259,6 +279,13 @@ const PATH_BYTES_MAX: usize = 255;
 
 fn is_short_path(path: &str) -> bool {
     path.len() <= PATH_BYTES_MAX && is_path(path)
+}
+
+/// Whether a character is in sorted ranges of code points, each given by its first and its last one.
+fn is_in_ranges(ranges: &[(u32, u32)], character: char) -> bool {
+    let code = u32::from(character);
+    let index = ranges.partition_point(|(_, last)| *last < code);
+    ranges.get(index).is_some_and(|(first, _)| *first <= code)
 }
 
 fn value_at<'v, 'a>(data: &'v Value<'a>, path: &str) -> Option<&'v Value<'a>> {
@@ -275,9 +302,12 @@ pub(crate) fn read_unique(
             "up to 8 paths such as `bike.serial`, joined by `+`, with `?` at the end if they may be absent"
         }
     };
-    let mut names = field.list(UNIQUE_FIELDS_MAX, |it| {
-        let name = Some(it.text()?).filter(|name| UniqueField::new(name, compare).is_valid());
-        name.ok_or_else(|| it.must_be(expected))
+    let mut names = field.list(UNIQUE_FIELDS_MAX, |element| {
+        let name = element.text()?;
+        if !UniqueField::new(&name, compare).is_valid() {
+            return Err(element.must_be(expected));
+        }
+        Ok(name)
     })?;
     names.sort_unstable();
     Ok(names)

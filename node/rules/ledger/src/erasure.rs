@@ -16,7 +16,7 @@ mod set;
 
 pub use authority::Request;
 pub use claims::{Claims, CommittedErasure, FalseMark};
-pub(crate) use coverage::claimed;
+pub(crate) use coverage::{ClaimedIds, claimed_ids};
 pub use coverage::{Erasable, Uncovered, needs_protocol_4, refused_id, refused_names};
 pub(crate) use declaration::read_vote;
 pub use declaration::{Erasure, Ground, Target};

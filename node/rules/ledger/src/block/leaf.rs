@@ -9,7 +9,7 @@ use sha2::{Digest, Sha256};
 use super::{FederationLink, write_outcome};
 use crate::{
     encoding::Writer,
-    erasure::{claimed, form::Form},
+    erasure::{ClaimedIds, claimed_ids, form::ErasedForm},
     execution::Outcome,
     ids::Hash,
     json::{self, Strictness},
@@ -101,7 +101,7 @@ pub(crate) struct PartHashes {
 impl PartHashes {
     /// The hashes of a whole or an erased transaction.
     pub(crate) fn of(transaction: &[u8], outcome: &Outcome) -> Self {
-        let form = Form::read(transaction, outcome);
+        let form = ErasedForm::read(transaction, outcome);
         if *outcome != Outcome::Committed {
             let data = match form {
                 Some(form) => form.erased.data_hash,
@@ -122,7 +122,7 @@ impl PartHashes {
     pub(crate) fn in_block(link: &FederationLink, transaction: &[u8], outcome: &Outcome) -> Self {
         let mut hashes = Self::of(transaction, outcome);
         if *outcome != Outcome::Committed && link.lineage.is_some() {
-            hashes.kept = claimed(transaction, outcome).map(|(id, asset)| {
+            hashes.kept = claimed_ids(transaction, outcome).map(|ClaimedIds { id, asset }| {
                 let asset = asset.as_ref().map_or(&[][..], |asset| &asset.0);
                 Hash(blake3::Hasher::new().update(&id.0).update(asset).finalize().into())
             });
@@ -131,7 +131,7 @@ impl PartHashes {
     }
 
     /// `None` if the erased form still has `asset.data`, which the leaf would not cover.
-    fn of_erased(Form { text, erased }: Form) -> Option<Self> {
+    fn of_erased(ErasedForm { text, erased }: ErasedForm) -> Option<Self> {
         let spans = data_spans(&text);
         if !matches!(&text[spans.asset_data.clone()], b"" | b"null") {
             return None;

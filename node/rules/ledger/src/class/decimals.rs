@@ -38,12 +38,15 @@ impl Decimals {
     /// # Errors
     /// When it is no amount, or would have to be rounded.
     pub fn shares(self, text: &str) -> Result<u64, AmountError> {
-        let number = Number::parse(text).filter(|_| !text.starts_with(['-', '+']));
-        let number = number.ok_or(AmountError::Syntax)?;
+        if text.starts_with(['-', '+']) {
+            return Err(AmountError::Syntax);
+        }
+        let number = Number::parse(text).ok_or(AmountError::Syntax)?;
         if number.is_finer_than(self.0) {
             return Err(AmountError::TooFine(self.0));
         }
-        number.in_units(self.0).and_then(|it| it.try_into().ok()).ok_or(AmountError::TooLarge)
+        let shares = number.in_units(self.0).ok_or(AmountError::TooLarge)?;
+        shares.try_into().map_err(|_| AmountError::TooLarge)
     }
 
     /// A number of shares with all decimal places, such as `12.500`. It may have a sign.
@@ -51,7 +54,7 @@ impl Decimals {
         let shares = shares.to_string();
         let places = usize::from(self.0);
         let (sign, digits) = shares.split_at(usize::from(shares.starts_with(['-', '+'])));
-        if places == 0 || digits.is_empty() || !digits.bytes().all(|it| it.is_ascii_digit()) {
+        if places == 0 || digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return shares;
         }
         let padded = format!("{digits:0>width$}", width = places + 1);

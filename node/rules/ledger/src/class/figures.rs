@@ -28,22 +28,30 @@ pub struct Figures {
 }
 
 impl Figures {
-    /// Reads them from the data of an asset. `None` if its class names no such field.
+    /// Reads the figures from the data of an asset. `None` if its class names no such field.
     pub(crate) fn read(
         rules: &RegisterRules,
         data: &Value<'_>,
         protocol: Protocol,
     ) -> Result<Option<Self>, Refusal> {
-        let broken = |path: &str, why| Rule::ClassSchema.at(format_args!("asset.data.{path}"), why);
-        let expires_ms = rules.expires_field.as_deref().map(|path| {
-            let why = "must be a day such as 2027-12-31, or a time with a zone such as 2027-12-31T18:00:00+01:00, because the asset expires then";
-            value_at(data, path).and_then(Value::as_str).and_then(|it| expiry(it, protocol)).ok_or_else(|| broken(path, why))
-        });
-        let quantity = rules.conserved_field.as_deref().map(|path| {
-            let why = "must be a number or a decimal string, from 0 to below 10^19 and with at most 18 decimal places, because it is conserved";
-            value_at(data, path).and_then(quantity).ok_or_else(|| broken(path, why))
-        });
-        let figures = Self { expires_ms: expires_ms.transpose()?, quantity: quantity.transpose()? };
+        let refusal =
+            |path: &str, why| Rule::ClassSchema.at(format_args!("asset.data.{path}"), why);
+        let mut figures = Self::default();
+        if let Some(path) = &rules.expires_field {
+            let text = value_at(data, path).and_then(Value::as_str);
+            let Some(expires_ms) = text.and_then(|text| parse_expiry(text, protocol)) else {
+                let why = "must be a day such as 2027-12-31, or a time with a zone such as 2027-12-31T18:00:00+01:00, because the asset expires then";
+                return Err(refusal(path, why));
+            };
+            figures.expires_ms = Some(expires_ms);
+        }
+        if let Some(path) = &rules.conserved_field {
+            let Some(quantity) = value_at(data, path).and_then(read_quantity) else {
+                let why = "must be a number or a decimal string, from 0 to below 10^19 and with at most 18 decimal places, because it is conserved";
+                return Err(refusal(path, why));
+            };
+            figures.quantity = Some(quantity);
+        }
         Ok((figures != Self::default()).then_some(figures))
     }
 
@@ -58,50 +66,61 @@ impl Figures {
     }
 
     pub(crate) fn decode(Hash(bytes): Hash) -> Self {
-        let expires_ms = bytes[1..].first_chunk().filter(|_| bytes[0] == 1);
-        let quantity = bytes[10..].first_chunk().filter(|_| bytes[9] == 1);
-        Self {
-            expires_ms: expires_ms.copied().map(u64::from_be_bytes),
-            quantity: quantity.copied().map(u128::from_be_bytes),
+        let mut figures = Self::default();
+        if bytes[0] == 1 {
+            figures.expires_ms = bytes[1..].first_chunk().copied().map(u64::from_be_bytes);
         }
+        if bytes[9] == 1 {
+            figures.quantity = bytes[10..].first_chunk().copied().map(u128::from_be_bytes);
+        }
+        figures
     }
 }
 
-fn quantity(value: &Value<'_>) -> Option<u128> {
+fn read_quantity(value: &Value<'_>) -> Option<u128> {
     let number = match value {
-        Value::Number(digits) => Number::of_json(digits),
+        Value::Number(digits) => Number::from_json(digits),
         Value::String(text) => Number::parse(text)?,
         Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => return None,
     };
-    number.in_units(PLACES).filter(|it| *it < QUANTITY_END)
+    number.in_units(PLACES).filter(|units| *units < QUANTITY_END)
 }
 
-/// The end of a day in UTC, or a time of RFC 3339. From protocol 5 on, a time can have the shorter forms of ISO 8601.
-fn expiry(text: &str, protocol: Protocol) -> Option<u64> {
-    let (day, time) = text.split_at_checked(10)?;
-    let [year, month, day] = numbers(day, '-', [4, 2, 2])?;
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    let lengths = [31, 28 + i64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-    let before = usize::try_from(month - 1).ok()?;
-    if year < 1970 || !(1..=*lengths.get(before)?).contains(&day) {
-        return None;
-    }
-    let leap_days = |last_year: i64| last_year / 4 - last_year / 100 + last_year / 400;
-    let years = 365 * (year - 1970) + leap_days(year - 1) - leap_days(1969);
-    let midnight = (years + lengths[..before].iter().sum::<i64>() + day - 1) * DAY_MS;
-    let ms = if time.is_empty() {
+/// Reads a day, which stands for its end in UTC, or a time of RFC 3339. Returns milliseconds since 1970. From protocol 5
+/// on, a time can have the shorter forms of ISO 8601.
+fn parse_expiry(text: &str, protocol: Protocol) -> Option<u64> {
+    let (day, time) = text.split_at_checked("2027-12-31".len())?;
+    let midnight_ms = parse_day(day)? * DAY_MS;
+    let time_ms = if time.is_empty() {
         DAY_MS
     } else {
-        time_in_utc(time.strip_prefix(['T', 't', ' '])?, protocol)?
+        parse_time(time.strip_prefix(['T', 't', ' '])?, protocol)?
     };
-    (midnight + ms).try_into().ok()
+    (midnight_ms + time_ms).try_into().ok()
+}
+
+/// The days from the beginning of 1970 to a day such as `2027-12-31`.
+fn parse_day(text: &str) -> Option<i64> {
+    let [year, month, day] = parse_numbers(text, '-', [4, 2, 2])?;
+    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    let month_lengths = [31, 28 + i64::from(is_leap), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let month_index = usize::try_from(month - 1).ok()?;
+    if year < 1970 || !(1..=*month_lengths.get(month_index)?).contains(&day) {
+        return None;
+    }
+    let leap_days_through = |year: i64| year / 4 - year / 100 + year / 400;
+    let days_before_year =
+        365 * (year - 1970) + leap_days_through(year - 1) - leap_days_through(1969);
+    let days_before_month: i64 = month_lengths[..month_index].iter().sum();
+    Some(days_before_year + days_before_month + day - 1)
 }
 
 /// The milliseconds from midnight in UTC to a time such as `18:00:00.5+01:00`.
-fn time_in_utc(text: &str, protocol: Protocol) -> Option<i64> {
+fn parse_time(text: &str, protocol: Protocol) -> Option<i64> {
     let (clock, zone) = text.split_at(text.find(['Z', 'z', '+', '-'])?);
     let mut clock = clock.to_owned();
     let mut zone = zone.to_owned();
+    // The shorter forms are completed to those of RFC 3339.
     if protocol.has_living_registers() && text.is_ascii() {
         if clock.len() == "18:00".len() {
             clock.push_str(":00");
@@ -112,37 +131,47 @@ fn time_in_utc(text: &str, protocol: Protocol) -> Option<i64> {
             zone.insert(3, ':');
         }
     }
-    let offset = match zone.split_at(1) {
-        ("Z" | "z", "") => 0,
-        (sign @ ("+" | "-"), offset) => match numbers(offset, ':', [2, 2])? {
-            [hours @ ..24, minutes @ ..60] => {
-                (hours * 60 + minutes) * if sign == "-" { -1 } else { 1 }
-            }
-            _ => return None,
-        },
-        _ => return None,
-    };
+    let offset_minutes = parse_zone(&zone)?;
     let (clock, fraction) = clock.split_once('.').unwrap_or((&clock, "0"));
-    let [hours @ ..24, minutes @ ..60, seconds @ ..=60] = numbers(clock, ':', [2, 2, 2])? else {
+    let [hours @ ..24, minutes @ ..60, seconds @ ..=60] = parse_numbers(clock, ':', [2, 2, 2])?
+    else {
         return None;
     };
-    if fraction.is_empty() || !fraction.bytes().all(|it| it.is_ascii_digit()) {
+    if fraction.is_empty() || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
         return None;
     }
     let ms: i64 = format!("{fraction:0<3}")[..3].parse().ok()?;
-    Some(((hours * 60 + minutes - offset) * 60 + seconds) * 1000 + ms)
+    Some(((hours * 60 + minutes - offset_minutes) * 60 + seconds) * 1000 + ms)
+}
+
+/// The minutes by which a zone such as `Z` or `+01:00` is ahead of UTC.
+fn parse_zone(text: &str) -> Option<i64> {
+    let (sign, offset) = match text.split_at(1) {
+        ("Z" | "z", "") => return Some(0),
+        ("+", offset) => (1, offset),
+        ("-", offset) => (-1, offset),
+        _ => return None,
+    };
+    let [hours @ ..24, minutes @ ..60] = parse_numbers(offset, ':', [2, 2])? else { return None };
+    Some(sign * (hours * 60 + minutes))
 }
 
 /// Reads numbers with exactly these counts of digits.
-fn numbers<const N: usize>(text: &str, separator: char, lengths: [usize; N]) -> Option<[i64; N]> {
+fn parse_numbers<const N: usize>(
+    text: &str,
+    separator: char,
+    lengths: [usize; N],
+) -> Option<[i64; N]> {
     let mut parts = text.split(separator);
-    let mut found = [0; N];
-    for (number, length) in found.iter_mut().zip(lengths) {
-        let is_valid =
-            |part: &&str| part.len() == length && part.bytes().all(|it| it.is_ascii_digit());
-        *number = parts.next().filter(is_valid)?.parse().ok()?;
+    let mut numbers = [0; N];
+    for (number, length) in numbers.iter_mut().zip(lengths) {
+        let digits = parts.next()?;
+        if digits.len() != length || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
+            return None;
+        }
+        *number = digits.parse().ok()?;
     }
-    parts.next().is_none().then_some(found)
+    parts.next().is_none().then_some(numbers)
 }
 
 #[cfg(test)]
@@ -158,8 +187,8 @@ mod tests {
             ("2027-12-31 11:29:59.9999-05:30", 1_830_272_399_999),
             ("9999-12-31T23:59:59Z", 253_402_300_799_000),
         ] {
-            assert_eq!(expiry(text, Protocol::V4), Some(ms), "{text}");
-            assert_eq!(expiry(text, Protocol::V5), Some(ms), "{text}");
+            assert_eq!(parse_expiry(text, Protocol::V4), Some(ms), "{text}");
+            assert_eq!(parse_expiry(text, Protocol::V5), Some(ms), "{text}");
         }
         #[rustfmt::skip]
         let invalid = [
@@ -167,7 +196,7 @@ mod tests {
             "2027-12-31T24:00:00Z", "2027-12-31T18Z", "2027-12-31T18:00", "2027-12-31T18:00+1:00", "2027-12-31T18:00:00.Z", "2027-12-31Z", "2027-12-3é",
         ];
         for protocol in [Protocol::V4, Protocol::V5] {
-            assert_eq!(invalid.map(|it| expiry(it, protocol)), invalid.map(|_| None));
+            assert_eq!(invalid.map(|it| parse_expiry(it, protocol)), invalid.map(|_| None));
         }
     }
 
@@ -179,8 +208,8 @@ mod tests {
             "2027-12-31T18:00:00+0100",
             "2027-12-31 18:00:00+01",
         ] {
-            assert_eq!(expiry(text, Protocol::V5), Some(1_830_272_400_000), "{text}");
-            assert_eq!(expiry(text, Protocol::V4), None, "{text}");
+            assert_eq!(parse_expiry(text, Protocol::V5), Some(1_830_272_400_000), "{text}");
+            assert_eq!(parse_expiry(text, Protocol::V4), None, "{text}");
         }
     }
 }

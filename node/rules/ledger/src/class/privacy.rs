@@ -1,4 +1,4 @@
-//! What a class says about sealed fields and erasure.
+//! The rules of a class on sealed fields and on erasure.
 
 use crate::{
     erasure::Ground,
@@ -12,9 +12,9 @@ use crate::{
 /// Who may erase the data of a class's assets without an election.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ErasureRule {
-    /// Some of issuer, owner and administrator.
+    /// The allowed grounds, among issuer, owner and administrator.
     pub by: Vec<Ground>,
-    /// The age of a transaction from which anybody may.
+    /// The age of a transaction from which anybody may erase it.
     pub retention_seconds: Option<u64>,
 }
 
@@ -31,9 +31,10 @@ impl ErasureRule {
     pub(super) fn read(field: Field<'_>) -> Result<Self, Refusal> {
         const BY: [Ground; 3] = [Ground::Issuer, Ground::Owner, Ground::Administrator];
         field.only(&["by", "retention_seconds"])?;
-        let by = field.optional("by", |it| it.list(BY.len(), |it| Ground::read(it, &BY)))?;
-        let seconds = field.optional("retention_seconds", |it| it.integer(1..=u32::MAX))?;
-        Ok(Self { by: by.unwrap_or_default(), retention_seconds: seconds.map(u64::from) })
+        let by = field.optional_list("by", BY.len(), |ground| Ground::read(ground, &BY))?;
+        let seconds =
+            field.optional("retention_seconds", |seconds| seconds.integer(1..=u32::MAX))?;
+        Ok(Self { by, retention_seconds: seconds.map(u64::from) })
     }
 }
 
@@ -55,18 +56,19 @@ impl SealedField {
             let expected = "a path such as `data.price` or `metadata.sale.price`";
             return Err(entry.required("field")?.must_be(expected));
         }
-        let readers = entry.optional("readers", |it| it.list(READERS_MAX, |it| it.key()))?;
-        Ok(Self { field, readers: readers.unwrap_or_default() })
+        let readers = entry.optional_list("readers", READERS_MAX, |reader| reader.key())?;
+        Ok(Self { field, readers })
     }
 
-    /// The names on its path below `root`, which is `asset.data` or `metadata`.
+    /// The names on its path below `root`, which is `asset.data` or `metadata`. `None` if the field is in the other one.
     pub(super) fn names_in(&self, root: &str) -> Option<impl Iterator<Item = &str>> {
         let mut names = self.field.split('.');
         (names.next() == root.rsplit('.').next()).then_some(names)
     }
 
-    /// The envelope that has the field, in the value of `root`. It may hold an object around the field.
-    fn envelope<'v>(
+    /// Finds and checks the envelope of this field in `value`, whose name is `root`. The envelope may hold an object
+    /// around the field. `None` if the field is absent.
+    fn find_envelope<'v>(
         &self,
         root: &str,
         mut value: &'v Value<'v>,
@@ -76,13 +78,14 @@ impl SealedField {
             let Some(member) = value.get(name) else { return Ok(None) };
             value = member;
             let version = value.get("sealed").and_then(Value::as_str);
-            if value.as_object().is_none() || version.is_some_and(|it| it.starts_with("cairn/")) {
+            let is_envelope = version.is_some_and(|version| version.starts_with("cairn/"));
+            if is_envelope || value.as_object().is_none() {
                 break;
             }
         }
-        let why = match readers_of(Field::root(value, root)) {
+        let why = match read_envelope(Field::root(value, root)) {
             Err(_) => "must be sealed, by the rule of the class".to_owned(),
-            Ok(readers) => match self.readers.iter().find(|it| !readers.contains(it)) {
+            Ok(readers) => match self.readers.iter().find(|reader| !readers.contains(reader)) {
                 Some(reader) => format!("must be sealed for {reader}, by the rule of the class"),
                 None => return Ok(Some(value)),
             },
@@ -92,32 +95,51 @@ impl SealedField {
     }
 }
 
-/// The envelopes of those of these fields that the value of `root` has.
-pub(super) fn envelopes<'s, 'v>(
+/// Finds and checks the envelope of each of these fields that `value` has. `root` is the name of the value.
+pub(super) fn find_envelopes<'s, 'v>(
     fields: impl Iterator<Item = &'s SealedField>,
     root: &str,
     value: &'v Value<'v>,
 ) -> Result<Vec<&'v Value<'v>>, Refusal> {
-    fields.filter_map(|it| it.envelope(root, value).transpose()).collect()
+    let mut envelopes = Vec::new();
+    for field in fields {
+        envelopes.extend(field.find_envelope(root, value)?);
+    }
+    Ok(envelopes)
 }
 
-/// Checks the shape of an envelope. Only a reader can tell whether its slot opens.
-fn readers_of(envelope: Field<'_>) -> Result<Vec<PublicKey>, Refusal> {
-    let is_hex = |field: Field<'_>, fits: fn(usize) -> bool| {
-        let digits = field.value.as_str().unwrap_or_default();
-        fits(digits.len()) && digits.bytes().all(|it| matches!(it, b'0'..=b'9' | b'a'..=b'f'))
-    };
-    let require = |holds: bool| holds.then_some(()).ok_or_else(|| envelope.must_be("an envelope"));
+/// Checks the shape of an envelope, and returns its readers. Only a reader can tell whether its slot opens.
+fn read_envelope(envelope: Field<'_>) -> Result<Vec<PublicKey>, Refusal> {
+    const CIPHERTEXT_BYTES_MIN: usize = 80;
+    const WRAPPED_KEY_BYTES: usize = 80;
+    let malformed = || envelope.must_be("an envelope");
     envelope.only(&["sealed", "key_hash", "ciphertext", "readers", "check"])?;
-    require(envelope.required("sealed")?.text()? == "cairn/1")?;
+    if envelope.required("sealed")?.text()? != "cairn/1" {
+        return Err(malformed());
+    }
     envelope.required("key_hash")?.hash::<Hash>()?;
-    envelope.optional("check", |it| it.hash::<Hash>())?;
-    require(is_hex(envelope.required("ciphertext")?, |digits| digits >= 160 && digits % 2 == 0))?;
+    envelope.optional("check", |check| check.hash::<Hash>())?;
+    if hex_size(envelope.required("ciphertext")?).is_none_or(|size| size < CIPHERTEXT_BYTES_MIN) {
+        return Err(malformed());
+    }
     let readers = envelope.required("readers")?.list(READERS_MAX, |slot| {
         slot.only(&["reader", "key", "wrapped"])?;
         slot.required("key")?.hash::<Hash>()?;
-        require(is_hex(slot.required("wrapped")?, |digits| digits == 160))?;
+        if hex_size(slot.required("wrapped")?) != Some(WRAPPED_KEY_BYTES) {
+            return Err(malformed());
+        }
         slot.required("reader")?.key()
     })?;
-    require(!readers.is_empty()).map(|()| readers)
+    if readers.is_empty() {
+        return Err(malformed());
+    }
+    Ok(readers)
+}
+
+/// The number of bytes in a string of hexadecimal digits in lower case. `None` for any other value.
+fn hex_size(field: Field<'_>) -> Option<usize> {
+    let digits = field.value.as_str()?;
+    let is_hex = digits.len().is_multiple_of(2)
+        && digits.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'));
+    is_hex.then_some(digits.len() / 2)
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Class, Comparison, Decimals, UniqueField, is_short_path};
+use super::{Class, Comparison, Decimals, SealedField, UniqueField, is_short_path};
 use crate::{
     erasure::Ground,
     field::Field,
@@ -14,10 +14,12 @@ use crate::{
     refusal::Refusal,
 };
 
-/// The members that the term `register` repeats, and the others.
-const REPEATED: [&str; 4] = ["records", "compare", "expires_field", "conserved_field"];
-pub(super) const MEMBERS: [&[&str]; 2] =
-    [&REPEATED, &["authority", "decimals", "one_share", "custody"]];
+/// The members that the term `register` repeats.
+pub(super) const REPEATED_MEMBERS: [&str; 4] =
+    ["records", "compare", "expires_field", "conserved_field"];
+
+/// The other members that protocol 4 adds.
+pub(super) const OTHER_MEMBERS: [&str; 4] = ["authority", "decimals", "one_share", "custody"];
 
 /// The rules of a register. Each is off unless the class asks for it, and an asset keeps those of its own version.
 ///
@@ -61,12 +63,12 @@ pub struct RegisterRules {
 #[serde(default)]
 #[non_exhaustive]
 pub struct Authority {
-    /// Its keys.
+    /// The keys that sign for it.
     pub keys: Vec<PublicKey>,
     /// How many of them must sign; `None` for all.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub threshold: Option<usize>,
-    /// Its powers.
+    /// The powers that it has in this version.
     pub may: Vec<Power>,
     /// The powers that an earlier version had, and this one lacks. They never return.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -90,19 +92,19 @@ pub struct Editors {
 impl Editors {
     /// Whether a key is an editor. `class` is the version that names these editors.
     pub fn includes(&self, class: &Class, key: &PublicKey) -> bool {
-        self.keys.contains(key) || self.issuers && class.issuers.contains(key)
+        self.keys.contains(key) || (self.issuers && class.issuers.contains(key))
     }
 
     /// All editors, each once. `class` is the version that names them.
     pub fn all(&self, class: &Class) -> Vec<PublicKey> {
-        let issuers = class.issuers.iter().filter(|it| self.issuers && !self.keys.contains(it));
+        let issuers = class.issuers.iter().filter(|key| self.issuers && !self.keys.contains(key));
         self.keys.iter().chain(issuers).copied().collect()
     }
 
     fn read(field: Field<'_>) -> Result<Self, Refusal> {
         field.only(&["keys", "issuers"])?;
-        let keys = field.optional("keys", |it| it.list(CLASS_KEYS_MAX, |it| it.key()))?;
-        Ok(Self { keys: keys.unwrap_or_default(), issuers: field.flag("issuers")? })
+        let keys = field.optional_list("keys", CLASS_KEYS_MAX, |element| element.key())?;
+        Ok(Self { keys, issuers: field.flag("issuers")? })
     }
 }
 
@@ -133,9 +135,12 @@ impl Power {
     }
 
     pub(crate) fn read(field: Field<'_>, allowed: &[Self]) -> Result<Self, Refusal> {
-        let known = allowed.iter().find(|it| field.value.as_str() == Some(it.name()));
-        let names = || Vec::from_iter(allowed.iter().map(|it| it.name())).join(", ");
-        known.copied().ok_or_else(|| field.must_be(format_args!("one of {}", names())))
+        if let Some(power) = allowed.iter().find(|power| field.value.as_str() == Some(power.name()))
+        {
+            return Ok(*power);
+        }
+        let names = Vec::from_iter(allowed.iter().map(|power| power.name())).join(", ");
+        Err(field.must_be(format_args!("one of {names}")))
     }
 }
 
@@ -148,7 +153,7 @@ impl fmt::Display for Power {
 impl Authority {
     /// An authority with all powers, for which all of these keys sign.
     #[doc(hidden)]
-    pub fn of(keys: impl IntoIterator<Item = PublicKey>) -> Self {
+    pub fn with_keys(keys: impl IntoIterator<Item = PublicKey>) -> Self {
         Self { keys: keys.into_iter().collect(), may: Power::ALL.into(), ..Self::default() }
     }
 
@@ -162,35 +167,36 @@ impl Authority {
     pub fn has_signers_of(&self, other: &Self) -> bool {
         self.needed() == other.needed()
             && self.keys.len() == other.keys.len()
-            && self.keys.iter().all(|it| other.keys.contains(it))
+            && self.keys.iter().all(|key| other.keys.contains(key))
     }
 
     /// Lists in `dropped` the powers that it loses against the authority of the version before.
     #[doc(hidden)]
     pub fn follow(&mut self, former: &Self) {
-        let is_dropped = |it: &Power| {
-            former.dropped.contains(it) || former.may.contains(it) && !self.may.contains(it)
+        let is_dropped = |power: &Power| {
+            let is_lost = former.may.contains(power) && !self.may.contains(power);
+            is_lost || former.dropped.contains(power)
         };
         self.dropped = Power::ALL.into_iter().filter(is_dropped).collect();
     }
 
     fn read(field: Field<'_>) -> Result<Self, Refusal> {
         field.only(&["keys", "threshold", "may", "dropped"])?;
-        let powers = |it: Field<'_>| it.list(Power::ALL.len(), |it| Power::read(it, &Power::ALL));
-        let keys = field.required("keys")?.list(CONDITION_KEYS_MAX, |it| it.key())?;
+        let read_power = |element: Field<'_>| Power::read(element, &Power::ALL);
+        let keys = field.required("keys")?.keys(CONDITION_KEYS_MAX)?;
         let authority = Self {
-            threshold: field.optional("threshold", |it| it.integer(1..=keys.len()))?,
-            may: powers(field.required("may")?)?,
-            dropped: field.optional("dropped", powers)?.unwrap_or_default(),
+            threshold: field
+                .optional("threshold", |threshold| threshold.integer(1..=keys.len()))?,
+            may: field.required("may")?.list(Power::ALL.len(), read_power)?,
+            dropped: field.optional_list("dropped", Power::ALL.len(), read_power)?,
             keys,
         };
         if authority.keys.is_empty() && !authority.may.is_empty() {
             return Err(field.required("keys")?.must_be("at least one key"));
         }
-        if authority.may.iter().any(|it| authority.dropped.contains(it)) {
-            return Err(field
-                .required("may")?
-                .must_be("without the powers that were dropped, which never return"));
+        if authority.may.iter().any(|power| authority.dropped.contains(power)) {
+            let expected = "without the powers that were dropped, which never return";
+            return Err(field.required("may")?.must_be(expected));
         }
         Ok(authority)
     }
@@ -204,7 +210,7 @@ impl RegisterRules {
 
     /// Whether its authority has a power.
     pub fn grants(&self, power: Power) -> bool {
-        self.authority.as_ref().is_some_and(|it| it.may.contains(&power))
+        self.authority.as_ref().is_some_and(|authority| authority.may.contains(&power))
     }
 
     /// Whether each asset has exactly one share, which several rules imply.
@@ -225,34 +231,28 @@ impl RegisterRules {
     #[doc(hidden)]
     pub fn repeated(&self) -> Option<Self> {
         let Self { records, compare, expires_field, conserved_field, .. } = self.clone();
-        Some(Self { records, compare, expires_field, conserved_field, ..Self::default() })
-            .filter(|it| !it.is_empty())
+        let repeated = Self { records, compare, expires_field, conserved_field, ..Self::default() };
+        (!repeated.is_empty()).then_some(repeated)
     }
 
     /// Reads the term `register`.
     pub(crate) fn read_repeated(field: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
-        field.only(&REPEATED)?;
+        field.only(&REPEATED_MEMBERS)?;
         Self::read(field, rules)
     }
 
     /// Reads its members from an object that may have others.
     pub(super) fn read(data: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
-        let path = |it: Field<'_>| {
-            let text = Some(it.text()?).filter(|it| is_short_path(it));
-            text.ok_or_else(|| it.must_be("the path of a field of the data, such as `size.carat`"))
-        };
         Ok(Self {
             authority: data.optional("authority", Authority::read)?,
-            decimals: Decimals(
-                data.optional("decimals", |it| it.integer(0..=Decimals::MAX.0))?.unwrap_or(0),
-            ),
+            decimals: data.optional("decimals", read_decimals)?.unwrap_or_default(),
             records: data.flag("records")?,
             editors: data.optional("editors", Editors::read)?,
             one_share: data.flag("one_share")?,
             custody: data.flag("custody")?,
-            compare: data.optional("compare", |it| Comparison::read(it, rules))?,
-            expires_field: data.optional("expires_field", path)?,
-            conserved_field: data.optional("conserved_field", path)?,
+            compare: data.optional("compare", |compare| Comparison::read(compare, rules))?,
+            expires_field: data.optional("expires_field", read_path)?,
+            conserved_field: data.optional("conserved_field", read_path)?,
         })
     }
 
@@ -263,15 +263,15 @@ impl RegisterRules {
             return Err(field.must_be("without `expires_field` and `conserved_field` in a class of records, whose owners could change them"));
         }
         if has_figures && unique.len() == UNIQUE_FIELDS_MAX {
-            let most = UNIQUE_FIELDS_MAX - 1;
+            let count_max = UNIQUE_FIELDS_MAX - 1;
             return Err(field.must_be(format_args!(
-                "with at most {most} unique fields beside `expires_field` or `conserved_field`"
+                "with at most {count_max} unique fields beside `expires_field` or `conserved_field`"
             )));
         }
         Ok(())
     }
 
-    /// Checks that they fit each other, and the rest of the class.
+    /// Checks that these rules fit each other, and the rest of the class.
     pub(super) fn check_with(&self, class: &Class, data: Field<'_>) -> Result<(), Refusal> {
         self.check_room(&class.unique, data)?;
         if self.has_one_share() && (class.reissuable || !self.decimals.is_zero()) {
@@ -290,26 +290,39 @@ impl RegisterRules {
         if self.compare.is_some() && class.unique.is_empty() {
             return Err(data.required("compare")?.must_be("left out without unique fields"));
         }
-        let unique = class.unique.iter().flat_map(|it| UniqueField::new(it, self.compare).paths());
-        let figures =
+        let unique_paths =
+            class.unique.iter().flat_map(|text| UniqueField::new(text, self.compare).paths());
+        let figure_paths =
             [&self.expires_field, &self.conserved_field].into_iter().flatten().map(String::as_str);
-        for path in unique.chain(figures) {
-            let overlaps = |sealed: &super::SealedField| {
-                sealed
-                    .names_in("asset.data")
-                    .is_some_and(|it| it.zip(path.split('.')).all(|(a, b)| a == b))
-            };
-            if class.sealed.iter().any(overlaps) {
+        for path in unique_paths.chain(figure_paths) {
+            if class.sealed.iter().any(|sealed| overlaps(sealed, path)) {
                 let expected = "without unique fields, whose values stay as hashes that can be guessed, and without fields that expire or are conserved";
                 return Err(data.required("sealed")?.must_be(expected));
             }
             let first = path.split('.').next().unwrap_or(path);
-            if class.data_schema.as_ref().is_some_and(|it| !it.allows_member(first)) {
-                return Err(data
-                    .required("data_schema")?
-                    .must_be(format_args!("a schema that allows `{first}`")));
+            if class.data_schema.as_ref().is_some_and(|schema| !schema.allows_member(first)) {
+                let expected = format_args!("a schema that allows `{first}`");
+                return Err(data.required("data_schema")?.must_be(expected));
             }
         }
         Ok(())
     }
+}
+
+/// Whether a sealed field is the field at a path of `asset.data`, lies within it, or contains it.
+fn overlaps(sealed: &SealedField, path: &str) -> bool {
+    let Some(names) = sealed.names_in("asset.data") else { return false };
+    names.zip(path.split('.')).all(|(sealed_name, name)| sealed_name == name)
+}
+
+fn read_decimals(field: Field<'_>) -> Result<Decimals, Refusal> {
+    field.integer(0..=Decimals::MAX.0).map(Decimals)
+}
+
+fn read_path(field: Field<'_>) -> Result<String, Refusal> {
+    let path = field.text()?;
+    if !is_short_path(&path) {
+        return Err(field.must_be("the path of a field of the data, such as `size.carat`"));
+    }
+    Ok(path)
 }

@@ -31,14 +31,17 @@ use crate::{
 /// The shape of a JSON value.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Schema {
-    /// The first one is the whole schema. Without any, each value fits.
+    /// The node [`ROOT`] is the whole schema. Without any nodes, each value fits.
     nodes: Arc<[Node]>,
     /// Whether any node has `"format": "decimal"`.
     has_decimals: bool,
 }
 
-/// The index of a node. A reference stays one, because a copy of its target could grow exponentially.
+/// The index of a node. A `$ref` becomes such an index, because copies of its target could grow exponentially.
 type NodeId = usize;
+
+/// The node of the whole schema.
+const ROOT: NodeId = 0;
 
 /// The keywords of one schema object.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -59,13 +62,14 @@ struct Node {
     additional: Option<NodeId>,
     property_names: Option<NodeId>,
     required: Vec<String>,
+    /// The name of a member, and the members that an object with it must have too.
     dependent_required: Vec<(String, Vec<String>)>,
+    /// The name of a member, and the schema that an object with it must fit too.
     dependent_schemas: Vec<(String, NodeId)>,
 
     prefix_items: Vec<NodeId>,
     items: Option<NodeId>,
-    /// With the least and the greatest number of elements that fit it.
-    contains: Option<(NodeId, u32, Option<u32>)>,
+    contains: Option<Contains>,
     unique_items: bool,
 
     /// The target of `$ref`, and the elements of `allOf`.
@@ -73,8 +77,23 @@ struct Node {
     /// `anyOf`, and then `oneOf`.
     alternatives: Vec<Alternatives>,
     not: Option<NodeId>,
-    /// `if`, `then` and `else`.
-    condition: Option<(NodeId, Option<NodeId>, Option<NodeId>)>,
+    conditional: Option<Conditional>,
+}
+
+/// The keywords `contains`, `minContains` and `maxContains`: how many elements must fit a schema.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Contains {
+    schema: NodeId,
+    min: u32,
+    max: Option<u32>,
+}
+
+/// The keywords `if`, `then` and `else`.
+#[derive(Clone, Copy, Debug, PartialEq)]
+struct Conditional {
+    test: NodeId,
+    then: Option<NodeId>,
+    otherwise: Option<NodeId>,
 }
 
 impl Node {
@@ -91,18 +110,24 @@ impl Node {
 
     /// The schemas of `$ref`, `allOf`, `anyOf` and `oneOf`.
     fn parts(&self) -> impl Iterator<Item = NodeId> {
-        self.all_of.iter().chain(self.alternatives.iter().flat_map(|it| &it.all)).copied()
+        let alternatives = self.alternatives.iter().flat_map(|alternatives| &alternatives.all);
+        self.all_of.iter().chain(alternatives).copied()
     }
 
     fn reading_steps(&self) -> usize {
-        let patterns = self.pattern.iter().chain(self.pattern_properties.iter().map(|it| &it.0));
-        let dependent = self.dependent_required.iter().map(|(_, names)| 1 + names.len());
-        let members = self.properties.len() + self.dependent_schemas.len() + self.required.len();
-        let texts = members + self.prefix_items.len() + self.parts().count();
-        steps::READ_NODE
-            + steps::READ_TEXT * (texts + dependent.sum::<usize>())
-            + self.choices.iter().map(|it| it.reading_steps).sum::<usize>()
-            + patterns.map(|it| steps::of_pattern(&it.source)).sum::<usize>()
+        let dependent_names: usize =
+            self.dependent_required.iter().map(|(_, names)| 1 + names.len()).sum();
+        let texts = self.properties.len()
+            + self.dependent_schemas.len()
+            + self.required.len()
+            + self.prefix_items.len()
+            + self.parts().count()
+            + dependent_names;
+        let choice_steps: usize = self.choices.iter().map(|choice| choice.reading_steps).sum();
+        let patterns =
+            self.pattern.iter().chain(self.pattern_properties.iter().map(|(pattern, _)| pattern));
+        let pattern_steps: usize = patterns.map(|pattern| steps::of_pattern(&pattern.source)).sum();
+        steps::READ_NODE + steps::READ_TEXT * texts + choice_steps + pattern_steps
     }
 }
 
@@ -110,17 +135,17 @@ impl Node {
 #[derive(Clone, Debug, PartialEq)]
 struct Choice {
     keyword: &'static str,
-    /// As [`comparable`] writes them.
+    /// The allowed values, as [`comparable`] writes them.
     allowed: BTreeSet<String>,
-    /// The length of the longest one.
+    /// The length of the longest text in `allowed`.
     longest: usize,
     reading_steps: usize,
 }
 
 impl Choice {
     fn new(keyword: &'static str, values: Vec<comparable::Written>) -> Self {
-        let reading_steps = values.iter().map(|it| steps::READ_TEXT + it.steps).sum();
-        let allowed = BTreeSet::from_iter(values.into_iter().filter_map(|it| it.text));
+        let reading_steps = values.iter().map(|value| steps::READ_TEXT + value.steps).sum();
+        let allowed = BTreeSet::from_iter(values.into_iter().filter_map(|value| value.text));
         let longest = allowed.iter().map(String::len).max().unwrap_or(0);
         Self { keyword, allowed, longest, reading_steps }
     }
@@ -135,35 +160,46 @@ enum Measure {
     Members,
 }
 
-/// Each keyword of a bound, with the words for it, and how a value may compare with it.
-const BOUNDS: [(&str, Measure, &str, &[Ordering]); 10] = {
+/// A keyword that bounds a measure of a value.
+#[derive(Debug, PartialEq)]
+struct BoundKeyword {
+    name: &'static str,
+    measure: Measure,
+    /// The words before the limit in a refusal.
+    words: &'static str,
+    /// How the measure may compare with the limit.
+    allowed: &'static [Ordering],
+}
+
+#[rustfmt::skip]
+static BOUND_KEYWORDS: [BoundKeyword; 10] = {
+    use Measure::{Characters, Elements, Members, Number};
     use Ordering::{Equal, Greater, Less};
     [
-        ("minLength", Measure::Characters, "at least", &[Equal, Greater]),
-        ("maxLength", Measure::Characters, "at most", &[Less, Equal]),
-        ("minItems", Measure::Elements, "at least", &[Equal, Greater]),
-        ("maxItems", Measure::Elements, "at most", &[Less, Equal]),
-        ("minimum", Measure::Number, "at least", &[Equal, Greater]),
-        ("maximum", Measure::Number, "at most", &[Less, Equal]),
-        ("exclusiveMinimum", Measure::Number, "more than", &[Greater]),
-        ("exclusiveMaximum", Measure::Number, "less than", &[Less]),
-        ("minProperties", Measure::Members, "at least", &[Equal, Greater]),
-        ("maxProperties", Measure::Members, "at most", &[Less, Equal]),
+        BoundKeyword { name: "minLength",        measure: Characters, words: "at least",  allowed: &[Equal, Greater] },
+        BoundKeyword { name: "maxLength",        measure: Characters, words: "at most",   allowed: &[Less, Equal] },
+        BoundKeyword { name: "minItems",         measure: Elements,   words: "at least",  allowed: &[Equal, Greater] },
+        BoundKeyword { name: "maxItems",         measure: Elements,   words: "at most",   allowed: &[Less, Equal] },
+        BoundKeyword { name: "minimum",          measure: Number,     words: "at least",  allowed: &[Equal, Greater] },
+        BoundKeyword { name: "maximum",          measure: Number,     words: "at most",   allowed: &[Less, Equal] },
+        BoundKeyword { name: "exclusiveMinimum", measure: Number,     words: "more than", allowed: &[Greater] },
+        BoundKeyword { name: "exclusiveMaximum", measure: Number,     words: "less than", allowed: &[Less] },
+        BoundKeyword { name: "minProperties",    measure: Members,    words: "at least",  allowed: &[Equal, Greater] },
+        BoundKeyword { name: "maxProperties",    measure: Members,    words: "at most",   allowed: &[Less, Equal] },
     ]
 };
 
 #[derive(Clone, Debug, PartialEq)]
 struct Bound {
-    /// An index of [`BOUNDS`].
-    kind: usize,
+    keyword: &'static BoundKeyword,
     limit: Number,
-    /// The limit in a refusal.
-    shown: String,
+    /// The limit as a refusal writes it.
+    limit_text: String,
 }
 
 impl Bound {
     fn is_for_numbers(&self) -> bool {
-        BOUNDS[self.kind].1 == Measure::Number
+        self.keyword.measure == Measure::Number
     }
 }
 
@@ -179,8 +215,8 @@ impl Schema {
     }
 
     pub(crate) fn read(field: Field<'_>, rules: Protocol) -> Result<Self, Refusal> {
-        let nodes = read::nodes(field, rules)?;
-        Ok(Self { has_decimals: nodes.iter().any(|it| it.is_decimal), nodes: nodes.into() })
+        let nodes = read::read_nodes(field, rules)?;
+        Ok(Self { has_decimals: nodes.iter().any(|node| node.is_decimal), nodes: nodes.into() })
     }
 
     /// The steps that reading it has taken, after its JSON was parsed.
@@ -197,15 +233,15 @@ impl Schema {
         self.check_except(value, name, &[], Protocol::NEWEST, &mut Meter::unlimited())
     }
 
-    /// The same as [`Schema::check`] for any value: `null` is itself.
+    /// Like [`Schema::check`], but `null` does not count as an object.
     ///
     /// # Errors
     /// As [`Schema::check`].
     pub fn check_value(&self, value: &Value<'_>, name: &str) -> Result<(), Refusal> {
-        check::value(self, value, name, &[], Protocol::NEWEST, &mut Meter::unlimited())
+        check::check_value(self, value, name, &[], Protocol::NEWEST, &mut Meter::unlimited())
     }
 
-    /// The same as [`Schema::check`], but these parts of the value pass wherever any value is allowed.
+    /// Like [`Schema::check`], but the `sealed` parts of the value pass wherever any value is allowed.
     pub(super) fn check_except(
         &self,
         value: &Value<'_>,
@@ -215,60 +251,78 @@ impl Schema {
         meter: &mut Meter,
     ) -> Result<(), Refusal> {
         let empty = Value::Object(Vec::new());
-        check::value(self, if value.is_null() { &empty } else { value }, name, sealed, rules, meter)
+        let value = if value.is_null() { &empty } else { value };
+        check::check_value(self, value, name, sealed, rules, meter)
     }
 
     /// Whether the field at a path, or each element of an array there, has `"format": "decimal"`.
     pub fn declares_decimal(&self, path: &[String]) -> bool {
-        let mut found = self.with_parts(Vec::from_iter((!self.nodes.is_empty()).then_some(0)));
-        for name in path {
-            let members = found.iter().filter_map(|it| self.nodes[*it].properties.get(name));
-            found = self.with_parts(members.copied().collect());
+        if self.nodes.is_empty() {
+            return false;
         }
-        found.iter().any(|it| self.nodes[*it].is_decimal)
+        let mut ids = self.with_parts(vec![ROOT]);
+        for name in path {
+            let members = ids.iter().filter_map(|id| self.nodes[*id].properties.get(name));
+            ids = self.with_parts(members.copied().collect());
+        }
+        ids.iter().any(|id| self.nodes[*id].is_decimal)
     }
 
-    /// The paths of the decimal strings that have keywords for numbers, which only protocol 5 applies to them.
+    /// The paths of the decimal strings that have keywords for numbers, which only protocol 5 applies to them. `*` stands
+    /// for the members that `properties` does not name.
     pub fn bounded_decimals(&self) -> Vec<String> {
-        let mut open = Vec::from_iter(self.has_decimals.then(|| (Vec::new(), vec![0])));
+        if !self.has_decimals {
+            return Vec::new();
+        }
+        // Each pending path has the nodes that apply to the value there.
+        let mut pending: Vec<(Vec<&str>, Vec<NodeId>)> = vec![(Vec::new(), vec![ROOT])];
         let mut visited = BTreeSet::new();
         let mut paths = Vec::new();
-        while let Some((path, ids)) = open.pop() {
+        while let Some((path, ids)) = pending.pop() {
             let nodes = Vec::from_iter(self.with_parts(ids).into_iter().map(|id| &self.nodes[id]));
-            if nodes.iter().any(|it| it.is_decimal) && nodes.iter().any(|it| it.limits_numbers()) {
+            let is_decimal = nodes.iter().any(|node| node.is_decimal);
+            if is_decimal && nodes.iter().any(|node| node.limits_numbers()) {
                 paths.push(path.join("."));
             }
             let mut members = BTreeMap::<&str, Vec<NodeId>>::new();
             for node in nodes {
                 let named = node.properties.iter().map(|(name, id)| (name.as_str(), *id));
-                let others = node.pattern_properties.iter().map(|it| it.1).chain(node.additional);
+                let others =
+                    node.pattern_properties.iter().map(|(_, id)| *id).chain(node.additional);
                 for (name, id) in named.chain(others.map(|id| ("*", id))) {
-                    members.entry(name).or_default().extend(visited.insert(id).then_some(id));
+                    if visited.insert(id) {
+                        members.entry(name).or_default().push(id);
+                    }
                 }
             }
-            let members = members.into_iter().filter(|(_, ids)| !ids.is_empty());
-            open.extend(members.map(|(name, ids)| ([path.as_slice(), &[name]].concat(), ids)));
+            for (name, ids) in members {
+                pending.push(([path.as_slice(), &[name]].concat(), ids));
+            }
         }
         paths.sort_unstable();
         paths
     }
 
-    /// These nodes, those that they combine, and those of their elements.
-    fn with_parts(&self, mut open: Vec<NodeId>) -> BTreeSet<NodeId> {
-        let mut found = BTreeSet::new();
-        while let Some(id) = open.pop() {
-            if found.insert(id) {
-                open.extend(self.nodes[id].parts().chain(self.nodes[id].items));
+    /// These nodes, the nodes that they combine, and the nodes of their elements.
+    fn with_parts(&self, mut pending: Vec<NodeId>) -> BTreeSet<NodeId> {
+        let mut ids = BTreeSet::new();
+        while let Some(id) = pending.pop() {
+            if ids.insert(id) {
+                pending.extend(self.nodes[id].parts().chain(self.nodes[id].items));
             }
         }
-        found
+        ids
     }
 
+    /// False if the root forbids a member with this name. Patterns of names are not matched, and count as allowing it.
     pub(super) fn allows_member(&self, name: &str) -> bool {
-        let Some(root) = self.nodes.first() else { return true };
-        let additional = root.additional.filter(|_| root.pattern_properties.is_empty());
-        let member = root.properties.get(name).copied().or(additional);
-        member.is_none_or(|it| !self.nodes[it].is_forbidden)
+        let Some(root) = self.nodes.get(ROOT) else { return true };
+        let member = match root.properties.get(name) {
+            Some(id) => Some(*id),
+            None if root.pattern_properties.is_empty() => root.additional,
+            None => None,
+        };
+        member.is_none_or(|id| !self.nodes[id].is_forbidden)
     }
 }
 

@@ -5,6 +5,7 @@ mod unicode;
 use serde::{Deserialize, Serialize};
 use unicode_normalization::UnicodeNormalization;
 
+use super::{is_in_ranges, is_member_name, is_short_path, value_at};
 use crate::{
     field::Field,
     ids::OutputReference,
@@ -59,9 +60,9 @@ impl Comparison {
             (Self::Exact, Value::String(text)) => {
                 (!text.trim_ascii().is_empty()).then(|| text.to_string())
             }
-            (Self::Looks, Value::String(text)) => looks(text),
-            (Self::Looks2, Value::String(text)) => looks2(text),
-            (Self::Compact, Value::String(text)) => Some(looks2(text)?.replace(' ', "")),
+            (Self::Looks, Value::String(text)) => fold_looks(text),
+            (Self::Looks2, Value::String(text)) => fold_looks2(text),
+            (Self::Compact, Value::String(text)) => Some(fold_looks2(text)?.replace(' ', "")),
             _ => unique_form(value),
         }
     }
@@ -79,29 +80,28 @@ pub fn unique_form(value: &Value<'_>) -> Option<String> {
     (!text.is_empty()).then(|| text.to_ascii_lowercase())
 }
 
-/// `None` for a blank text, and for one with a character that Unicode 17.0 lacks.
-fn looks(text: &str) -> Option<String> {
-    let has = |ranges: &[(u32, u32)], character: char| {
-        let code = u32::from(character);
-        ranges.get(ranges.partition_point(|it| it.1 < code)).is_some_and(|it| it.0 <= code)
-    };
-    if !text.chars().all(|it| has(unicode::ASSIGNED, it)) {
+/// The form of a text by [`Comparison::Looks`]. `None` for a blank text, and for one with a character that Unicode 17.0
+/// lacks.
+fn fold_looks(text: &str) -> Option<String> {
+    if !text.chars().all(|character| is_in_ranges(unicode::ASSIGNED, character)) {
         return None;
     }
-    let is_visible =
-        |it: &char| it.is_whitespace() || !it.is_control() && !has(unicode::INVISIBLE, *it);
-    let lower: String =
-        text.chars().filter(is_visible).nfkc().flat_map(char::to_lowercase).collect();
+    let is_kept = |character: &char| {
+        character.is_whitespace()
+            || !(character.is_control() || is_in_ranges(unicode::INVISIBLE, *character))
+    };
+    let lower: String = text.chars().filter(is_kept).nfkc().flat_map(char::to_lowercase).collect();
     let folded: String = lower.replace('ß', "ss").replace('ς', "σ").nfkc().collect();
-    Some(Vec::from_iter(folded.split_whitespace()).join(" ")).filter(|it| !it.is_empty())
+    let form = Vec::from_iter(folded.split_whitespace()).join(" ");
+    (!form.is_empty()).then_some(form)
 }
 
-/// Does [`looks`], and replaces what word processors write for a hyphen, a quote or a slash. A double quote becomes two
+/// Does [`fold_looks`], and replaces what word processors write for a hyphen, a quote or a slash. A double quote becomes two
 /// single ones, as NFKC makes two primes of a double prime.
-fn looks2(text: &str) -> Option<String> {
+fn fold_looks2(text: &str) -> Option<String> {
     let mut plain = String::with_capacity(text.len());
     // NFKC would turn the acute accent, which many type as an apostrophe, into a space with a mark.
-    for character in looks(&text.replace('\u{b4}', "'"))?.chars() {
+    for character in fold_looks(&text.replace('\u{b4}', "'"))?.chars() {
         match character {
             '\u{2d7}'
             | '\u{58a}'
@@ -147,14 +147,15 @@ impl<'f> UniqueField<'f> {
 
     /// The path of each of its fields, with dots between the names.
     pub fn paths(self) -> impl Iterator<Item = &'f str> {
-        let text = &self.text[..self.text.len() - usize::from(self.is_optional())];
-        text.split(move |it| it == '+' && self.compare.is_some())
+        let text = if self.is_optional() { &self.text[..self.text.len() - 1] } else { self.text };
+        let has_paths = self.compare.is_some();
+        text.split(move |character| has_paths && character == '+')
     }
 
     pub(super) fn is_valid(self) -> bool {
         match self.compare {
-            None => super::is_member_name(self.text),
-            Some(_) => self.paths().count() <= PARTS_MAX && self.paths().all(super::is_short_path),
+            None => is_member_name(self.text),
+            Some(_) => self.paths().count() <= PARTS_MAX && self.paths().all(is_short_path),
         }
     }
 
@@ -165,11 +166,11 @@ impl<'f> UniqueField<'f> {
     pub fn form(self, data: &Value<'_>) -> Result<Option<String>, Refusal> {
         let mut forms = Vec::new();
         for path in self.paths() {
-            let value = super::value_at(data, path).filter(|it| !it.is_null());
+            let value = value_at(data, path).filter(|value| !value.is_null());
             if value.is_none() && self.is_optional() {
                 return Ok(None);
             }
-            let Some(form) = value.and_then(|it| self.form_of_part(it)) else {
+            let Some(form) = value.and_then(|value| self.form_of_part(value)) else {
                 let why = match self.compare {
                     Some(_) if value.is_none() => "is required, because it is unique",
                     Some(Comparison::Looks | Comparison::Looks2 | Comparison::Compact) => {
@@ -183,7 +184,7 @@ impl<'f> UniqueField<'f> {
             };
             forms.push(form);
         }
-        Ok(Some(joined(forms)))
+        Ok(Some(join_forms(forms)))
     }
 
     /// The form of a value as a person writes it. Several values are joined by `+`, or are a JSON array. `None` if
@@ -193,11 +194,12 @@ impl<'f> UniqueField<'f> {
         let values = match json::parse(text.as_bytes(), Strictness::Strict) {
             Ok(Value::Array(values)) if parts > 1 => values,
             _ => {
-                text.split(|it| it == '+' && parts > 1).map(|it| Value::String(it.into())).collect()
+                let texts = text.split(|character| parts > 1 && character == '+');
+                texts.map(|part| Value::String(part.into())).collect()
             }
         };
-        let forms: Option<Vec<_>> = values.iter().map(|it| self.form_of_part(it)).collect();
-        forms.filter(|it| it.len() == parts).map(joined)
+        let forms: Option<Vec<_>> = values.iter().map(|value| self.form_of_part(value)).collect();
+        forms.filter(|forms| forms.len() == parts).map(join_forms)
     }
 
     /// The key of a form in the registry.
@@ -206,11 +208,15 @@ impl<'f> UniqueField<'f> {
     }
 
     fn form_of_part(self, value: &Value<'_>) -> Option<String> {
-        self.compare.map_or_else(|| unique_form(value), |it| it.form(value))
+        match self.compare {
+            Some(comparison) => comparison.form(value),
+            None => unique_form(value),
+        }
     }
 }
 
-fn joined(mut forms: Vec<String>) -> String {
+/// Joins the forms of several fields. Each has its length in front, so different lists give different texts.
+fn join_forms(mut forms: Vec<String>) -> String {
     if forms.len() == 1 {
         return forms.remove(0);
     }
@@ -229,11 +235,11 @@ mod tests {
             ["ＡＢ 12", "ab \t12"], ["Straße", "STRASSE"], ["ΟΔΟΣ", "οδος"], ["x\u{0}y", "xy"],
         ];
         for [one, other] in alike {
-            assert_eq!(looks(one).unwrap(), looks(other).unwrap(), "{one}");
+            assert_eq!(fold_looks(one).unwrap(), fold_looks(other).unwrap(), "{one}");
         }
-        assert_ne!(looks("24\""), looks("24"));
-        assert_ne!(looks("a b"), looks("ab"));
-        assert_eq!([looks("\u{200b} "), looks("a\u{378}")], [None, None]);
+        assert_ne!(fold_looks("24\""), fold_looks("24"));
+        assert_ne!(fold_looks("a b"), fold_looks("ab"));
+        assert_eq!([fold_looks("\u{200b} "), fold_looks("a\u{378}")], [None, None]);
     }
 
     #[test]
@@ -264,7 +270,7 @@ mod tests {
     fn the_form_of_each_character_never_changes() {
         let mut hash = blake3::Hasher::new();
         for character in '\0'..'\u{f0000}' {
-            hash.update(looks(&format!("a{character}b")).unwrap_or_default().as_bytes());
+            hash.update(fold_looks(&format!("a{character}b")).unwrap_or_default().as_bytes());
         }
         assert_eq!(&hash.finalize().to_hex()[..16], "697c5ec91655fdd0");
     }

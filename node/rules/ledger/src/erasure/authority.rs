@@ -15,7 +15,7 @@ use crate::{
 /// An erasure without its targets.
 #[derive(Clone, Copy, Debug)]
 pub struct Request<'a> {
-    /// Its ground.
+    /// On whose word the data is to be erased.
     pub ground: Ground,
     /// The keys that sign it.
     pub signers: &'a [PublicKey],
@@ -27,7 +27,8 @@ pub struct Request<'a> {
 
 impl Registry<'_> {
     /// The version of a class whose rule decides whether the transactions of an asset, or a handover, are erased on this
-    /// ground. An acceptance leaves the period of retention, because validators note it when they store a block.
+    /// ground. An acceptance does not change the period of retention, because validators record it when they store a
+    /// block.
     pub fn erasing_class(
         &mut self,
         view: &View,
@@ -59,9 +60,8 @@ impl Request<'_> {
         if ground == Ground::Election {
             return Ok(());
         }
-        let Some(own) =
-            registry.erasing_class(view, asset, ground).filter(|it| it.erasure.allows(ground))
-        else {
+        let class = registry.erasing_class(view, asset, ground);
+        let Some(own) = class.filter(|class| class.erasure.allows(ground)) else {
             let why = format_args!(
                 "is `{ground}`, and asset {asset} has no class that allows that: an election can erase it"
             );
@@ -73,12 +73,16 @@ impl Request<'_> {
         let version = registry.version(view, name);
         let current = registry.class(view, registry::class_key(name, version));
         let current = current.as_deref().unwrap_or(&own);
+        if planted!(AnybodyErases) {
+            return Ok(());
+        }
         let why = match ground {
-            _ if planted!(AnybodyErases) => return Ok(()),
-            Ground::Issuer if self.signed(&current.issuers) == 0 => {
+            Ground::Issuer if self.count_signers(&current.issuers) == 0 => {
                 format!("has no issuer of the class `{name}`")
             }
-            Ground::Administrator if self.signed(&current.administrators) < current.threshold => {
+            Ground::Administrator
+                if self.count_signers(&current.administrators) < current.threshold =>
+            {
                 format!("must have {} of the administrators of `{name}`", current.threshold)
             }
             Ground::Owner if !self.owns_all(registry, view, target) => {
@@ -99,16 +103,17 @@ impl Request<'_> {
         Err(Rule::ErasureSigner.at(SIGNERS, why))
     }
 
-    fn signed(&self, keys: &[PublicKey]) -> usize {
+    fn count_signers(&self, keys: &[PublicKey]) -> usize {
         keys.iter().filter(|key| self.signers.contains(key)).count()
     }
 
+    /// Whether the signers own all shares of the target's asset, in the outputs that the target lists.
     fn owns_all(&self, registry: &mut Registry<'_>, view: &View, target: &Target) -> bool {
         let mut owned = 0;
-        for at in &target.outputs {
-            if let Some(OutputState::Unspent(row)) = registry.state(view, *at)
+        for output in &target.outputs {
+            if let Some(OutputState::Unspent(row)) = registry.state(view, *output)
                 && row.asset == target.asset
-                && self.signed(&row.owners) == row.owners.len()
+                && self.count_signers(&row.owners) == row.owners.len()
             {
                 owned += u128::from(row.amount);
             }

@@ -20,7 +20,7 @@ pub struct CommittedErasure {
     pub index: u32,
     /// The keys that have signed it.
     pub signers: Vec<PublicKey>,
-    /// What it declares.
+    /// Its ground and its targets.
     pub erasure: Erasure,
 }
 
@@ -34,7 +34,7 @@ impl CommittedErasure {
         Some(Self { mark, index, signers, erasure: erasure.clone() })
     }
 
-    /// Whether a transaction has this mark rightly.
+    /// Whether `mark` names this erasure, and this erasure covers the transaction.
     pub fn proves(&self, mark: Mark, transaction: &Erasable) -> bool {
         mark == self.mark && self.erasure.covers(transaction).is_ok()
     }
@@ -43,15 +43,19 @@ impl CommittedErasure {
 impl Block {
     /// The erasures that it commits, in order.
     pub fn erasures(&self) -> Vec<CommittedErasure> {
-        // A sender can spell any letter as an escape.
+        // This test spares parsing most transactions. A sender can spell any letter as an escape.
         let may_declare = |text: &str| text.contains("\"erasure\"") || text.contains("\\u00");
-        let read = |(index, (bytes, outcome)): (u32, (&Arc<[u8]>, &Outcome))| {
-            if *outcome != Outcome::Committed || !str::from_utf8(bytes).is_ok_and(may_declare) {
-                return None;
+        let mut erasures = Vec::new();
+        for (index, (bytes, outcome)) in (0..).zip(self.body.iter().zip(&self.outcomes)) {
+            if *outcome == Outcome::Committed
+                && str::from_utf8(bytes).is_ok_and(may_declare)
+                && let Ok(transaction) = parse_stored(Arc::clone(bytes))
+                && let Some(erasure) = CommittedErasure::of(&self.header, index, &transaction)
+            {
+                erasures.push(erasure);
             }
-            CommittedErasure::of(&self.header, index, &parse_stored(Arc::clone(bytes)).ok()?)
-        };
-        (0..).zip(self.body.iter().zip(&self.outcomes)).filter_map(read).collect()
+        }
+        erasures
     }
 }
 
@@ -64,7 +68,7 @@ impl Block {
 pub struct FalseMark {
     /// The transaction that has it.
     pub place: Place,
-    /// The mark.
+    /// The erasure that the transaction claims.
     pub mark: Mark,
 }
 
@@ -76,11 +80,18 @@ pub struct FalseMark {
 #[derive(Clone, Debug, Default)]
 pub struct Claims {
     erasures: ErasureSet,
-    /// By the height of the erasure that they name.
-    open: BTreeMap<Height, Vec<(Place, Mark, Erasable)>>,
+    /// The marks that wait for a later block, by the height of the erasure that they name.
+    open: BTreeMap<Height, Vec<MarkedTransaction>>,
     last_recovery: Height,
     /// The transactions whose marks name a block without their erasure, after a recovery.
-    abandoned: Vec<(Place, Erasable)>,
+    abandoned: Vec<MarkedTransaction>,
+}
+
+#[derive(Clone, Debug)]
+struct MarkedTransaction {
+    place: Place,
+    mark: Mark,
+    transaction: Erasable,
 }
 
 impl Claims {
@@ -97,16 +108,23 @@ impl Claims {
         for (index, mark) in block.marks() {
             let place = Place { height, index };
             let transaction = Erasable::at(block, index).map_err(|_| FalseMark { place, mark })?;
-            self.open.entry(mark.height).or_default().push((place, mark, transaction));
+            self.open.entry(mark.height).or_default().push(MarkedTransaction {
+                place,
+                mark,
+                transaction,
+            });
         }
-        while let Some(due) = self.open.first_entry().filter(|it| *it.key() <= height) {
-            for (place, mark, transaction) in due.remove() {
-                if !self.erasures.covering(&transaction).any(|it| it == mark) {
-                    if place.height >= self.last_recovery {
-                        return Err(FalseMark { place, mark });
-                    }
-                    self.abandoned.push((place, transaction));
+        while let Some(due) = self.open.first_entry()
+            && *due.key() <= height
+        {
+            for marked in due.remove() {
+                if self.erasures.covering(&marked.transaction).any(|mark| mark == marked.mark) {
+                    continue;
                 }
+                if marked.place.height >= self.last_recovery {
+                    return Err(FalseMark { place: marked.place, mark: marked.mark });
+                }
+                self.abandoned.push(marked);
             }
         }
         Ok(())
@@ -114,8 +132,8 @@ impl Claims {
 
     /// The marks that name an erasure above the last block, and are not abandoned.
     pub fn open(&self) -> impl Iterator<Item = (Place, Mark)> {
-        let all = self.open.values().flatten().map(|(place, mark, _)| (*place, *mark));
-        all.filter(|(place, _)| place.height >= self.last_recovery)
+        let marks = self.open.values().flatten().map(|marked| (marked.place, marked.mark));
+        marks.filter(|(place, _)| place.height >= self.last_recovery)
     }
 
     /// The number of abandoned marks that no erasure proves.
@@ -125,11 +143,14 @@ impl Claims {
 
     /// The transactions with an open or abandoned mark that no erasure so far covers.
     pub fn unproven(&self) -> impl Iterator<Item = (Place, &Erasable)> {
-        let open = self.open.values().flatten().map(|(place, _, it)| (*place, it));
-        let all = self.abandoned.iter().map(|(place, it)| (*place, it)).chain(open);
-        all.filter(|(_, it)| self.erasures.covering(it).next().is_none())
+        self.abandoned
+            .iter()
+            .chain(self.open.values().flatten())
+            .filter(|marked| self.erasures.covering(&marked.transaction).next().is_none())
+            .map(|marked| (marked.place, &marked.transaction))
     }
 
+    /// The number of committed erasures so far.
     pub(crate) fn erasures(&self) -> usize {
         self.erasures.all().len()
     }

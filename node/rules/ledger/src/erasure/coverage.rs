@@ -1,6 +1,6 @@
 //! Whether an erasure covers a transaction of a block. The answer is the same for its erased form.
 
-use super::{Erasure, Ground, form::Form};
+use super::{Erasure, Ground, form::ErasedForm};
 use crate::{
     block::{Block, Header, PartHashes},
     execution::Outcome,
@@ -41,7 +41,7 @@ pub enum Uncovered {
 }
 
 impl Uncovered {
-    /// What admission says to an erasure with this target.
+    /// The refusal with which admission rejects an erasure that has this target.
     pub fn refusal(self, target: TransactionId) -> Refusal {
         let why = format_args!("has transaction {target}, which cannot be erased: {self}");
         Rule::ErasureTarget.at("asset.data.targets", why)
@@ -53,9 +53,9 @@ impl Uncovered {
 pub enum Erasable {
     /// A committed transaction.
     Committed {
-        /// Its id.
+        /// The id by which a target names it.
         id: TransactionId,
-        /// Its asset.
+        /// The asset that it creates or transfers.
         asset: TransactionId,
         /// The time of its block, in milliseconds since 1970.
         time_ms: u64,
@@ -78,33 +78,34 @@ impl Erasable {
         check_block(header)?;
         match outcome {
             Outcome::Refused(_) => {
-                let asset = claimed(bytes, outcome).and_then(|(_, asset)| asset);
+                let asset = claimed_ids(bytes, outcome).and_then(|claimed| claimed.asset);
                 Ok(Self::Refused { names: refused_names(bytes, outcome), asset })
             }
-            Outcome::Committed => Self::committed(header, &erasable(bytes)?),
+            Outcome::Committed => Self::committed(header, &parse_erasable(bytes)?),
         }
     }
 
-    /// The same for a committed transaction that is parsed.
+    /// Like [`Erasable::of`], for a committed transaction that is parsed already.
     ///
     /// # Errors
     /// As [`Erasable::of`].
     pub fn committed(header: &Header, parsed: &Parsed) -> Result<Self, Uncovered> {
-        check_block(header).and_then(|()| check_kind(parsed))?;
-        // In any other block the rules have not used it.
+        check_block(header)?;
+        check_kind(parsed)?;
+        // The rules have used a registration or an upgrade only if its block changes the federation.
         if header.changes_federation() && parsed.has_governance_form() {
             return Err(Uncovered::Governance);
         }
         Ok(Self::Committed { id: parsed.id(), asset: parsed.asset(), time_ms: header.time_ms })
     }
 
-    /// The same for an index of a block.
+    /// Like [`Erasable::of`], for the transaction at an index of a block.
     ///
     /// # Errors
     /// As [`Erasable::of`].
     pub fn at(block: &Block, index: u32) -> Result<Self, Uncovered> {
-        let entry = block.body.get(index as usize).zip(block.outcomes.get(index as usize));
-        let (bytes, outcome) = entry.ok_or(Uncovered::Unreadable)?;
+        let bytes = block.body.get(index as usize).ok_or(Uncovered::Unreadable)?;
+        let outcome = block.outcomes.get(index as usize).ok_or(Uncovered::Unreadable)?;
         Self::of(&block.header, bytes, outcome)
     }
 }
@@ -115,42 +116,50 @@ impl Erasure {
     /// # Errors
     /// Why it does not.
     pub fn covers(&self, transaction: &Erasable) -> Result<(), Uncovered> {
-        let target = |id: &TransactionId| self.targets.iter().find(|it| it.transaction == *id);
+        let find_target =
+            |id: &TransactionId| self.targets.iter().find(|target| target.transaction == *id);
         match transaction {
             Erasable::Refused { names, asset } => {
-                let mut named = names.iter().filter_map(target).peekable();
-                named.peek().ok_or(Uncovered::NotNamed)?;
+                let mut targets = names.iter().filter_map(find_target).peekable();
+                if targets.peek().is_none() {
+                    return Err(Uncovered::NotNamed);
+                }
                 // A copy that claims no asset goes with the CREATE that it repeats.
                 let is_covered = self.ground == Ground::Election
-                    || named.any(|it| it.asset == asset.unwrap_or(it.transaction));
+                    || targets.any(|target| target.asset == asset.unwrap_or(target.transaction));
                 if is_covered { Ok(()) } else { Err(Uncovered::OtherAsset) }
             }
-            Erasable::Committed { id, asset, time_ms } => match target(id) {
-                None => Err(Uncovered::NotNamed),
-                Some(it) if it.asset != *asset && !planted!(ErasureOfAnyAsset) => {
-                    Err(Uncovered::OtherAsset)
+            Erasable::Committed { id, asset, time_ms } => {
+                let target = find_target(id).ok_or(Uncovered::NotNamed)?;
+                if target.asset != *asset && !planted!(ErasureOfAnyAsset) {
+                    return Err(Uncovered::OtherAsset);
                 }
-                Some(_) if self.before_ms.is_some_and(|before| *time_ms >= before) => {
-                    Err(Uncovered::TooRecent)
+                if self.before_ms.is_some_and(|before| *time_ms >= before) {
+                    return Err(Uncovered::TooRecent);
                 }
-                Some(_) => Ok(()),
-            },
+                Ok(())
+            }
         }
     }
 }
 
 /// The id that a refused copy claims, or claimed before it was erased.
 pub fn refused_id(bytes: &[u8], outcome: &Outcome) -> Option<TransactionId> {
-    claimed(bytes, outcome).map(|(id, _)| id)
+    Some(claimed_ids(bytes, outcome)?.id)
 }
 
-/// That id, and the asset that the copy claims to transfer or to issue more of.
-pub(crate) fn claimed(
-    bytes: &[u8],
-    outcome: &Outcome,
-) -> Option<(TransactionId, Option<TransactionId>)> {
-    if let Some(form) = Form::read(bytes, outcome) {
-        return Some((form.refused_id()?, form.erased.asset));
+/// The ids that a refused copy states about itself. Nothing proves them.
+#[derive(Clone, Copy)]
+pub(crate) struct ClaimedIds {
+    pub(crate) id: TransactionId,
+    /// The asset that the copy claims to transfer or to issue more of.
+    pub(crate) asset: Option<TransactionId>,
+}
+
+/// Reads a refused copy, whole or erased. `None` if it has no readable id.
+pub(crate) fn claimed_ids(bytes: &[u8], outcome: &Outcome) -> Option<ClaimedIds> {
+    if let Some(form) = ErasedForm::read(bytes, outcome) {
+        return Some(ClaimedIds { id: form.refused_id()?, asset: form.erased.asset });
     }
     if bytes.len() > STORED_TRANSACTION_BYTES_MAX {
         return None;
@@ -158,27 +167,28 @@ pub(crate) fn claimed(
     let copy = json::parse(bytes, Strictness::Lenient).ok()?;
     let id_at =
         |path: &[&str]| path.iter().copied().try_fold(&copy, Value::get)?.as_str()?.parse().ok();
-    Some((
-        id_at(&["id"])?,
-        id_at(&["asset", "id"]).or_else(|| id_at(&["metadata", RESERVED, "issue"])),
-    ))
+    Some(ClaimedIds {
+        id: id_at(&["id"])?,
+        asset: id_at(&["asset", "id"]).or_else(|| id_at(&["metadata", RESERVED, "issue"])),
+    })
 }
 
 /// The targets that cover a refused copy: its id, or without one the SHA-256 of its bytes; and the committed
 /// transaction that has the same body or idempotency key.
 pub fn refused_names(bytes: &[u8], outcome: &Outcome) -> Vec<TransactionId> {
     let Outcome::Refused(why) = outcome else { return Vec::new() };
-    let hash = || TransactionId(PartHashes::of(bytes, outcome).data.0);
-    [refused_id(bytes, outcome).unwrap_or_else(hash)]
-        .into_iter()
-        .chain(why.repeated_transaction())
-        .collect()
+    let own_name = match refused_id(bytes, outcome) {
+        Some(id) => id,
+        None => TransactionId(PartHashes::of(bytes, outcome).data.0),
+    };
+    std::iter::once(own_name).chain(why.repeated_transaction()).collect()
 }
 
 /// Reads a committed transaction, unless the rules need its data in any block.
-pub(super) fn erasable(bytes: &[u8]) -> Result<Parsed, Uncovered> {
+pub(super) fn parse_erasable(bytes: &[u8]) -> Result<Parsed, Uncovered> {
     let parsed = parse_stored(bytes.into()).map_err(|_| Uncovered::Unreadable)?;
-    check_kind(&parsed).map(|()| parsed)
+    check_kind(&parsed)?;
+    Ok(parsed)
 }
 
 /// Whether an erasure of a committed transaction must wait for protocol 4, before which not all programs read its
@@ -197,7 +207,8 @@ fn check_block(header: &Header) -> Result<(), Uncovered> {
     }
 }
 
-/// A vote counts without its metadata, and notices can be stated again.
+/// Refuses the kinds of transactions whose data the rules need. A vote counts without its metadata, and notices can be
+/// stated again.
 fn check_kind(parsed: &Parsed) -> Result<(), Uncovered> {
     match (parsed.declaration(), parsed.operation()) {
         (Some(Declaration::Notices), _) => Ok(()),

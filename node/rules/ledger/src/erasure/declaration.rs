@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     condition::Condition,
-    field::{Field, INTEGER_MAX},
+    field::{Field, INTEGER_MAX, names_if},
     ids::{ChainId, Hash, OutputReference, PublicKey, TransactionId},
     json::{self, Strictness, Value},
     limits::{ERASURE_PARTS_MAX, ERASURE_TARGETS_MAX, INPUTS_MAX},
@@ -48,18 +48,28 @@ impl Ground {
 
     /// Its name in JSON.
     pub fn name(self) -> &'static str {
-        ["issuer", "owner", "administrator", "retention", "election"][self as usize]
+        match self {
+            Self::Issuer => "issuer",
+            Self::Owner => "owner",
+            Self::Administrator => "administrator",
+            Self::Retention => "retention",
+            Self::Election => "election",
+        }
     }
 
     /// The ground with this name.
     pub fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|it| it.name() == name)
+        Self::ALL.into_iter().find(|ground| ground.name() == name)
     }
 
     pub(crate) fn read(field: Field<'_>, allowed: &[Self]) -> Result<Self, Refusal> {
-        let ground = field.value.as_str().and_then(Self::named).filter(|it| allowed.contains(it));
-        let names = || allowed.iter().map(|it| it.name()).collect::<Vec<_>>().join(", ");
-        ground.ok_or_else(|| field.must_be(format_args!("one of {}", names())))
+        if let Some(ground) = field.value.as_str().and_then(Self::named)
+            && allowed.contains(&ground)
+        {
+            return Ok(ground);
+        }
+        let names = Vec::from_iter(allowed.iter().map(|ground| ground.name())).join(", ");
+        Err(field.must_be(format_args!("one of {names}")))
     }
 }
 
@@ -72,9 +82,9 @@ impl fmt::Display for Ground {
 /// A transaction whose data is to be erased.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// Its id.
+    /// The id of the transaction, or a [name](super::refused_names) of a refused copy.
     pub transaction: TransactionId,
-    /// Its asset.
+    /// The asset whose class must allow the erasure.
     pub asset: TransactionId,
     /// For [`Ground::Owner`]: all unspent outputs of the asset.
     pub outputs: Vec<OutputReference>,
@@ -87,17 +97,14 @@ impl Target {
     }
 
     fn read(field: Field<'_>, ground: Ground) -> Result<Self, Refusal> {
-        let names = ["transaction", "asset", "outputs"];
-        field.only(if ground == Ground::Owner { &names } else { &names[..2] })?;
-        let output = |field: Field<'_>| {
-            field.only(&["transaction_id", "output_index"])?;
-            let index = field.required("output_index")?.integer(0..=u32::MAX)?;
-            Ok(OutputReference { transaction: field.required("transaction_id")?.hash()?, index })
-        };
+        field.only_of(&[
+            &["transaction", "asset"],
+            names_if(ground == Ground::Owner, &["outputs"]),
+        ])?;
         let transaction = field.required("transaction")?.hash()?;
-        let asset = field.optional("asset", |it| it.hash())?.unwrap_or(transaction);
-        let outputs = field.optional("outputs", |it| it.list(INPUTS_MAX, output))?;
-        Ok(Self { transaction, asset, outputs: outputs.unwrap_or_default() })
+        let asset = field.optional("asset", |asset| asset.hash())?.unwrap_or(transaction);
+        let outputs = field.optional_list("outputs", INPUTS_MAX, read_output)?;
+        Ok(Self { transaction, asset, outputs })
     }
 
     fn to_value(&self) -> serde_json::Value {
@@ -106,8 +113,8 @@ impl Target {
             value["asset"] = json!(self.asset);
         }
         if !self.outputs.is_empty() {
-            let output = |it: &OutputReference| json!({"output_index": it.index, "transaction_id": it.transaction});
-            value["outputs"] = self.outputs.iter().map(output).collect();
+            let to_value = |OutputReference { transaction, index }: &OutputReference| json!({"output_index": index, "transaction_id": transaction});
+            value["outputs"] = self.outputs.iter().map(to_value).collect();
         }
         value
     }
@@ -116,7 +123,7 @@ impl Target {
 /// The `asset.data` of an erasure.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Erasure {
-    /// Its authority.
+    /// On whose word the data is erased.
     pub ground: Ground,
     /// Sorted by transaction, each once.
     pub targets: Vec<Target>,
@@ -127,32 +134,44 @@ pub struct Erasure {
 }
 
 impl Erasure {
-    /// As few erasures as hold these targets. The result is the same in any order of them.
+    /// Spreads targets over as few erasures as hold them. The result is the same for any order of the targets.
     pub fn split(ground: Ground, mut targets: Vec<Target>, before_ms: Option<u64>) -> Vec<Self> {
-        targets.sort_unstable_by_key(|it| it.transaction);
-        targets.dedup_by_key(|it| it.transaction);
-        let before_ms = before_ms.filter(|_| ground == Ground::Retention);
-        let mut all = Vec::<Self>::new();
+        targets.sort_unstable_by_key(|target| target.transaction);
+        targets.dedup_by_key(|target| target.transaction);
+        let before_ms = if ground == Ground::Retention { before_ms } else { None };
+        let mut erasures = Vec::<Self>::new();
+        // The bytes that the last erasure has left for targets.
         let mut room = 0;
         for mut target in targets {
-            target.outputs.retain(|_| ground == Ground::Owner);
+            if ground != Ground::Owner {
+                target.outputs.clear();
+            }
             let bytes = target.to_value().to_string().len() + 1;
-            match all.last_mut() {
+            match erasures.last_mut() {
                 Some(last) if bytes <= room && last.targets.len() < ERASURE_TARGETS_MAX => {
                     last.targets.push(target);
                 }
                 Some(_) | None => {
-                    all.push(Self { ground, targets: vec![target], before_ms, parts: Vec::new() });
+                    erasures.push(Self {
+                        ground,
+                        targets: vec![target],
+                        before_ms,
+                        parts: Vec::new(),
+                    });
                     room = TARGETS_BYTES;
                 }
             }
             room = room.saturating_sub(bytes);
         }
-        for elected in all.chunks_mut(ERASURE_PARTS_MAX).filter(|_| ground == Ground::Election) {
-            let parts: Vec<_> = elected.iter().map(Self::part).collect();
-            elected.iter_mut().for_each(|it| it.parts.clone_from(&parts));
+        if ground == Ground::Election {
+            for elected_together in erasures.chunks_mut(ERASURE_PARTS_MAX) {
+                let parts: Vec<_> = elected_together.iter().map(Self::targets_hash).collect();
+                for erasure in elected_together {
+                    erasure.parts.clone_from(&parts);
+                }
+            }
         }
-        all
+        erasures
     }
 
     /// Reads the JSON of a declaration's `asset.data`.
@@ -167,10 +186,12 @@ impl Erasure {
         let data = Field::root(data, "asset.data");
         let ground = Ground::read(data.required("ground")?, &Ground::ALL)?;
         let listed = data.required("targets")?;
-        let mut targets = listed.list(ERASURE_TARGETS_MAX, |it| Target::read(it, ground))?;
-        targets.sort_unstable_by_key(|it| it.transaction);
-        if targets.is_empty() || targets.windows(2).any(|it| it[0].transaction == it[1].transaction)
-        {
+        let mut targets =
+            listed.list(ERASURE_TARGETS_MAX, |target| Target::read(target, ground))?;
+        targets.sort_unstable_by_key(|target| target.transaction);
+        let has_duplicate =
+            targets.windows(2).any(|pair| pair[0].transaction == pair[1].transaction);
+        if targets.is_empty() || has_duplicate {
             return Err(listed.must_be("one or more different transactions"));
         }
         let mut erasure = Self { ground, targets, before_ms: None, parts: Vec::new() };
@@ -184,7 +205,7 @@ impl Erasure {
             }
             Ground::Election => {
                 data.only(&["ground", "targets", "parts"])?;
-                let own = erasure.part();
+                let own = erasure.targets_hash();
                 erasure.parts = read_parts(data)?;
                 if !erasure.parts.contains(&own) {
                     let expected = format_args!("a list with {own}, the hash of these targets");
@@ -214,7 +235,7 @@ impl Erasure {
         chain: ChainId,
         signers: &[&SigningKey],
     ) -> Result<Vec<u8>, BuildError> {
-        let keys: Vec<_> = signers.iter().map(|it| it.public()).collect();
+        let keys: Vec<_> = signers.iter().map(|signer| signer.public()).collect();
         let own = [Share { amount: 1, condition: Condition::all_of(&keys) }];
         let metadata = Terms::declaring(Declares::Erasure, chain).add_to("null")?;
         build::create_asset(Operation::Create, &self.to_json(), &metadata, &own, signers)
@@ -226,16 +247,18 @@ impl Erasure {
         build::statement(&json!({"parts": self.parts}).to_string(), &metadata, member)
     }
 
-    /// The key of that vote in the registry.
+    /// The key of a member's [vote](Self::vote) in the registry.
     pub fn vote_key(&self, member: &PublicKey) -> OutputReference {
         registry::erasure_vote_key(&self.parts, member)
     }
 
-    fn part(&self) -> Hash {
-        let add = |hash: Sha256, it: &Target| {
-            hash.chain_update(it.transaction.0).chain_update(it.asset.0)
-        };
-        let hash = self.targets.iter().fold(Sha256::new_with_prefix(b"cairn/erasure/1"), add);
+    /// The hash that stands for this erasure in `parts`.
+    fn targets_hash(&self) -> Hash {
+        let mut hash = Sha256::new_with_prefix(b"cairn/erasure/1");
+        for target in &self.targets {
+            hash.update(target.transaction.0);
+            hash.update(target.asset.0);
+        }
         Hash(hash.finalize().into())
     }
 }
@@ -248,5 +271,11 @@ pub(crate) fn read_vote(data: &Value<'_>) -> Result<Vec<Hash>, Refusal> {
 }
 
 fn read_parts(data: Field<'_>) -> Result<Vec<Hash>, Refusal> {
-    data.required("parts")?.list(ERASURE_PARTS_MAX, |it| it.hash())
+    data.required("parts")?.list(ERASURE_PARTS_MAX, |part| part.hash())
+}
+
+fn read_output(field: Field<'_>) -> Result<OutputReference, Refusal> {
+    field.only(&["transaction_id", "output_index"])?;
+    let index = field.required("output_index")?.integer(0..=u32::MAX)?;
+    Ok(OutputReference { transaction: field.required("transaction_id")?.hash()?, index })
 }

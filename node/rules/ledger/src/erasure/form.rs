@@ -1,13 +1,14 @@
 //! The erased form of a transaction: JSON whose last member is `erased`.
 //!
-//! No sender can make a mark. A transaction with that member is never committed. The form of a refused copy has
-//! two shapes, and each counts only beside a refusal that its own bytes cannot get.
+//! No sender can forge a mark. A transaction with the member `erased` is never committed, but a block may record it as
+//! refused. So the form of a refused copy has two shapes, and each counts only beside a refusal that a transaction of
+//! that shape never gets.
 
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Uncovered, claimed, coverage::erasable};
+use super::{Erasable, Uncovered, claimed_ids, coverage::parse_erasable};
 use crate::{
     block::{Block, PartHashes, with_metadata},
     execution::Outcome,
@@ -16,6 +17,7 @@ use crate::{
     refusal::RecordedRefusal,
 };
 
+/// The text before the value of the member `erased`.
 const MEMBER: &[u8] = br#","erased":"#;
 
 /// Which erasure has removed the data of a transaction.
@@ -47,7 +49,7 @@ pub(crate) struct KeptHashes {
 }
 
 impl KeptHashes {
-    /// What the leaf has of them and of the metadata that stays; `None` if nothing stays.
+    /// The hash by which the leaf covers these hashes and the metadata that stays; `None` if nothing stays.
     pub(crate) fn hash_with(&self, metadata: &[u8]) -> Option<Hash> {
         if metadata == b"null" && *self == Self::default() {
             return None;
@@ -60,8 +62,8 @@ impl KeptHashes {
         let mut hash = blake3::Hasher::new();
         for list in [self.body_hash.as_slice(), self.member_hash.as_slice(), &self.unique] {
             hash.update(&(list.len() as u32).to_be_bytes());
-            for one in list {
-                hash.update(&one.0);
+            for element in list {
+                hash.update(&element.0);
             }
         }
         // No metadata begins with a zero byte.
@@ -87,28 +89,31 @@ pub(crate) struct ErasedMember {
 }
 
 /// An erased form that was read.
-pub(crate) struct Form {
+pub(crate) struct ErasedForm {
     /// The text without the last member.
     pub(crate) text: Vec<u8>,
     pub(crate) erased: ErasedMember,
 }
 
-impl Form {
-    /// Accepts only the spelling that [`Form::write`] has, so that a form has no room for other text.
+impl ErasedForm {
+    /// Accepts only the spelling that [`ErasedForm::write`] has, so that a form has no room for other text.
     pub(crate) fn read(bytes: &[u8], outcome: &Outcome) -> Option<Self> {
-        let open = bytes.trim_ascii_end().strip_suffix(b"}}")?;
-        let start = open.iter().rposition(|byte| *byte == b'{')?;
-        let front = open[..start].strip_suffix(MEMBER)?;
-        let (value, back) = bytes[start..].split_at(open.len() + 1 - start);
-        let form =
-            Self { text: [front, back].concat(), erased: serde_json::from_slice(value).ok()? };
-        if let Outcome::Refused(why) = outcome
-            && (form.text != refused_text(form.refused_id(), why)
-                || form.erased.kept != KeptHashes::default())
-        {
-            return None;
+        // The value of `erased` has no nested object. So it begins at the last `{`, and ends before the last `}`.
+        let unclosed = bytes.trim_ascii_end().strip_suffix(b"}}")?;
+        let value_start = unclosed.iter().rposition(|byte| *byte == b'{')?;
+        let value_end = unclosed.len() + 1;
+        let front = unclosed[..value_start].strip_suffix(MEMBER)?;
+        let form = Self {
+            text: [front, &bytes[value_end..]].concat(),
+            erased: serde_json::from_slice(&bytes[value_start..value_end]).ok()?,
+        };
+        if let Outcome::Refused(why) = outcome {
+            let has_only_id = form.text == refused_text(form.refused_id(), why);
+            if !has_only_id || form.erased.kept != KeptHashes::default() {
+                return None;
+            }
         }
-        // Only the leaf of a refused copy with an id covers that member.
+        // Only the leaf of a refused copy with an id covers the member `asset`.
         if form.erased.asset.is_some()
             && (*outcome == Outcome::Committed || form.refused_id().is_none())
         {
@@ -129,16 +134,21 @@ impl Form {
     }
 }
 
-/// As a transaction, the form with `id` is refused as `TX_ID_MISMATCH` or `FIELD_UNKNOWN`, and the other one
-/// never is.
+/// The erased form of a refused copy, without the member `erased`.
+///
+/// Sent as a transaction, the shape with `id` is refused as `TX_ID_MISMATCH` or `FIELD_UNKNOWN`, and the shape with
+/// `claimed_id` never is. Each refusal gets the shape that cannot cause it.
 fn refused_text(id: Option<TransactionId>, why: &RecordedRefusal) -> Vec<u8> {
-    let name = if matches!(why.number, 6 | 8) { "claimed_id" } else { "id" };
+    const TX_ID_MISMATCH: u16 = 6;
+    const FIELD_UNKNOWN: u16 = 8;
+    let name =
+        if matches!(why.number, TX_ID_MISMATCH | FIELD_UNKNOWN) { "claimed_id" } else { "id" };
     serde_json::json!({ name: id }).to_string().into_bytes()
 }
 
 /// The mark of a transaction of a block, if it is erased.
 pub fn mark_of(bytes: &[u8], outcome: &Outcome) -> Option<Mark> {
-    let ErasedMember { erasure, height, time_ms, .. } = Form::read(bytes, outcome)?.erased;
+    let ErasedMember { erasure, height, time_ms, .. } = ErasedForm::read(bytes, outcome)?.erased;
     Some(Mark { erasure, height: Height(height), time_ms })
 }
 
@@ -148,23 +158,27 @@ pub fn mark_of(bytes: &[u8], outcome: &Outcome) -> Option<Mark> {
 /// # Errors
 /// When no erasure can cover it.
 pub fn erased_form(bytes: &[u8], outcome: &Outcome, mark: Mark) -> Result<Arc<[u8]>, Uncovered> {
-    let (text, asset, kept) = match outcome {
+    let mut asset = None;
+    let mut kept = KeptHashes::default();
+    let text = match outcome {
         Outcome::Refused(why) => {
-            let (id, asset) = claimed(bytes, outcome).unzip();
-            (refused_text(id, why), asset.flatten(), Default::default())
+            let claimed = claimed_ids(bytes, outcome);
+            asset = claimed.and_then(|claimed| claimed.asset);
+            refused_text(claimed.map(|claimed| claimed.id), why)
         }
         Outcome::Committed => {
-            let parsed = erasable(bytes)?;
-            let earlier = Form::read(bytes, outcome);
-            let metadata = parsed.kept_metadata();
-            let kept = parsed.kept_hashes();
-            (earlier.map_or_else(|| with_metadata(bytes, metadata), |form| form.text), None, kept)
+            let parsed = parse_erasable(bytes)?;
+            kept = parsed.kept_hashes();
+            match ErasedForm::read(bytes, outcome) {
+                Some(earlier) => earlier.text,
+                None => with_metadata(bytes, parsed.kept_metadata()),
+            }
         }
     };
     let Mark { erasure, height: Height(height), time_ms } = mark;
     let data_hash = PartHashes::of(bytes, outcome).data;
     let erased = ErasedMember { erasure, height, time_ms, data_hash, asset, kept };
-    Ok(Form { text, erased }.write().into())
+    Ok(ErasedForm { text, erased }.write().into())
 }
 
 impl Block {
@@ -173,16 +187,18 @@ impl Block {
     /// # Errors
     /// When no erasure can cover it.
     pub fn erase(&mut self, index: u32, mark: Mark) -> Result<bool, Uncovered> {
-        super::Erasable::at(self, index)?;
+        Erasable::at(self, index)?;
         let bytes = &mut self.body[index as usize];
         let outcome = &self.outcomes[index as usize];
         let erased = erased_form(bytes, outcome, mark)?;
-        Ok(std::mem::replace(bytes, erased) != *bytes)
+        let is_changed = erased != *bytes;
+        *bytes = erased;
+        Ok(is_changed)
     }
 
     /// The index and the mark of each erased transaction.
     pub fn marks(&self) -> impl Iterator<Item = (u32, Mark)> {
-        let all = (0..).zip(self.body.iter().zip(&self.outcomes));
-        all.filter_map(|(index, (bytes, outcome))| Some((index, mark_of(bytes, outcome)?)))
+        let transactions = (0..).zip(self.body.iter().zip(&self.outcomes));
+        transactions.filter_map(|(index, (bytes, outcome))| Some((index, mark_of(bytes, outcome)?)))
     }
 }

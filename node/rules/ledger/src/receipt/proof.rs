@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     block::{Block, Header, PartHashes, Parts},
-    erasure::form::Form,
+    erasure::form::ErasedForm,
     execution::Outcome,
     ids::Hash,
     merkle::Tree,
@@ -96,7 +96,7 @@ impl BlockProof {
             receipt.changes = Some(steps);
             receipt.kept_hash =
                 PartHashes::in_block(link, &receipt.transaction, &receipt.outcome).kept;
-            if let Some(form) = Form::read(&receipt.transaction, &receipt.outcome) {
+            if let Some(form) = ErasedForm::read(&receipt.transaction, &receipt.outcome) {
                 receipt.data_hash = Some(form.erased.data_hash);
                 receipt.transaction = Parts::of(&form.text, &receipt.outcome).rest.into();
             }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use super::{Admitted, Operation, Parsed, Reserved, body, parse_all, reserved, schema};
 use crate::{
     block::PartHashes,
-    erasure::form::Form,
+    erasure::form::ErasedForm,
     execution::Outcome,
     field::Field,
     json::{self, Strictness},
@@ -40,7 +40,7 @@ impl Admitted {
 }
 
 fn parse_erased(bytes: &Arc<[u8]>, strictness: Strictness) -> Option<Parsed> {
-    let Form { text, erased } = Form::read(bytes, &Outcome::Committed)?;
+    let ErasedForm { text, erased } = ErasedForm::read(bytes, &Outcome::Committed)?;
     let value = json::parse(&text, strictness).ok()?;
     let operation = schema::check(&value).ok()?;
     let has_data = value.get("asset")?.get("data").is_some_and(|data| !data.is_null());

@@ -9,14 +9,14 @@ pub(super) struct Alternatives {
     /// Whether only one may fit.
     pub(super) is_exclusive: bool,
     pub(super) all: Vec<NodeId>,
-    /// Those with `const` or `enum`, by each value that they allow. So a list of countries costs one search.
+    /// The alternatives with `const` or `enum`, by each value that they allow. So a list of countries costs one search.
     pub(super) by_constant: BTreeMap<String, Vec<NodeId>>,
     /// The length of the longest key of `by_constant`.
     pub(super) longest: usize,
-    /// Those that `by_constant` lacks.
+    /// The alternatives that `by_constant` lacks.
     pub(super) others: Vec<NodeId>,
-    /// Those for numbers whose bounds a decimal string must meet too. Pydantic writes a `Decimal` as a number with
-    /// bounds or a string without any. An alternative that declares the format has its own bounds.
+    /// The alternatives for numbers, whose bounds a decimal string must meet too. Pydantic writes a `Decimal` as a number
+    /// with bounds or a string without any. An alternative that declares the format has its own bounds.
     pub(super) of_numbers: Vec<NodeId>,
 }
 
@@ -25,8 +25,8 @@ impl Alternatives {
         if self.is_exclusive { "oneOf" } else { "anyOf" }
     }
 
-    /// Sorts the alternatives, once all nodes are read.
-    pub(super) fn indexed(&self, nodes: &[Node]) -> Self {
+    /// Returns a copy with `by_constant`, `others` and `of_numbers` filled in. It needs all nodes of the schema.
+    pub(super) fn with_index(&self, nodes: &[Node]) -> Self {
         let mut indexed = self.clone();
         for id in &self.all {
             let Some(choice) = nodes[*id].choices.first() else {
@@ -40,9 +40,9 @@ impl Alternatives {
         }
         let targets = || self.all.iter().map(|id| target(nodes, *id));
         let of_numbers = || targets().filter(|id| nodes[*id].is_for_numbers());
-        if of_numbers().any(|id| nodes[id].limits_numbers())
-            && !targets().any(|id| nodes[id].is_decimal)
-        {
+        let bounds_numbers = of_numbers().any(|id| nodes[id].limits_numbers());
+        let declares_decimal = targets().any(|id| nodes[id].is_decimal);
+        if bounds_numbers && !declares_decimal {
             indexed.of_numbers = of_numbers().collect();
         }
         indexed
@@ -51,10 +51,7 @@ impl Alternatives {
 
 /// The node that gives an alternative its type: its own, or the one to which it refers.
 fn target(nodes: &[Node], id: NodeId) -> NodeId {
-    match &nodes[id] {
-        Node { types, all_of, is_decimal: false, .. } if types.is_empty() && all_of.len() == 1 => {
-            all_of[0]
-        }
-        _ => id,
-    }
+    let node = &nodes[id];
+    let only_refers = node.types.is_empty() && !node.is_decimal && node.all_of.len() == 1;
+    if only_refers { node.all_of[0] } else { id }
 }

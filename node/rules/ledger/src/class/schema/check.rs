@@ -1,15 +1,15 @@
 //! Checks a value against the nodes of a schema.
 //!
 //! Blocks record the first keyword that a value breaks, so the order of the keywords and the texts are part of the
-//! protocol. So are both counts of steps. No schema of protocol 3 can use all of the former ones.
+//! protocol. So are both counts of steps, which [`Budget`] keeps. No schema of protocol 3 can exhaust the former count.
 
 mod decimals;
 
 use std::collections::{BTreeSet, HashMap};
 
 use super::{
-    Alternatives, BOUNDS, Bound, Choice, Measure, Node, NodeId, Number, Pattern, Schema,
-    comparable,
+    Alternatives, Bound, BoundKeyword, Choice, Conditional, Contains, Measure, Node, NodeId,
+    Number, Pattern, ROOT, Schema, comparable,
     pattern::Matcher,
     steps::{self, Budget, Exhausted, Steps},
 };
@@ -28,7 +28,8 @@ const FORMER_NUMBER_STEPS: usize = 8;
 /// A refusal lists so many bytes of the allowed values.
 const LISTED_BYTES_MAX: usize = 200;
 
-pub(super) fn value(
+/// Checks the value that is called `name`, and adds the steps to `meter`. Its `sealed` parts fit every schema but `false`.
+pub(super) fn check_value(
     schema: &Schema,
     value: &Value<'_>,
     name: &str,
@@ -42,20 +43,27 @@ pub(super) fn value(
     let size = size(value);
     // The caller has parsed the value for this check.
     meter.add(size);
-    let former = (!rules.bounds_work()).then_some(SCHEMA_STEPS_BASE + SCHEMA_STEPS_PER_BYTE * size);
-    let most = if former.is_some() { usize::MAX } else { SCHEMA_STEPS_MAX };
-    let granted = meter.steps_to_exceed().min(most);
-    let mut check = Check {
+    let budget = if rules.bounds_work() {
+        Budget {
+            steps: Steps { remaining: meter.steps_to_exceed().min(SCHEMA_STEPS_MAX) },
+            former: None,
+        }
+    } else {
+        let former = Steps { remaining: SCHEMA_STEPS_BASE + SCHEMA_STEPS_PER_BYTE * size };
+        Budget { steps: Steps { remaining: meter.steps_to_exceed() }, former: Some(former) }
+    };
+    let granted = budget.steps.remaining;
+    let mut check = SchemaCheck {
         nodes: &schema.nodes,
         sealed,
-        budget: Budget { steps: Steps(granted), former: former.map(Steps) },
+        budget,
         bounds_decimals: schema.has_decimals && rules.bounds_decimal_strings(),
         matchers: HashMap::new(),
         depth: 0,
         is_trial: false,
     };
-    let checked = check.node(0, value, &Path::Root(name));
-    meter.add(granted - check.budget.steps.0);
+    let checked = check.check_node(ROOT, value, &Path::Root(name));
+    meter.add(granted - check.budget.steps.remaining);
     match checked {
         Ok(()) => Ok(()),
         Err(Stop::Refused(refusal)) => Err(*refusal),
@@ -73,14 +81,19 @@ fn size(value: &Value<'_>) -> usize {
         Value::Number(text) => text.len(),
         Value::String(text) => text.len(),
         Value::Array(elements) => elements.iter().map(size).sum(),
-        Value::Object(members) => members.iter().map(|(name, it)| name.len() + size(it)).sum(),
+        Value::Object(members) => {
+            members.iter().map(|(name, member)| name.len() + size(member)).sum()
+        }
     }
 }
 
+/// Why a check ends early.
 enum Stop {
+    /// The value does not fit.
     Refused(Box<Refusal>),
     /// The value does not fit in a trial, which needs no text.
     Unfit,
+    /// The steps or the depth are used up.
     Exhausted,
 }
 
@@ -92,7 +105,8 @@ impl From<Exhausted> for Stop {
 
 type Checked = Result<(), Stop>;
 
-struct Check<'c> {
+/// The state of one check of a value against a schema.
+struct SchemaCheck<'c> {
     nodes: &'c [Node],
     sealed: &'c [&'c Value<'c>],
     budget: Budget,
@@ -101,10 +115,12 @@ struct Check<'c> {
     /// The patterns that it has compiled, by their addresses.
     matchers: HashMap<usize, Matcher>,
     depth: usize,
+    /// Whether the result only decides another keyword, as within `anyOf`, `not` or `if`.
     is_trial: bool,
 }
 
-impl Check<'_> {
+impl SchemaCheck<'_> {
+    /// Fails unless `holds`. `must` writes what the value must do by `keyword`.
     fn require(
         &self,
         holds: bool,
@@ -115,10 +131,10 @@ impl Check<'_> {
         if holds {
             return Ok(());
         }
-        Err(self.stop(path, || format!("must {} (`{keyword}` in the schema of the class)", must())))
+        Err(self.fail(path, || format!("must {} (`{keyword}` in the schema of the class)", must())))
     }
 
-    fn stop(&self, path: &Path<'_>, why: impl FnOnce() -> String) -> Stop {
+    fn fail(&self, path: &Path<'_>, why: impl FnOnce() -> String) -> Stop {
         if self.is_trial {
             Stop::Unfit
         } else {
@@ -126,67 +142,62 @@ impl Check<'_> {
         }
     }
 
+    /// Checks a value as a trial, and returns whether it fits.
     fn fits(&mut self, id: NodeId, value: &Value<'_>, path: &Path<'_>) -> Result<bool, Exhausted> {
         let was_trial = std::mem::replace(&mut self.is_trial, true);
-        let checked = self.node(id, value, path);
+        let checked = self.check_node(id, value, path);
         self.is_trial = was_trial;
-        if matches!(checked, Err(Stop::Exhausted)) { Err(Exhausted) } else { Ok(checked.is_ok()) }
+        match checked {
+            Ok(()) => Ok(true),
+            Err(Stop::Refused(_) | Stop::Unfit) => Ok(false),
+            Err(Stop::Exhausted) => Err(Exhausted),
+        }
     }
 
-    fn node(&mut self, id: NodeId, value: &Value<'_>, path: &Path<'_>) -> Checked {
+    fn check_node(&mut self, id: NodeId, value: &Value<'_>, path: &Path<'_>) -> Checked {
         let node = &self.nodes[id];
         self.budget.take_former(1)?;
         self.budget.take(steps::NODE + self.sealed.len() / 8 + node.types.len() / 2)?;
         if node.is_forbidden {
-            return Err(self.stop(path, || "is not allowed by the schema of the class".to_owned()));
+            return Err(self.fail(path, || "is not allowed by the schema of the class".to_owned()));
         }
-        if self.sealed.iter().any(|it| std::ptr::eq(*it, value)) {
+        if self.sealed.iter().any(|envelope| std::ptr::eq(*envelope, value)) {
             return Ok(());
         }
         if self.depth == SCHEMA_DEPTH_MAX {
             return Err(Stop::Exhausted);
         }
-        self.own_keywords(node, value, path)?;
+        self.check_own_keywords(node, value, path)?;
         self.depth += 1;
         let inner = match value {
-            Value::Object(members) => self.object(node, value, members, path),
-            Value::Array(elements) => self.array(node, elements, path),
+            Value::Object(members) => self.check_object(node, value, members, path),
+            Value::Array(elements) => self.check_array(node, elements, path),
             Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => Ok(()),
         };
-        let checked = inner.and_then(|()| self.combinations(node, value, path));
+        let checked = inner.and_then(|()| self.check_combinations(node, value, path));
         self.depth -= 1;
         checked
     }
 
-    /// The keywords that have no schema inside.
-    fn own_keywords(&mut self, node: &Node, value: &Value<'_>, path: &Path<'_>) -> Checked {
-        let mut number = None;
-        if let Value::Number(digits) = value {
-            self.budget.take_former(FORMER_NUMBER_STEPS + size(value))?;
-            let is_needed =
-                !node.bounds.is_empty() || node.multiple_of.is_some() || !value.is_integer();
-            self.budget.take(if is_needed {
-                steps::of_number(digits)
-            } else {
-                digits.len() / 4
-            })?;
-            number = is_needed.then(|| Number::of_json(digits));
-        }
+    /// Checks the keywords that have no schema inside.
+    fn check_own_keywords(&mut self, node: &Node, value: &Value<'_>, path: &Path<'_>) -> Checked {
+        let mut number = self.read_number(node, value)?;
+        // A number that was not read is an integer.
         let is_integer = number.as_ref().is_none_or(Number::is_integer);
-        let has_type =
-            node.types.is_empty() || node.types.iter().any(|it| has_type(value, it, is_integer));
-        self.require(has_type, path, "type", || format!("be of type {}", node.types.join(" or ")))?;
+        self.require(allows_type(node, value, is_integer), path, "type", || {
+            format!("be of type {}", node.types.join(" or "))
+        })?;
         for choice in &node.choices {
-            self.choice(choice, value, path)?;
+            self.check_choice(choice, value, path)?;
         }
         if self.bounds_decimals && number.is_none() && node.limits_numbers() {
-            number = self.decimal(node, value, path)?;
+            number = self.read_decimal(node, value, path)?;
         }
         for bound in &node.bounds {
-            self.bound(bound, value, number.as_ref(), path)?;
+            self.check_bound(bound, value, number.as_ref(), path)?;
         }
         if let Some(number) = &number {
-            self.multiple(node, number, path)?;
+            self.check_multiple(node, number, path)?;
         }
         let Some(text) = value.as_str() else { return Ok(()) };
         if let Some(pattern) = &node.pattern {
@@ -204,6 +215,19 @@ impl Check<'_> {
         Ok(())
     }
 
+    /// Reads a JSON number. `None` for any other value, and for an integer whose value the node does not need.
+    fn read_number(&mut self, node: &Node, value: &Value<'_>) -> Result<Option<Number>, Exhausted> {
+        let Value::Number(digits) = value else { return Ok(None) };
+        self.budget.take_former(FORMER_NUMBER_STEPS + size(value))?;
+        if node.bounds.is_empty() && node.multiple_of.is_none() && value.is_integer() {
+            self.budget.take(digits.len() / 4)?;
+            return Ok(None);
+        }
+        self.budget.take(steps::of_number(digits))?;
+        Ok(Some(Number::from_json(digits)))
+    }
+
+    /// Matches a pattern, and compiles it at its first use in this check.
     fn matches(&mut self, pattern: &Pattern, text: &str) -> Result<bool, Exhausted> {
         let address = std::ptr::from_ref(pattern).addr();
         self.budget.take_former(1)?;
@@ -219,7 +243,7 @@ impl Check<'_> {
     }
 
     /// The text by which a value is searched among so many others. `None` if it is longer than their longest.
-    fn comparable(
+    fn comparable_text(
         &mut self,
         value: &Value<'_>,
         among: usize,
@@ -230,26 +254,20 @@ impl Check<'_> {
             self.budget.take_former(size)?;
             self.budget.take(size / 8)?;
         }
-        let written = comparable::within(value, longest);
-        let search = written.text.as_ref().map_or(0, |it| steps::of_search(it, among));
+        let written = comparable::write(value, longest);
+        let search = written.text.as_ref().map_or(0, |text| steps::of_search(text, among));
         self.budget.take(written.steps + search)?;
         Ok(written.text)
     }
 
-    fn choice(&mut self, choice: &Choice, value: &Value<'_>, path: &Path<'_>) -> Checked {
+    fn check_choice(&mut self, choice: &Choice, value: &Value<'_>, path: &Path<'_>) -> Checked {
         let Choice { keyword, allowed, longest, .. } = choice;
-        let own = self.comparable(value, allowed.len(), *longest)?;
-        self.require(own.is_some_and(|it| allowed.contains(&it)), path, keyword, || {
-            // Each has a byte at least, and one that is cut here stays too long.
-            let first = allowed.iter().take(LISTED_BYTES_MAX);
-            let all =
-                Vec::from_iter(first.map(|it| truncated(it, 2 * LISTED_BYTES_MAX))).join(", ");
-            let rest = if all.len() > LISTED_BYTES_MAX { "…" } else { "" };
-            format!("be one of {}{rest}", truncated(&all, LISTED_BYTES_MAX))
-        })
+        let text = self.comparable_text(value, allowed.len(), *longest)?;
+        let is_allowed = text.is_some_and(|text| allowed.contains(&text));
+        self.require(is_allowed, path, keyword, || format!("be one of {}", list_values(allowed)))
     }
 
-    fn multiple(&mut self, node: &Node, number: &Number, path: &Path<'_>) -> Checked {
+    fn check_multiple(&mut self, node: &Node, number: &Number, path: &Path<'_>) -> Checked {
         let Some(divisor) = &node.multiple_of else { return Ok(()) };
         self.budget.take_former(64)?;
         self.budget.take(steps::of_division(number.digits_to_divide(divisor)))?;
@@ -257,186 +275,265 @@ impl Check<'_> {
         self.require(number.is_multiple_of(divisor), path, "multipleOf", must)
     }
 
-    fn bound(
+    fn check_bound(
         &mut self,
         bound: &Bound,
         value: &Value<'_>,
         number: Option<&Number>,
         path: &Path<'_>,
     ) -> Checked {
-        let (keyword, measure, words, allowed) = BOUNDS[bound.kind];
-        let (count, verb, unit) = match measure {
-            Measure::Characters => {
-                (value.as_str().map(|it| it.chars().count()), "have", " characters")
-            }
-            Measure::Elements => (value.as_array().map(<[_]>::len), "have", " elements"),
-            Measure::Members => (value.as_object().map(<[_]>::len), "have", " members"),
-            Measure::Number => (None, "be", ""),
+        let BoundKeyword { name, measure, words, allowed } = *bound.keyword;
+        let count = match measure {
+            Measure::Characters => value.as_str().map(|text| text.chars().count()),
+            Measure::Elements => value.as_array().map(<[_]>::len),
+            Measure::Members => value.as_object().map(<[_]>::len),
+            Measure::Number => None,
         };
         self.budget.take_former(1 + count.unwrap_or(0) / 16)?;
         let bytes = value.as_str().map_or(0, str::len) + number.map_or(0, Number::precision);
         self.budget.take(3 + bytes / 64)?;
-        let order = match count {
-            Some(count) => Some((count as u128).cmp(&bound.limit.in_units(0).unwrap_or_default())),
-            None => number.filter(|_| measure == Measure::Number).map(|it| it.cmp(&bound.limit)),
+        let order = if let Some(count) = count {
+            (count as u128).cmp(&bound.limit.in_units(0).unwrap_or_default())
+        } else if measure == Measure::Number
+            && let Some(number) = number
+        {
+            number.cmp(&bound.limit)
+        } else {
+            // A bound does not apply to values of other types.
+            return Ok(());
         };
-        let holds = order.is_none_or(|it| allowed.contains(&it));
-        self.require(holds, path, keyword, || format!("{verb} {words} {}{unit}", bound.shown))
+        let limit = &bound.limit_text;
+        self.require(allowed.contains(&order), path, name, || match measure {
+            Measure::Characters => format!("have {words} {limit} characters"),
+            Measure::Elements => format!("have {words} {limit} elements"),
+            Measure::Members => format!("have {words} {limit} members"),
+            Measure::Number => format!("be {words} {limit}"),
+        })
     }
 
-    fn present(
+    /// Checks that an object has the members that `keyword` demands.
+    fn check_present(
         &mut self,
         names: &[String],
         object: &Value<'_>,
         path: &Path<'_>,
         keyword: &str,
     ) -> Checked {
-        names.iter().try_for_each(|name| {
+        for name in names {
             self.budget.take_former(former_steps_for(name))?;
             self.budget.take(steps::of_search(name, object.as_object().map_or(0, <[_]>::len)))?;
             let must = || "be present".to_owned();
-            self.require(object.get(name).is_some(), &Path::Member(path, name), keyword, must)
-        })
+            self.require(object.get(name).is_some(), &Path::Member(path, name), keyword, must)?;
+        }
+        Ok(())
     }
 
-    fn object(
+    fn check_object(
         &mut self,
         node: &Node,
         object: &Value<'_>,
         members: &[(Text<'_>, Value<'_>)],
         path: &Path<'_>,
     ) -> Checked {
-        self.present(&node.required, object, path, "required")?;
-        let required = node.dependent_required.iter().map(|it| &it.0);
-        for name in required.chain(node.dependent_schemas.iter().map(|it| &it.0)) {
+        self.check_present(&node.required, object, path, "required")?;
+        // These steps pay for the lookups of the dependencies at the end.
+        let dependent_names = node.dependent_required.iter().map(|(name, _)| name);
+        for name in dependent_names.chain(node.dependent_schemas.iter().map(|(name, _)| name)) {
             self.budget.take_former(former_steps_for(name))?;
             self.budget.take(steps::of_search(name, members.len()))?;
         }
         if !self.budget.may_skip() {
-            self.budget.take_former(members.iter().map(|it| former_steps_for(&it.0)).sum())?;
+            self.budget
+                .take_former(members.iter().map(|(name, _)| former_steps_for(name)).sum())?;
             self.budget.take(members.len() / 4)?;
         }
         for (name, member) in members {
-            self.budget.take(steps::of_search(name, node.properties.len()))?;
-            let path = Path::Member(path, name);
-            let listed = node.properties.get(name.as_ref());
-            let mut is_additional = listed.is_none();
-            listed.map_or(Ok(()), |id| self.node(*id, member, &path))?;
-            for (pattern, id) in &node.pattern_properties {
-                if self.matches(pattern, name)? {
-                    is_additional = false;
-                    self.node(*id, member, &path)?;
-                }
-            }
-            node.additional
-                .filter(|_| is_additional)
-                .map_or(Ok(()), |id| self.node(id, member, &path))?;
-            if let Some(id) = node.property_names {
-                self.budget.take_former(name.len() / 16)?;
-                self.budget.take(steps::ALLOCATION + name.len() / 64)?;
-                let fits = self.fits(id, &Value::String(name.clone()), &path)?;
-                self.require(fits, &path, "propertyNames", || "have another name".to_owned())?;
+            self.check_member(node, name, member, &Path::Member(path, name))?;
+        }
+        for (name, required) in &node.dependent_required {
+            if object.get(name).is_some() {
+                self.check_present(required, object, path, "dependentRequired")?;
             }
         }
-        for (_, names) in node.dependent_required.iter().filter(|(it, _)| object.get(it).is_some())
-        {
-            self.present(names, object, path, "dependentRequired")?;
-        }
-        let mut schemas = node.dependent_schemas.iter().filter(|(it, _)| object.get(it).is_some());
-        schemas.try_for_each(|(_, id)| self.node(*id, object, path))
-    }
-
-    fn array(&mut self, node: &Node, elements: &[Value<'_>], path: &Path<'_>) -> Checked {
-        let schemas = node.prefix_items.iter().chain(node.items.iter().cycle());
-        for (index, (element, id)) in elements.iter().zip(schemas).enumerate() {
-            self.node(*id, element, &Path::Element(path, index))?;
-        }
-        if let Some((id, least, most)) = node.contains {
-            let mut count = 0;
-            for (index, element) in elements.iter().enumerate() {
-                count += u32::from(self.fits(id, element, &Path::Element(path, index))?);
+        for (name, id) in &node.dependent_schemas {
+            if object.get(name).is_some() {
+                self.check_node(*id, object, path)?;
             }
-            let must =
-                |words, limit| move || format!("have {words} {limit} elements of a certain shape");
-            self.require(count >= least, path, "contains", must("at least", least))?;
-            most.map_or(Ok(()), |most| {
-                self.require(count <= most, path, "maxContains", must("at most", most))
-            })?;
-        }
-        let mut seen = BTreeSet::new();
-        for (index, element) in elements.iter().enumerate().take_while(|_| node.unique_items) {
-            self.budget.take(2 * steps::ALLOCATION)?;
-            let is_new = seen.insert(self.comparable(element, index, usize::MAX)?);
-            self.require(is_new, &Path::Element(path, index), "uniqueItems", || {
-                "differ from the elements before it".to_owned()
-            })?;
         }
         Ok(())
     }
 
-    fn combinations(&mut self, node: &Node, value: &Value<'_>, path: &Path<'_>) -> Checked {
-        node.all_of.iter().try_for_each(|id| self.node(*id, value, path))?;
+    /// Checks one member of an object whose schema is `node`. `path` is that of the member.
+    fn check_member(
+        &mut self,
+        node: &Node,
+        name: &Text<'_>,
+        member: &Value<'_>,
+        path: &Path<'_>,
+    ) -> Checked {
+        self.budget.take(steps::of_search(name, node.properties.len()))?;
+        let mut is_additional = true;
+        if let Some(id) = node.properties.get(name.as_ref()) {
+            is_additional = false;
+            self.check_node(*id, member, path)?;
+        }
+        for (pattern, id) in &node.pattern_properties {
+            if self.matches(pattern, name)? {
+                is_additional = false;
+                self.check_node(*id, member, path)?;
+            }
+        }
+        if is_additional && let Some(id) = node.additional {
+            self.check_node(id, member, path)?;
+        }
+        if let Some(id) = node.property_names {
+            self.budget.take_former(name.len() / 16)?;
+            self.budget.take(steps::ALLOCATION + name.len() / 64)?;
+            let fits = self.fits(id, &Value::String(name.clone()), path)?;
+            self.require(fits, path, "propertyNames", || "have another name".to_owned())?;
+        }
+        Ok(())
+    }
+
+    fn check_array(&mut self, node: &Node, elements: &[Value<'_>], path: &Path<'_>) -> Checked {
+        let schemas = node.prefix_items.iter().chain(node.items.iter().cycle());
+        for (index, (element, id)) in elements.iter().zip(schemas).enumerate() {
+            self.check_node(*id, element, &Path::Element(path, index))?;
+        }
+        if let Some(contains) = node.contains {
+            self.check_contains(contains, elements, path)?;
+        }
+        if node.unique_items {
+            self.check_unique_items(elements, path)?;
+        }
+        Ok(())
+    }
+
+    fn check_contains(
+        &mut self,
+        contains: Contains,
+        elements: &[Value<'_>],
+        path: &Path<'_>,
+    ) -> Checked {
+        let Contains { schema, min, max } = contains;
+        let mut count = 0;
+        for (index, element) in elements.iter().enumerate() {
+            count += u32::from(self.fits(schema, element, &Path::Element(path, index))?);
+        }
+        let must = || format!("have at least {min} elements of a certain shape");
+        self.require(count >= min, path, "contains", must)?;
+        let Some(max) = max else { return Ok(()) };
+        let must = || format!("have at most {max} elements of a certain shape");
+        self.require(count <= max, path, "maxContains", must)
+    }
+
+    fn check_unique_items(&mut self, elements: &[Value<'_>], path: &Path<'_>) -> Checked {
+        let mut seen = BTreeSet::new();
+        for (index, element) in elements.iter().enumerate() {
+            self.budget.take(2 * steps::ALLOCATION)?;
+            let is_new = seen.insert(self.comparable_text(element, index, usize::MAX)?);
+            let must = || "differ from the elements before it".to_owned();
+            self.require(is_new, &Path::Element(path, index), "uniqueItems", must)?;
+        }
+        Ok(())
+    }
+
+    /// Checks the keywords that apply other schemas to the same value.
+    fn check_combinations(&mut self, node: &Node, value: &Value<'_>, path: &Path<'_>) -> Checked {
+        for id in &node.all_of {
+            self.check_node(*id, value, path)?;
+        }
         for alternatives in &node.alternatives {
-            self.alternatives(alternatives, value, path)?;
+            self.check_alternatives(alternatives, value, path)?;
             if self.bounds_decimals && !alternatives.of_numbers.is_empty() {
-                self.bounds_of_alternatives(node, &alternatives.of_numbers, value, path)?;
+                self.check_bounds_of_alternatives(node, &alternatives.of_numbers, value, path)?;
             }
         }
         if let Some(id) = node.not {
             let fits = self.fits(id, value, path)?;
             self.require(!fits, path, "not", || "have another value".to_owned())?;
         }
-        let Some((test, then, otherwise)) = node.condition else { return Ok(()) };
-        let chosen = if self.fits(test, value, path)? { then } else { otherwise };
-        chosen.map_or(Ok(()), |id| self.node(id, value, path))
+        if let Some(Conditional { test, then, otherwise }) = node.conditional {
+            let branch = if self.fits(test, value, path)? { then } else { otherwise };
+            if let Some(id) = branch {
+                self.check_node(id, value, path)?;
+            }
+        }
+        Ok(())
     }
 
-    fn alternatives(
+    fn check_alternatives(
         &mut self,
         alternatives: &Alternatives,
         value: &Value<'_>,
         path: &Path<'_>,
     ) -> Checked {
         let Alternatives { is_exclusive, all, by_constant, longest, others, .. } = alternatives;
-        let mut possible = [all.as_slice(), &[]];
+        // With the index, an alternative that has constants is tried only if one of them equals the value.
+        let mut with_equal_constant: &[NodeId] = &[];
+        let mut rest = all;
         if self.budget.may_skip() && !by_constant.is_empty() {
-            let own = self.comparable(value, by_constant.len(), *longest)?;
-            let equal = own.and_then(|it| by_constant.get(&it));
-            possible = [equal.map(Vec::as_slice).unwrap_or_default(), others];
+            if let Some(text) = self.comparable_text(value, by_constant.len(), *longest)?
+                && let Some(ids) = by_constant.get(&text)
+            {
+                with_equal_constant = ids;
+            }
+            rest = others;
         }
-        let enough = if *is_exclusive { 2 } else { 1 };
+        // The first fit decides `anyOf`, and the second one `oneOf`.
+        let decisive_count = if *is_exclusive { 2 } else { 1 };
         let mut count = 0;
-        for id in possible.into_iter().flatten() {
+        for id in with_equal_constant.iter().chain(rest) {
             count += usize::from(self.fits(*id, value, path)?);
-            if count == enough {
+            if count == decisive_count {
                 break;
             }
         }
         if count == 0 && !self.is_trial {
-            self.explain(all, value, path)?;
+            self.check_only_candidate(all, value, path)?;
         }
         let words = if count == 0 { "one" } else { "only one" };
         let must = || format!("fit {words} of {} alternatives", all.len());
         self.require(count == 1, path, alternatives.keyword(), must)
     }
 
-    /// Refuses by the only alternative that has the value's type, as the model beside `null` in an optional field.
-    fn explain(&mut self, alternatives: &[NodeId], value: &Value<'_>, path: &Path<'_>) -> Checked {
+    /// If only one alternative allows the type of the value, its refusal is the most helpful one. An optional field has
+    /// such alternatives: a model, and `null`.
+    fn check_only_candidate(
+        &mut self,
+        alternatives: &[NodeId],
+        value: &Value<'_>,
+        path: &Path<'_>,
+    ) -> Checked {
         self.budget.take(2 * alternatives.len())?;
-        let mut candidates = alternatives.iter().filter(|id| {
-            let types = &self.nodes[**id].types;
-            types.is_empty() || types.iter().any(|it| has_type(value, it, true))
-        });
+        let nodes = self.nodes;
+        let mut candidates =
+            alternatives.iter().filter(|id| allows_type(&nodes[**id], value, true));
         match (candidates.next(), candidates.next()) {
-            (Some(only), None) => self.node(*only, value, path),
+            (Some(only), None) => self.check_node(*only, value, path),
             _ => Ok(()),
         }
     }
 }
 
+/// The allowed values for a refusal, cut to [`LISTED_BYTES_MAX`].
+fn list_values(allowed: &BTreeSet<String>) -> String {
+    // The two limits only bound the work. Each value has a byte at least, and a value that is cut here is still too long.
+    let values =
+        allowed.iter().take(LISTED_BYTES_MAX).map(|text| truncated(text, 2 * LISTED_BYTES_MAX));
+    let list = Vec::from_iter(values).join(", ");
+    let ellipsis = if list.len() > LISTED_BYTES_MAX { "…" } else { "" };
+    format!("{}{ellipsis}", truncated(&list, LISTED_BYTES_MAX))
+}
+
 /// The former steps for looking a name up.
 fn former_steps_for(name: &str) -> usize {
     1 + name.len() / 64
+}
+
+/// Whether the keyword `type` of a node allows a value. `is_integer` says whether a number counts as an integer.
+fn allows_type(node: &Node, value: &Value<'_>, is_integer: bool) -> bool {
+    node.types.is_empty() || node.types.iter().any(|name| has_type(value, name, is_integer))
 }
 
 fn has_type(value: &Value<'_>, name: &str, is_integer: bool) -> bool {
@@ -446,6 +543,6 @@ fn has_type(value: &Value<'_>, name: &str, is_integer: bool) -> bool {
         Value::String(_) => name == "string",
         Value::Array(_) => name == "array",
         Value::Object(_) => name == "object",
-        Value::Number(_) => name == "number" || name == "integer" && is_integer,
+        Value::Number(_) => name == "number" || (name == "integer" && is_integer),
     }
 }

@@ -3,7 +3,7 @@
 use super::{Number, steps};
 use crate::json::{self, Text, Value};
 
-/// What [`within`] has written.
+/// The comparable text of a value, and the steps that writing it took.
 pub(super) struct Written {
     /// `None` if it is certainly too long.
     pub(super) text: Option<String>,
@@ -17,10 +17,11 @@ impl PartialEq for Written {
     }
 }
 
-/// Stops at a text of more than `longest` bytes, so a large value is compared with small constants at once.
-pub(super) fn within(value: &Value<'_>, longest: usize) -> Written {
-    let mut writer = Writer { text: Vec::new(), longest, steps: steps::ALLOCATION };
-    let is_whole = writer.value(value).is_some();
+/// Writes the comparable text of a value. It stops at a text of more than `longest` bytes, so a large value is compared
+/// with small constants at once.
+pub(super) fn write(value: &Value<'_>, longest: usize) -> Written {
+    let mut writer = BoundedWriter { text: Vec::new(), longest, steps: steps::ALLOCATION };
+    let is_whole = writer.write_value(value).is_some();
     let steps = writer.steps + writer.text.len() / 4;
     Written {
         text: is_whole.then(|| String::from_utf8(writer.text).expect("JSON is UTF-8")),
@@ -28,62 +29,67 @@ pub(super) fn within(value: &Value<'_>, longest: usize) -> Written {
     }
 }
 
-struct Writer {
+/// Each method returns `None` if the text would be longer than `longest`.
+struct BoundedWriter {
     text: Vec<u8>,
     longest: usize,
     steps: usize,
 }
 
-impl Writer {
-    fn has_room(&self, bytes: usize) -> Option<()> {
+impl BoundedWriter {
+    fn require_room(&self, bytes: usize) -> Option<()> {
         (self.text.len() + bytes <= self.longest).then_some(())
     }
 
-    fn raw(&mut self, text: &str) -> Option<()> {
-        self.has_room(text.len())?;
+    fn write_raw(&mut self, text: &str) -> Option<()> {
+        self.require_room(text.len())?;
         self.text.extend_from_slice(text.as_bytes());
         Some(())
     }
 
-    fn string(&mut self, text: &Text<'_>) -> Option<()> {
-        self.has_room(text.len())?;
+    fn write_string(&mut self, text: &Text<'_>) -> Option<()> {
+        self.require_room(text.len())?;
         json::write_canonical_text(text, &mut self.text);
         Some(())
     }
 
-    fn value(&mut self, value: &Value<'_>) -> Option<()> {
+    fn write_value(&mut self, value: &Value<'_>) -> Option<()> {
         self.steps += 2;
         match value {
-            Value::Null => self.raw("null"),
-            Value::Bool(true) => self.raw("true"),
-            Value::Bool(false) => self.raw("false"),
-            Value::Number("-0") => self.raw("0"),
+            Value::Null => self.write_raw("null"),
+            Value::Bool(true) => self.write_raw("true"),
+            Value::Bool(false) => self.write_raw("false"),
+            Value::Number("-0") => self.write_raw("0"),
             Value::Number(digits) if value.is_integer() => {
                 self.steps += digits.len() / 8;
-                self.raw(digits)
+                self.write_raw(digits)
             }
             Value::Number(digits) => {
                 self.steps += steps::of_number(digits) + 3 * steps::ALLOCATION;
-                self.raw(&Number::of_json(digits).to_string())
+                self.write_raw(&Number::from_json(digits).to_string())
             }
-            Value::String(text) => self.string(text),
+            Value::String(text) => self.write_string(text),
             Value::Array(elements) => {
-                self.raw("[")?;
-                for (at, element) in elements.iter().enumerate() {
-                    self.text.extend((at > 0).then_some(b','));
-                    self.value(element)?;
+                self.write_raw("[")?;
+                for (index, element) in elements.iter().enumerate() {
+                    if index > 0 {
+                        self.text.push(b',');
+                    }
+                    self.write_value(element)?;
                 }
-                self.raw("]")
+                self.write_raw("]")
             }
             Value::Object(members) => {
-                self.raw("{")?;
-                for (at, (name, member)) in members.iter().enumerate() {
-                    self.text.extend((at > 0).then_some(b','));
-                    self.string(name)?;
+                self.write_raw("{")?;
+                for (index, (name, member)) in members.iter().enumerate() {
+                    if index > 0 {
+                        self.text.push(b',');
+                    }
+                    self.write_string(name)?;
                     self.text.push(b':');
-                    self.value(member)?;
+                    self.write_value(member)?;
                 }
-                self.raw("}")
+                self.write_raw("}")
             }
         }
     }

@@ -18,13 +18,13 @@ impl Number {
     pub fn parse(text: &str) -> Option<Self> {
         let unsigned = text.strip_prefix(['-', '+']).unwrap_or(text);
         let (whole, fraction) = unsigned.split_once('.').unwrap_or((unsigned, ""));
-        let all = [whole, fraction].concat();
-        if all.is_empty() || !all.bytes().all(|it| it.is_ascii_digit()) {
+        let digits = [whole, fraction].concat();
+        if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) {
             return None;
         }
-        let kept = all.trim_end_matches('0');
-        let exponent = (all.len() - kept.len()) as i64 - fraction.len() as i64;
-        Some(match kept.trim_start_matches('0') {
+        let trimmed = digits.trim_end_matches('0');
+        let exponent = (digits.len() - trimmed.len()) as i64 - fraction.len() as i64;
+        Some(match trimmed.trim_start_matches('0') {
             "" => Self::default(),
             digits => Self { is_negative: text.starts_with('-'), digits: digits.into(), exponent },
         })
@@ -32,7 +32,7 @@ impl Number {
 
     /// A number of JSON, as far as a signature covers it: all digits of an integer, and of a fraction the shortest
     /// ones that give the same double.
-    pub fn of_json(text: &str) -> Self {
+    pub fn from_json(text: &str) -> Self {
         let canonical = Spelling::Python.of(text);
         let (digits, exponent) = canonical.split_once('e').unwrap_or((&canonical, "0"));
         let mut number = Self::parse(digits).unwrap_or_default();
@@ -42,8 +42,8 @@ impl Number {
         number
     }
 
-    pub(super) fn of_count(count: usize) -> Self {
-        Self::of_json(&count.to_string())
+    pub(super) fn from_count(count: usize) -> Self {
+        Self::from_json(&count.to_string())
     }
 
     /// The number of its digits from the first to the last one that is not zero.
@@ -75,7 +75,7 @@ impl Number {
         self.digits.len() + (self.exponent - divisor.exponent).clamp(0, 64) as usize
     }
 
-    /// It as a count of units with that many decimal places. `None` if it is negative, finer or too large.
+    /// The number as a count of units with that many decimal places. `None` if it is negative, finer or too large.
     pub fn in_units(&self, places: u8) -> Option<u128> {
         if self.digits.is_empty() {
             return Some(0);
@@ -93,12 +93,17 @@ impl Number {
 
 impl Ord for Number {
     fn cmp(&self, other: &Self) -> Ordering {
-        let size = |it: &Self| (!it.digits.is_empty(), it.digits.len() as i64 + it.exponent);
-        let by_size = size(self).cmp(&size(other)).then_with(|| self.digits.cmp(&other.digits));
+        // Zero is the smallest. Other numbers compare by the place of their first digit, and then by their digits.
+        let magnitude = |number: &Self| {
+            (!number.digits.is_empty(), number.digits.len() as i64 + number.exponent)
+        };
+        let by_size =
+            magnitude(self).cmp(&magnitude(other)).then_with(|| self.digits.cmp(&other.digits));
         match (self.is_negative, other.is_negative) {
             (false, false) => by_size,
             (true, true) => by_size.reverse(),
-            (own, other) => other.cmp(&own),
+            (true, false) => Ordering::Less,
+            (false, true) => Ordering::Greater,
         }
     }
 }
@@ -109,17 +114,21 @@ impl PartialOrd for Number {
     }
 }
 
-/// Without an exponent.
+/// Writes all digits, without an exponent.
 impl fmt::Display for Number {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let sign = if self.is_negative { "-" } else { "" };
         let digits = &self.digits;
         let places = self.exponent.unsigned_abs() as usize;
-        match digits.len().checked_sub(places) {
-            _ if digits.is_empty() => f.write_str("0"),
-            _ if self.is_integer() => write!(f, "{sign}{digits}{}", "0".repeat(places)),
-            Some(whole @ 1..) => write!(f, "{sign}{}.{}", &digits[..whole], &digits[whole..]),
-            Some(_) | None => write!(f, "{sign}0.{}{digits}", "0".repeat(places - digits.len())),
+        if digits.is_empty() {
+            f.write_str("0")
+        } else if self.is_integer() {
+            write!(f, "{sign}{digits}{}", "0".repeat(places))
+        } else if digits.len() > places {
+            let (whole, fraction) = digits.split_at(digits.len() - places);
+            write!(f, "{sign}{whole}.{fraction}")
+        } else {
+            write!(f, "{sign}0.{}{digits}", "0".repeat(places - digits.len()))
         }
     }
 }

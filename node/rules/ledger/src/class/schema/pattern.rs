@@ -4,20 +4,20 @@
 
 mod syntax;
 
-use self::syntax::{Assertion, Expression, Set, Syntax};
+use self::syntax::{Assertion, CharacterSet, Expression, Quantifier, Subpattern, Syntax};
 use super::steps::{ALLOCATION, Budget, Exhausted, Steps};
 
 /// A valid regular expression. A short one can have many states, so a class keeps only its text.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct Pattern {
     pub(super) source: String,
-    /// A bound for its states.
+    /// An upper bound for the number of its states.
     pub(super) states: usize,
 }
 
 /// The automata of a pattern.
 pub(super) struct Matcher {
-    sets: Vec<Set>,
+    sets: Vec<CharacterSet>,
     states: Vec<State>,
     /// The automata of the look-arounds, the inner ones first, and at the end that of the whole expression.
     automata: Vec<Automaton>,
@@ -25,117 +25,141 @@ pub(super) struct Matcher {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct Automaton {
-    start: usize,
+    start: StateId,
     /// A look-ahead reads from the end of the text, so it accepts at the positions where its matches begin.
     is_backward: bool,
 }
 
-/// Each number is the index of a set or of a following state.
+/// The index of a state in [`Matcher::states`].
+type StateId = usize;
+
+/// The state in which every automaton accepts.
+const ACCEPT: StateId = 0;
+
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum State {
     Accept,
-    Read { set: usize, next: usize },
-    Assert(Assertion, usize),
-    Either(usize, usize),
+    /// Reads a character of the set with this index.
+    Read {
+        set: usize,
+        next: StateId,
+    },
+    /// Goes on without reading if the assertion holds.
+    Assert {
+        assertion: Assertion,
+        next: StateId,
+    },
+    /// Goes on in both states without reading.
+    Split(StateId, StateId),
 }
 
 impl Pattern {
-    /// `room` is the number of states that the patterns of a schema may still have. The error names what is not
-    /// supported.
-    pub(super) fn read(source: &str, room: &mut Steps) -> Result<Self, &'static str> {
-        let all = syntax::parse(source)?.expressions;
-        let before = room.0;
-        let taken = all.iter().try_for_each(|(it, _)| room.take(states_max(it)));
-        taken.map_err(|Exhausted| "so many repetitions")?;
-        Ok(Self { source: source.to_owned(), states: before - room.0 })
+    /// Checks a pattern, and takes its states from `states_left`, which all patterns of a schema share. The error names
+    /// what is not supported.
+    pub(super) fn read(source: &str, states_left: &mut Steps) -> Result<Self, &'static str> {
+        let mut states = 0;
+        for subpattern in syntax::parse(source)?.subpatterns {
+            let count = states_max(&subpattern.expression);
+            states_left.take(count).map_err(|Exhausted| "so many repetitions")?;
+            states += count;
+        }
+        Ok(Self { source: source.to_owned(), states })
     }
 
     pub(super) fn compile(&self) -> Matcher {
-        let Syntax { sets, expressions } =
+        let Syntax { sets, subpatterns } =
             syntax::parse(&self.source).expect("it was parsed before");
         let mut matcher = Matcher { sets, states: vec![State::Accept], automata: Vec::new() };
-        for (expression, is_backward) in expressions {
-            let start = matcher.add(&expression, 0, is_backward);
-            matcher.automata.push(Automaton { start, is_backward });
+        for Subpattern { expression, is_look_ahead } in subpatterns {
+            let start = matcher.add(&expression, ACCEPT, is_look_ahead);
+            matcher.automata.push(Automaton { start, is_backward: is_look_ahead });
         }
         matcher
     }
 }
 
-/// A bound for the states of an expression, and for the work of adding them.
+/// An upper bound for the states of an expression, and for the work of adding them.
 fn states_max(expression: &Expression) -> usize {
-    let sum = |parts: &[Expression], first| {
-        parts.iter().map(states_max).fold(first, usize::saturating_add)
-    };
+    let sum = |parts: &[Expression]| parts.iter().map(states_max).fold(0, usize::saturating_add);
     match expression {
         Expression::Read(_) | Expression::Assert(_) => 1,
-        Expression::Sequence(parts) => sum(parts, 1),
-        Expression::Alternatives(all) => sum(all, all.len()),
-        Expression::Repeat { part, least, most } => {
-            let each = states_max(part);
-            let optional = most.map_or(1, |most| most - least) as usize;
-            let required = each.saturating_mul(*least as usize);
-            required
-                .saturating_add(each.saturating_add(1).saturating_mul(optional))
-                .saturating_add(1)
+        Expression::Sequence(parts) => sum(parts).saturating_add(1),
+        Expression::Alternatives(parts) => sum(parts).saturating_add(parts.len()),
+        Expression::Repeat { part, quantifier: Quantifier { min, max } } => {
+            let part_states = states_max(part);
+            let required = part_states.saturating_mul(*min as usize);
+            // Each optional copy has a split too. An unbounded repetition has one such copy, in a loop.
+            let optional_copies = max.map_or(1, |max| max - min) as usize;
+            let optional = part_states.saturating_add(1).saturating_mul(optional_copies);
+            required.saturating_add(optional).saturating_add(1)
         }
     }
 }
 
 impl Matcher {
-    /// Adds the states that match an expression and then lead to `next`. Returns the first one.
-    fn add(&mut self, expression: &Expression, next: usize, is_backward: bool) -> usize {
-        let add = |own: &mut Self, part, next| own.add(part, next, is_backward);
-        match expression {
-            Expression::Read(set) => self.push(State::Read { set: *set, next }),
-            Expression::Assert(assertion) => self.push(State::Assert(*assertion, next)),
-            Expression::Sequence(parts) if is_backward => {
-                parts.iter().fold(next, |next, part| add(self, part, next))
-            }
-            Expression::Sequence(parts) => {
-                parts.iter().rev().fold(next, |next, part| add(self, part, next))
-            }
-            Expression::Alternatives(all) => {
-                let first = add(self, &all[0], next);
-                all[1..].iter().fold(first, |others, part| {
-                    let own = add(self, part, next);
-                    self.push(State::Either(own, others))
-                })
-            }
-            Expression::Repeat { part, least, most } => {
-                let mut start = next;
-                if most.is_none() {
-                    start = self.push(State::Accept);
-                    self.states[start] = State::Either(add(self, part, start), next);
-                }
-                for _ in *least..most.unwrap_or(*least) {
-                    let again = add(self, part, start);
-                    start = self.push(State::Either(again, next));
-                }
-                (0..*least).fold(start, |next, _| add(self, part, next))
-            }
-        }
-    }
-
-    fn push(&mut self, state: State) -> usize {
-        self.states.push(state);
-        self.states.len() - 1
-    }
-
     /// Whether any part of the text matches.
     pub(super) fn matches(&self, text: &str, budget: &mut Budget) -> Result<bool, Exhausted> {
         budget.take(3 * ALLOCATION + text.len() / 4)?;
         let text = Vec::from_iter(text.chars());
         let mut tables = Vec::new();
         for automaton in &self.automata {
-            tables.push(self.accepting(*automaton, &text, &tables, budget)?);
+            tables.push(self.run(*automaton, &text, &tables, budget)?);
         }
         Ok(tables.last().is_some_and(|whole| whole.contains(&true)))
     }
 
-    /// For each position between characters: whether a run of the automaton, begun anywhere, accepts there. The automaton
-    /// of the whole expression may stop at the first one.
-    fn accepting(
+    /// Adds the states that match an expression and then lead to `next`. Returns the first one. The states are added
+    /// from the last that is passed to the first.
+    fn add(&mut self, expression: &Expression, next: StateId, is_backward: bool) -> StateId {
+        match expression {
+            Expression::Read(set) => self.push(State::Read { set: *set, next }),
+            Expression::Assert(assertion) => {
+                self.push(State::Assert { assertion: *assertion, next })
+            }
+            Expression::Sequence(parts) if is_backward => {
+                parts.iter().fold(next, |next, part| self.add(part, next, is_backward))
+            }
+            Expression::Sequence(parts) => {
+                parts.iter().rev().fold(next, |next, part| self.add(part, next, is_backward))
+            }
+            Expression::Alternatives(parts) => {
+                let mut start = self.add(&parts[0], next, is_backward);
+                for part in &parts[1..] {
+                    let part_start = self.add(part, next, is_backward);
+                    start = self.push(State::Split(part_start, start));
+                }
+                start
+            }
+            Expression::Repeat { part, quantifier: Quantifier { min, max } } => {
+                let mut start = next;
+                if let Some(max) = max {
+                    for _ in *min..*max {
+                        let part_start = self.add(part, start, is_backward);
+                        start = self.push(State::Split(part_start, next));
+                    }
+                } else {
+                    // The part leads back to the split, so the split gets its place first.
+                    start = self.push(State::Accept);
+                    let part_start = self.add(part, start, is_backward);
+                    self.states[start] = State::Split(part_start, next);
+                }
+                for _ in 0..*min {
+                    start = self.add(part, start, is_backward);
+                }
+                start
+            }
+        }
+    }
+
+    fn push(&mut self, state: State) -> StateId {
+        self.states.push(state);
+        self.states.len() - 1
+    }
+
+    /// Returns a table that says for each position between characters whether a run of the automaton, begun anywhere,
+    /// accepts there. `tables` has those of the automata before it. The automaton of the whole expression may stop at the
+    /// first such position.
+    fn run(
         &self,
         Automaton { start, is_backward }: Automaton,
         text: &[char],
@@ -144,50 +168,65 @@ impl Matcher {
     ) -> Result<Vec<bool>, Exhausted> {
         budget.take_former(self.states.len() / 64)?;
         budget.take(5 * ALLOCATION + self.states.len() / 16)?;
-        let stops = budget.may_skip() && tables.len() + 1 == self.automata.len();
+        let is_whole_expression = tables.len() + 1 == self.automata.len();
+        let stops_at_first_match = is_whole_expression && budget.may_skip();
         let mut accepts = vec![false; text.len() + 1];
-        let mut open = vec![];
+        // The states to visit at this position, and at the next one.
+        let mut pending = vec![];
         let mut advanced = vec![];
+        // The position at which each state was visited last.
         let mut last_visit = vec![usize::MAX; self.states.len()];
-        for done in 0..=text.len() {
-            let at = if is_backward { text.len() - done } else { done };
-            let character = text.get(if is_backward { at.wrapping_sub(1) } else { at });
-            open.push(start);
-            while let Some(state) = open.pop() {
-                if std::mem::replace(&mut last_visit[state], at) == at {
+        for distance in 0..=text.len() {
+            let position = if is_backward { text.len() - distance } else { distance };
+            let character = text.get(if is_backward { position.wrapping_sub(1) } else { position });
+            pending.push(start);
+            while let Some(state) = pending.pop() {
+                if last_visit[state] == position {
                     continue;
                 }
+                last_visit[state] = position;
                 budget.take_former(1)?;
                 budget.take(1)?;
                 match self.states[state] {
-                    State::Accept => accepts[at] = true,
+                    State::Accept => accepts[position] = true,
                     State::Read { set, next } => {
-                        budget.take(self.sets[set].search_steps())?;
-                        advanced
-                            .extend(character.filter(|it| self.sets[set].has(**it)).map(|_| next));
+                        let set = &self.sets[set];
+                        budget.take(set.search_steps())?;
+                        if character.is_some_and(|character| set.contains(*character)) {
+                            advanced.push(next);
+                        }
                     }
-                    State::Assert(it, next) => {
-                        open.extend(holds(it, text, at, tables).then_some(next))
+                    State::Assert { assertion, next } => {
+                        if holds(assertion, text, position, tables) {
+                            pending.push(next);
+                        }
                     }
-                    State::Either(one, other) => open.extend([one, other]),
+                    State::Split(first, second) => pending.extend([first, second]),
                 }
             }
-            if stops && accepts[at] {
+            if stops_at_first_match && accepts[position] {
                 break;
             }
-            std::mem::swap(&mut open, &mut advanced);
+            std::mem::swap(&mut pending, &mut advanced);
         }
         Ok(accepts)
     }
 }
 
-fn holds(assertion: Assertion, text: &[char], at: usize, tables: &[Vec<bool>]) -> bool {
-    let is_word =
-        |at| text.get(at).is_some_and(|it: &char| it.is_ascii_alphanumeric() || *it == '_');
+fn holds(assertion: Assertion, text: &[char], position: usize, tables: &[Vec<bool>]) -> bool {
+    let is_word = |index: usize| {
+        text.get(index)
+            .is_some_and(|character| character.is_ascii_alphanumeric() || *character == '_')
+    };
     match assertion {
-        Assertion::Start => at == 0,
-        Assertion::End => at == text.len(),
-        Assertion::Boundary(wanted) => (is_word(at.wrapping_sub(1)) != is_word(at)) == wanted,
-        Assertion::Look { automaton, wanted } => tables[automaton][at] == wanted,
+        Assertion::Start => position == 0,
+        Assertion::End => position == text.len(),
+        Assertion::Boundary { is_positive } => {
+            let is_boundary = is_word(position.wrapping_sub(1)) != is_word(position);
+            is_boundary == is_positive
+        }
+        Assertion::LookAround { automaton, is_positive } => {
+            tables[automaton][position] == is_positive
+        }
     }
 }

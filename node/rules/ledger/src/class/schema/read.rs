@@ -5,12 +5,13 @@
 use std::collections::HashMap;
 
 use super::{
-    Alternatives, BOUNDS, Bound, Choice, Measure, Node, NodeId, Number, Pattern,
+    Alternatives, BOUND_KEYWORDS, Bound, BoundKeyword, Choice, Conditional, Contains, Measure,
+    Node, NodeId, Number, Pattern,
     comparable::{self, Written},
     steps::Steps,
 };
 use crate::{
-    field::{Field, INTEGER_MAX},
+    field::{Field, INTEGER_MAX, Path},
     json::{Value, truncated},
     limits::PATTERN_STATES_MAX,
     protocol::Protocol,
@@ -21,7 +22,7 @@ const TYPES: [&str; 7] = ["object", "array", "string", "integer", "number", "boo
 
 /// The keywords of protocol 3. The last four are annotations.
 #[rustfmt::skip]
-const FIRST_KEYWORDS: [&str; 19] = [
+const PROTOCOL_3_KEYWORDS: [&str; 19] = [
     "type", "properties", "required", "additionalProperties", "items", "enum", "const", "minLength", "maxLength",
     "minItems", "maxItems", "minimum", "maximum", "exclusiveMinimum", "exclusiveMaximum",
     "title", "description", "default", "examples",
@@ -29,27 +30,31 @@ const FIRST_KEYWORDS: [&str; 19] = [
 
 /// The keywords that protocol 4 adds.
 #[rustfmt::skip]
-const KEYWORDS: [&str; 24] = [
+const PROTOCOL_4_KEYWORDS: [&str; 24] = [
     "$ref", "allOf", "anyOf", "oneOf", "not", "if", "then", "else", "pattern", "multipleOf", "patternProperties",
     "propertyNames", "minProperties", "maxProperties", "dependentRequired", "dependentSchemas", "dependencies",
     "prefixItems", "additionalItems", "contains", "minContains", "maxContains", "uniqueItems", "format",
 ];
 
-/// What checks nothing, beside names that begin with `x-`. The first three hold the targets of references.
+/// The keywords that check nothing, beside names that begin with `x-`. The first three hold the targets of references.
 #[rustfmt::skip]
 const ANNOTATIONS: [&str; 17] = [
     "$defs", "definitions", "components", "$schema", "$id", "id", "$comment", "deprecated", "readOnly", "writeOnly",
     "contentEncoding", "contentMediaType", "contentSchema", "example", "discriminator", "externalDocs", "$anchor",
 ];
 
-/// The values of `$schema` without scheme and `#`, each with whether its `$ref` hides the keywords beside it.
-const DRAFTS: [(&str, bool); 6] = [
-    ("json-schema.org/draft-04/schema", true),
-    ("json-schema.org/draft-06/schema", true),
-    ("json-schema.org/draft-07/schema", true),
-    ("json-schema.org/draft/2019-09/schema", false),
-    ("json-schema.org/draft/2020-12/schema", false),
-    ("json-schema.org/schema", false),
+/// The values of `$schema`, without scheme and `#`, in which a `$ref` hides the keywords beside it.
+const OLD_DRAFTS: [&str; 3] = [
+    "json-schema.org/draft-04/schema",
+    "json-schema.org/draft-06/schema",
+    "json-schema.org/draft-07/schema",
+];
+
+/// The other supported values of `$schema`.
+const NEW_DRAFTS: [&str; 3] = [
+    "json-schema.org/draft/2019-09/schema",
+    "json-schema.org/draft/2020-12/schema",
+    "json-schema.org/schema",
 ];
 
 /// Maximum number of elements of `required`, and of `enum` in protocol 3.
@@ -58,240 +63,317 @@ const LIST_MAX: usize = 512;
 /// Maximum number of unsupported parts that a refusal names.
 const NAMED_MAX: usize = 50;
 
-pub(super) fn nodes(root: Field<'_>, rules: Protocol) -> Result<Vec<Node>, Refusal> {
-    let mut reader = Reader {
+/// Reads a schema by the protocol `rules`. The first node is that of `root`.
+pub(super) fn read_nodes(root: Field<'_>, rules: Protocol) -> Result<Vec<Node>, Refusal> {
+    let mut reader = SchemaReader {
         root: root.value,
         is_full: rules.has_full_schemas(),
-        hides_siblings: root.value.get("$schema").and_then(draft) == Some(true),
+        hides_siblings: root.value.get("$schema").is_some_and(|name| is_draft(name, &OLD_DRAFTS)),
         nodes: Vec::new(),
         ids: HashMap::new(),
-        targets: Vec::new(),
-        room: Steps(PATTERN_STATES_MAX),
+        pending_targets: Vec::new(),
+        pattern_states: Steps { remaining: PATTERN_STATES_MAX },
         has_references: false,
         inner_id: None,
         unsupported: Vec::new(),
     };
-    reader.node(root)?;
-    while let Some((id, value, pointer)) = reader.targets.pop() {
+    reader.read_node(root)?;
+    while let Some(ReferenceTarget { id, value, pointer }) = reader.pending_targets.pop() {
         let name = format!("{}{}", root.path, truncated(&pointer, 100).replace('/', "."));
-        reader.nodes[id] = reader.keywords(Field::root(value, &name))?;
+        reader.nodes[id] = reader.read_keywords(Field::root(value, &name))?;
     }
-    let Reader { mut nodes, mut unsupported, inner_id, has_references, .. } = reader;
+
+    let SchemaReader { mut nodes, mut unsupported, inner_id, has_references, .. } = reader;
+    if has_references {
+        unsupported.extend(inner_id);
+    }
+    if !unsupported.is_empty() {
+        return Err(unsupported_refusal(root, unsupported));
+    }
     for id in 0..nodes.len() {
-        let indexed = nodes[id].alternatives.iter().map(|it| it.indexed(&nodes)).collect();
+        let indexed = nodes[id]
+            .alternatives
+            .iter()
+            .map(|alternatives| alternatives.with_index(&nodes))
+            .collect();
         nodes[id].alternatives = indexed;
     }
-    unsupported.extend(inner_id.filter(|_| has_references));
-    let all = unsupported.len();
-    unsupported.truncate(NAMED_MAX);
-    unsupported.extend((all > NAMED_MAX).then(|| format!("and {} more", all - NAMED_MAX)));
-    let why = format_args!("has what Cairn does not support: {}", unsupported.join("; "));
-    if all == 0 { Ok(nodes) } else { Err(root.fault(SchemaFault::Unknown, why)) }
+    Ok(nodes)
 }
 
-fn draft(name: &Value<'_>) -> Option<bool> {
-    let name = name.as_str()?.split_once("://")?.1.trim_end_matches('#');
-    DRAFTS.iter().find(|(known, _)| *known == name).map(|(_, hides)| *hides)
+fn unsupported_refusal(root: Field<'_>, mut parts: Vec<String>) -> Refusal {
+    if parts.len() > NAMED_MAX {
+        let rest = format!("and {} more", parts.len() - NAMED_MAX);
+        parts.truncate(NAMED_MAX);
+        parts.push(rest);
+    }
+    let parts = parts.join("; ");
+    root.fault(SchemaFault::Unknown, format_args!("has what Cairn does not support: {parts}"))
 }
 
-struct Reader<'r> {
+/// Whether a value of `$schema` names one of these drafts.
+fn is_draft(value: &Value<'_>, drafts: &[&str]) -> bool {
+    let Some((_, name)) = value.as_str().and_then(|url| url.split_once("://")) else {
+        return false;
+    };
+    drafts.contains(&name.trim_end_matches('#'))
+}
+
+struct SchemaReader<'r> {
     root: &'r Value<'r>,
-    /// Whether it has the keywords of protocol 4.
+    /// Whether the schema may have the keywords of protocol 4.
     is_full: bool,
+    /// Whether a `$ref` hides the keywords beside it, as in the old drafts.
     hides_siblings: bool,
     nodes: Vec<Node>,
-    /// The node of each value, by the value's address.
+    /// The node of each value, by [`identity`].
     ids: HashMap<usize, NodeId>,
-    /// The targets of references that are not read yet, each with its pointer.
-    targets: Vec<(NodeId, &'r Value<'r>, String)>,
-    room: Steps,
+    /// The targets of references that are not read yet.
+    pending_targets: Vec<ReferenceTarget<'r>>,
+    /// The states that further patterns may have.
+    pattern_states: Steps,
     has_references: bool,
-    /// An `$id` below the root changes what references mean.
+    /// The description of an `$id` below the root. It changes what references mean, so a schema cannot have both.
     inner_id: Option<String>,
+    /// The descriptions of the parts that Cairn does not support.
     unsupported: Vec<String>,
 }
 
-impl Reader<'_> {
-    /// The node of a value, and whether it is new.
-    fn id_of(&mut self, value: &Value<'_>) -> (NodeId, bool) {
-        let next = self.nodes.len();
-        // A node takes far more memory than `{}` takes text, so all schemas without keywords share two.
-        let key = match value.as_object() {
-            Some([]) => 1,
-            _ if matches!(value, Value::Bool(_)) => usize::from(*value == Value::Bool(true)),
-            Some(_) | None => std::ptr::from_ref(value).addr(),
-        };
-        let id = *self.ids.entry(key).or_insert(next);
-        self.nodes.extend((id == next).then(Node::default));
-        (id, id == next)
+struct ReferenceTarget<'r> {
+    id: NodeId,
+    value: &'r Value<'r>,
+    /// The JSON pointer by which a reference names it.
+    pointer: String,
+}
+
+impl SchemaReader<'_> {
+    fn known_node(&self, value: &Value<'_>) -> Option<NodeId> {
+        self.ids.get(&identity(value)).copied()
     }
 
-    fn node(&mut self, field: Field<'_>) -> Result<NodeId, Refusal> {
-        let (id, is_new) = self.id_of(field.value);
-        if is_new {
-            self.nodes[id] = self.keywords(field)?;
+    /// Adds an empty node for a value. The node has its id before its keywords are read, because they may refer to it.
+    fn reserve_node(&mut self, value: &Value<'_>) -> NodeId {
+        let id = self.nodes.len();
+        self.nodes.push(Node::default());
+        self.ids.insert(identity(value), id);
+        id
+    }
+
+    fn read_node(&mut self, field: Field<'_>) -> Result<NodeId, Refusal> {
+        if let Some(id) = self.known_node(field.value) {
+            return Ok(id);
         }
+        let id = self.reserve_node(field.value);
+        self.nodes[id] = self.read_keywords(field)?;
         Ok(id)
     }
 
-    fn optional(&mut self, field: Field<'_>, keyword: &str) -> Result<Option<NodeId>, Refusal> {
-        field.optional(keyword, |it| self.node(it))
+    /// Reads a keyword whose value is a schema.
+    fn read_optional(
+        &mut self,
+        field: Field<'_>,
+        keyword: &str,
+    ) -> Result<Option<NodeId>, Refusal> {
+        field.optional(keyword, |schema| self.read_node(schema))
     }
 
-    fn list(&mut self, field: Field<'_>, keyword: &str) -> Result<Vec<NodeId>, Refusal> {
+    /// Reads a keyword whose value is an array of schemas.
+    fn read_list(&mut self, field: Field<'_>, keyword: &str) -> Result<Vec<NodeId>, Refusal> {
         let Some(list) = field.get(keyword) else { return Ok(Vec::new()) };
         let Some([_, ..]) = list.value.as_array() else {
             return Err(list.must_be("an array of at least one schema"));
         };
-        list.elements(usize::MAX)?.map(|it| self.node(it)).collect()
+        list.elements(usize::MAX)?.map(|schema| self.read_node(schema)).collect()
     }
 
-    fn named(&mut self, field: Field<'_>, keyword: &str) -> Result<Vec<(String, NodeId)>, Refusal> {
-        let Some(all) = field.get(keyword) else { return Ok(Vec::new()) };
-        all.members()?.map(|(name, it)| Ok((name.to_owned(), self.node(it)?))).collect()
+    /// Reads a keyword whose value is an object of schemas.
+    fn read_named(
+        &mut self,
+        field: Field<'_>,
+        keyword: &str,
+    ) -> Result<Vec<(String, NodeId)>, Refusal> {
+        let Some(object) = field.get(keyword) else { return Ok(Vec::new()) };
+        let mut named = Vec::new();
+        for (name, schema) in object.members()? {
+            named.push((name.to_owned(), self.read_node(schema)?));
+        }
+        Ok(named)
     }
 
-    fn keywords(&mut self, field: Field<'_>) -> Result<Node, Refusal> {
+    fn read_keywords(&mut self, field: Field<'_>) -> Result<Node, Refusal> {
         if let Value::Bool(is_allowed) = field.value {
             return Ok(Node { is_forbidden: !is_allowed, ..Node::default() });
         }
         if !self.is_full {
-            field.only(&FIRST_KEYWORDS)?;
-            return self.first_keywords(field);
+            field.only(&PROTOCOL_3_KEYWORDS)?;
+            return self.read_protocol_3_keywords(field);
         }
-        let target = field.optional("$ref", |it| self.reference(it))?;
-        if let Some(target) = target.filter(|_| self.hides_siblings) {
-            return Ok(Node { all_of: Vec::from_iter(target), ..Node::default() });
+        let mut target = None;
+        if let Some(reference) = field.get("$ref") {
+            target = self.read_reference(reference)?;
+            if self.hides_siblings {
+                return Ok(Node { all_of: Vec::from_iter(target), ..Node::default() });
+            }
         }
         self.check_names(field)?;
-        let mut node = self.first_keywords(field)?;
+        let mut node = self.read_protocol_3_keywords(field)?;
         self.add_object_keywords(field, &mut node)?;
         self.add_array_keywords(field, &mut node)?;
-        node.pattern = field.optional("pattern", |it| Ok(self.pattern(&it.text()?, it)))?.flatten();
-        node.multiple_of = field.optional("multipleOf", divisor)?;
+        if let Some(pattern) = field.get("pattern") {
+            node.pattern = self.read_pattern(&pattern.text()?, pattern);
+        }
+        node.multiple_of = field.optional("multipleOf", read_divisor)?;
         node.is_decimal = field.value.get("format").and_then(Value::as_str) == Some("decimal");
-        node.all_of = target.flatten().into_iter().chain(self.list(field, "allOf")?).collect();
+        node.all_of = target.into_iter().chain(self.read_list(field, "allOf")?).collect();
         for (keyword, is_exclusive) in [("anyOf", false), ("oneOf", true)] {
-            let all = self.list(field, keyword)?;
+            let all = self.read_list(field, keyword)?;
             if !all.is_empty() {
                 node.alternatives.push(Alternatives { is_exclusive, all, ..Default::default() });
             }
         }
-        node.not = self.optional(field, "not")?;
-        if let Some(test) = self.optional(field, "if")? {
-            node.condition =
-                Some((test, self.optional(field, "then")?, self.optional(field, "else")?));
+        node.not = self.read_optional(field, "not")?;
+        if let Some(test) = self.read_optional(field, "if")? {
+            let then = self.read_optional(field, "then")?;
+            let otherwise = self.read_optional(field, "else")?;
+            node.conditional = Some(Conditional { test, then, otherwise });
         }
         Ok(node)
     }
 
+    /// Records the members of a schema object that are not supported.
     fn check_names(&mut self, field: Field<'_>) -> Result<(), Refusal> {
         for (name, member) in field.members()? {
-            let lists = [&FIRST_KEYWORDS[..], &KEYWORDS, &ANNOTATIONS];
-            if !name.starts_with("x-") && !lists.iter().any(|it| it.contains(&name)) {
+            let is_known = name.starts_with("x-")
+                || PROTOCOL_3_KEYWORDS.contains(&name)
+                || PROTOCOL_4_KEYWORDS.contains(&name)
+                || ANNOTATIONS.contains(&name);
+            if !is_known {
                 self.unsupported.push(format!("the keyword `{}`", member.path));
-            } else if name == "$schema" && draft(member.value).is_none() {
+            } else if name == "$schema"
+                && !is_draft(member.value, &OLD_DRAFTS)
+                && !is_draft(member.value, &NEW_DRAFTS)
+            {
                 self.unsupported.push(format!("a dialect of its own in `{}`", member.path));
             }
         }
-        self.note_id(field.value, &field.path);
+        self.record_inner_id(field.value, &field.path);
         Ok(())
     }
 
-    fn note_id(&mut self, schema: &Value<'_>, path: &dyn std::fmt::Display) {
-        let id = schema.get("$id").or(schema.get("id").filter(|_| self.hides_siblings));
-        if id.and_then(Value::as_str).is_some_and(|it| !it.starts_with('#'))
-            && !std::ptr::eq(schema, self.root)
-        {
+    fn record_inner_id(&mut self, schema: &Value<'_>, path: &Path<'_>) {
+        let id = match schema.get("$id") {
+            Some(id) => Some(id),
+            // Draft 4 has this name for it.
+            None if self.hides_siblings => schema.get("id"),
+            None => None,
+        };
+        // An id that begins with `#` is an anchor, and changes no other reference.
+        let sets_base = id.and_then(Value::as_str).is_some_and(|id| !id.starts_with('#'));
+        if sets_base && !std::ptr::eq(schema, self.root) {
             self.inner_id = Some(format!("references together with an `$id` in `{path}`"));
         }
     }
 
-    fn first_keywords(&mut self, field: Field<'_>) -> Result<Node, Refusal> {
-        let properties = self.named(field, "properties")?.into_iter().collect();
-        let required = field.optional("required", |it| self.names(it))?.unwrap_or_default();
-        let listed = field.optional("enum", |it| {
-            if self.is_full {
-                it.elements(usize::MAX)?.map(|it| self.choice(it)).collect()
-            } else {
-                it.list(LIST_MAX, |it| self.choice(it))
-            }
-        })?;
-        let constant = field.optional("const", |it| Ok(vec![self.choice(it)?]))?;
-        let choices = [("enum", listed), ("const", constant)].into_iter();
-        let choices = choices.filter_map(|(keyword, it)| Some(Choice::new(keyword, it?)));
-        let bounds = self.bounds(field)?;
-        let types = field.optional("type", types)?.unwrap_or_default();
-        let additional = self.optional(field, "additionalProperties")?;
-        // Before draft 2020-12, a list in `items` is what `prefixItems` is now.
-        let is_list =
-            self.is_full && field.get("items").is_some_and(|it| it.value.as_array().is_some());
-        let items = self.optional(field, if is_list { "additionalItems" } else { "items" })?;
-        let prefix_items = self.list(field, if is_list { "items" } else { "prefixItems" })?;
-        let choices = choices.collect();
+    fn read_protocol_3_keywords(&mut self, field: Field<'_>) -> Result<Node, Refusal> {
+        // Before draft 2020-12, an array in `items` is what `prefixItems` is now, and `additionalItems` is for the rest.
+        let has_old_items =
+            self.is_full && field.value.get("items").and_then(Value::as_array).is_some();
+        let items_keyword = if has_old_items { "additionalItems" } else { "items" };
+        let prefix_keyword = if has_old_items { "items" } else { "prefixItems" };
         Ok(Node {
-            types,
-            choices,
-            bounds,
-            properties,
-            additional,
-            required,
-            prefix_items,
-            items,
+            properties: self.read_named(field, "properties")?.into_iter().collect(),
+            required: field
+                .optional("required", |names| self.read_names(names))?
+                .unwrap_or_default(),
+            choices: self.read_choices(field)?,
+            bounds: self.read_bounds(field)?,
+            types: field.optional("type", read_types)?.unwrap_or_default(),
+            additional: self.read_optional(field, "additionalProperties")?,
+            items: self.read_optional(field, items_keyword)?,
+            prefix_items: self.read_list(field, prefix_keyword)?,
             ..Node::default()
         })
     }
 
-    fn names(&self, list: Field<'_>) -> Result<Vec<String>, Refusal> {
+    /// Reads the names of members. Protocol 3 refuses a name that is repeated.
+    fn read_names(&self, list: Field<'_>) -> Result<Vec<String>, Refusal> {
         if self.is_full {
-            list.elements(LIST_MAX)?.map(|it| it.text()).collect()
+            list.elements(LIST_MAX)?.map(|name| name.text()).collect()
         } else {
-            list.list(LIST_MAX, |it| it.text())
+            list.list(LIST_MAX, |name| name.text())
         }
     }
 
-    fn choice(&self, field: Field<'_>) -> Result<Written, Refusal> {
+    /// Reads `enum` and `const`.
+    fn read_choices(&self, field: Field<'_>) -> Result<Vec<Choice>, Refusal> {
+        let mut choices = Vec::new();
+        if let Some(list) = field.get("enum") {
+            let values = if self.is_full {
+                let values = list.elements(usize::MAX)?.map(|value| self.read_constant(value));
+                values.collect::<Result<Vec<_>, _>>()?
+            } else {
+                list.list(LIST_MAX, |value| self.read_constant(value))?
+            };
+            choices.push(Choice::new("enum", values));
+        }
+        if let Some(constant) = field.get("const") {
+            choices.push(Choice::new("const", vec![self.read_constant(constant)?]));
+        }
+        Ok(choices)
+    }
+
+    fn read_constant(&self, field: Field<'_>) -> Result<Written, Refusal> {
         let is_scalar = matches!(field.value, Value::Null | Value::Bool(_) | Value::String(_));
         if self.is_full || is_scalar || small_number(field.value).is_some() {
-            return Ok(comparable::within(field.value, usize::MAX));
+            return Ok(comparable::write(field.value, usize::MAX));
         }
         Err(field.must_be("a string, true, false, null, or a number between -2^53 and 2^53"))
     }
 
-    fn bounds(&self, field: Field<'_>) -> Result<Vec<Bound>, Refusal> {
+    fn read_bounds(&self, field: Field<'_>) -> Result<Vec<Bound>, Refusal> {
         let mut bounds = Vec::new();
-        for (kind, (keyword, measure, ..)) in BOUNDS.into_iter().enumerate() {
-            let Some(mut given) = field.get(keyword) else { continue };
-            // Draft 4 makes `minimum` or `maximum` exclusive by `true`.
-            if let (true, Value::Bool(is_on), Some(side)) =
-                (self.is_full, given.value, keyword.strip_prefix("exclusive"))
+        for keyword in &BOUND_KEYWORDS {
+            let Some(mut limit) = field.get(keyword.name) else { continue };
+            // In draft 4, `true` in an exclusive keyword makes the limit in `minimum` or `maximum` exclusive.
+            if self.is_full
+                && let Value::Bool(is_exclusive) = limit.value
+                && let Some(side) = keyword.name.strip_prefix("exclusive")
             {
-                let limit = field.get(if side == "Minimum" { "minimum" } else { "maximum" });
-                let Some(limit) = limit.filter(|_| *is_on) else { continue };
-                given = limit;
+                match field.get(if side == "Minimum" { "minimum" } else { "maximum" }) {
+                    Some(inclusive_limit) if *is_exclusive => limit = inclusive_limit,
+                    Some(_) | None => continue,
+                }
             }
-            let (limit, shown) = match (measure, given.value, small_number(given.value)) {
-                (Measure::Number, Value::Number(it), Some(small)) => {
-                    (Number::of_json(it), small.to_string())
-                }
-                (Measure::Number, Value::Number(it), None) if self.is_full => {
-                    (Number::of_json(it), truncated(it, 100).to_owned())
-                }
-                (Measure::Number, ..) if self.is_full => return Err(given.must_be("a number")),
-                (Measure::Number, ..) => {
-                    return Err(given.must_be("a number between -2^53 and 2^53"));
-                }
-                _ => self.count(given).map(|it| (Number::of_count(it as usize), it.to_string()))?,
-            };
-            bounds.push(Bound { kind, limit, shown });
+            bounds.push(self.read_bound(keyword, limit)?);
         }
         Ok(bounds)
     }
 
-    /// A count of characters, elements or members. No value has more of them than the greatest result.
-    fn count(&self, field: Field<'_>) -> Result<u32, Refusal> {
-        if let (true, Value::Number(digits)) = (self.is_full, field.value)
-            && let Some(count) = Number::of_json(digits).in_units(0)
+    fn read_bound(
+        &self,
+        keyword: &'static BoundKeyword,
+        limit: Field<'_>,
+    ) -> Result<Bound, Refusal> {
+        if keyword.measure != Measure::Number {
+            let count = self.read_count(limit)?;
+            let limit_text = count.to_string();
+            return Ok(Bound { keyword, limit: Number::from_count(count as usize), limit_text });
+        }
+        let expected = if self.is_full { "a number" } else { "a number between -2^53 and 2^53" };
+        let Value::Number(digits) = limit.value else { return Err(limit.must_be(expected)) };
+        let limit_text = match small_number(limit.value) {
+            Some(number) => number.to_string(),
+            None if self.is_full => truncated(digits, 100).to_owned(),
+            None => return Err(limit.must_be(expected)),
+        };
+        Ok(Bound { keyword, limit: Number::from_json(digits), limit_text })
+    }
+
+    /// Reads a count of characters, elements or members. It is capped at `u32::MAX`, which no value reaches.
+    fn read_count(&self, field: Field<'_>) -> Result<u32, Refusal> {
+        if self.is_full
+            && let Value::Number(digits) = field.value
+            && let Some(count) = Number::from_json(digits).in_units(0)
         {
             return Ok(count.try_into().unwrap_or(u32::MAX));
         }
@@ -299,19 +381,21 @@ impl Reader<'_> {
     }
 
     fn add_object_keywords(&mut self, field: Field<'_>, node: &mut Node) -> Result<(), Refusal> {
-        for (source, id) in self.named(field, "patternProperties")? {
-            let pattern = self.pattern(&source, field.required("patternProperties")?);
-            node.pattern_properties.extend(pattern.map(|it| (it, id)));
+        for (source, id) in self.read_named(field, "patternProperties")? {
+            if let Some(pattern) = self.read_pattern(&source, field.required("patternProperties")?)
+            {
+                node.pattern_properties.push((pattern, id));
+            }
         }
-        node.property_names = self.optional(field, "propertyNames")?;
-        node.dependent_schemas = self.named(field, "dependentSchemas")?;
+        node.property_names = self.read_optional(field, "propertyNames")?;
+        node.dependent_schemas = self.read_named(field, "dependentSchemas")?;
         for keyword in ["dependentRequired", "dependencies"] {
-            let Some(all) = field.get(keyword) else { continue };
-            for (name, it) in all.members()? {
-                if keyword == "dependencies" && it.value.as_array().is_none() {
-                    node.dependent_schemas.push((name.to_owned(), self.node(it)?))
+            let Some(dependencies) = field.get(keyword) else { continue };
+            for (name, dependency) in dependencies.members()? {
+                if keyword == "dependencies" && dependency.value.as_array().is_none() {
+                    node.dependent_schemas.push((name.to_owned(), self.read_node(dependency)?));
                 } else {
-                    node.dependent_required.push((name.to_owned(), self.names(it)?))
+                    node.dependent_required.push((name.to_owned(), self.read_names(dependency)?));
                 }
             }
         }
@@ -320,49 +404,77 @@ impl Reader<'_> {
 
     fn add_array_keywords(&mut self, field: Field<'_>, node: &mut Node) -> Result<(), Refusal> {
         node.unique_items = field.flag("uniqueItems")?;
-        let least = field.optional("minContains", |it| self.count(it))?.unwrap_or(1);
-        let most = field.optional("maxContains", |it| self.count(it))?;
-        node.contains = self.optional(field, "contains")?.map(|it| (it, least, most));
+        let min = field.optional("minContains", |count| self.read_count(count))?.unwrap_or(1);
+        let max = field.optional("maxContains", |count| self.read_count(count))?;
+        if let Some(schema) = self.read_optional(field, "contains")? {
+            node.contains = Some(Contains { schema, min, max });
+        }
         Ok(())
     }
 
-    fn pattern(&mut self, source: &str, at: Field<'_>) -> Option<Pattern> {
-        let compiled = Pattern::read(source, &mut self.room);
-        compiled
-            .map_err(|what| {
-                self.unsupported.push(format!("a pattern with {what} in `{}`", at.path))
-            })
-            .ok()
+    /// `None` if the pattern is not supported, which is recorded with the path of `field`.
+    fn read_pattern(&mut self, source: &str, field: Field<'_>) -> Option<Pattern> {
+        match Pattern::read(source, &mut self.pattern_states) {
+            Ok(pattern) => Some(pattern),
+            Err(feature) => {
+                self.unsupported.push(format!("a pattern with {feature} in `{}`", field.path));
+                None
+            }
+        }
     }
 
-    fn reference(&mut self, field: Field<'_>) -> Result<Option<NodeId>, Refusal> {
+    /// Returns the node of the target of a `$ref`. `None` if the reference is not supported, which is recorded.
+    fn read_reference(&mut self, field: Field<'_>) -> Result<Option<NodeId>, Refusal> {
         self.has_references = true;
         let text = field.text()?;
-        let own = self.root.get("$id").and_then(Value::as_str).unwrap_or_default();
+        let own_id = self.root.get("$id").and_then(Value::as_str).unwrap_or_default();
         let (file, fragment) = text.split_once('#').unwrap_or((&text, ""));
-        let is_local = file.is_empty() || file == own.trim_end_matches('#');
-        if !is_local || !(fragment.is_empty() || fragment.starts_with('/')) {
-            let what = if is_local { "an anchor" } else { "another file" };
-            self.unsupported.push(format!("a reference to {what} in `{}`", field.path));
+        let is_local = file.is_empty() || file == own_id.trim_end_matches('#');
+        let is_pointer = fragment.is_empty() || fragment.starts_with('/');
+        if !is_local || !is_pointer {
+            let target = if is_local { "an anchor" } else { "another file" };
+            self.unsupported.push(format!("a reference to {target} in `{}`", field.path));
             return Ok(None);
         }
         let missing =
             || field.must_be("a pointer to a part of this schema, such as `#/$defs/Address`");
-        let pointer = percent_decoded(fragment).ok_or_else(missing)?;
+        let pointer = percent_decode(fragment).ok_or_else(missing)?;
         let mut value = self.root;
         for token in pointer.split('/').skip(1) {
-            self.note_id(value, &field.path);
-            let element = || value.as_array()?.get(token.parse::<usize>().ok()?);
-            let member = value.get(&token.replace("~1", "/").replace("~0", "~"));
-            value = member.or_else(element).ok_or_else(missing)?;
+            self.record_inner_id(value, &field.path);
+            value = follow_token(value, token).ok_or_else(missing)?;
         }
-        let (id, is_new) = self.id_of(value);
-        self.targets.extend(is_new.then_some((id, value, pointer)));
+        if let Some(id) = self.known_node(value) {
+            return Ok(Some(id));
+        }
+        let id = self.reserve_node(value);
+        self.pending_targets.push(ReferenceTarget { id, value, pointer });
         Ok(Some(id))
     }
 }
 
-fn percent_decoded(text: &str) -> Option<String> {
+/// The key by which a value has a node: its address. A node takes far more memory than `{}` takes text, so all schemas
+/// without keywords share two keys, which are no addresses.
+fn identity(value: &Value<'_>) -> usize {
+    if let Value::Bool(is_allowed) = value {
+        return usize::from(*is_allowed);
+    }
+    // `{}` allows every value, as `true` does.
+    if matches!(value.as_object(), Some([])) {
+        return usize::from(true);
+    }
+    std::ptr::from_ref(value).addr()
+}
+
+/// The element or the member of `value` that a token of a JSON pointer names.
+fn follow_token<'v, 'a>(value: &'v Value<'a>, token: &str) -> Option<&'v Value<'a>> {
+    match value.as_array() {
+        Some(elements) => elements.get(token.parse::<usize>().ok()?),
+        None => value.get(&token.replace("~1", "/").replace("~0", "~")),
+    }
+}
+
+fn percent_decode(text: &str) -> Option<String> {
     let mut pieces = text.split('%');
     let mut bytes = Vec::from(pieces.next()?);
     for piece in pieces {
@@ -375,22 +487,27 @@ fn percent_decoded(text: &str) -> Option<String> {
 /// A number that protocol 3 allows in a schema.
 fn small_number(value: &Value<'_>) -> Option<f64> {
     let Value::Number(digits) = value else { return None };
-    digits.parse().ok().filter(|it: &f64| it.abs() <= INTEGER_MAX as f64)
+    digits.parse().ok().filter(|number: &f64| number.abs() <= INTEGER_MAX as f64)
 }
 
-fn divisor(field: Field<'_>) -> Result<Number, Refusal> {
-    let number = if let Value::Number(it) = field.value { Some(Number::of_json(it)) } else { None };
-    let number = number.filter(|it| it.is_positive() && it.precision() <= 18);
-    number.ok_or_else(|| field.must_be("a positive number of at most 18 significant digits"))
-}
-
-fn types(field: Field<'_>) -> Result<Vec<&'static str>, Refusal> {
-    let one = |field: Field<'_>| {
-        let known = TYPES.into_iter().find(|name| field.value.as_str() == Some(name));
-        known.ok_or_else(|| field.must_be(format_args!("one of {}", TYPES.join(", "))))
-    };
-    match field.value.as_array() {
-        Some([_, ..]) => field.list(TYPES.len(), one),
-        Some([]) | None => Ok(vec![one(field)?]),
+fn read_divisor(field: Field<'_>) -> Result<Number, Refusal> {
+    if let Value::Number(digits) = field.value {
+        let divisor = Number::from_json(digits);
+        if divisor.is_positive() && divisor.precision() <= 18 {
+            return Ok(divisor);
+        }
     }
+    Err(field.must_be("a positive number of at most 18 significant digits"))
+}
+
+fn read_types(field: Field<'_>) -> Result<Vec<&'static str>, Refusal> {
+    match field.value.as_array() {
+        Some([_, ..]) => field.list(TYPES.len(), read_type),
+        Some([]) | None => Ok(vec![read_type(field)?]),
+    }
+}
+
+fn read_type(field: Field<'_>) -> Result<&'static str, Refusal> {
+    let name = TYPES.into_iter().find(|name| field.value.as_str() == Some(name));
+    name.ok_or_else(|| field.must_be(format_args!("one of {}", TYPES.join(", "))))
 }

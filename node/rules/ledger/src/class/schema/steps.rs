@@ -44,23 +44,29 @@ pub(super) fn of_search(text: &str, among: usize) -> usize {
 }
 
 /// Steps that may still be taken.
-pub(super) struct Steps(pub(super) usize);
+pub(super) struct Steps {
+    pub(super) remaining: usize,
+}
 
 /// All steps are used.
 pub(super) struct Exhausted;
 
 impl Steps {
     pub(super) fn take(&mut self, steps: usize) -> Result<(), Exhausted> {
-        let left = self.0.checked_sub(steps);
-        self.0 = left.unwrap_or(0);
-        left.map(drop).ok_or(Exhausted)
+        if steps > self.remaining {
+            self.remaining = 0;
+            return Err(Exhausted);
+        }
+        self.remaining -= steps;
+        Ok(())
     }
 }
 
 /// The steps that a check has left.
 pub(super) struct Budget {
     pub(super) steps: Steps,
-    /// Before protocol 5 another count decides the verdict. It does not follow the cost.
+    /// The *former* count, which decides the verdict before protocol 5 and is `None` from then on. Its prices do not
+    /// follow the real cost.
     pub(super) former: Option<Steps>,
 }
 
@@ -71,7 +77,10 @@ impl Budget {
 
     /// Takes steps of the count before protocol 5.
     pub(super) fn take_former(&mut self, steps: usize) -> Result<(), Exhausted> {
-        self.former.as_mut().map_or(Ok(()), |former| former.take(steps))
+        match &mut self.former {
+            Some(former) => former.take(steps),
+            None => Ok(()),
+        }
     }
 
     /// Whether work that cannot change the result may be left out. The former count includes it.

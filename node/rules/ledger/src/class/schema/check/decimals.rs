@@ -5,11 +5,14 @@
 
 use std::collections::BTreeSet;
 
-use super::{Check, Checked, Exhausted, Node, NodeId, Number, Path, Stop, Value, steps};
+use super::{
+    Checked, Conditional, Exhausted, Node, NodeId, Number, Path, ROOT, SchemaCheck, Stop, Value,
+    steps,
+};
 
-impl Check<'_> {
+impl SchemaCheck<'_> {
     /// The number in a decimal string; `None` for any other value.
-    pub(super) fn decimal(
+    pub(super) fn read_decimal(
         &mut self,
         node: &Node,
         value: &Value<'_>,
@@ -24,21 +27,18 @@ impl Check<'_> {
     }
 
     /// Checks that a decimal string meets the keywords for numbers of one of these alternatives of `node`.
-    pub(super) fn bounds_of_alternatives(
+    pub(super) fn check_bounds_of_alternatives(
         &mut self,
         node: &Node,
         alternatives: &[NodeId],
         value: &Value<'_>,
         path: &Path<'_>,
     ) -> Checked {
-        let Some(number) = self.decimal(node, value, path)? else { return Ok(()) };
+        let Some(number) = self.read_decimal(node, value, path)? else { return Ok(()) };
         let nodes = self.nodes;
         let mut checked = Ok(());
         for alternative in alternatives.iter().map(|id| &nodes[*id]) {
-            let mut bounds = alternative.bounds.iter().filter(|it| it.is_for_numbers());
-            checked = bounds
-                .try_for_each(|bound| self.bound(bound, value, Some(&number), path))
-                .and_then(|()| self.multiple(alternative, &number, path));
+            checked = self.check_number_keywords(alternative, value, &number, path);
             match checked {
                 Ok(()) | Err(Stop::Exhausted) => break,
                 Err(Stop::Refused(_) | Stop::Unfit) => self.budget.take(steps::REFUSAL)?,
@@ -47,48 +47,69 @@ impl Check<'_> {
         checked
     }
 
+    fn check_number_keywords(
+        &mut self,
+        node: &Node,
+        value: &Value<'_>,
+        number: &Number,
+        path: &Path<'_>,
+    ) -> Checked {
+        for bound in node.bounds.iter().filter(|bound| bound.is_for_numbers()) {
+            self.check_bound(bound, value, Some(number), path)?;
+        }
+        self.check_multiple(node, number, path)
+    }
+
     /// The schemas that can apply to the value at a path.
     fn schemas_at(&mut self, path: &Path<'_>) -> Result<BTreeSet<NodeId>, Exhausted> {
         let nodes = self.nodes;
-        let mut open = Vec::new();
+        let mut pending = Vec::new();
         match *path {
-            Path::Root(_) => open.push(0),
+            Path::Root(_) => pending.push(ROOT),
             Path::Member(object, name) => {
                 for id in self.schemas_at(object)? {
-                    open.extend(self.schemas_of_member(&nodes[id], name)?);
+                    pending.extend(self.schemas_of_member(&nodes[id], name)?);
                 }
             }
             Path::Element(array, index) => {
                 for node in self.schemas_at(array)?.into_iter().map(|id| &nodes[id]) {
-                    open.extend(node.prefix_items.get(index).copied().or(node.items));
-                    open.extend(node.contains.map(|it| it.0));
+                    pending.extend(node.prefix_items.get(index).copied().or(node.items));
+                    pending.extend(node.contains.map(|contains| contains.schema));
                 }
             }
         }
         self.budget.take(3 * steps::ALLOCATION)?;
-        let mut found = BTreeSet::new();
-        while let Some(id) = open.pop() {
+        let mut schemas = BTreeSet::new();
+        while let Some(id) = pending.pop() {
             self.budget.take(3 * steps::ALLOCATION)?;
-            if found.insert(id) {
-                let node = &nodes[id];
-                let branches = node.condition.into_iter().flat_map(|it| [Some(it.0), it.1, it.2]);
-                let branches = branches.flatten().chain(node.not);
-                let dependent = node.dependent_schemas.iter().map(|it| it.1);
-                open.extend(node.parts().chain(branches).chain(dependent));
+            if !schemas.insert(id) {
+                continue;
             }
+            let node = &nodes[id];
+            pending.extend(node.parts());
+            if let Some(Conditional { test, then, otherwise }) = node.conditional {
+                pending.push(test);
+                pending.extend(then);
+                pending.extend(otherwise);
+            }
+            pending.extend(node.not);
+            pending.extend(node.dependent_schemas.iter().map(|(_, id)| *id));
         }
-        Ok(found)
+        Ok(schemas)
     }
 
+    /// The schemas that `node` applies to the member with this name.
     fn schemas_of_member(&mut self, node: &Node, name: &str) -> Result<Vec<NodeId>, Exhausted> {
         self.budget.take(steps::of_search(name, node.properties.len()))?;
-        let mut found = Vec::from_iter(node.properties.get(name).copied());
+        let mut schemas = Vec::from_iter(node.properties.get(name).copied());
         for (pattern, id) in &node.pattern_properties {
-            found.extend(self.matches(pattern, name)?.then_some(*id));
+            if self.matches(pattern, name)? {
+                schemas.push(*id);
+            }
         }
-        if found.is_empty() {
-            found.extend(node.additional);
+        if schemas.is_empty() {
+            schemas.extend(node.additional);
         }
-        Ok(found)
+        Ok(schemas)
     }
 }
