@@ -38,49 +38,49 @@ pub(crate) struct Signers {
 }
 
 /// Checks the signers, then their power, then the signatures, so that cheap checks come first.
-/// Every signature must be valid, including those beyond the quorum.
+/// Every signature must be valid, including those beyond the quorum. `path` names the certificate in errors.
 pub(crate) fn check(
     certificate: &Certificate,
     header: &Header,
     validators: &Validators,
     path: &str,
 ) -> Result<Signers, VerifyError> {
-    let field = |at: usize, name: &str| format!("{path}.signatures[{at}].{name}");
+    let field = |position: usize, name: &str| format!("{path}.signatures[{position}].{name}");
     let total = validators.total_power();
-    let mut signed = Signers { names: Vec::new(), power: 0, total_power: total };
+    let mut signers = Signers { names: Vec::new(), power: 0, total_power: total };
     let mut keys = Vec::new();
-    let mut next = 0;
-    for (at, Signature { validator, .. }) in certificate.signatures.iter().enumerate() {
-        let Some((index, known)) = validators.find(validator) else {
+    let mut next_index = 0;
+    for (position, Signature { validator, .. }) in certificate.signatures.iter().enumerate() {
+        let Some((index, signer)) = validators.find(validator) else {
             let wanted = format!("{validator:?} is not a validator at this height");
-            return Err(VerifyError::field(&field(at, "validator"), wanted));
+            return Err(VerifyError::field(&field(position, "validator"), wanted));
         };
         // The signers are in the order of the validators, so none counts twice.
-        if index < next {
+        if index < next_index {
             let wanted = "signers must be in the order of the validators, each once";
-            return Err(VerifyError::field(&field(at, "validator"), wanted));
+            return Err(VerifyError::field(&field(position, "validator"), wanted));
         }
-        next = index + 1;
+        next_index = index + 1;
         // The voters in a receipt may have any power until their signatures are checked.
-        signed.power = signed.power.saturating_add(known.power);
-        signed.names.push(validator.clone());
-        keys.push(known.key_for(header));
+        signers.power = signers.power.saturating_add(signer.power);
+        signers.names.push(validator.clone());
+        keys.push(signer.key_for(header));
     }
-    let have = signed.power;
+    let have = signers.power;
     if !is_quorum(have, total) {
         let wanted =
             format!("signers hold {have} of {total} voting power, more than two thirds are needed");
         return Err(VerifyError::field(&format!("{path}.signatures"), wanted));
     }
     let message = sign_bytes(header, certificate.round);
-    for (at, (signature, key)) in certificate.signatures.iter().zip(&keys).enumerate() {
+    for (position, (signature, key)) in certificate.signatures.iter().zip(&keys).enumerate() {
         if !holds(key, &message, &signature.bytes) {
             let wanted =
                 format!("the signature of {} is invalid for this header", signature.validator);
-            return Err(VerifyError::field(&field(at, "signature"), wanted));
+            return Err(VerifyError::field(&field(position, "signature"), wanted));
         }
     }
-    Ok(signed)
+    Ok(signers)
 }
 
 /// Whether `have` is more than two thirds of `total`.
@@ -104,10 +104,11 @@ fn sign_bytes(header: &Header, round: u32) -> Vec<u8> {
 /// validators do: `s` is canonical, R and A are points in any encoding, and `[8][s]B = [8]R +
 /// [8][k]A` with `k = SHA-512(R ‖ A ‖ M)`.
 pub(crate) fn holds(key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> bool {
-    equation(key, message, signature).unwrap_or(false)
+    check_equation(key, message, signature).unwrap_or(false)
 }
 
-fn equation(key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> Option<bool> {
+/// `None` if a scalar or a point does not decode.
+fn check_equation(key: &[u8; 32], message: &[u8], signature: &[u8; 64]) -> Option<bool> {
     let (r_bytes, s_bytes) = signature.split_first_chunk::<32>()?;
     let s: Scalar = Option::from(Scalar::from_canonical_bytes(s_bytes.try_into().ok()?))?;
     let r = CompressedEdwardsY(*r_bytes).decompress()?;

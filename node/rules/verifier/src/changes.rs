@@ -7,14 +7,15 @@
 use sha2::{Digest, Sha256};
 
 use crate::{
-    BlockReference, Trust, VerifyError,
+    Trust, VerifyError,
     certificate::{self, Certificate, Signers, is_quorum},
     genesis::{Validator, Validators},
     header::{Header, take},
 };
 
-/// Domain tags of the federation's record, and of the part with the validators.
+/// Domain tag of the federation's record.
 const TAG: &[u8] = b"cairn/federation/1";
+/// Domain tag of the part of the record that has the validators.
 const SET_TAG: &[u8] = b"cairn/validators/1";
 
 /// The fields of a receipt or a certified digest which prove that its header was decided.
@@ -37,80 +38,93 @@ pub(crate) struct Change {
 }
 
 /// Reads the headers of the changes, and checks that they lie in order below the height `end`.
-pub(crate) fn headers(
+pub(crate) fn read_headers(
     changes: &[Change],
     path: &str,
     chain_id: [u8; 32],
     end: u64,
 ) -> Result<Vec<Header>, VerifyError> {
-    let mut headers: Vec<Header> = Vec::new();
-    for (at, change) in changes.iter().enumerate() {
-        let field = format!("{path}[{at}].header");
-        let made = Header::read(&change.header, &field)?;
-        if made.next_federation.is_none() || made.chain_id != chain_id {
+    let mut headers = Vec::new();
+    let mut previous_height = 0;
+    for (index, change) in changes.iter().enumerate() {
+        let field = format!("{path}[{index}].header");
+        let header = Header::read(&change.header, &field)?;
+        if header.next_federation.is_none() || header.chain_id != chain_id {
             let wanted = "not a header of this chain that names the next validators";
             return Err(VerifyError::field(&field, wanted));
         }
-        if made.height <= headers.last().map_or(0, |it| it.height) || made.height >= end {
+        if header.height <= previous_height || header.height >= end {
             let wanted = "changes are in the order of the chain, and before the block";
             return Err(VerifyError::field(&field, wanted));
         }
-        headers.push(made);
+        previous_height = header.height;
+        headers.push(header);
     }
     Ok(headers)
 }
 
-/// The validators after the last of these changes, whose headers are `made`. Changes up to the checkpoint
-/// are skipped.
+/// Verifies each change after the checkpoint, and returns the validators after the last one. `headers` are those of the
+/// changes, and `path` names their list in errors.
 pub(crate) fn follow(
-    (changes, made): (&[Change], &[Header]),
+    changes: &[Change],
+    headers: &[Header],
     path: &str,
     trust: &Trust,
 ) -> Result<Validators, VerifyError> {
     let mut trusted = trust.validators().clone();
-    let from = trust.checkpoint().map_or(0, |BlockReference { height, .. }| height);
-    let changes = changes.iter().zip(made).enumerate();
-    for (at, (change, made)) in changes.filter(|(_, (_, made))| made.height > from) {
-        let field = |name: &str| format!("{path}[{at}].{name}");
-        certificate::check(&change.certificate, made, &trusted, &field("certificate"))?;
-        let hash = Sha256::new()
+    for (index, (change, header)) in changes.iter().zip(headers).enumerate() {
+        if header.height <= trust.checkpoint_height() {
+            continue;
+        }
+        let field = |name: &str| format!("{path}[{index}].{name}");
+        certificate::check(&change.certificate, header, &trusted, &field("certificate"))?;
+        let record_hash = Sha256::new()
             .chain_update(TAG)
             .chain_update(Sha256::digest(&change.validators))
             .chain_update(change.rest);
-        let is_named = made.next_federation == Some(hash.finalize().into());
-        trusted = is_named.then(|| read(&change.validators)).flatten().ok_or_else(|| {
-            VerifyError::field(&field("validators"), "not the validators that the header names")
-        })?;
+        if header.next_federation != Some(record_hash.finalize().into()) {
+            return Err(other_validators(&field("validators")));
+        }
+        trusted = decode_validators(&change.validators)
+            .ok_or_else(|| other_validators(&field("validators")))?;
     }
     Ok(trusted)
 }
 
-/// Follows the changes after the checkpoint, whose headers are `made`, and checks the certificate of the
-/// file's own header. `file` is the first part of the paths in errors.
-pub(crate) fn signers(
+/// Follows the changes of a file, whose headers are `change_headers`, and checks the certificate of the file's own
+/// `header`. `file` is the first part of the paths in errors.
+pub(crate) fn check_signers(
     decision: &Decision,
-    (made, header): (&[Header], &Header),
+    change_headers: &[Header],
+    header: &Header,
     file: &str,
     trust: &Trust,
 ) -> Result<Signers, VerifyError> {
-    let trusted = follow((&decision.changes, made), &format!("{file}.changes"), trust)?;
+    let trusted = follow(&decision.changes, change_headers, &format!("{file}.changes"), trust)?;
     let path = format!("{file}.certificate");
-    let check = |voters| certificate::check(&decision.certificate, header, voters, &path);
-    let Some(lineage) = &header.lineage else { return check(&trusted) };
+    let Some(lineage) = &header.lineage else {
+        return certificate::check(&decision.certificate, header, &trusted, &path);
+    };
 
     // Precommits of former validators do not make a decision: the voters of the block must be a
     // quorum too.
-    let voters = decision.voters.as_ref().filter(|it| lineage.voters == *Sha256::digest(it));
-    let voters = voters.and_then(|bytes| read(bytes)).ok_or_else(|| {
-        VerifyError::field(&format!("{file}.voters"), "not the validators that the header names")
-    })?;
-    let signers = check(&voters)?;
-    let trusted_power = |name: &String| {
-        let (_, then) = trusted.find(name)?;
-        let (_, now) = voters.find(name)?;
-        (then.key_for(header) == now.key_for(header)).then_some(then.power)
+    let voters = match &decision.voters {
+        Some(bytes) if lineage.voters == *Sha256::digest(bytes) => decode_validators(bytes),
+        _ => None,
     };
-    let have = signers.names.iter().filter_map(trusted_power).fold(0, u64::saturating_add);
+    let voters = voters.ok_or_else(|| other_validators(&format!("{file}.voters")))?;
+    let signers = certificate::check(&decision.certificate, header, &voters, &path)?;
+
+    // A signer counts with its trusted power, and only if it has signed with its trusted key.
+    let mut have = 0_u64;
+    for name in &signers.names {
+        if let Some((_, trusted_validator)) = trusted.find(name)
+            && let Some((_, voter)) = voters.find(name)
+            && trusted_validator.key_for(header) == voter.key_for(header)
+        {
+            have = have.saturating_add(trusted_validator.power);
+        }
+    }
     let total = trusted.total_power();
     if !is_quorum(have, total) {
         let wanted = format!(
@@ -121,9 +135,13 @@ pub(crate) fn signers(
     Ok(signers)
 }
 
+fn other_validators(field: &str) -> VerifyError {
+    VerifyError::field(field, "not the validators that the header names")
+}
+
 /// Reads domain tag, number of validators, and for each its name, consensus key, member key and
 /// power.
-fn read(bytes: &[u8]) -> Option<Validators> {
+fn decode_validators(bytes: &[u8]) -> Option<Validators> {
     let rest = &mut bytes.strip_prefix(SET_TAG)?;
     let mut validators = Vec::new();
     for _ in 0..u32::from_be_bytes(take(rest)?) {

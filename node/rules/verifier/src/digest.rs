@@ -13,10 +13,10 @@ use sha2::{Digest as _, Sha256};
 
 use self::files::CertifiedFile;
 use crate::{
-    BlockReference, Outcome, Trust, VerifyError,
+    BlockReference, CheckedDecision, Outcome, Trust, VerifyError,
     header::Header,
     json::from_hex,
-    merkle,
+    merkle::{self, TreeHead},
     receipt::{self, Receipt},
     recoveries,
     verdict::{outcome_json, with_recoveries},
@@ -47,7 +47,7 @@ pub struct Digest {
 pub struct Included {
     /// The id of the transaction. `None` when the transaction was refused before its id was checked.
     pub transaction_id: Option<[u8; 32]>,
-    /// The outcome of the transaction.
+    /// Whether the transaction was committed, or why it was refused.
     pub outcome: Outcome,
     /// The height of the block.
     pub height: u64,
@@ -63,7 +63,7 @@ pub struct Included {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct CertifiedDigest {
-    /// The digest.
+    /// The chain, and the size and the root of its tree of blocks.
     pub digest: Digest,
     /// The human-readable name of the chain.
     pub chain: String,
@@ -107,7 +107,7 @@ impl Digest {
 
         // 3. The id of the header leads to the root.
         let path = files::inclusion_path(proof, height, size)?;
-        if root_from(&header, size, &path) != Some(self.root) {
+        if root_from_block(&header, size, &path) != Some(self.root) {
             let wanted = format!(
                 "block {height} of the receipt is not the one that the digest binds, or the proof is wrong"
             );
@@ -127,20 +127,27 @@ impl Digest {
         if chain_id == self.chain_id {
             return Ok(());
         }
-        let theirs = hex::encode(chain_id);
-        let ours = hex::encode(self.chain_id);
-        let wanted = format!("of chain {theirs}, and the digest is of chain {ours}");
+        let actual = hex::encode(chain_id);
+        let expected = hex::encode(self.chain_id);
+        let wanted = format!("of chain {actual}, and the digest is of chain {expected}");
         Err(VerifyError::field(field, wanted))
     }
 
     fn parse(text: &str) -> Option<Self> {
-        let text = text.trim_matches(|it: char| it.is_whitespace() || it == '\u{feff}');
+        let text = text
+            .trim_matches(|character: char| character.is_whitespace() || character == '\u{feff}');
         let (chain_id, rest) = text.strip_prefix(PREFIX)?.split_once(':')?;
         let (size, root) = rest.split_once(':')?;
         let hash = |digits| from_hex(digits)?.try_into().ok();
         // Without a sign or leading zeros, a digest has one spelling.
-        let size = size.parse().ok().filter(|_| !size.starts_with(['0', '+']))?;
-        Some(Self { chain_id: hash(chain_id)?, size, root: hash(root)? })
+        if size.starts_with(['0', '+']) {
+            return None;
+        }
+        Some(Self { chain_id: hash(chain_id)?, size: size.parse().ok()?, root: hash(root)? })
+    }
+
+    fn tree_head(&self) -> TreeHead {
+        TreeHead { size: self.size, root: self.root }
     }
 }
 
@@ -191,7 +198,7 @@ impl Trust {
             return Err(VerifyError::field("digest.digest", wanted));
         }
         let path = files::consistency_path(file.consistency, from, to)?;
-        if !merkle::is_consistent((from, old.root), (to, certified.digest.root), &path) {
+        if !merkle::is_consistent(old.tree_head(), certified.digest.tree_head(), &path) {
             let wanted = format!(
                 "the chain does not extend the old digest: its blocks 1 to {from} are not those that the old digest binds, or the proof is wrong"
             );
@@ -204,17 +211,19 @@ impl Trust {
         let CertifiedFile { digest, header, decision, .. } = file;
         self.check_chain("digest.digest", digest.chain_id)?;
         self.check_header("digest.header", header)?;
-        let (made, signed) = self.check_decision("digest", decision, header)?;
+        let CheckedDecision { change_headers, signers } =
+            self.check_decision("digest", decision, header)?;
         check_root(file)?;
         // This is last, so that only an otherwise valid file asks for a confirmation.
-        let recoveries = recoveries::confirmed((&made, header), ("digest", "changes"), self)?;
+        let recoveries =
+            recoveries::check_confirmed(&change_headers, header, "digest", "changes", self)?;
         Ok(CertifiedDigest {
             digest: *digest,
             chain: self.genesis.name().to_owned(),
             time_ms: header.time_ms,
-            signers: signed.names,
-            signed_power: signed.power,
-            total_power: signed.total_power,
+            signers: signers.names,
+            signed_power: signers.power,
+            total_power: signers.total_power,
             recoveries,
         })
     }
@@ -264,7 +273,7 @@ fn check_root(file: &CertifiedFile) -> Result<(), VerifyError> {
         return Err(VerifyError::field("digest.digest", wanted));
     }
     // The length matters: a shorter path can give the same root of the earlier blocks.
-    let Some(root) = root_from(header, digest.size, path) else {
+    let Some(root) = root_from_block(header, digest.size, path) else {
         return Err(VerifyError::field("digest.path", "has the wrong length for this size"));
     };
     let state_root = Sha256::new()
@@ -284,7 +293,7 @@ fn check_root(file: &CertifiedFile) -> Result<(), VerifyError> {
 }
 
 /// The root over `size` blocks, computed from one block and its path.
-fn root_from(header: &Header, size: u64, path: &[[u8; 32]]) -> Option<[u8; 32]> {
+fn root_from_block(header: &Header, size: u64, path: &[[u8; 32]]) -> Option<[u8; 32]> {
     let index = header.height.checked_sub(1)?;
     merkle::root_from_path(merkle::block_leaf(&header.id), index, size, path)
 }

@@ -34,7 +34,7 @@ pub(crate) struct Validators {
     total_power: u64,
 }
 
-/// A validator.
+/// A validator, as a genesis, a checkpoint or a change names it.
 #[derive(Clone, Debug)]
 pub(crate) struct Validator {
     pub(crate) name: String,
@@ -53,7 +53,8 @@ impl Validator {
 impl Validators {
     /// Validators that the federation has checked, in their order.
     pub(crate) fn new(list: Vec<Validator>) -> Self {
-        let total_power = list.iter().fold(0, |sum: u64, it| sum.saturating_add(it.power));
+        let total_power =
+            list.iter().fold(0, |sum: u64, validator| sum.saturating_add(validator.power));
         Self { list, total_power }
     }
     /// The total voting power.
@@ -72,13 +73,13 @@ impl Genesis {
     /// # Errors
     /// When a field is invalid, or `chain_id` does not match the record.
     pub fn read(text: &[u8]) -> Result<Self, VerifyError> {
-        Self::of(Field::read("genesis", text)?)
+        Self::from_field(Field::read("genesis", text)?)
     }
-    pub(crate) fn of(file: Field) -> Result<Self, VerifyError> {
+    pub(crate) fn from_field(file: Field) -> Result<Self, VerifyError> {
         let names = ["format", "name", "salt", "chain_id", "validators"];
         let [format, name, salt, chain_id, validators] = file.members(names)?;
-        let protocol = format.number::<u16>()?;
-        if !FORMATS.contains(&protocol) {
+        let format_number = format.number::<u16>()?;
+        if !FORMATS.contains(&format_number) {
             return Err(format.wrong("must be 1 to 4, the formats that this version reads"));
         }
         let wanted = "must be 1 to 63 bytes without control characters";
@@ -88,7 +89,8 @@ impl Genesis {
         }
         let validators = read_validators(validators)?;
         let name = text.to_owned();
-        let hash = Sha256::digest(record(protocol, &name, &salt.bytes()?, &validators)).into();
+        let hash =
+            Sha256::digest(encode_record(format_number, &name, &salt.bytes()?, &validators)).into();
         // `chain_id` is optional, for files that are written by hand.
         if let Some(chain_id) = chain_id.optional()
             && chain_id.bytes::<32>()? != hash
@@ -115,10 +117,10 @@ impl Genesis {
 }
 
 pub(crate) fn read_validators(list: Field) -> Result<Validators, VerifyError> {
-    let few = list.wrong("must be 1 to 128 validators");
+    let wrong_count = list.wrong("must be 1 to 128 validators");
     let list = list.list()?;
     if list.is_empty() || list.len() > VALIDATORS_MAX {
-        return Err(few);
+        return Err(wrong_count);
     }
     let mut validators: Vec<Validator> = Vec::new();
     let mut keys = BTreeSet::new();
@@ -127,7 +129,7 @@ pub(crate) fn read_validators(list: Field) -> Result<Validators, VerifyError> {
         let names = ["name", "consensus_key", "member_key", "power"];
         let [name_field, consensus, member, power_field] = field.members(names)?;
         let name = read_name(&name_field)?;
-        if validators.iter().any(|known| known.name == name) {
+        if validators.iter().any(|earlier| earlier.name == name) {
             return Err(name_field.wrong("another validator has this name: names must differ"));
         }
         let consensus_key = read_key(&consensus)?;
@@ -155,9 +157,9 @@ pub(crate) fn read_validators(list: Field) -> Result<Validators, VerifyError> {
 fn read_name(field: &Field) -> Result<String, VerifyError> {
     let wanted = "must be 1 to 63 of a-z, 0-9 and '-', beginning and ending with a letter or digit";
     let name = field.text(wanted)?;
-    let inside = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
+    let is_allowed = |byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
     let is_label = (1..=NAME_BYTES_MAX).contains(&name.len())
-        && name.bytes().all(inside)
+        && name.bytes().all(is_allowed)
         && !name.starts_with('-')
         && !name.ends_with('-');
     if is_label { Ok(name.to_owned()) } else { Err(field.wrong(wanted)) }
@@ -169,19 +171,24 @@ fn read_key(field: &Field) -> Result<[u8; 32], VerifyError> {
     let wanted = "must be a sound ed25519 public key, 32 bytes in base58";
     let text = field.text(wanted)?;
     let mut key = [0; 32];
-    let whole = five8::decode_32(text, &mut key).is_ok();
+    let is_base58 = five8::decode_32(text, &mut key).is_ok();
     let is_sound = CompressedEdwardsY(key)
         .decompress()
         .is_some_and(|point| point.compress().0 == key && !point.is_small_order());
-    if whole && is_sound { Ok(key) } else { Err(field.wrong(wanted)) }
+    if is_base58 && is_sound { Ok(key) } else { Err(field.wrong(wanted)) }
 }
 
 /// The binary record: tag, format, name, salt, number of validators, and each validator, sorted by
 /// name.
-fn record(protocol: u16, name: &str, salt: &[u8; 16], validators: &Validators) -> Vec<u8> {
+fn encode_record(
+    format_number: u16,
+    name: &str,
+    salt: &[u8; 16],
+    validators: &Validators,
+) -> Vec<u8> {
     let length = |length: usize| u32::try_from(length).expect("limits bound names and validators");
     let mut record = TAG.to_vec();
-    record.extend(protocol.to_be_bytes());
+    record.extend(format_number.to_be_bytes());
     record.extend(length(name.len()).to_be_bytes());
     record.extend(name.bytes());
     record.extend(salt);

@@ -6,9 +6,9 @@ use crate::{BlockReference, VerifyError};
 
 /// Domain tag of a header. No other signed or hashed layout begins with it.
 const TAG: &[u8; 14] = b"cairn/header/1";
-/// The same in protocol 2, where a header also names the next validators.
+/// Domain tag of a header in protocol 2, where it also names the next validators.
 const TAG_2: &[u8; 14] = b"cairn/header/2";
-/// The same from protocol 3 on, where it also has a [`Lineage`].
+/// Domain tag of a header from protocol 3 on, where it also has a [`Lineage`].
 const TAG_3: &[u8; 14] = b"cairn/header/3";
 /// The extension in the header of a recovery.
 const RECOVERY: &[u8; 16] = b"cairn/recovery/1";
@@ -39,9 +39,9 @@ pub(crate) struct Header {
 
 /// The hashes by which a header vouches for the part of the chain that a receipt skips.
 pub(crate) struct Lineage {
-    /// Of the validators that vote on the block.
+    /// The hash of the validators that vote on the block.
     pub(crate) voters: [u8; 32],
-    /// Of all recoveries before the block.
+    /// The hash of all recoveries before the block.
     pub(crate) recoveries: [u8; 32],
 }
 
@@ -106,6 +106,7 @@ impl Header {
     }
 }
 
+/// Takes `N` bytes from the front of `rest`.
 pub(crate) fn take<const N: usize>(rest: &mut &[u8]) -> Option<[u8; N]> {
     let (taken, left) = rest.split_first_chunk()?;
     *rest = left;

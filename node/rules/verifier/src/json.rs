@@ -33,7 +33,7 @@ impl Field {
         Self::read_up_to(FILE_BYTES_MAX, name, text)
     }
 
-    /// The same with another limit.
+    /// Like [`Self::read`], with another limit on the size.
     pub(crate) fn read_up_to(
         bytes_max: usize,
         name: &'static str,
@@ -71,19 +71,20 @@ impl Field {
             return Err(VerifyError::field(&self.path, wanted));
         }
         Ok(names.map(|name| {
-            let at = members.iter().position(|(known, _)| known == name);
-            let value = at.map(|at| members.swap_remove(at).1);
+            let index = members.iter().position(|(key, _)| key == name);
+            let value = index.map(|index| members.swap_remove(index)).map(|(_, value)| value);
             Self { path: format!("{}.{name}", self.path), value }
         }))
     }
 
     /// Whether this is an object with a field of this name.
     pub(crate) fn has(&self, name: &str) -> bool {
-        matches!(&self.value, Some(JsonValue::Object(all)) if all.iter().any(|it| it.0 == name))
+        let Some(JsonValue::Object(members)) = &self.value else { return false };
+        members.iter().any(|(key, _)| key == name)
     }
 
-    /// The same value with another path.
-    pub(crate) fn named(self, path: &str) -> Self {
+    /// Replaces the path that errors name.
+    pub(crate) fn with_path(self, path: &str) -> Self {
         Self { path: path.to_owned(), ..self }
     }
 
@@ -97,11 +98,11 @@ impl Field {
         let Some(JsonValue::List(elements)) = self.value else {
             return Err(self.wrong("must be a list"));
         };
-        let path = |at| format!("{}[{at}]", self.path);
-        let fields = (0..).zip(elements);
-        Ok(fields
-            .map(|(at, value): (u32, _)| Self { path: path(at), value: Some(value) })
-            .collect())
+        let field = |(index, value): (usize, JsonValue)| Self {
+            path: format!("{}[{index}]", self.path),
+            value: Some(value),
+        };
+        Ok(elements.into_iter().enumerate().map(field).collect())
     }
 
     /// Whether this is an object.
@@ -120,14 +121,15 @@ impl Field {
 
     /// An integer that fits into `T`.
     pub(crate) fn number<T: TryFrom<u64>>(&self) -> Result<T, VerifyError> {
-        let number =
-            if let Some(JsonValue::Number(number)) = self.value { Some(number) } else { None };
-        number.and_then(|number| T::try_from(number).ok()).ok_or_else(|| {
-            let bits = 8 * size_of::<T>();
-            self.wrong(&format!(
-                "must be a whole number of {bits} bits, written without fraction or exponent"
-            ))
-        })
+        if let Some(JsonValue::Number(number)) = self.value
+            && let Ok(number) = T::try_from(number)
+        {
+            return Ok(number);
+        }
+        let bits = 8 * size_of::<T>();
+        Err(self.wrong(&format!(
+            "must be a whole number of {bits} bits, written without fraction or exponent"
+        )))
     }
 
     /// Any number of bytes, written as lowercase hexadecimal digits.
@@ -152,8 +154,10 @@ impl Field {
 /// Decodes lowercase hexadecimal digits. Capitals are rejected, so that every value has one
 /// spelling.
 pub(crate) fn from_hex(digits: &str) -> Option<Vec<u8>> {
-    let lower = digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
-    lower.then(|| hex::decode(digits).ok()).flatten()
+    if !digits.bytes().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f')) {
+        return None;
+    }
+    hex::decode(digits).ok()
 }
 
 impl<'de> Deserialize<'de> for JsonValue {
@@ -206,7 +210,7 @@ impl<'de> Visitor<'de> for JsonVisitor {
                     "an object of more than {MEMBERS_MAX} fields"
                 )));
             }
-            if members.iter().any(|(known, _)| *known == name) {
+            if members.iter().any(|(key, _)| *key == name) {
                 let shown: String = name.chars().take(40).collect();
                 return Err(A::Error::custom(format!("the field {shown:?} is there twice")));
             }

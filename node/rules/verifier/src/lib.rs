@@ -118,14 +118,16 @@ impl Trust {
         receipt.check_path(&header)?;
 
         // 4. Trusted validators with more than two thirds of the voting power signed the header.
-        let (made, signed) = self.check_decision("receipt", &receipt.decision, &header)?;
+        let CheckedDecision { change_headers, signers } =
+            self.check_decision("receipt", &receipt.decision, &header)?;
 
         // 5. The transaction's id counts only when the federation has checked it.
         let transaction_id = receipt::checked_id(&receipt.transaction, &receipt.outcome)?;
 
         // 6. The trust file names the recoveries on the way. This is last, so that only an otherwise
         // valid receipt asks for a confirmation.
-        let recoveries = recoveries::confirmed((&made, &header), ("receipt", "changes"), self)?;
+        let recoveries =
+            recoveries::check_confirmed(&change_headers, &header, "receipt", "changes", self)?;
         Ok(Proven {
             chain: self.genesis.name().to_owned(),
             chain_id: self.genesis.chain_id(),
@@ -135,9 +137,9 @@ impl Trust {
             index: receipt.index,
             block_id: header.id,
             time_ms: header.time_ms,
-            signers: signed.names,
-            signed_power: signed.power,
-            total_power: signed.total_power,
+            signers: signers.names,
+            signed_power: signers.power,
+            total_power: signers.total_power,
             recoveries,
         })
     }
@@ -146,33 +148,41 @@ impl Trust {
         if chain_id == self.genesis.chain_id() {
             return Ok(());
         }
-        let theirs = hex::encode(chain_id);
-        let ours = hex::encode(self.genesis.chain_id());
+        let actual = hex::encode(chain_id);
+        let expected = hex::encode(self.genesis.chain_id());
         let wanted = format!(
-            "of chain {theirs}, and the genesis is of chain {ours}: take the genesis of that chain"
+            "of chain {actual}, and the genesis is of chain {expected}: take the genesis of that chain"
         );
         Err(VerifyError::field(field, wanted))
     }
 
     fn check_header(&self, field: &str, header: &Header) -> Result<(), VerifyError> {
         self.check_chain(field, header.chain_id)?;
-        self.contradicts(header.reference()).map_or(Ok(()), |named| {
-            let wanted = format!("the trust file names another block at this height: {named}");
-            Err(VerifyError::field(field, wanted))
-        })
+        let Some(named) = self.conflicting_block(header.reference()) else { return Ok(()) };
+        let wanted = format!("the trust file names another block at this height: {named}");
+        Err(VerifyError::field(field, wanted))
     }
 
-    /// Returns the headers of the changes, and the signers of `header`.
+    /// Checks that trusted validators have decided `header`. `file` is the first part of the paths in errors.
     fn check_decision(
         &self,
         file: &str,
         decision: &Decision,
         header: &Header,
-    ) -> Result<(Vec<Header>, Signers), VerifyError> {
+    ) -> Result<CheckedDecision, VerifyError> {
         let path = format!("{file}.changes");
-        let made = changes::headers(&decision.changes, &path, header.chain_id, header.height)?;
-        let signed = changes::signers(decision, (&made, header), file, self)
-            .map_err(|error| self.explain(error, file, header.height))?;
-        Ok((made, signed))
+        let change_headers =
+            changes::read_headers(&decision.changes, &path, header.chain_id, header.height)?;
+        let signers = changes::check_signers(decision, &change_headers, header, file, self)
+            .map_err(|error| self.add_checkpoint_hint(error, file, header.height))?;
+        Ok(CheckedDecision { change_headers, signers })
     }
+}
+
+/// The result of [`Trust::check_decision`].
+struct CheckedDecision {
+    /// The headers of the changes before the decided block.
+    change_headers: Vec<Header>,
+    /// The signers of the decided block.
+    signers: Signers,
 }

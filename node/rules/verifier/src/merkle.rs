@@ -9,46 +9,61 @@ use crate::Outcome;
 const LEAF_PREFIX: u8 = 0;
 /// Prefix of the two children of an inner node (RFC 6962 §2.1).
 const NODE_PREFIX: u8 = 1;
-/// Domain tags of a transaction's leaf, in protocol 1 and from protocol 2 on.
+/// Domain tag of a transaction's leaf in protocol 1.
 const TAG: &[u8] = b"cairn/leaf/1";
+/// Domain tag of a transaction's leaf from protocol 2 on.
 const TAG_2: &[u8] = b"cairn/leaf/2";
 /// Domain tag of a leaf that also commits to what an erasure keeps.
 const TAG_3: &[u8] = b"cairn/leaf/3";
+
+/// The number of leaves of a tree, and its root.
+#[derive(Clone, Copy, PartialEq)]
+pub(crate) struct TreeHead {
+    pub(crate) size: u64,
+    pub(crate) root: [u8; 32],
+}
 
 /// The leaf hash of a transaction in protocol 1: prefix, tag, index, the transaction with its length
 /// (u32), outcome.
 pub(crate) fn leaf(index: u32, transaction: &[u8], outcome: &Outcome) -> [u8; 32] {
     let leaf = Sha256::new().chain_update([LEAF_PREFIX]).chain_update(TAG);
     let leaf = leaf.chain_update(index.to_be_bytes());
-    finish(leaf.chain_update(length(transaction)).chain_update(transaction), outcome)
+    finish(leaf.chain_update(length_prefix(transaction)).chain_update(transaction), outcome)
 }
 
 /// The leaf hash from protocol 2 on: prefix, tag, index, the hashes of the parts, outcome.
 pub(crate) fn leaf_of_parts(
     index: u32,
     rest: &[u8],
-    (data_hash, kept_hash): (&[u8; 32], Option<&[u8; 32]>),
+    data_hash: &[u8; 32],
+    kept_hash: Option<&[u8; 32]>,
     outcome: &Outcome,
 ) -> [u8; 32] {
-    let (tag, kept_hash) = kept_hash.map_or((TAG_2, &[][..]), |hash| (TAG_3, hash));
-    let leaf = Sha256::new().chain_update([LEAF_PREFIX]).chain_update(tag);
-    let leaf = leaf.chain_update(index.to_be_bytes()).chain_update(Sha256::digest(rest));
-    finish(leaf.chain_update(data_hash).chain_update(kept_hash), outcome)
+    let mut leaf = Sha256::new().chain_update([LEAF_PREFIX]);
+    leaf.update(if kept_hash.is_some() { TAG_3 } else { TAG_2 });
+    leaf.update(index.to_be_bytes());
+    leaf.update(Sha256::digest(rest));
+    leaf.update(data_hash);
+    if let Some(kept_hash) = kept_hash {
+        leaf.update(kept_hash);
+    }
+    finish(leaf, outcome)
 }
 
+/// Appends the outcome, with which every leaf ends.
 fn finish(leaf: Sha256, outcome: &Outcome) -> [u8; 32] {
     let leaf = match outcome {
         Outcome::Committed => leaf.chain_update([0]),
         Outcome::Refused { number, text } => leaf
             .chain_update([1])
             .chain_update(number.to_be_bytes())
-            .chain_update(length(text.as_bytes()))
+            .chain_update(length_prefix(text.as_bytes()))
             .chain_update(text),
     };
     leaf.finalize().into()
 }
 
-pub(crate) fn length(bytes: &[u8]) -> [u8; 4] {
+pub(crate) fn length_prefix(bytes: &[u8]) -> [u8; 4] {
     u32::try_from(bytes.len()).expect("files are far below 4 GiB").to_be_bytes()
 }
 
@@ -63,18 +78,19 @@ pub(crate) fn root_from_path(
     if index >= count {
         return None;
     }
-    let mut at = index;
+    // The index of the current node on its level, and that of the last node there.
+    let mut position = index;
     let mut last = count - 1;
     let mut hash = leaf;
     let mut siblings = path.iter();
     while last > 0 {
-        if at % 2 == 1 {
+        if position % 2 == 1 {
             hash = node(siblings.next()?, &hash);
-        } else if at < last {
+        } else if position < last {
             hash = node(&hash, siblings.next()?);
         }
         // Otherwise this is an unpaired last node, which moves up unchanged.
-        at /= 2;
+        position /= 2;
         last /= 2;
     }
     siblings.next().is_none().then_some(hash)
@@ -92,36 +108,33 @@ pub(crate) fn root_before_last(path: &[[u8; 32]]) -> [u8; 32] {
     root.unwrap_or_else(|| Sha256::digest(b"").into())
 }
 
-/// Whether the `new` tree begins with the leaves of the `old` one (RFC 9162 §2.1.4.2). Each is a
-/// number of leaves and a root.
-pub(crate) fn is_consistent(
-    (old_count, old_root): (u64, [u8; 32]),
-    (new_count, new_root): (u64, [u8; 32]),
-    path: &[[u8; 32]],
-) -> bool {
-    if old_count == 0 || old_count >= new_count {
-        return old_count == new_count && old_root == new_root && path.is_empty();
+/// Whether the `new` tree begins with the leaves of the `old` one (RFC 9162 §2.1.4.2).
+pub(crate) fn is_consistent(old: TreeHead, new: TreeHead, path: &[[u8; 32]]) -> bool {
+    if old.size == 0 || old.size >= new.size {
+        return old == new && path.is_empty();
     }
     // Begin at the last complete subtree of the old tree. The path omits it if it is the whole tree.
-    let level = old_count.trailing_zeros();
-    let mut at = (old_count - 1) >> level;
-    let mut last = (new_count - 1) >> level;
-    let mut hashes = (at == 0).then_some(&old_root).into_iter().chain(path);
-    let Some(&first) = hashes.next() else { return false };
-    let mut old = first;
-    let mut new = first;
+    let level = old.size.trailing_zeros();
+    let mut position = (old.size - 1) >> level;
+    let mut last = (new.size - 1) >> level;
+    let mut hashes = path.iter();
+    let first = if position == 0 { Some(&old.root) } else { hashes.next() };
+    let Some(&first) = first else { return false };
+    let mut old_hash = first;
+    let mut new_hash = first;
     while last > 0 {
-        if at % 2 == 1 {
+        if position % 2 == 1 {
             let Some(left) = hashes.next() else { return false };
-            (old, new) = (node(left, &old), node(left, &new));
-        } else if at < last {
+            old_hash = node(left, &old_hash);
+            new_hash = node(left, &new_hash);
+        } else if position < last {
             let Some(right) = hashes.next() else { return false };
-            new = node(&new, right);
+            new_hash = node(&new_hash, right);
         }
-        at /= 2;
+        position /= 2;
         last /= 2;
     }
-    hashes.next().is_none() && old == old_root && new == new_root
+    hashes.next().is_none() && old_hash == old.root && new_hash == new.root
 }
 
 fn node(left: &[u8; 32], right: &[u8; 32]) -> [u8; 32] {
@@ -195,12 +208,13 @@ mod tests {
     fn a_tree_is_consistent_without_a_path_only_with_itself() {
         let root = [7; 32];
         let other = [8; 32];
-        assert!(is_consistent((3, root), (3, root), &[]));
-        assert!(!is_consistent((3, root), (3, root), &[root]));
-        assert!(!is_consistent((3, root), (3, other), &[]));
+        let head = |size, root| TreeHead { size, root };
+        assert!(is_consistent(head(3, root), head(3, root), &[]));
+        assert!(!is_consistent(head(3, root), head(3, root), &[root]));
+        assert!(!is_consistent(head(3, root), head(3, other), &[]));
         for (old, new) in [(0, 1), (1, 2), (3, 4), (4, 3), (1, u64::MAX), (u64::MAX - 1, u64::MAX)]
         {
-            assert!(!is_consistent((old, root), (new, root), &[]), "{old} to {new}");
+            assert!(!is_consistent(head(old, root), head(new, root), &[]), "{old} to {new}");
         }
     }
 

@@ -7,7 +7,7 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     Outcome, VerifyError,
-    merkle::{self, length},
+    merkle::{self, length_prefix},
     receipt::Receipt,
 };
 
@@ -17,7 +17,7 @@ pub(crate) fn leaf(receipt: &Receipt) -> Result<[u8; 32], VerifyError> {
     if *format == 1 {
         return Ok(merkle::leaf(*index, transaction, outcome));
     }
-    let Parts { rest, data } = Parts::of(transaction, outcome);
+    let Parts { rest, data } = Parts::split(transaction, outcome);
     let hash = match data_hash {
         None => Sha256::digest(data).into(),
         // Otherwise the receipt could show data that nobody has signed.
@@ -27,10 +27,10 @@ pub(crate) fn leaf(receipt: &Receipt) -> Result<[u8; 32], VerifyError> {
         }
         Some(hash) => *hash,
     };
-    Ok(merkle::leaf_of_parts(*index, &rest, (&hash, receipt.kept_hash.as_ref()), outcome))
+    Ok(merkle::leaf_of_parts(*index, &rest, &hash, receipt.kept_hash.as_ref(), outcome))
 }
 
-/// The same receipt with a hash in place of the free-form data. It proves the same, apart from that
+/// Replaces the free-form data in a receipt by its hash. The result proves all that the receipt does, apart from that
 /// data. Of a refused transaction nothing is left but the reason.
 ///
 /// Unless the transaction has salt, data that can be guessed, such as a date of birth, can be found by trying.
@@ -38,16 +38,16 @@ pub(crate) fn leaf(receipt: &Receipt) -> Result<[u8; 32], VerifyError> {
 /// # Errors
 /// When the receipt cannot be read, or has format 1, which does not allow this.
 pub fn without_data(receipt: &[u8]) -> Result<String, VerifyError> {
-    let read = Receipt::read(receipt)?;
-    if read.format == 1 {
+    let parsed = Receipt::read(receipt)?;
+    if parsed.format == 1 {
         let wanted = "is 1, in which a receipt needs the whole transaction: chains of protocol 2 and later allow this";
         return Err(VerifyError::field("receipt.format", wanted));
     }
     let text = receipt.strip_prefix(b"\xef\xbb\xbf").unwrap_or(receipt);
     let mut file: serde_json::Map<String, serde_json::Value> = serde_json::from_slice(text)
         .map_err(|error| VerifyError::Syntax { file: "receipt", why: error.to_string() })?;
-    if read.data_hash.is_none() {
-        let Parts { rest, data } = Parts::of(&read.transaction, &read.outcome);
+    if parsed.data_hash.is_none() {
+        let Parts { rest, data } = Parts::split(&parsed.transaction, &parsed.outcome);
         file.insert("transaction".to_owned(), String::from_utf8_lossy(&rest).into());
         file.insert("encoding".to_owned(), "text".into());
         file.insert("data_hash".to_owned(), hex::encode(Sha256::digest(data)).into());
@@ -65,22 +65,24 @@ struct Parts {
 }
 
 impl Parts {
-    fn of(transaction: &[u8], outcome: &Outcome) -> Self {
+    fn split(transaction: &[u8], outcome: &Outcome) -> Self {
         if *outcome != Outcome::Committed {
             return Self { rest: Vec::new(), data: transaction.to_vec() };
         }
         let FreeForm { asset, metadata } = serde_json::from_slice(transaction).unwrap_or_default();
         let values = [asset.data, metadata].map(|Member(value)| value.unwrap_or_default());
-        let data = values.map(|value| [&length(value.as_bytes()), value.as_bytes()].concat());
-        let start = transaction.as_ptr().addr();
-        let mut places = values.map(|value| (value.as_ptr().addr().wrapping_sub(start), value));
-        places.sort_unstable_by_key(|(at, _)| *at);
+        let data =
+            values.map(|value| [&length_prefix(value.as_bytes()), value.as_bytes()].concat());
+        // A value that is present is a slice of the transaction, so its address gives its offset.
+        let mut in_text_order = values;
+        in_text_order.sort_unstable_by_key(|value| value.as_ptr().addr());
         let mut rest = Vec::new();
         let mut from = 0;
-        for (at, value) in places.into_iter().filter(|(_, value)| !value.is_empty()) {
-            rest.extend_from_slice(&transaction[from..at]);
+        for value in in_text_order.into_iter().filter(|value| !value.is_empty()) {
+            let offset = value.as_ptr().addr() - transaction.as_ptr().addr();
+            rest.extend_from_slice(&transaction[from..offset]);
             rest.extend_from_slice(b"null");
-            from = at + value.len();
+            from = offset + value.len();
         }
         rest.extend_from_slice(&transaction[from..]);
         Self { rest, data: data.concat() }
@@ -102,7 +104,7 @@ struct Asset<'a> {
     data: Member<'a>,
 }
 
-/// A value as it was written; `None` if the member is missing. An `Option` would make that of `null`.
+/// A value as it was written; `None` if the member is missing. A plain `Option` would be `None` for `null` too.
 #[derive(Default)]
 struct Member<'a>(Option<&'a str>);
 

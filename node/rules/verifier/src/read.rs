@@ -53,17 +53,17 @@ impl Trust {
 
         // 2. The blocks lead from the trust file to the validators after the latest block.
         self.check_latest(claim)?;
-        let validators = changes::follow((&file.blocks, &file.headers), "read.blocks", self)?;
+        let validators = changes::follow(&file.blocks, &file.headers, "read.blocks", self)?;
 
         // 3. More than a third of their power signed the claim.
         let message = claim.sign_bytes();
         let signed_power =
-            check_signed(("read.signatures", signatures), &validators, 1, |()| message.clone())?;
+            check_signed("read.signatures", signatures, &validators, 1, |()| message.clone())?;
 
         // 4. More than two thirds had no later block at the time.
-        let sign_bytes = |it: &Confirmation| it.sign_bytes(&claim.chain_id);
+        let sign_bytes = |confirmation: &Confirmation| confirmation.sign_bytes(&claim.chain_id);
         if !planted!(TimeUnconfirmed) {
-            check_signed(("read.confirmations", confirmations), &validators, 2, sign_bytes)?;
+            check_signed("read.confirmations", confirmations, &validators, 2, sign_bytes)?;
         }
         if !planted!(AnyConfirmation) {
             check_covered(&file)?;
@@ -80,19 +80,18 @@ impl Trust {
         }
         Ok(ProvenRead {
             chain: self.genesis.name().to_owned(),
-            next_cursor: claim.result.as_deref().map_or(Ok(None), next_cursor)?,
-            signers: signatures.iter().map(|it| it.validator.clone()).collect(),
+            next_cursor: read_next_cursor(claim)?,
+            signers: signatures.iter().map(|signature| signature.validator.clone()).collect(),
             signed_power,
             total_power: validators.total_power(),
             claim: file.claim,
         })
     }
 
-    /// Validators that the trust file knows to be replaced must not sign.
-    fn check_latest(
-        &self,
-        ReadClaim { chain_id, latest, .. }: &ReadClaim,
-    ) -> Result<(), VerifyError> {
+    /// Checks that the read is of this chain, and not from before a block that the trust file names. Validators that the
+    /// trust file knows to be replaced must not sign.
+    fn check_latest(&self, claim: &ReadClaim) -> Result<(), VerifyError> {
+        let ReadClaim { chain_id, latest, .. } = claim;
         if *chain_id != self.genesis.chain_id() {
             let wanted = "of another chain than the genesis: take the genesis of that chain";
             return Err(VerifyError::field("read.chain_id", wanted));
@@ -101,7 +100,10 @@ impl Trust {
         for (field, named) in
             [("trust.checkpoint", self.checkpoint()), ("trust.recoveries", recovery)]
         {
-            if let Some(named) = named.filter(|it| it.height >= latest.height && it != latest) {
+            if let Some(named) = named
+                && named.height >= latest.height
+                && named != *latest
+            {
                 let wanted =
                     format!("the read is of block {latest}, which does not follow {named}");
                 return Err(VerifyError::field(field, wanted));
@@ -112,7 +114,8 @@ impl Trust {
 
     fn check_recoveries(&self, file: &ReadFile) -> Result<(), VerifyError> {
         let Some((last, before)) = file.headers.split_last() else { return Ok(()) };
-        recoveries::confirmed((before, last), ("read", "blocks"), self).map(drop)
+        recoveries::check_confirmed(before, last, "read", "blocks", self)?;
+        Ok(())
     }
 }
 
@@ -124,10 +127,11 @@ impl ProvenRead {
 
     /// Whether this is the page after another one of the same list.
     pub fn continues(&self, before: &Self) -> bool {
-        let list = |it: &Self| (it.claim.question.without(&["cursor", "limit"]), it.claim.height);
+        let list = |page: &Self| page.claim.question.without(&["cursor", "limit"]);
         !self.is_first_page()
             && self.claim.question.parameter("cursor") == before.next_cursor.as_deref()
             && list(self) == list(before)
+            && self.claim.height == before.claim.height
     }
 
     /// The result as JSON, with `"valid": true`.
@@ -153,30 +157,36 @@ impl ProvenRead {
 
 /// As [`crate::verdict`], for a certified read and the JSON of [`Expected::read`].
 pub fn read_verdict(read: &[u8], trust: &[u8], expected: &[u8]) -> String {
-    let answer = Trust::read(trust).and_then(|it| it.verify_read(read, &Expected::read(expected)?));
-    answer.map_or_else(|invalid| invalid.to_json(), |proven| proven.to_json()).to_string()
+    let result =
+        Trust::read(trust).and_then(|trust| trust.verify_read(read, &Expected::read(expected)?));
+    match result {
+        Ok(proven) => proven.to_json().to_string(),
+        Err(error) => error.to_json().to_string(),
+    }
 }
 
-/// Checks that validators with more than so many thirds of the power signed. Returns their power.
+/// Checks that validators with more than so many thirds of the power signed. Returns their power. `path` names `list`
+/// in errors.
 fn check_signed<T>(
-    (path, list): (&str, &[SignedBy<T>]),
+    path: &str,
+    list: &[SignedBy<T>],
     validators: &Validators,
     thirds: u128,
     sign_bytes: impl Fn(&T) -> Vec<u8>,
 ) -> Result<u64, VerifyError> {
     let mut remaining = validators.list.iter();
     let mut have = 0_u64;
-    for (at, SignedBy { validator, statement, signature }) in list.iter().enumerate() {
+    for (index, SignedBy { validator, statement, signature }) in list.iter().enumerate() {
         // The search consumes the iterator, so no signer counts twice.
-        let Some(known) = remaining.find(|it| it.name == *validator) else {
+        let Some(signer) = remaining.find(|candidate| candidate.name == *validator) else {
             let wanted = "signers must be validators after the block, in their order and each once";
-            return Err(VerifyError::field(&format!("{path}[{at}].validator"), wanted));
+            return Err(VerifyError::field(&format!("{path}[{index}].validator"), wanted));
         };
-        if !certificate::holds(&known.consensus_key, &sign_bytes(statement), signature) {
+        if !certificate::holds(&signer.consensus_key, &sign_bytes(statement), signature) {
             let wanted = format!("{validator} has not signed this");
-            return Err(VerifyError::field(&format!("{path}[{at}].signature"), wanted));
+            return Err(VerifyError::field(&format!("{path}[{index}].signature"), wanted));
         }
-        have = have.saturating_add(known.power);
+        have = have.saturating_add(signer.power);
     }
     let total = validators.total_power();
     if u128::from(have) * 3 <= u128::from(total) * thirds {
@@ -187,19 +197,25 @@ fn check_signed<T>(
     Ok(have)
 }
 
+/// Checks that each confirmation supports the height and the time of the claim.
 fn check_covered(ReadFile { claim, confirmations, .. }: &ReadFile) -> Result<(), VerifyError> {
-    let covers = |it: Confirmation| it.covers(claim.latest.height, claim.time_ms);
-    confirmations.iter().position(|it| !covers(it.statement)).map_or(Ok(()), |at| {
-        let wanted = "it has a later block or an earlier time than the read";
-        Err(VerifyError::field(&format!("read.confirmations[{at}]"), wanted))
-    })
+    for (index, confirmation) in confirmations.iter().enumerate() {
+        if !confirmation.statement.covers(claim.latest.height, claim.time_ms) {
+            let wanted = "it has a later block or an earlier time than the read";
+            return Err(VerifyError::field(&format!("read.confirmations[{index}]"), wanted));
+        }
+    }
+    Ok(())
 }
 
-fn next_cursor(result: &str) -> Result<Option<String>, VerifyError> {
+fn read_next_cursor(claim: &ReadClaim) -> Result<Option<String>, VerifyError> {
     #[derive(serde::Deserialize)]
     struct Page {
         next_cursor: Option<String>,
     }
-    let page = serde_json::from_str::<Page>(result);
-    page.map(|it| it.next_cursor).map_err(|_| VerifyError::field("read.result", "must be JSON"))
+    let Some(result) = &claim.result else { return Ok(None) };
+    match serde_json::from_str::<Page>(result) {
+        Ok(page) => Ok(page.next_cursor),
+        Err(_) => Err(VerifyError::field("read.result", "must be JSON")),
+    }
 }

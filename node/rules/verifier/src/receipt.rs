@@ -14,7 +14,7 @@ use crate::{
 const FORMATS: std::ops::RangeInclusive<u16> = 1..=3;
 /// Maximum size of a transaction, in bytes.
 const TRANSACTION_BYTES_MAX: usize = 64 * 1024;
-/// Without its data it can be longer: `null` takes the place of `{}`.
+/// Maximum size of a transaction without its data. It can be longer than with them: `null` takes the place of `{}`.
 const REST_BYTES_MAX: usize = TRANSACTION_BYTES_MAX + 2;
 /// Maximum length of the text of a refusal, in bytes.
 const REFUSAL_BYTES_MAX: usize = 512;
@@ -82,34 +82,38 @@ impl Receipt {
             "voters",
             "changes",
         ])?;
-        let number = format.number::<u16>()?;
-        if !FORMATS.contains(&number) {
+        let version = format.number::<u16>()?;
+        if !FORMATS.contains(&version) {
             return Err(format.wrong("must be 1, 2 or 3, the formats that this version reads"));
         }
-        let changes = match (number, changes.optional()) {
-            (1, Some(changes)) => return Err(changes.wrong("format 1 lacks this field")),
-            (_, None) => Vec::new(),
-            (_, Some(changes)) => {
+        let changes = match changes.optional() {
+            Some(changes) if version == 1 => return Err(changes.wrong("format 1 lacks this field")),
+            Some(changes) => {
                 changes.list()?.into_iter().map(read_change).collect::<Result<_, _>>()?
             }
+            None => Vec::new(),
         };
         let data_hash = data_hash.optional();
-        if let Some(data_hash) = data_hash.as_ref().filter(|_| number == 1) {
+        if version == 1
+            && let Some(data_hash) = &data_hash
+        {
             return Err(data_hash.wrong("format 1 lacks this field"));
         }
         let kept_hash = kept_hash.optional();
-        if let Some(kept_hash) = kept_hash.as_ref().filter(|_| number < 3) {
+        if version < 3
+            && let Some(kept_hash) = &kept_hash
+        {
             return Err(kept_hash.wrong("only format 3 has this field"));
         }
-        let voters = match number {
-            3 => Some(voters.digits()?),
-            _ => match voters.optional() {
-                Some(voters) => return Err(voters.wrong("only format 3 has this field")),
-                None => None,
-            },
+        let voters = if version == 3 {
+            Some(voters.digits()?)
+        } else if let Some(voters) = voters.optional() {
+            return Err(voters.wrong("only format 3 has this field"));
+        } else {
+            None
         };
         Ok(Self {
-            format: number,
+            format: version,
             chain_id: chain_id.bytes()?,
             transaction: read_transaction(&transaction, &encoding, data_hash.is_some())?,
             data_hash: data_hash.as_ref().map(Field::bytes).transpose()?,
@@ -160,22 +164,24 @@ pub(crate) fn read_change(change: Field) -> Result<Change, VerifyError> {
 fn read_transaction(
     transaction: &Field,
     encoding: &Field,
-    is_rest: bool,
+    lacks_data: bool,
 ) -> Result<Vec<u8>, VerifyError> {
     let text = transaction.text("must be the transaction as it was received, as text")?;
     let bytes = match encoding.text("must be `text` or `hex`")? {
         "text" => text.as_bytes().to_vec(),
-        "hex" => from_hex(text).ok_or_else(|| {
-            transaction.wrong("must be lowercase hexadecimal digits, because `encoding` is `hex`")
-        })?,
+        "hex" => {
+            let wanted = "must be lowercase hexadecimal digits, because `encoding` is `hex`";
+            let bytes = from_hex(text).ok_or_else(|| transaction.wrong(wanted))?;
+            // Hexadecimal digits are only for bytes that are not UTF-8, so that a transaction has one spelling.
+            if std::str::from_utf8(&bytes).is_ok() {
+                return Err(encoding.wrong("must be `text`, because the transaction is UTF-8"));
+            }
+            bytes
+        }
         _ => return Err(encoding.wrong("must be `text` or `hex`")),
     };
-    // Hexadecimal digits are only for bytes that are not UTF-8, so that a transaction has one
-    // spelling.
-    if encoding.text("")? == "hex" && std::str::from_utf8(&bytes).is_ok() {
-        return Err(encoding.wrong("must be `text`, because the transaction is UTF-8"));
-    }
-    if bytes.len() > if is_rest { REST_BYTES_MAX } else { TRANSACTION_BYTES_MAX } {
+    let bytes_max = if lacks_data { REST_BYTES_MAX } else { TRANSACTION_BYTES_MAX };
+    if bytes.len() > bytes_max {
         return Err(transaction.wrong("must have at most 65536 bytes"));
     }
     Ok(bytes)
@@ -200,14 +206,14 @@ fn read_outcome(outcome: Field) -> Result<Outcome, VerifyError> {
 }
 
 pub(crate) fn read_certificate(certificate: Field) -> Result<Certificate, VerifyError> {
-    let [round, signatures] = certificate.members(["round", "signatures"])?;
-    let mut read = Vec::new();
-    for signature in signatures.list()? {
-        let [validator, signature] = signature.members(["validator", "signature"])?;
+    let [round, list] = certificate.members(["round", "signatures"])?;
+    let mut signatures = Vec::new();
+    for entry in list.list()? {
+        let [validator, signature] = entry.members(["validator", "signature"])?;
         let validator = validator.text("must be the name of a validator")?.to_owned();
-        read.push(Signature { validator, bytes: signature.bytes()? });
+        signatures.push(Signature { validator, bytes: signature.bytes()? });
     }
-    Ok(Certificate { round: round.number()?, signatures: read })
+    Ok(Certificate { round: round.number()?, signatures })
 }
 
 /// The transaction's id, if the federation has checked that it is the hash of the transaction. That
@@ -217,13 +223,14 @@ pub(crate) fn checked_id(
     transaction: &[u8],
     outcome: &Outcome,
 ) -> Result<Option<[u8; 32]>, VerifyError> {
-    match (written_id(transaction), outcome) {
-        (Some(id), Outcome::Committed) => Ok(Some(id)),
-        (None, Outcome::Committed) => {
+    let id = written_id(transaction);
+    match outcome {
+        Outcome::Committed if id.is_none() => {
             let wanted = "it is committed, but has no id that this version can read";
             Err(VerifyError::field("receipt.transaction", wanted))
         }
-        (id, Outcome::Refused { number, .. }) => Ok(id.filter(|_| *number >= ID_CHECKED_FROM)),
+        Outcome::Refused { number, .. } if *number < ID_CHECKED_FROM => Ok(None),
+        Outcome::Committed | Outcome::Refused { .. } => Ok(id),
     }
 }
 
@@ -232,7 +239,10 @@ fn written_id(transaction: &[u8]) -> Option<[u8; 32]> {
     struct WithId {
         id: String,
     }
-    let object = transaction.trim_ascii_start().starts_with(b"{");
-    let WithId { id } = object.then(|| serde_json::from_slice(transaction).ok()).flatten()?;
+    // serde would read a struct from an array too.
+    if !transaction.trim_ascii_start().starts_with(b"{") {
+        return None;
+    }
+    let WithId { id } = serde_json::from_slice(transaction).ok()?;
     from_hex(&id)?.try_into().ok()
 }

@@ -8,63 +8,71 @@ use crate::{BlockReference, Trust, VerifyError, header::Header};
 /// Domain tag of the list of recoveries.
 const TAG: &[u8] = b"cairn/recoveries/1";
 
+/// The path in errors that the trust file may cause.
 const FIELD: &str = "trust.recoveries";
 
-/// The recoveries up to the block of a file, oldest first. `made` are the headers of its changes.
-/// Errors have the name of the `file`, and of its `list` of changes.
+/// Returns the recoveries up to `header`, oldest first. `change_headers` are the headers of the changes before it.
+/// Errors have the name of the `file`, and of its member `list` with those changes.
 ///
 /// # Errors
-/// When they are not exactly those that the trust file names up to that height.
-pub(crate) fn confirmed(
-    (made, header): (&[Header], &Header),
-    (file, list): (&str, &str),
+/// When the recoveries are not exactly those that the trust file names up to that height.
+pub(crate) fn check_confirmed(
+    change_headers: &[Header],
+    header: &Header,
+    file: &str,
+    list: &str,
     trust: &Trust,
 ) -> Result<Vec<BlockReference>, VerifyError> {
-    let named: Vec<_> =
-        trust.recoveries.iter().copied().filter(|it| it.height <= header.height).collect();
-    // A receipt need not show the part of the chain before the checkpoint.
-    let from = trust.checkpoint().map_or(0, |block| block.height);
-    let shown = made.iter().chain([header]).filter(|it| it.is_recovery).map(Header::reference);
-    let mut passed: Vec<_> =
-        named.iter().copied().filter(|it| it.height <= from).chain(shown).collect();
+    let mut named = trust.recoveries.clone();
+    named.retain(|recovery| recovery.height <= header.height);
+    // The chain of the file has passed the recoveries that the file shows. A file need not show the part of the chain
+    // before the checkpoint, so the recoveries there count as passed too.
+    let mut passed = named.clone();
+    passed.retain(|recovery| recovery.height <= trust.checkpoint_height());
+    let shown = change_headers.iter().chain([header]);
+    passed.extend(shown.filter(|header| header.is_recovery).map(Header::reference));
     passed.sort_unstable();
     passed.dedup();
 
     if !planted!(AbandonedBranchCounts) {
-        are_passed(&named, &passed, file)?;
+        check_all_passed(&named, &passed, file)?;
     }
     if !planted!(RecoveryHidden) {
-        are_all(&passed, header, (file, list))?;
+        check_none_hidden(&passed, header, file, list)?;
     }
     if !planted!(MemberKeysSuffice) {
-        are_named(&passed, &named, file)?;
+        check_all_named(&passed, &named, file)?;
     }
     Ok(passed)
 }
 
-/// The keys that a recovery replaced may sign on, on a branch that the members have abandoned.
-fn are_passed(
+/// Checks that the chain of the file has each recovery of the trust file. The keys that a recovery has replaced can go on
+/// signing a branch that the members have abandoned.
+fn check_all_passed(
     named: &[BlockReference],
     passed: &[BlockReference],
     file: &str,
 ) -> Result<(), VerifyError> {
-    let Some(missed) = named.iter().find(|it| !passed.contains(it)) else { return Ok(()) };
+    let Some(missed) = named.iter().find(|recovery| !passed.contains(recovery)) else {
+        return Ok(());
+    };
     let wanted = format!(
         "the {file} does not pass through the recovery {missed}: it is of a branch that the members have abandoned, or it was made for a checkpoint that the trust file lacks, or the trust file is wrong"
     );
     Err(VerifyError::field(FIELD, wanted))
 }
 
-/// From protocol 3 on, a header has the hash of all recoveries before it.
-fn are_all(
+/// Checks that the file hides no recovery. From protocol 3 on, a header has the hash of all recoveries before it.
+fn check_none_hidden(
     passed: &[BlockReference],
     header: &Header,
-    (file, list): (&str, &str),
+    file: &str,
+    list: &str,
 ) -> Result<(), VerifyError> {
     let Some(lineage) = &header.lineage else { return Ok(()) };
     let mut hash = Sha256::new().chain_update(TAG);
-    for BlockReference { height, block_id } in passed.iter().filter(|it| it.height < header.height)
-    {
+    let earlier = passed.iter().filter(|recovery| recovery.height < header.height);
+    for BlockReference { height, block_id } in earlier {
         hash.update(height.to_be_bytes());
         hash.update(block_id);
     }
@@ -77,12 +85,13 @@ fn are_all(
     Err(VerifyError::field(&format!("{file}.{list}"), wanted))
 }
 
-fn are_named(
+/// Checks that the trust file names each recovery that the chain of the file has.
+fn check_all_named(
     passed: &[BlockReference],
     named: &[BlockReference],
     file: &str,
 ) -> Result<(), VerifyError> {
-    let unnamed = passed.iter().filter(|it| !named.contains(it));
+    let unnamed = passed.iter().filter(|recovery| !named.contains(recovery));
     let unnamed: Vec<_> = unnamed.map(BlockReference::to_string).collect();
     if unnamed.is_empty() {
         return Ok(());

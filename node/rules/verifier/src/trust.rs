@@ -18,8 +18,14 @@ pub struct Trust {
     pub(crate) genesis: Genesis,
     /// Oldest first.
     pub(crate) recoveries: Vec<BlockReference>,
-    /// A block, and the validators after it.
-    checkpoint: Option<(BlockReference, Validators)>,
+    checkpoint: Option<Checkpoint>,
+}
+
+/// A trusted block, and the validators after it.
+#[derive(Clone, Debug)]
+struct Checkpoint {
+    block: BlockReference,
+    validators: Validators,
 }
 
 /// A block by its height and id. As text it is `HEIGHT:ID`.
@@ -51,14 +57,14 @@ impl Trust {
     pub fn read(text: &[u8]) -> Result<Self, VerifyError> {
         let file = Field::read("genesis", text)?;
         if !file.has("genesis") {
-            return Genesis::of(file).map(Self::from);
+            return Genesis::from_field(file).map(Self::from);
         }
         let [format, genesis, recoveries, checkpoint] =
-            file.named("trust").members(["format", "genesis", "recoveries", "checkpoint"])?;
+            file.with_path("trust").members(["format", "genesis", "recoveries", "checkpoint"])?;
         if format.number::<u16>()? != FORMAT {
             return Err(format.wrong("must be 1, the format that this version reads"));
         }
-        let mut trust = Self::from(Genesis::of(genesis)?);
+        let mut trust = Self::from(Genesis::from_field(genesis)?);
         for recovery in recoveries.list()? {
             let [height, block_id] = recovery.members(["height", "block_id"])?;
             let recovery = read_block(&height, &block_id)?;
@@ -71,54 +77,62 @@ impl Trust {
             let [height, block_id, validators] =
                 checkpoint.members(["height", "block_id", "validators"])?;
             let block = read_block(&height, &block_id)?;
-            if trust.contradicts(block).is_some() {
+            if trust.conflicting_block(block).is_some() {
                 return Err(block_id.wrong("a recovery at this height has another id"));
             }
-            trust.checkpoint = Some((block, read_validators(validators)?));
+            trust.checkpoint = Some(Checkpoint { block, validators: read_validators(validators)? });
         }
         Ok(trust)
     }
 
     /// The block of the checkpoint.
     pub fn checkpoint(&self) -> Option<BlockReference> {
-        self.checkpoint.as_ref().map(|(block, _)| *block)
+        Some(self.checkpoint.as_ref()?.block)
+    }
+
+    /// The height of the checkpoint; 0 without one.
+    pub(crate) fn checkpoint_height(&self) -> u64 {
+        self.checkpoint().map_or(0, |block| block.height)
     }
 
     /// The validators with which a verification begins.
     pub(crate) fn validators(&self) -> &Validators {
-        self.checkpoint.as_ref().map_or(self.genesis.validators(), |(_, validators)| validators)
+        match &self.checkpoint {
+            Some(checkpoint) => &checkpoint.validators,
+            None => self.genesis.validators(),
+        }
     }
 
     /// The block that the file names at the same height, if it is another one.
-    pub(crate) fn contradicts(&self, block: BlockReference) -> Option<BlockReference> {
+    pub(crate) fn conflicting_block(&self, block: BlockReference) -> Option<BlockReference> {
         let mut named = self.recoveries.iter().copied().chain(self.checkpoint());
-        named.find(|it| it.height == block.height && *it != block)
+        named.find(|other| other.height == block.height && *other != block)
     }
 
-    /// Adds to a failed check of signers what the checkpoint has to do with it. `height` is that of
-    /// the `file`, which is `receipt` or `digest`.
-    pub(crate) fn explain(&self, error: VerifyError, file: &str, height: u64) -> VerifyError {
+    /// Adds a hint to a failed check of signers, if the checkpoint may be its cause. `height` is that of the `file`,
+    /// which is `receipt` or `digest`.
+    pub(crate) fn add_checkpoint_hint(
+        &self,
+        error: VerifyError,
+        file: &str,
+        height: u64,
+    ) -> VerifyError {
+        let Some(BlockReference { height: from, .. }) = self.checkpoint() else { return error };
+        if height <= from {
+            let wanted = format!(
+                "block {height} is not after the checkpoint at height {from}, whose validators have not signed it ({error}): only a trust file with an earlier checkpoint or none can verify it"
+            );
+            return VerifyError::field("trust.checkpoint", wanted);
+        }
+        let VerifyError::Field { field, wanted } = &error else { return error };
         // Commands that fetch a digest take the checkpoint from the trust file.
-        let how = |from| match file {
+        let how = match file {
             "receipt" => format!("with `--checkpoint {from}`"),
             _ => "with this trust file".to_owned(),
         };
-        match (self.checkpoint().map(|block| block.height), error) {
-            (Some(from), error) if height <= from => VerifyError::field(
-                "trust.checkpoint",
-                format!(
-                    "block {height} is not after the checkpoint at height {from}, whose validators have not signed it ({error}): only a trust file with an earlier checkpoint or none can verify it"
-                ),
-            ),
-            (Some(from), VerifyError::Field { field, wanted }) => VerifyError::field(
-                &field,
-                format!(
-                    "{wanted}; the trust file begins at height {from}, so fetch the {file} {}",
-                    how(from)
-                ),
-            ),
-            (_, error) => error,
-        }
+        let wanted =
+            format!("{wanted}; the trust file begins at height {from}, so fetch the {file} {how}");
+        VerifyError::field(field, wanted)
     }
 }
 

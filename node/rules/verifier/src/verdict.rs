@@ -12,7 +12,7 @@ pub struct Proven {
     /// The id of the transaction. `None` when the transaction was refused before its id was
     /// checked, because the id that it contains may be that of another transaction.
     pub transaction_id: Option<[u8; 32]>,
-    /// The outcome of the transaction.
+    /// Whether the transaction was committed, or why it was refused.
     pub outcome: Outcome,
     /// The height of the block.
     pub height: u64,
@@ -36,12 +36,10 @@ pub struct Proven {
 /// with the fields of [`Proven`], or `{"valid": false, "field": …, "reason": …}`. Both files may be
 /// any bytes.
 pub fn verdict(receipt: &[u8], trust: &[u8]) -> String {
-    let answer = Trust::read(trust).and_then(|trust| trust.verify(receipt));
-    match answer {
-        Ok(proven) => proven.to_json(),
-        Err(invalid) => invalid.to_json(),
+    match Trust::read(trust).and_then(|trust| trust.verify(receipt)) {
+        Ok(proven) => proven.to_json().to_string(),
+        Err(error) => error.to_json().to_string(),
     }
-    .to_string()
 }
 
 impl Proven {
@@ -96,7 +94,7 @@ pub(crate) fn with_recoveries(
     recoveries: &[BlockReference],
 ) -> serde_json::Value {
     if !recoveries.is_empty() {
-        let fields = |it: &BlockReference| serde_json::json!({ "height": it.height, "block_id": hex::encode(it.block_id) });
+        let fields = |BlockReference { height, block_id }: &BlockReference| serde_json::json!({ "height": height, "block_id": hex::encode(block_id) });
         json["recoveries"] = recoveries.iter().map(fields).collect();
     }
     json

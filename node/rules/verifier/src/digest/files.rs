@@ -20,7 +20,7 @@ pub(super) struct CertifiedFile {
     pub(super) state_hash: [u8; 32],
     /// The inclusion path of the last block.
     pub(super) path: Vec<[u8; 32]>,
-    /// Unread, and possibly missing.
+    /// The proof of consistency. It may be missing, and is read only by [`consistency_path`].
     pub(super) consistency: Field,
 }
 

@@ -58,10 +58,11 @@ fn each_path_of_the_published_trees_holds_only_unchanged() {
     for proof in trees["consistency"].as_array().unwrap() {
         let old = tree(&proof["from"]);
         let new = tree(&proof["to"]);
+        let [old, new] = [old, new].map(|(size, root)| TreeHead { size, root });
         assert_holds_only_unchanged(proof, |path| merkle::is_consistent(old, new, path));
         let path = hashes(&proof["path"]);
-        assert!(!merkle::is_consistent((old.0, [0; 32]), new, &path), "{proof}");
-        assert!(!merkle::is_consistent(old, (new.0, [0; 32]), &path), "{proof}");
+        assert!(!merkle::is_consistent(TreeHead { root: [0; 32], ..old }, new, &path), "{proof}");
+        assert!(!merkle::is_consistent(old, TreeHead { root: [0; 32], ..new }, &path), "{proof}");
     }
 }
 

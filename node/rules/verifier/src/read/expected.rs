@@ -39,16 +39,22 @@ impl Expected {
         let names = ["question", "min_height", "max_age_ms", "now_ms", "allows_past"];
         let [question, min_height, max_age_ms, now_ms, allows_past] =
             Field::read("expected", text)?.members(names)?;
-        let number = |field: Field| field.optional().map(|it| it.number::<u64>()).transpose();
-        let wanted = "must be a path with its parameters, each once";
-        let parse = |it: Field| Question::parse(it.text(wanted)?).ok_or_else(|| it.wrong(wanted));
-        let max_age = |ms| now_ms.number().map(|now_ms| MaxAge { ms, now_ms });
-        Ok(Self {
-            question: question.optional().map(parse).transpose()?,
-            min_height: number(min_height)?.unwrap_or(0),
-            max_age: number(max_age_ms)?.map(max_age).transpose()?,
-            allows_past: number(allows_past)? == Some(1),
-        })
+        let mut expected = Self::default();
+        if let Some(question) = question.optional() {
+            let wanted = "must be a path with its parameters, each once";
+            let parsed = Question::parse(question.text(wanted)?);
+            expected.question = Some(parsed.ok_or_else(|| question.wrong(wanted))?);
+        }
+        if let Some(min_height) = min_height.optional() {
+            expected.min_height = min_height.number()?;
+        }
+        if let Some(max_age_ms) = max_age_ms.optional() {
+            expected.max_age = Some(MaxAge { ms: max_age_ms.number()?, now_ms: now_ms.number()? });
+        }
+        if let Some(allows_past) = allows_past.optional() {
+            expected.allows_past = allows_past.number::<u64>()? == 1;
+        }
+        Ok(expected)
     }
 
     pub(super) fn check(&self, claim: &ReadClaim) -> Result<(), VerifyError> {
@@ -69,15 +75,19 @@ impl Expected {
             return fail("expected.min_height", why);
         }
         let Some(MaxAge { ms, now_ms }) = self.max_age else { return Ok(()) };
-        match (now_ms.saturating_sub(*time_ms), time_ms.saturating_sub(now_ms)) {
-            (age, _) if age > ms => {
-                fail("expected.max_age_ms", format!("it is {age} ms old, and {ms} ms are allowed"))
-            }
-            (_, ahead) if ahead > CLOCK_DRIFT_MS_MAX => fail(
-                "expected.now_ms",
-                format!("its time is {ahead} ms ahead, so its age is unknown: check this clock"),
-            ),
-            _ => Ok(()),
+        let age = now_ms.saturating_sub(*time_ms);
+        if age > ms {
+            return fail(
+                "expected.max_age_ms",
+                format!("it is {age} ms old, and {ms} ms are allowed"),
+            );
         }
+        let ahead = time_ms.saturating_sub(now_ms);
+        if ahead > CLOCK_DRIFT_MS_MAX {
+            let why =
+                format!("its time is {ahead} ms ahead, so its age is unknown: check this clock");
+            return fail("expected.now_ms", why);
+        }
+        Ok(())
     }
 }

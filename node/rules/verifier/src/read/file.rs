@@ -4,7 +4,11 @@ use serde_json::{Value, json};
 
 use super::{Confirmation, Question, READ_BYTES_MAX, ReadClaim};
 use crate::{
-    BlockReference, VerifyError, changes::Change, header::Header, json::Field, receipt::read_change,
+    BlockReference, VerifyError,
+    changes::{self, Change},
+    header::Header,
+    json::Field,
+    receipt::read_change,
 };
 
 /// The version of the file's format.
@@ -29,10 +33,10 @@ impl ReadClaim {
         confirmations: &[SignedBy<Confirmation>],
         blocks: &Value,
     ) -> Value {
-        let confirmations = confirmations.iter().map(|it| {
-            let mut entry = it.to_json();
-            entry["height"] = it.statement.height.into();
-            entry["time_ms"] = it.statement.time_ms.into();
+        let confirmations = confirmations.iter().map(|confirmation| {
+            let mut entry = confirmation.to_json();
+            entry["height"] = confirmation.statement.height.into();
+            entry["time_ms"] = confirmation.statement.time_ms.into();
             entry
         });
         json!({
@@ -67,7 +71,7 @@ pub(super) struct ReadFile {
     pub(super) signatures: Vec<SignedBy<()>>,
     pub(super) confirmations: Vec<SignedBy<Confirmation>>,
     pub(super) blocks: Vec<Change>,
-    /// Those of the blocks.
+    /// The header of each of the `blocks`.
     pub(super) headers: Vec<Header>,
 }
 
@@ -83,8 +87,8 @@ impl ReadFile {
             return Err(format.wrong("must be 1, the format that this version reads"));
         }
         let chain_id = chain_id.bytes()?;
-        let blocks = each(blocks, read_change)?;
-        let headers = crate::changes::headers(&blocks, "read.blocks", chain_id, u64::MAX)?;
+        let blocks = read_list(blocks, read_change)?;
+        let headers = changes::read_headers(&blocks, "read.blocks", chain_id, u64::MAX)?;
         let genesis = BlockReference { height: 0, block_id: chain_id };
         let claim = ReadClaim {
             chain_id,
@@ -101,11 +105,11 @@ impl ReadFile {
         if claim.height > claim.latest.height {
             return Err(height.wrong("must not be above the last of the blocks"));
         }
-        let signatures = each(signatures, |entry| {
+        let signatures = read_list(signatures, |entry| {
             let [validator, signature] = entry.members(["validator", "signature"])?;
             SignedBy::read(&validator, (), &signature)
         })?;
-        let confirmations = each(confirmations, read_confirmation)?;
+        let confirmations = read_list(confirmations, read_confirmation)?;
         Ok(Self { claim, signatures, confirmations, blocks, headers })
     }
 }
@@ -113,7 +117,7 @@ impl ReadFile {
 fn read_question(field: &Field) -> Result<Question, VerifyError> {
     let wanted = "must be a path with sorted and percent-encoded parameters";
     let text = field.text(wanted)?;
-    let question = Question::parse(text).filter(|it| it.signed().to_string() == text);
+    let question = Question::parse(text).filter(|question| question.signed().to_string() == text);
     question.ok_or_else(|| field.wrong(wanted))
 }
 
@@ -124,6 +128,9 @@ fn read_confirmation(entry: Field) -> Result<SignedBy<Confirmation>, VerifyError
     SignedBy::read(&validator, confirmation, &signature)
 }
 
-fn each<T>(list: Field, read: fn(Field) -> Result<T, VerifyError>) -> Result<Vec<T>, VerifyError> {
+fn read_list<T>(
+    list: Field,
+    read: fn(Field) -> Result<T, VerifyError>,
+) -> Result<Vec<T>, VerifyError> {
     list.list()?.into_iter().map(read).collect()
 }

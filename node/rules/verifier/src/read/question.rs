@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, fmt};
 
 /// Parameters that select how a read is served, and not its result.
-const OF_DELIVERY: [&str; 3] = ["certified", "checkpoint", "min_height"];
+const DELIVERY_PARAMETERS: [&str; 3] = ["certified", "checkpoint", "min_height"];
 
 /// A path with its parameters. As text, these are sorted by name, and percent-encoded apart from the
 /// unreserved characters of RFC 3986.
@@ -22,7 +22,7 @@ impl Question {
         let mut parameters = BTreeMap::new();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            if parameters.insert(respelled(name)?, respelled(value)?).is_some() {
+            if parameters.insert(normalize(name)?, normalize(value)?).is_some() {
                 return None;
             }
         }
@@ -52,23 +52,24 @@ impl Question {
     /// The question as validators sign it: without `certified`, `checkpoint` and `min_height`.
     #[must_use]
     pub fn signed(&self) -> Self {
-        self.without(&OF_DELIVERY)
+        self.without(&DELIVERY_PARAMETERS)
     }
 }
 
 impl fmt::Display for Question {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.path)?;
-        for (at, (name, value)) in self.parameters.iter().enumerate() {
-            write!(f, "{}{name}={value}", if at == 0 { '?' } else { '&' })?;
+        for (index, (name, value)) in self.parameters.iter().enumerate() {
+            write!(f, "{}{name}={value}", if index == 0 { '?' } else { '&' })?;
         }
         Ok(())
     }
 }
 
-fn respelled(text: &str) -> Option<String> {
+/// Decodes a name or a value, and encodes it again in the only spelling that a question has.
+fn normalize(text: &str) -> Option<String> {
     let mut rest = text.bytes();
-    let mut spelled = String::new();
+    let mut normalized = String::new();
     while let Some(written) = rest.next() {
         let byte = match written {
             b'+' => b' ',
@@ -77,10 +78,10 @@ fn respelled(text: &str) -> Option<String> {
         };
         match byte {
             b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'.' | b'_' | b'~' => {
-                spelled.push(byte.into());
+                normalized.push(byte.into());
             }
-            _ => spelled.extend(["%", &hex::encode_upper([byte])]),
+            _ => normalized.extend(["%", &hex::encode_upper([byte])]),
         }
     }
-    Some(spelled)
+    Some(normalized)
 }

@@ -2,14 +2,17 @@
 
 use sha2::{Digest, Sha256};
 
-/// Domain tags. No other signed layout begins with either.
+use super::Question;
+use crate::BlockReference;
+
+// Domain tags. No other signed layout begins with either.
 const CONFIRMATION_TAG: &[u8] = b"cairn/height/1";
 const CLAIM_TAG: &[u8] = b"cairn/read/1";
 
 /// A validator's statement that at a time it had neither precommitted nor stored a block above a height.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Confirmation {
-    /// The height.
+    /// The validator had neither precommitted nor stored a block above this height.
     pub height: u64,
     /// The time by the validator's clock, in milliseconds since 1970.
     pub time_ms: u64,
@@ -35,11 +38,11 @@ pub struct ReadClaim {
     pub chain_id: [u8; 32],
     /// The block after which the question was answered. Before the first block it has the height 0 and
     /// the id of the chain.
-    pub latest: crate::BlockReference,
+    pub latest: BlockReference,
     /// No later block was decided before this time, in milliseconds since 1970.
     pub time_ms: u64,
-    /// The question.
-    pub question: super::Question,
+    /// The path of the API with its parameters, as validators sign it.
+    pub question: Question,
     /// The height of the result: that of `latest`, unless the question asks for an earlier one.
     pub height: u64,
     /// The body of the route's answer; `None` if the object does not exist.
