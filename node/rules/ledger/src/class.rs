@@ -191,8 +191,8 @@ impl Class {
         schema.check_except(value, root, &envelopes, rules, meter)
     }
 
-    /// Like [`Self::check`], for the document of a revision. The fields that a `later` version seals must be sealed too,
-    /// for any readers.
+    /// Like [`Self::check`], for the document of a revision. The fields that a `later` version seals must be sealed
+    /// too, for any readers.
     pub(crate) fn check_document(
         &self,
         document: &Value<'_>,

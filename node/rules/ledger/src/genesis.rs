@@ -105,8 +105,8 @@ impl Genesis {
     ) -> Result<Self, GenesisError> {
         Self::of_protocol(1, name, salt, validators)
     }
-    /// Like [`Self::new`], for a chain that begins with any of [`PROTOCOLS`]. From protocol 5 on, only the second half of
-    /// the salt is kept.
+    /// Like [`Self::new`], for a chain that begins with any of [`PROTOCOLS`]. From protocol 5 on, only the second half
+    /// of the salt is kept.
     pub fn of_protocol(
         protocol: u16,
         name: String,

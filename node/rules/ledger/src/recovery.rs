@@ -68,8 +68,8 @@ impl From<DecodeError> for RecoveryError {
     }
 }
 
-/// Checks that a recovery replaces enough consensus keys. From protocol 3 on, one is enough to end the epoch, and with it an
-/// ordered log that is stuck.
+/// Checks that a recovery replaces enough consensus keys. From protocol 3 on, one is enough to end the epoch, and with
+/// it an ordered log that is stuck.
 pub(crate) fn check(
     rules: Protocol,
     before: &ValidatorSet,

@@ -126,8 +126,8 @@ pub fn approval(chain: ChainId, protocol: u16, member: &dyn Sign) -> Vec<u8> {
     approval_on(Protocol::V1, chain, protocol, member)
 }
 
-/// Like [`approval`], on a chain that has the protocol `current`. From protocol 3 on it is an attestation, because a policy
-/// can refuse every asset without a class.
+/// Like [`approval`], on a chain that has the protocol `current`. From protocol 3 on it is an attestation, because a
+/// policy can refuse every asset without a class.
 pub fn approval_on(current: Protocol, chain: ChainId, protocol: u16, member: &dyn Sign) -> Vec<u8> {
     let data = format!(r#"{{"approves_protocol":{protocol},"chain_id":"{chain}"}}"#);
     let about = current.has_terms().then(|| Subject::Key(member.public()));

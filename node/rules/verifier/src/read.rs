@@ -88,8 +88,8 @@ impl Trust {
         })
     }
 
-    /// Checks that the read is of this chain, and not from before a block that the trust file names. Validators that the
-    /// trust file knows to be replaced must not sign.
+    /// Checks that the read is of this chain, and not from before a block that the trust file names. Validators that
+    /// the trust file knows to be replaced must not sign.
     fn check_latest(&self, claim: &ReadClaim) -> Result<(), VerifyError> {
         let ReadClaim { chain_id, latest, .. } = claim;
         if *chain_id != self.genesis.chain_id() {

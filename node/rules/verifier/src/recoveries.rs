@@ -46,8 +46,8 @@ pub(crate) fn check_confirmed(
     Ok(passed)
 }
 
-/// Checks that the chain of the file has each recovery of the trust file. The keys that a recovery has replaced can go on
-/// signing a branch that the members have abandoned.
+/// Checks that the chain of the file has each recovery of the trust file. The keys that a recovery has replaced can go
+/// on signing a branch that the members have abandoned.
 fn check_all_passed(
     named: &[BlockReference],
     passed: &[BlockReference],

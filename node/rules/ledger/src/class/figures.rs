@@ -86,8 +86,8 @@ fn read_quantity(value: &Value<'_>) -> Option<u128> {
     number.in_units(PLACES).filter(|units| *units < QUANTITY_END)
 }
 
-/// Reads a day, which stands for its end in UTC, or a time of RFC 3339. Returns milliseconds since 1970. From protocol 5
-/// on, a time can have the shorter forms of ISO 8601.
+/// Reads a day, which stands for its end in UTC, or a time of RFC 3339. Returns milliseconds since 1970. From protocol
+/// 5 on, a time can have the shorter forms of ISO 8601.
 fn parse_expiry(text: &str, protocol: Protocol) -> Option<u64> {
     let (day, time) = text.split_at_checked("2027-12-31".len())?;
     let midnight_ms = parse_day(day)? * DAY_MS;

@@ -60,7 +60,8 @@ impl SealedField {
         Ok(Self { field, readers })
     }
 
-    /// The names on its path below `root`, which is `asset.data` or `metadata`. `None` if the field is in the other one.
+    /// The names on its path below `root`, which is `asset.data` or `metadata`. `None` if the field is in the other
+    /// one.
     pub(super) fn names_in(&self, root: &str) -> Option<impl Iterator<Item = &str>> {
         let mut names = self.field.split('.');
         (names.next() == root.rsplit('.').next()).then_some(names)

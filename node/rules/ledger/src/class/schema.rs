@@ -268,8 +268,8 @@ impl Schema {
         ids.iter().any(|id| self.nodes[*id].is_decimal)
     }
 
-    /// The paths of the decimal strings that have keywords for numbers, which only protocol 5 applies to them. `*` stands
-    /// for the members that `properties` does not name.
+    /// The paths of the decimal strings that have keywords for numbers, which only protocol 5 applies to them. `*`
+    /// stands for the members that `properties` does not name.
     pub fn bounded_decimals(&self) -> Vec<String> {
         if !self.has_decimals {
             return Vec::new();

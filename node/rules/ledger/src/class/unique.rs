@@ -96,8 +96,8 @@ fn fold_looks(text: &str) -> Option<String> {
     (!form.is_empty()).then_some(form)
 }
 
-/// Does [`fold_looks`], and replaces what word processors write for a hyphen, a quote or a slash. A double quote becomes two
-/// single ones, as NFKC makes two primes of a double prime.
+/// Does [`fold_looks`], and replaces what word processors write for a hyphen, a quote or a slash. A double quote
+/// becomes two single ones, as NFKC makes two primes of a double prime.
 fn fold_looks2(text: &str) -> Option<String> {
     let mut plain = String::with_capacity(text.len());
     // NFKC would turn the acute accent, which many type as an apostrophe, into a space with a mark.

@@ -207,8 +207,8 @@ impl Registry<'_> {
         self.get(view, Slot::ClassSource.key([0; 32])).map(|value| ChainId(value.0))
     }
 
-    /// Whether the version of a class with this key exists, and all shards have it. They lack a version that a shard has
-    /// declared itself, before it was linked to the source of its classes.
+    /// Whether the version of a class with this key exists, and all shards have it. They lack a version that a shard
+    /// has declared itself, before it was linked to the source of its classes.
     pub fn is_shared_class(&mut self, view: &View, key: OutputReference) -> bool {
         let key = match self.class_source(view) {
             Some(_) => Slot::Carried.key(key.transaction.0),

@@ -122,7 +122,8 @@ impl Move {
         if is_valid { Ok(record) } else { Err(reader.malformed()) }
     }
 
-    /// Every move has its home at exactly one end, because a ledger could otherwise make vouchers of a third ledger's assets.
+    /// Every move has its home at exactly one end, because a ledger could otherwise make vouchers of a third ledger's
+    /// assets.
     fn has_home_at_one_end(&self) -> bool {
         (self.home == self.from) != (self.home == self.to)
     }

@@ -98,8 +98,8 @@ impl Document {
         }
     }
 
-    /// The document for the same block on other terms, without approvals. It carries forward the round in which a quorum
-    /// has approved this document.
+    /// The document for the same block on other terms, without approvals. It carries forward the round in which a
+    /// quorum has approved this document.
     #[must_use]
     pub fn on_terms(self, terms: Terms) -> Self {
         let carries = if self.is_approved() { self.round } else { self.carries };

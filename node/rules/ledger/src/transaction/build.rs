@@ -168,8 +168,8 @@ pub fn registration(
     statement(&data, &metadata, member)
 }
 
-/// Builds and signs the vote of a member for an election, with all of its votes. `None` if the election gives the member
-/// no votes.
+/// Builds and signs the vote of a member for an election, with all of its votes. `None` if the election gives the
+/// member no votes.
 pub fn vote_of(member: &dyn Sign, election: &Parsed) -> Option<Vec<u8>> {
     let id = election.id();
     let condition = Condition::Ed25519(member.public());

@@ -301,7 +301,8 @@ fn read_reference(fulfills: &Value<'_>) -> Option<OutputReference> {
     Some(OutputReference { transaction, index: digits.parse().ok()? })
 }
 
-/// Reads a condition, and adds the signatures in it to `signatures`. The limit on the depth of JSON bounds the recursion.
+/// Reads a condition, and adds the signatures in it to `signatures`. The limit on the depth of JSON bounds the
+/// recursion.
 fn read_details(details: &Value<'_>, signatures: &mut Signatures) -> Option<Condition> {
     if let Some(key) = details.get("public_key") {
         let key = key.as_str()?.parse().ok()?;

@@ -40,7 +40,8 @@ pub(crate) struct Registration {
 impl Registration {
     /// The registration in a transaction, if it has that form. Who signed it is not checked here.
     pub(crate) fn from_transaction(transaction: &Parsed) -> Option<Self> {
-        // The state could refuse a transaction with terms, and with it the block of a recovery that members have signed.
+        // The state could refuse a transaction with terms, and with it the block of a recovery that members have
+        // signed.
         if transaction.earliest_protocol().has_terms() {
             return None;
         }

@@ -101,8 +101,8 @@ pub(crate) fn is_only_salt(reserved: &Value<'_>) -> bool {
 }
 
 impl Reserved {
-    /// Reads `member`, the reserved member in the JSON `tree` of a transaction. Outside a group, `tree` may have only the
-    /// free-form data: `transaction` has the rest.
+    /// Reads `member`, the reserved member in the JSON `tree` of a transaction. Outside a group, `tree` may have only
+    /// the free-form data: `transaction` has the rest.
     pub(super) fn read(
         member: &Value<'_>,
         tree: &Value<'_>,
@@ -135,7 +135,8 @@ impl Reserved {
         Ok(reserved)
     }
 
-    /// Like [`Self::read`] for an erased form, which has `kept` in place of its data. `None` if the rules need the data.
+    /// Like [`Self::read`] for an erased form, which has `kept` in place of its data. `None` if the rules need the
+    /// data.
     pub(super) fn restore(
         member: Option<&Value<'_>>,
         transaction: &Parsed,

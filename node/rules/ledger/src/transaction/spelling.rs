@@ -41,8 +41,8 @@ pub fn respelled_number(bytes: &[u8]) -> Option<RespelledNumber> {
         .find_map(|(name, value)| find_respelled(value?, spelling, &mut name.to_owned()))
 }
 
-/// Finds the first number in `value` that `spelling` changes. `path` begins as the path of `value`, and is the buffer for
-/// the paths within it.
+/// Finds the first number in `value` that `spelling` changes. `path` begins as the path of `value`, and is the buffer
+/// for the paths within it.
 fn find_respelled(
     value: &Value<'_>,
     spelling: Spelling,

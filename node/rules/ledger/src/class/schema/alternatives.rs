@@ -15,8 +15,8 @@ pub(super) struct Alternatives {
     pub(super) longest: usize,
     /// The alternatives that `by_constant` lacks.
     pub(super) others: Vec<NodeId>,
-    /// The alternatives for numbers, whose bounds a decimal string must meet too. Pydantic writes a `Decimal` as a number
-    /// with bounds or a string without any. An alternative that declares the format has its own bounds.
+    /// The alternatives for numbers, whose bounds a decimal string must meet too. Pydantic writes a `Decimal` as a
+    /// number with bounds or a string without any. An alternative that declares the format has its own bounds.
     pub(super) of_numbers: Vec<NodeId>,
 }
 

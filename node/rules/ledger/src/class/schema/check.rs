@@ -28,7 +28,8 @@ const FORMER_NUMBER_STEPS: usize = 8;
 /// A refusal lists so many bytes of the allowed values.
 const LISTED_BYTES_MAX: usize = 200;
 
-/// Checks the value that is called `name`, and adds the steps to `meter`. Its `sealed` parts fit every schema but `false`.
+/// Checks the value that is called `name`, and adds the steps to `meter`. Its `sealed` parts fit every schema but
+/// `false`.
 pub(super) fn check_value(
     schema: &Schema,
     value: &Value<'_>,
@@ -518,7 +519,8 @@ impl SchemaCheck<'_> {
 
 /// The allowed values for a refusal, cut to [`LISTED_BYTES_MAX`].
 fn list_values(allowed: &BTreeSet<String>) -> String {
-    // The two limits only bound the work. Each value has a byte at least, and a value that is cut here is still too long.
+    // The two limits only bound the work. Each value has a byte at least, and a value that is cut here is still too
+    // long.
     let values =
         allowed.iter().take(LISTED_BYTES_MAX).map(|text| truncated(text, 2 * LISTED_BYTES_MAX));
     let list = Vec::from_iter(values).join(", ");

@@ -157,8 +157,8 @@ impl Matcher {
     }
 
     /// Returns a table that says for each position between characters whether a run of the automaton, begun anywhere,
-    /// accepts there. `tables` has those of the automata before it. The automaton of the whole expression may stop at the
-    /// first such position.
+    /// accepts there. `tables` has those of the automata before it. The automaton of the whole expression may stop at
+    /// the first such position.
     fn run(
         &self,
         Automaton { start, is_backward }: Automaton,

@@ -275,7 +275,8 @@ impl SchemaReader<'_> {
     }
 
     fn read_protocol_3_keywords(&mut self, field: Field<'_>) -> Result<Node, Refusal> {
-        // Before draft 2020-12, an array in `items` is what `prefixItems` is now, and `additionalItems` is for the rest.
+        // Before draft 2020-12, an array in `items` is what `prefixItems` is now, and `additionalItems` is for the
+        // rest.
         let has_old_items =
             self.is_full && field.value.get("items").and_then(Value::as_array).is_some();
         let items_keyword = if has_old_items { "additionalItems" } else { "items" };
