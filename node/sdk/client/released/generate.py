@@ -247,11 +247,10 @@ class Writer:
                 ):
                     traits.setdefault(self.self_type, []).append(name)
         for name, bounds in traits.items():
-            yield re.sub(
-                r"'\w+",
-                "'static",
-                f"fn f() where {name}: {' + '.join(sorted(bounds))} {{}}",
-            )
+            clause = f"fn f() where {name}: {' + '.join(sorted(bounds))} {{}}"
+            # A `where` clause cannot leave out the lifetime of a reference.
+            clause = re.sub(r"&(?!')", "&'static ", clause)
+            yield re.sub(r"'\w+", "'static", clause)
 
     def implementation(self, path: str, trait: Json) -> Iterator[str]:
         """Implements a trait with its required methods, and with all."""
