@@ -6,6 +6,7 @@
 //! | `thread`, `inbox` | the chain's thread, and its queue |
 //! | `process_host` | carries out what the chain asks of its [`Host`](crate::deterministic::Host) |
 //! | `message_service`, `request_service` | receive the messages and requests of peers |
+//! | `peer_events` | tells the chain which peers connect and disconnect |
 //! | `direct` | makes, sends, receives and checks batches |
 //! | `peer_reports`, `identity`, `quorum_height` | ask the peers |
 //! | `handle` | lets other parts of the process call the chain |
@@ -15,6 +16,7 @@ mod handle;
 mod identity;
 mod inbox;
 mod message_service;
+mod peer_events;
 mod peer_reports;
 mod process_host;
 mod quorum_height;
@@ -30,18 +32,11 @@ use std::{
 use cairn_history::History;
 use cairn_ledger::{upgrade::Consent, validator_set::ValidatorSet};
 use cairn_mempool::Mempool;
-use cairn_mesh::{Channel, Decline, Mesh, Peer, PeerEvent, SharedCredential};
+use cairn_mesh::{Channel, Decline, Mesh, Peer, SharedCredential};
 use cairn_order::Order;
 use cairn_store::{Store, retrying::RetryingStore};
 use cairn_telemetry::metrics::Metrics;
-use tokio::{
-    runtime::Handle,
-    sync::{
-        broadcast::{self, error::RecvError},
-        watch,
-    },
-    task::JoinHandle,
-};
+use tokio::{runtime::Handle, sync::watch, task::JoinHandle};
 
 pub use self::{
     handle::ChainHandle,
@@ -154,9 +149,13 @@ impl RunningChain {
         let mesh = &parts.mesh;
         let poll_reports =
             peer_reports::poll(reports.clone(), mesh.clone(), mesh.events(), status.clone());
+        let list_connected = {
+            let mesh = mesh.clone();
+            move || mesh.connected()
+        };
         let mut tasks = vec![
             runtime.spawn(poll_reports),
-            runtime.spawn(forward_peer_events(mesh.clone(), mesh.events(), inbox.clone())),
+            runtime.spawn(peer_events::forward(mesh.events(), list_connected, inbox.clone())),
             runtime.spawn(parts.build_repair().run()),
         ];
         tasks.extend(parts.start_path_tasks(&mut chain, runtime));
@@ -296,25 +295,6 @@ impl ChainParts {
             has_chain_ended: host.inbox.closed_flag(),
             undecided_bytes,
             metrics: self.metrics.clone(),
-        }
-    }
-}
-
-/// Forwards connections and disconnections of peers to the chain.
-async fn forward_peer_events(
-    mesh: Arc<Mesh>,
-    mut events: broadcast::Receiver<PeerEvent>,
-    inbox: Inbox,
-) {
-    while !inbox.is_closed() {
-        match events.recv().await {
-            Ok(event) => inbox.send(Event::Peer(event)),
-            Err(RecvError::Lagged(_)) => {
-                for peer in mesh.connected() {
-                    inbox.send(Event::Peer(PeerEvent::Connected(peer)));
-                }
-            }
-            Err(RecvError::Closed) => return,
         }
     }
 }
