@@ -86,7 +86,10 @@ impl<H: Host> Chain<H> {
     /// request the body.
     fn keep_body(&mut self, header: &Header) -> Result<(), Fatal> {
         let id = header.id();
-        let Some(body) = self.executor.body_of(&id)? else { return Ok(()) };
+        // The executor has just built this block or found it valid, so it is the newest one that the executor keeps.
+        let Some(body) = self.executor.body_of(&id)? else {
+            return Err(Fatal::Bug("a valid block has no body, which is a bug".to_owned()));
+        };
         let log_has_bodies = self.has_durable_bodies_in_log() || planted!(BatchesNotInJournal);
         // A body that a peer had to send is not in this validator's log.
         let is_fetched = self.proposals.take_fetched(&id);
