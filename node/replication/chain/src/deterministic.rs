@@ -99,7 +99,7 @@ pub struct ChainStart {
     pub executor: Executor,
     /// Gives the time for every decision of the chain.
     pub clock: Arc<dyn Clock>,
-    /// The chain writes them, and never reads them.
+    /// The metrics of the process. The chain updates them, and no decision depends on them.
     pub metrics: Arc<Metrics>,
 }
 
@@ -182,7 +182,7 @@ impl<H: Host> Chain<H> {
         &mut self.host
     }
 
-    /// The messages of peers must pass it before they become an [`Event`].
+    /// The verifier that the messages of peers must pass before they become an [`Event`].
     pub fn verifier(&self) -> &Arc<MessageVerifier> {
         &self.verifier
     }
@@ -231,7 +231,8 @@ fn read_turns(history: &History, tip: Height, executor: &Executor) -> Option<Tur
     }
     match executor.last_header() {
         Ok(Some(header)) => Some(Turns::from_header(&header)),
-        // This validator may miss the next decision, and has the scores again with that block.
+        // Without the last header the scores are unknown. Only progress depends on them: this validator may miss the
+        // next decision, and then reads the scores from that block's header.
         Ok(None) | Err(_) => Some(Turns::default()),
     }
 }

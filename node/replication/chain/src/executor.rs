@@ -1,6 +1,9 @@
 //! Builds, examines and commits blocks: applies the ledger's rules to transactions and a store. The executor uses no
 //! clock and no network, and waits only for the store and its [`pool`].
 //!
+//! A [`Candidate`] is a transaction after the checks that need no state, whether it has passed them or not. *Steps*
+//! measure the [work](cairn_ledger::work) of executing transactions. The *tip* is the last block.
+//!
 //! A block takes these steps:
 //!
 //! 1. The proposer selects batches. [`Executor::build_block`] executes their transactions, and returns the header.
@@ -123,7 +126,7 @@ pub struct Executor {
     fetched_bodies: RecentBlocks<Body>,
     /// The transactions of each block of the last write, until [`Executor::free_stored`].
     stored_candidates: VecDeque<Arc<[Candidate]>>,
-    /// It is empty outside of [`Executor::commit_run`].
+    /// The changes of the blocks of a run that are not stored yet. It is empty outside of [`Executor::commit_run`].
     unstored: UnstoredChanges,
 }
 
@@ -212,6 +215,7 @@ impl Executor {
         certificate: Certificate,
     ) -> Result<StoredBlock, CommitError> {
         let id = header.id();
+        // The verdict is not needed: `store_valid` fails unless the block is among the valid ones now.
         self.validate(id, header)?;
         self.store_valid(id, header, certificate)
     }
@@ -261,6 +265,7 @@ impl Executor {
             if self.validate_candidates(id, header, candidates)? == Verdict::Valid {
                 return Ok(Verdict::Valid);
             }
+            // These are not the transactions of the block. A body may still give its header.
             self.proposed_candidates.remove(&id);
         }
         let verdict = self.validate_body(id, header)?;
@@ -389,6 +394,8 @@ impl Executor {
         Ok(self.store_run(vec![decided])?.remove(0))
     }
 
+    /// Executes transactions on the tip, and derives the federation after them. The inner error says that they take
+    /// more steps than `meter` allows.
     fn execute_within(
         &self,
         candidates: Arc<[Candidate]>,

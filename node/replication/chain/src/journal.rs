@@ -1,6 +1,10 @@
 //! Signing state and write-ahead log in one file, so that one fdatasync covers both. They ensure that a
 //! validator signs once for each height and round, also across a crash.
 //!
+//! The file has two *slots*, which are written in turn and hold the signing state, and then the *records* of one
+//! height. The *floor* is the first height at which the key may sign. A *generation* is the records since the journal
+//! last dropped them. A slot *attests* records by stating how many of their bytes were synced.
+//!
 //! The chain appends the inputs of the voting rules, each own signature together with the
 //! input that led to it. While [`Journal::must_sync`], it calls [`Journal::sync`] before anything leaves the process.
 //! After a crash [`Journal::open`] gives the inputs back, to be replayed, and the
@@ -262,7 +266,7 @@ impl Journal {
         self.sync_disk()
     }
 
-    /// `fill` writes the payload.
+    /// Appends a record to the pending ones. `fill` writes its payload.
     fn append_record(&mut self, kind: u8, fill: impl FnOnce(&mut Writer)) {
         let Slot { generation, height, .. } = self.slot;
         let stamp = Stamp { generation, height, synced_bytes: self.synced_bytes };

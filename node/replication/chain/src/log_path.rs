@@ -155,6 +155,7 @@ impl LogPath {
         certificate: Certificate,
     ) -> Result<StoredBlock, CommitError> {
         let id = header.id();
+        // The verdict is not needed: `store_valid` fails unless the block is among the valid ones now.
         self.validate(executor, id, header)?;
         let stored = executor.store_valid(id, header, certificate)?;
         self.drop_decided(stored.tip.order);

@@ -1,4 +1,7 @@
 //! Fetches the blocks that a store lacks: damaged ones, and those before its snapshot. Validators and observers run it.
+//!
+//! A node that has joined from a snapshot has the state after some block, but not the blocks up to there. These are
+//! *absent*, and to fetch them is to *backfill*. Each block is verified with the validators of its own height.
 
 use std::{sync::Arc, time::Duration};
 

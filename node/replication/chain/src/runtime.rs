@@ -90,13 +90,15 @@ pub struct ChainParts {
     pub mempool: Arc<Mempool>,
     /// Gets each stored block after the mempool.
     pub on_stored: OnStored,
-    /// The chain and its tasks write them.
+    /// The metrics of the process, which the chain and its tasks update.
     pub metrics: Arc<Metrics>,
     /// The file to which each proof of conflicting signatures is appended, as one line.
     pub evidence: PathBuf,
     /// Answers peers that ask for the consent to a protocol.
     pub sign_consent: SignConsent,
-    /// No block is requested from a peer until this is true, or closed: a snapshot may come instead.
+    /// Holds back requests for decided blocks while it is false: a validator that is far behind may join from a
+    /// snapshot instead of executing them. A dropped sender allows the requests too, because the server drops it when
+    /// no snapshot will be taken.
     pub may_fetch: watch::Receiver<bool>,
 }
 
@@ -169,6 +171,7 @@ impl RunningChain {
                     tasks.push(runtime.spawn(ask));
                 }
             }
+            // These roles sign no vote, so they cannot sign twice.
             Role::WithoutJournal(_) | Role::WithoutKey(_) | Role::Removed | Role::Guest => {}
         }
 
@@ -197,6 +200,7 @@ impl RunningChain {
     /// Waits until the chain's thread has ended. Without [`RunningChain::stop`], that happens only after an
     /// error, when the validators change, and when a duplicate of this validator is gone.
     pub async fn ended(&self) {
+        // The value never changes, so this returns only with the error that the thread has dropped the sender.
         let _ = self.is_running.clone().changed().await;
     }
 
@@ -209,6 +213,7 @@ impl RunningChain {
             task.abort();
         }
         match joined {
+            // `stop_retrying` above has ended the wait for an unreachable store, so this is the requested stop.
             Ok(Err(Fatal::Interrupted(_))) => Ok(ChainEnd::Stopped),
             Ok(result) => result,
             Err(_) => Err(Fatal::Bug("the chain's thread panicked, which is a bug".to_owned())),
@@ -222,7 +227,8 @@ impl ChainParts {
         &self.history.epoch().set
     }
 
-    /// The chain takes the key and the journal of the role.
+    /// Builds the chain on the tip of the store, with a host whose tasks are not started yet. If the role is that of a
+    /// voter, its key and its journal move into the chain.
     fn build_chain(
         &self,
         role: Role<Signer>,

@@ -1,5 +1,9 @@
 //! A validator that approves a recovery casts no further vote at its height. The journal keeps that
 //! across a restart. The chain still takes a certified block, and votes again after it.
+//!
+//! A [recovery](cairn_ledger::recovery) is a block that members sign when too few validators can vote. It takes the
+//! place of any ordinary block of its height, so it must name each block that this validator has precommitted there:
+//! others may have decided that block.
 
 use std::{collections::BTreeSet, sync::mpsc::SyncSender};
 

@@ -1,4 +1,7 @@
 //! Takes the decided blocks that peers send, offers them to the machine one by one, and stores those that it accepts.
+//!
+//! A validator that is behind catches up this way. The machine verifies the certificate of the *offered* block. That
+//! block is then stored in one write with the decided blocks that follow it in the response; together they are a *run*.
 
 use std::collections::VecDeque;
 
@@ -108,6 +111,7 @@ impl<H: Host> Chain<H> {
 
     /// Stores the block that the machine has decided without its body, if a response contains it.
     fn complete_commit(&mut self, from: Peer, id: BlockId, blocks: &[Block]) -> Result<(), Fatal> {
+        // An unusable response is no error: the commit stays pending, and its next attempt asks another peer.
         let Some(block) = blocks.iter().find(|block| block.header.id() == id) else {
             return Ok(());
         };

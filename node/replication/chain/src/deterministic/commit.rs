@@ -1,4 +1,7 @@
 //! Stores the block that the votes have decided, and announces stored blocks to the machine and the host.
+//!
+//! A decided block whose body is missing is a [`PendingCommit`] until a peer sends it. Blocks from peers (the module
+//! `block_sync`) end here too, as a *run*: consecutive blocks that were stored in one write.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -107,7 +110,8 @@ impl<H: Host> Chain<H> {
             let decided_by = if index == 0 { first_decided_by } else { DecidedBy::Certificate };
             self.finish_block(stored, decided_by)?;
             if let Some(next) = run.get(index + 1) {
-                // This input is not queued, because a new machine takes the scores of the proposers from this one.
+                // This input is not queued: `update_signer` below may replace the machine, and the new one copies the
+                // scores of the proposers from this one, which must therefore have seen every block of the run.
                 let tip = stored.tip.clone();
                 let next = next.block.header.clone();
                 let effects = self.machine.step(Input::CommittedWithNext { tip, next });

@@ -87,10 +87,12 @@ impl<H: Host> Chain<H> {
     ) -> Result<Option<Header>, StoreError> {
         let Path::Direct(direct) = &mut self.path else { return Ok(None) };
         let Some(mut selection) = direct.select(self.timers.now()) else {
+            // The machine concludes from the missing header that there is no work, so it must be told of the next.
             self.announced_work = false;
             return Ok(None);
         };
         let extension = self.machine.extension_for(me.peer()).unwrap_or_default();
+        // If the transactions take more steps than a block may, the direct path selects again with fewer.
         let header = loop {
             let draft = BlockDraft {
                 candidates: mem::take(&mut selection.candidates),

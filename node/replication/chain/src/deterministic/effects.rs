@@ -1,4 +1,7 @@
 //! Runs the effects of the machine. Syncs the journal before a message follows an own signature.
+//!
+//! An [`Effect`] is something that the voting protocol wants done and cannot do itself. A `planted!` condition is false
+//! in a validator; tests use it to switch on a deliberate bug, and check that the bug is found.
 
 use cairn_base::clock::Stopwatch;
 use cairn_consensus::{

@@ -1,4 +1,7 @@
 //! The events that a chain handles.
+//!
+//! Tasks, peers and other parts of the process send them, and [`Chain::turn`](super::Chain::turn) handles one at a
+//! time. Some answer a request that the chain has made through its [`Host`](super::Host).
 
 use std::sync::Arc;
 
@@ -41,9 +44,9 @@ pub enum Event {
     SignaturesChecked(Vec<OwnSignature>),
     /// Peers report another process of this validator. Contains the reason why this process must not sign.
     Duplicate(String),
-    /// A recovery concerns the votes of this validator.
+    /// A recovery asks what this validator has precommitted, or asks it to stop voting.
     Abstention(AbstentionRequest),
-    /// Transactions were erased.
+    /// Transactions were erased, so the chain must remove its copies of them.
     Purge(PurgeRequest),
     /// The next entries of the log, in protocols 1 and 2.
     LogEntries(Vec<CheckedEntry>),

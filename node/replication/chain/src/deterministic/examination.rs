@@ -1,4 +1,8 @@
 //! Builds the block that this validator proposes, and examines the blocks that others propose.
+//!
+//! The machine sees only headers. For each one it asks for a [`Verdict`], which needs the *body*: the transactions of
+//! the block. The body of a valid block must be on disk before this validator votes for it, because validators may lock
+//! the block, and then need its body even after a crash.
 
 use cairn_consensus::machine::{Input, Verdict};
 use cairn_ledger::{
@@ -61,20 +65,23 @@ impl<H: Host> Chain<H> {
         }
         let id = header.id();
         self.proposals.record_arrival(id, self.timers.now());
-        // A time that was accepted is compared with itself, and so passes.
+        // The block's time must not be too far ahead of the clocks here. The machine waives that rule if this validator
+        // has accepted the time before, or a quorum has prevoted the block: others may be locked on it, and need this
+        // vote. The header's own time then stands in for the clock, and always passes.
         let is_timely = self.proposals.is_timely(&id);
-        let now_ms = if is_timely { header.time_ms } else { self.reports.voting_time() };
+        let clock_ms = if is_timely { header.time_ms } else { self.reports.voting_time() };
 
-        let mut verdict = self.path.examine(&mut self.executor, &header, now_ms)?;
+        let mut verdict = self.path.examine(&mut self.executor, &header, clock_ms)?;
+        // The executor has no matching transactions yet, but the direct path may hold the batches of the block.
         if verdict == Verdict::Missing {
             if self.offer_batches(&header) {
-                verdict = self.executor.examine(&header, now_ms)?;
+                verdict = self.executor.examine(&header, clock_ms)?;
             } else if if_missing == IfBodyMissing::Wait {
                 self.wait_for_body(header);
                 return Ok(());
             }
         }
-        self.report_verdict(id, &header, &verdict, now_ms);
+        self.report_verdict(id, &header, &verdict, clock_ms);
         if verdict == Verdict::Valid {
             self.keep_body(&header)?;
         }
@@ -104,7 +111,7 @@ impl<H: Host> Chain<H> {
     }
 
     /// Counts a verdict, and logs the reason of one against the block.
-    fn report_verdict(&self, id: BlockId, header: &Header, verdict: &Verdict, now_ms: u64) {
+    fn report_verdict(&self, id: BlockId, header: &Header, verdict: &Verdict, clock_ms: u64) {
         let label = match verdict {
             Verdict::Valid => "valid",
             Verdict::Invalid(_) | Verdict::Mismatch(_) | Verdict::Untimely => "invalid",
@@ -123,7 +130,7 @@ impl<H: Host> Chain<H> {
                 );
             }
             Verdict::Untimely => {
-                let ahead_ms = header.time_ms.saturating_sub(now_ms);
+                let ahead_ms = header.time_ms.saturating_sub(clock_ms);
                 tracing::warn!(
                     target: LOG_TARGET,
                     height,

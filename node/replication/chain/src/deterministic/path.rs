@@ -192,6 +192,7 @@ impl<H: Host> Chain<H> {
         let now = self.timers.now();
         match &mut self.path {
             Path::Direct(direct) => direct.wait_for(header, now),
+            // No batches will come, so the wait is over at once, and the body is requested.
             Path::BodiesOnly => self.proposals.await_body(header, now),
             Path::Log(_) => self.proposals.await_body(header, now + log_path::BODY_WAIT),
         }

@@ -1,4 +1,7 @@
 //! Finds the packed transactions of a body in its batches, so that the journal need not pack them again.
+//!
+//! To *pack* is to encode a transaction compactly with [`cairn_packed`]. The mesh packs batches to send them, and the
+//! journal packs bodies to store them. A *text* is a part of a batch that the mesh has packed by itself.
 
 use std::sync::Arc;
 

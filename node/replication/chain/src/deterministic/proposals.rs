@@ -1,4 +1,7 @@
 //! The blocks that are proposed for the height in progress, as a chain sees them.
+//!
+//! The machine keeps the verdicts. The chain keeps what depends on its clock and its disk: when a proposal arrived, how
+//! long its transactions may still take, and whether its body came from a peer and must go to the journal.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -54,7 +57,7 @@ impl Proposals {
         self.blocks.get(block)?.arrival
     }
 
-    /// The block's time is not compared with the clock again.
+    /// Records that the block's time is accepted, so that it is not compared with the clock again.
     pub(super) fn accept_time(&mut self, block: BlockId) {
         self.blocks.entry(block).or_default().is_timely = true;
     }
@@ -97,7 +100,7 @@ impl Proposals {
         all_awaited.map(|awaited| awaited.until).min()
     }
 
-    /// Call it when the height is decided.
+    /// Forgets all proposals. Call it when the height is decided.
     pub(super) fn clear(&mut self) {
         self.blocks.clear();
     }

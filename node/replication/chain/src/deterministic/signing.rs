@@ -1,4 +1,8 @@
 //! Decides when a chain may sign. [`crate::identity`] explains the rules.
+//!
+//! A voter begins with a machine that has no key and only follows. The key is *held* here until peers have said what it
+//! signed last, and until the height from which it may sign. A machine gets its key only when it is built, so signing
+//! begins and ends by replacing the machine.
 
 use cairn_consensus::{
     ValidatorIndex,
@@ -47,7 +51,7 @@ pub(super) struct SigningState {
     /// The seed of the key, for the next height after an abstention.
     seed: Option<[u8; 32]>,
     identity: Identity,
-    /// Whether the key had to wait for a height. Then the log says when it signs again.
+    /// Whether the key had to wait for a height. If so, a message is logged when it signs again.
     has_waited: bool,
     pub(super) journal: Option<Journal>,
     /// The records of the journal, until a signing machine gets them.
@@ -66,7 +70,8 @@ impl SigningState {
         }
     }
 
-    /// Gives the bodies in the journal to the executor.
+    /// The state of a voter, and its key if it may sign at once. The bodies in the journal go to the executor; the
+    /// other records wait for the first machine that signs.
     fn for_voter(
         me: ValidatorIndex,
         signer: Signer,
@@ -165,6 +170,7 @@ impl<H: Host> Chain<H> {
 
     /// Handles the newest signatures of this validator that peers have seen.
     pub(super) fn handle_seen_signatures(&mut self, seen: Vec<OwnSignature>) -> Result<(), Fatal> {
+        // Without a journal and a held key there is nothing to release, as after a duplicate was reported.
         let Some(journal) = &mut self.signing.journal else { return Ok(()) };
         let Some(held) = &mut self.signing.held_key else { return Ok(()) };
         let mut missing = None;
@@ -174,7 +180,7 @@ impl<H: Host> Chain<H> {
             }
         }
         if let Some(OwnSignature { height, round, .. }) = missing {
-            // A promise to a recovery may reach further than the journal.
+            // This validator may have promised a recovery not to sign up to a height that the journal does not know.
             let signs_from = journal.may_sign_from().max(held.signs_from);
             held.signs_from = signs_from;
             self.signing.has_waited = true;

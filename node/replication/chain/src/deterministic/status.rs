@@ -1,4 +1,6 @@
 //! The status of a chain, which other threads read.
+//!
+//! The chain has one owner, so others get a copy: the runtime publishes a [`ChainStatus`] after each turn.
 
 use cairn_ledger::{
     block::Tip,

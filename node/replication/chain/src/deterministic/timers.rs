@@ -1,4 +1,7 @@
 //! The timers of a chain.
+//!
+//! The machine has no clock: it asks for a [`Timer`], and gets it back as an input when it expires. No task sleeps for
+//! a timer. The caller of the chain waits until the next expiry, and the following turn takes the expired timers.
 
 use std::{
     collections::{BTreeMap, HashMap},

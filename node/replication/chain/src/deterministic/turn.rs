@@ -1,4 +1,8 @@
 //! A turn of the chain: handles an event, passes the resulting inputs to the machine, and does the work that is due.
+//!
+//! The *machine* ([`cairn_consensus::machine`]) is the voting protocol without I/O. It takes [`Input`]s and returns
+//! effects, which the module `effects` runs. An effect may queue further inputs, so a turn drains that queue. *Work*
+//! means transactions that are due for a block.
 
 use std::time::Duration;
 

@@ -1,5 +1,8 @@
 //! Recoveries: blocks that members approve with their member keys, because too few validators can
 //! vote.
+//!
+//! The only transactions of a recovery are *registrations* of new consensus keys. [`cairn_ledger::recovery`] has the
+//! rules; this module builds and checks such a block on the tip of the store.
 
 use std::sync::Arc;
 
@@ -18,6 +21,10 @@ use cairn_ledger::{
 use cairn_store::StoreError;
 
 use super::{ExecutedBlock, Executor, NO_OVERRUN};
+
+/// A block's time is never before the earliest one that the tip allows. So this clock gives exactly that time, which a
+/// recovery must have.
+const EARLIEST_CLOCK_MS: u64 = 0;
 
 /// Why a recovery cannot be made, or is not the next block.
 #[derive(Debug, thiserror::Error)]
@@ -74,7 +81,7 @@ impl Executor {
             order_to: tip.order,
             federation: link,
             proposer: 0,
-            now_ms: 0,
+            now_ms: EARLIEST_CLOCK_MS,
         };
         let header = block::build_header(&OneCore, draft, &candidates, &decisions.outcomes);
         let certificate = Certificate {
@@ -120,8 +127,8 @@ impl Executor {
 
     pub(super) fn execute_recovery(&self, body: &Body) -> Result<ExecutedBlock, RecoveryFault> {
         let candidates: Arc<[_]> = candidates(body, |_| None).into();
-        // The time 0 gives the earliest time after the tip, which a recovery must have.
-        let decisions = self.decide(&candidates, 0, Meter::unlimited())?.expect(NO_OVERRUN);
+        let decisions =
+            self.decide(&candidates, EARLIEST_CLOCK_MS, Meter::unlimited())?.expect(NO_OVERRUN);
         let height = self.store.tip().height.next();
         let committed = committed(&candidates, &decisions.outcomes);
         if planted!(RecoveryWithQuorum) {

@@ -1,4 +1,8 @@
 //! The stages of a block in the executor: executed, valid, decided, stored.
+//!
+//! Each stage is a type, and becomes the next one. An [`ExecutedBlock`] has the outcomes of its transactions. A
+//! [`ValidBlock`] also matches its header, a [`DecidedBlock`] has a certificate, and a [`StoredBlock`] is durable. The
+//! *pool* is the threads of [`cairn_store::pool`].
 
 use std::sync::{Arc, Weak};
 

@@ -34,7 +34,7 @@ pub(super) struct UnstoredChanges {
 }
 
 impl UnstoredChanges {
-    /// Applies the changes to rows that the store has returned.
+    /// Applies the changes to rows that the store has returned, so that the next block of the run sees them.
     pub(super) fn apply(&self, mut view: View) -> View {
         if self.last.is_none() {
             return view;
@@ -101,6 +101,7 @@ impl Executor {
                 break;
             }
             self.unstored.add(previous);
+            // The error is not lost: the block fails again as the first of the next run.
             let Ok(decided) = self.execute_synced(block, &find_admitted) else { break };
             run.push(decided);
         }

@@ -1,4 +1,7 @@
 //! Prevents double signing: remembers the last signatures, and decides whether a new one is allowed.
+//!
+//! A validator signs in the order of heights and rounds, so the newest signature of each kind is enough: a new one must
+//! be later, or the very same. The [`Guard`] is stored in the journal's slot.
 
 use std::cmp::Ordering;
 

@@ -1,4 +1,7 @@
 //! Creates a journal, or opens one and decides from which height on its key may sign.
+//!
+//! That height is the *floor*. It is the height after the last stored block, unless the journal forbids more, is
+//! damaged, or is ahead of the store. [`crate::journal`] explains slots, records and generations.
 
 use std::{fs, io, path::Path};
 

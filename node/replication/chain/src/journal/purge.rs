@@ -1,4 +1,6 @@
 //! Removes the bodies of earlier heights. A new height overwrites only as many bytes as its records have.
+//!
+//! So old transactions may remain further back in the file, and an erasure must remove these copies too.
 
 use std::{fs::OpenOptions, io, path::Path};
 
@@ -25,7 +27,7 @@ impl Journal {
     /// Purges a journal that no chain has open, whichever key owns it. The journal keeps its signatures. A missing
     /// file is no error. `tip` is the height of a stored block.
     pub fn purge_file(path: &Path, chain: ChainId, tip: Height) -> Result<(), JournalError> {
-        // The error for a wrong key names the right one.
+        // The owner's key is not known here. So the file is opened with a dummy key, and the error names the right one.
         let opened = match Self::open(path, chain, PublicKey([0; 32]), tip) {
             Err(JournalError::ForeignKey { found, .. }) => Self::open(path, chain, found, tip),
             opened => opened,

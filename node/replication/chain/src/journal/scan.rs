@@ -1,4 +1,8 @@
 //! Reads the records of a journal after a crash, and tells torn ones from damaged ones.
+//!
+//! A record is *torn* if a crash came before its sync. No signature that depends on it has left, so it may be dropped.
+//! A record is *damaged* if it was synced and cannot be read. The *gap* is the first place where no record of the
+//! current generation can be read. [`crate::journal`] has the argument, and the module `layout` the bytes.
 
 use super::{
     JournalError,
@@ -30,7 +34,7 @@ pub(super) fn read_all(disk: &dyn Disk) -> Result<Vec<u8>, JournalError> {
     Ok(image)
 }
 
-/// `image` is the whole file.
+/// Reads the newest slot and its records from `image`, which is the whole file.
 pub(super) fn scan(
     owner: &Owner,
     image: &[u8],
@@ -76,6 +80,8 @@ pub(super) fn scan(
                 continue;
             }
         };
+        // Records of a later generation were synced, and both its slot and its first record are lost. The damage is
+        // then at the height of that generation.
         if raw.stamp.generation > slot.generation && raw.stamp.synced_bytes > 0 {
             slot.generation = raw.stamp.generation;
             slot.height = raw.stamp.height;

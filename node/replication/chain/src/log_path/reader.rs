@@ -123,6 +123,7 @@ impl LogReader {
         while !self.has_chain_ended.load(Ordering::Relaxed)
             && self.tip.borrow_and_update().order < begin
         {
+            // Whether a block or the timeout ends the wait, the loop looks again.
             let _ = timeout(IDLE_WAIT, self.tip.changed()).await;
         }
     }

@@ -1,4 +1,7 @@
 //! The answer to [`Request::Body`]: the transactions of a proposed block.
+//!
+//! A proposal is only a header. A validator that has not got its transactions ahead of it asks a peer that has found
+//! the block valid. Both sides of that exchange are here. The executor compares the body with the header.
 
 use std::sync::Arc;
 

@@ -1,4 +1,7 @@
 //! A header with its certificate: the answer with which a peer proves which branch it is on.
+//!
+//! Peers compare these headers to find a fork. A *former member* is no longer in the federation; it may ask for nothing
+//! else.
 
 use bytes::Bytes;
 use cairn_history::History;

@@ -1,4 +1,6 @@
-//! Answers a validator that joins from a snapshot. Its side is `node/program/server/src/epoch/join.rs`.
+//! Answers a validator that joins from a snapshot: it copies the state after a block, in *chunks*, instead of executing
+//! all blocks. It first follows the blocks that changed the federation, to learn whose certificates count. The asking
+//! side is `node/program/server/src/epoch/join.rs`.
 
 use cairn_history::History;
 use cairn_ledger::{

@@ -1,5 +1,8 @@
 //! The tasks of the direct path in a validator's process. They run the [`Action`]s of the chain.
 //!
+//! [`cairn_consensus::direct`] explains the path, and makes its decisions. A *reference* is the entry of the ordered
+//! log that names a batch.
+//!
 //! | module | does |
 //! |---|---|
 //! | `sender` | makes this validator's batches from its mempool |
@@ -60,7 +63,7 @@ impl DirectTasks {
         }
     }
 
-    /// Call it for each stored block.
+    /// Lets the next small batch be checked on the thread of the chain. Call it for each stored block.
     pub(super) fn announce_block(&self) {
         self.checks.allow_inline_check();
     }

@@ -56,6 +56,7 @@ pub(super) async fn ask_peers(
                     Ok(answer) => check.record_answer(peer, &answer),
                     // An earlier program does not know the request, and so has no signature to show.
                     Err(AskError::Declined { .. }) => check.record_answer(peer, &[]),
+                    // The peer has not answered, so the loop asks it again while it is needed.
                     Err(AskError::Disconnected(_) | AskError::Silent(_)) => {}
                 }
             }

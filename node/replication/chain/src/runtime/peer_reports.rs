@@ -1,5 +1,8 @@
 //! Requests the reports of peers after each connection and then every few seconds. Peers that do not vote are asked
 //! every second, so that a change is known soon. Programs of version 0.1.0 do not support reports.
+//!
+//! A [`Report`] has a peer's clock, its height, and whether it votes. [`cairn_consensus::reports`] says what follows
+//! from them.
 
 use std::{sync::Arc, time::Duration};
 
@@ -55,7 +58,9 @@ pub(super) async fn poll(
                     reports.record_connection(peer);
                     vec![peer]
                 }
+                // The chain records disconnections itself.
                 Ok(PeerEvent::Disconnected(_)) => continue,
+                // Any peer may have connected in the lost events, so all are asked.
                 Err(RecvError::Lagged(_)) => mesh.connected(),
                 Err(RecvError::Closed) => return,
             },
@@ -85,6 +90,7 @@ async fn ask(
             }
         },
         Err(AskError::Declined { .. }) => ReportResponse::Declined,
+        // A later tick asks again.
         Err(AskError::Disconnected(_) | AskError::Silent(_)) => return,
     };
     let tip = status.borrow().tip.height;

@@ -121,7 +121,7 @@ impl Host for ProcessHost {
         let set = self.set.clone();
         let mut may_fetch = self.may_fetch.clone();
         self.runtime.spawn(async move {
-            // A closed channel allows the request, too.
+            // The error means that the sender is dropped: no snapshot will be taken, so the blocks are needed.
             let _ = may_fetch.wait_for(|is_allowed| *is_allowed).await;
             let blocks = mesh.blocks(from, height, MANY_BLOCKS, &set).await;
             inbox.send(Event::Blocks { from, height, blocks });

@@ -116,6 +116,7 @@ impl RequestService {
         // These two answers take no time, and the catch-up of a peer waits for them.
         let permit = match request {
             SnapshotRequest::Offer | SnapshotRequest::Stored(_) => None,
+            // The semaphore is never closed, so this always gives a permit.
             _ => Arc::clone(&self.snapshot_permits).acquire_owned().await.ok(),
         };
         let store = self.store.clone();

@@ -89,6 +89,7 @@ impl ChainThread {
             Event::Direct(DirectEvent::Note(from, note)) => {
                 self.queued.remove(*from, note.weight())
             }
+            // Only messages and notes are counted when they are queued.
             _ => {}
         }
     }

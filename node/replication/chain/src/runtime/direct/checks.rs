@@ -1,5 +1,9 @@
 //! Gives the batches of peers to the queue of signature checks, ahead of the votes. Origins take turns, so that
 //! an origin that floods delays no other. The batches that a vote waits for come first.
+//!
+//! The *origin* of a batch is the validator that has signed it. The *load* of a batch is the room that it takes in a
+//! block: see [`cairn_consensus::direct::Limits`]. The queues hold weak references, so a batch that the chain has
+//! dropped is not checked.
 
 use std::{
     collections::{BTreeMap, VecDeque},

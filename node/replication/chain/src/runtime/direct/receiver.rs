@@ -1,4 +1,8 @@
 //! Receives the batches of peers.
+//!
+//! Each batch comes as a request, and the empty answer acknowledges it to the sender's `flow_control`. Only the
+//! signature of the batch is verified here; its transactions are checked later. The *load* of a batch is the room that
+//! it takes in a block: see [`cairn_consensus::direct::Limits`].
 
 use std::sync::Arc;
 

@@ -49,7 +49,8 @@ impl BatchSender {
     /// Runs until it is aborted.
     pub(super) async fn run(self) {
         let limits = Limits::for_set(&self.set);
-        // The numbers begin at the time of the clock, so that the batches of an earlier process have lower ones.
+        // The numbers begin at the clock's time in microseconds, so that the batches of an earlier process have lower
+        // ones.
         for sequence in clock::unix_ms().saturating_mul(1000).. {
             self.undecided.wait_until(|state| state.has_room(&limits)).await;
             let outgoing = tokio::select! {
@@ -71,6 +72,7 @@ impl BatchSender {
         let last_delay = self.undecided.state.lock().last_delay;
         let limit = (last_delay / 8).clamp(GATHER_MIN, GATHER_MAX);
         let all_decided = self.undecided.wait_until(|state| state.batches.is_empty());
+        // Reaching the limit is no failure: either way the gathering is over.
         let _ = tokio::time::timeout(limit, all_decided).await;
     }
 
