@@ -142,8 +142,8 @@ impl Core {
             value_payload: ValuePayload::ProposalAndParts,
             enabled: signer.is_some(),
         };
-        // The library queues messages for future heights. The machine keeps such messages itself,
-        // so a small queue is enough.
+        // The library queues messages for future heights. The machine keeps such messages itself, so a small queue is
+        // enough.
         let queued_heights = 2;
         let queued_per_height = 4 * validators.validators().len();
         let state = State::new(

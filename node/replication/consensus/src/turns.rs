@@ -107,6 +107,7 @@ impl Turns {
 
     /// A validator that is passed over keeps one of 16, 32 or 64 turns, by its score.
     fn cycles_per_trial(&self, peer: Peer) -> u64 {
+        // Its score is above `FAILURE_SCORE`, so the quotient is 2, 3 or 4.
         4 << self.scores[&peer].div_ceil(FAILURE_SCORE)
     }
 
@@ -119,6 +120,7 @@ impl Turns {
             *score = (*score + FAILURE_SCORE).min(SCORE_MAX);
         }
         if let Some(score) = next.scores.get_mut(&proposer) {
+            // A validator whose block was decided works again, so it is no longer passed over.
             *score = (*score - 1).min(FAILURE_SCORE);
         }
         let positive = next.worst_first().into_iter().filter(|(_, score)| *score > 0);

@@ -1,4 +1,7 @@
 //! Implements the traits of Malachite for Cairn's types.
+//!
+//! Malachite is the library with the voting rules. It is generic over the types of heights, votes, proposals and
+//! validators, and [`Context`] names them. Only the module `core` sees these types; `convert` translates them.
 
 use std::{convert::Infallible, fmt, sync::Arc};
 

@@ -1,4 +1,7 @@
 //! Conversions between Cairn's messages and records, and the types of the library Malachite.
+//!
+//! A *proof-of-lock round* is the `valid_round` of a block that is proposed again: the round in which a quorum has
+//! prevoted it. The library writes a missing round or block as *nil*, where Cairn has `None`.
 
 use cairn_ledger::{
     ids,

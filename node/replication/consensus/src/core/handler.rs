@@ -64,6 +64,7 @@ impl EffectHandler<'_> {
             Effect::VerifyRoundCertificate(certificate, voters, thresholds, continuation) => {
                 continuation.resume_with(check_round_certificate(&certificate, &voters, thresholds))
             }
+            // Cairn disables vote extensions, so there is none to make or to verify.
             Effect::ExtendVote(_, _, _, _, continuation) => continuation.resume_with(None),
             Effect::VerifyVoteExtension(_, _, _, _, _, _, continuation) => {
                 continuation.resume_with(Ok(()))

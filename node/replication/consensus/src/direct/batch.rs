@@ -1,4 +1,8 @@
 //! A batch as its origin has signed it, and the limits of batches.
+//!
+//! A *batch* is the transactions that one validator, its *origin*, sends to the others ahead of a block. Its *load* is
+//! the room that it takes in a block: its bytes, or more if its transactions are tiny or few. A *fingerprint* is a
+//! short hash of a transaction, by which a batch is recognised in a block.
 
 use std::{fmt, hash::BuildHasher, ops::Range, sync::LazyLock};
 

@@ -1,4 +1,8 @@
 //! Which batches the proposed blocks have, as peers claim, and the wait for those that are missing.
+//!
+//! A header does not name its batches, so the proposer sends their ids in a note: the *contents* of the block. Notes
+//! are not signed, and only executing the batches shows whether they give the header. A voter that lacks a batch takes
+//! the [`Step`]s one after the other.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},

@@ -1,5 +1,9 @@
 //! Recognises batches in a block that a peer has sent after an erasure. A validator would otherwise keep them,
 //! wait alone for their block, and propose the erased data again.
+//!
+//! A batch is recognised in a block by the bytes of its transactions, and an [erasure](cairn_ledger::erasure) changes
+//! these bytes. A *mark* shows which transactions of a block are erased. The held transactions are erased in the same
+//! way here, to find the originals.
 
 use std::{borrow::Cow, collections::HashMap, sync::Arc};
 

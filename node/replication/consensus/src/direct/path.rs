@@ -1,4 +1,8 @@
 //! The direct path of one validator, while one set of validators votes.
+//!
+//! [`crate::direct`] explains batches, origins, notes and the pool. The caller passes each event to a [`DirectPath`],
+//! calls [`DirectPath::advance`], and runs the collected [`Action`]s. A *tick* is the periodic work of a validator that
+//! has a height in progress or a batch waiting.
 
 use std::{borrow::Cow, collections::HashSet, sync::Arc, time::Duration};
 
@@ -199,8 +203,11 @@ impl DirectPath {
     fn is_worth_relaying(&self, slot: SigningSlot, current_round: u32) -> bool {
         let heights_after_tip = slot.height.0.checked_sub(self.pool.tip().0);
         match heights_after_tip {
+            // The height is decided here, but a peer may still lack the votes.
             Some(0) => slot.kind != SignedKind::Proposal && slot.round <= 1,
+            // The height in progress.
             Some(1) => slot.round <= current_round + 1,
+            // The signer is one block ahead, and has just begun its next height.
             Some(2) => slot.round == 0,
             _ => false,
         }
@@ -222,7 +229,9 @@ impl DirectPath {
         candidates: Vec<Candidate>,
         now: Duration,
     ) {
-        if !self.pool.offer(batch, true, now) {
+        // An own batch may take the extra room that the pool has for proposed ones.
+        let has_extra_room = true;
+        if !self.pool.offer(batch, has_extra_room, now) {
             self.actions.push(Action::Ended(batch.id()));
             return;
         }
@@ -239,7 +248,8 @@ impl DirectPath {
         let id = batch.id();
         let origin = batch.origin().validator;
         let is_proposed = self.contents.is_awaited(&id);
-        // Only its origin can say that a batch from before this validator's start is in no block.
+        // This validator has not seen the blocks before its start, so an older batch may be in one of them. It takes
+        // such a batch from its origin, which knows, and from others only to vote on a block that names it.
         let may_be_replayed = self.pool.is_older_than_pool(batch.origin()) && from != origin;
         if may_be_replayed && !is_proposed {
             self.pool.refuse(batch, now);
@@ -249,7 +259,8 @@ impl DirectPath {
             self.pool.make_room(origin, |held| self.contents.is_awaited(held));
         }
         let is_new = self.pool.offer(batch, is_proposed, now);
-        // A copy from the origin lifts the restriction of a batch that is here, and no other copy imposes it.
+        // A batch that may be replayed is kept only for the vote. A later copy from its origin makes it an ordinary
+        // batch, but a later copy from another peer does not restrict an ordinary one.
         if is_new || !may_be_replayed {
             self.pool.set_for_vote_only(&id, may_be_replayed);
         }

@@ -1,4 +1,8 @@
 //! The batches that a validator holds and that are in no block yet.
+//!
+//! Each *origin*, the validator that has signed a batch, has a queue with limited room. A batch enters with
+//! [`Pool::offer`], gets its checked transactions and perhaps a *reference* (its entry in the ordered log), and leaves
+//! when a block has it or it expires. [`Limits`] explains *load* and *window*.
 
 mod selection;
 
@@ -239,7 +243,7 @@ impl Pool {
         if self.holds(&id) {
             return false;
         }
-        if self.is_expired(batch.origin()) || self.recent_blocks.contain(batch, usize::MAX) {
+        if self.is_expired(batch.origin()) || self.recent_blocks.any_contains(batch) {
             self.refuse(batch, now);
             return false;
         }
@@ -257,6 +261,7 @@ impl Pool {
         }
         let log_position = self.early_references.get(&id).copied();
         let queue = &mut self.queues[usize::from(origin)];
+        // The reference came even before the batch, so the log is in time again.
         if log_position.is_some() {
             queue.is_log_late = false;
         }
@@ -291,6 +296,7 @@ impl Pool {
         self.last_log_position += 1;
         let position = self.last_log_position;
         let arrival = match self.entry_mut(&id) {
+            // The log has repeated a reference, and the first one counts.
             Some(Entry { log_position: Some(_), .. }) => return,
             Some(entry) => {
                 entry.log_position = Some(position);
@@ -335,7 +341,7 @@ impl Pool {
         if let Some(entry) = self.entry(id) {
             return Some(&entry.batch);
         }
-        // The lookup spares an unknown id the search.
+        // Every served batch is in `ended`, so this lookup spares an unknown id the linear search below.
         self.ended.get(id)?;
         self.served.iter().flatten().find(|batch| batch.id() == *id)
     }
@@ -390,7 +396,7 @@ impl Pool {
 
     /// Why a batch leaves the pool with the block of the tip; `None` if it stays.
     fn ending(&self, entry: &Entry) -> Option<Ending> {
-        let is_in_block = self.recent_blocks.contain(&entry.batch, 1);
+        let is_in_block = self.recent_blocks.newest_contains(&entry.batch);
         if is_in_block && entry.log_position.is_some() {
             Some(Ending::Ordered)
         } else if is_in_block {

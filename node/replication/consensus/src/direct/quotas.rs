@@ -1,4 +1,7 @@
 //! Divides a block among the origins, so that one that floods cannot crowd out another.
+//!
+//! An *origin* is the validator that has signed a batch, and a *load* is the room that a batch takes in a block: see
+//! [`Limits`](super::Limits).
 
 use cairn_ledger::limits::BLOCK_BYTES_MAX;
 

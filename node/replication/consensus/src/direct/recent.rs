@@ -1,4 +1,7 @@
 //! What a pool remembers of the recent past, within bounds.
+//!
+//! [`RecentBatches`] remembers batches that are not in the pool. [`RecentBlocks`] tells whether a batch is in a block
+//! already, by the *fingerprints* of the transactions: short hashes that are valid only in this process.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -78,8 +81,18 @@ impl RecentBlocks {
         self.newest_first.truncate(LIFETIME.into());
     }
 
+    /// Whether any remembered block has the batch.
+    pub(crate) fn any_contains(&self, batch: &SignedBatch) -> bool {
+        self.is_in_last_blocks(batch, self.newest_first.len())
+    }
+
+    /// Whether the block that was added last has the batch.
+    pub(crate) fn newest_contains(&self, batch: &SignedBatch) -> bool {
+        self.is_in_last_blocks(batch, 1)
+    }
+
     /// Whether one of the last `blocks` blocks came after a batch was made, and has it.
-    pub(crate) fn contain(&self, batch: &SignedBatch, blocks: usize) -> bool {
+    fn is_in_last_blocks(&self, batch: &SignedBatch, blocks: usize) -> bool {
         let last = self.newest_first.iter().take(blocks);
         let mut later = last.take_while(|block| block.height > batch.origin().height);
         later.any(|block| block.contains(batch.fingerprints()))

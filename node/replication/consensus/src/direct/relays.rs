@@ -1,5 +1,8 @@
 //! The way around a connection that is cut or slow: a validator asks its well-connected peers to pass on what comes
 //! from the other validators. All of that is signed, so a relay can only withhold it.
+//!
+//! Time is counted in *ticks*, the periodic work of [`DirectPath`](super::DirectPath). A set of validators is a `u128`,
+//! in which bit `i` stands for validator `i`.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,5 +1,8 @@
 //! Catches up with the others: fetches certified blocks, one after the other, from a peer that
 //! reports to have them. Certificates are verified; peers are not trusted.
+//!
+//! Waits here are counted in *statuses*, the broadcasts of the module `repair`, because the machine has no clock. A
+//! peer's `backoff` says how long it is not asked after a failure, and `waited` how much time it has cost.
 
 use std::cmp::Reverse;
 
@@ -20,7 +23,8 @@ const BACKOFF_AFTER_INVALID_BLOCK: u32 = 120;
 /// The number of statuses for which a peer is not asked after it had no block or did not respond.
 const BACKOFF_AFTER_NO_BLOCK: u32 = 4;
 
-/// A peer that is not asked gains at most so many statuses of waiting over one that is.
+/// The most by which a peer's `waited` may lie below that of the peer that is being asked. It limits how long a peer
+/// that was never asked is preferred afterwards.
 const CREDIT_MAX: u64 = 8;
 
 /// Why a block from a peer is not accepted as the next one.
@@ -42,7 +46,7 @@ impl Machine {
         }
         let tip = self.tip.height;
         let ahead = self.peers.iter().filter(|(_, view)| view.height > Some(tip));
-        // The most trusted peer first, then the one that has cost the least time, then the highest.
+        // First the peer with the shortest backoff, then the one that has cost the least time, then the highest.
         let best = ahead.min_by_key(|(_, view)| (view.backoff, view.waited, Reverse(view.height)));
         let Some((&from, view)) = best else { return };
         if view.backoff > 0 {

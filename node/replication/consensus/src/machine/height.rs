@@ -1,5 +1,9 @@
 //! Decides one height: when it begins, which inputs the voting rules get, and the effects of their
 //! outputs.
+//!
+//! The *voting rules* are Tendermint's, in [`crate::core`]; to *feed* them is to give them an input. The machine is
+//! idle until there are transactions or others have begun, then decides, and then waits until the chain has stored the
+//! block: see [`Phase`].
 
 use std::{mem, time::Duration};
 
@@ -10,7 +14,10 @@ use cairn_ledger::{
     vote::Certificate,
 };
 
-use super::{Effect, Machine, Phase, RoundStep, Timer, height_messages::HeightMessages};
+use super::{
+    Effect, Machine, Phase, RoundStep, Timer,
+    height_messages::{ANY_ROUND, HeightMessages},
+};
 use crate::{
     core::{RulesInput, RulesOutput},
     message::{Message, SignedProposal, SignedVote},
@@ -129,6 +136,7 @@ impl Machine {
                     }
                 }
                 RulesOutput::CancelAll => self.cancel_round_timers(effects),
+                // A new round ends the turn of the round before.
                 RulesOutput::Round(_) => self.own_turn = None,
                 RulesOutput::Propose(round) => {
                     self.own_turn = Some(ProposalTurn { round, is_building: false });
@@ -170,10 +178,10 @@ impl Machine {
     fn keep_sent_message(&mut self, message: &Message) {
         match message {
             Message::Vote(vote) => {
-                self.current.add_vote(vote, u32::MAX);
+                self.current.add_vote(vote, ANY_ROUND);
             }
             Message::Proposal(proposal) => {
-                self.current.add_proposal(proposal, u32::MAX);
+                self.current.add_proposal(proposal, ANY_ROUND);
             }
             Message::PolkaCertificate(_) | Message::RoundCertificate(_) => {
                 self.current.keep_certificate(message);
@@ -209,6 +217,7 @@ impl Machine {
         }
         turn.is_building = false;
         let Some(header) = header else {
+            // No transactions were due after all. The turn stays, and new work requests another block.
             self.has_work = false;
             return;
         };
@@ -219,7 +228,9 @@ impl Machine {
         }
         self.own_turn = None;
         let me = self.me.expect("only a validator has a turn");
-        self.proposed_blocks.add(&header, round, me.peer(), Some(true));
+        // The chain has executed the block to build it, so it needs no examination.
+        let is_valid = true;
+        self.proposed_blocks.add_examined(&header, round, me.peer(), is_valid);
         self.feed(RulesInput::Propose { round, header }, effects);
     }
 
@@ -261,7 +272,7 @@ impl Machine {
 
     /// Takes the scores of the proposers from a decided block. Before protocol 3 there are none.
     fn take_scores_from(&mut self, decided: &Header) {
-        if self.turns.is_some() {
+        if self.uses_scores() {
             self.turns = Some(Turns::from_header(decided));
         }
     }

@@ -1,5 +1,8 @@
 //! The messages of one height: kept to send them again to peers that miss them, and to detect double
 //! signing.
+//!
+//! [`HeightMessages`] keeps a bounded number of rounds, and of each round one vote of each kind for each validator, and
+//! up to two proposals.
 
 use std::collections::BTreeMap;
 
@@ -19,6 +22,9 @@ use crate::{
 /// The maximum number of rounds that are kept; the oldest are dropped. It is greater than the
 /// number of future rounds of the voting rules and the number of rounds in a status.
 const ROUNDS_KEPT_MAX: usize = 32;
+
+/// The `round_max` for messages of this validator and of its journal. Only the rounds that peers choose need a limit.
+pub(super) const ANY_ROUND: u32 = u32::MAX;
 
 /// Two proposals are enough to prove double signing.
 const PROPOSALS_MAX: usize = 2;
@@ -127,6 +133,7 @@ impl HeightMessages {
             {
                 self.round_certificate = Some(new.clone());
             }
+            // The message is no certificate, or no newer than the one that is kept.
             _ => (),
         }
     }
@@ -135,8 +142,7 @@ impl HeightMessages {
     pub(crate) fn signers(&self) -> u128 {
         let mut signers = 0;
         for round in self.rounds.values() {
-            let SeenVotes { prevotes, precommits, .. } = round.seen(0);
-            signers |= prevotes | precommits;
+            signers |= bit_set(round.prevotes.keys().chain(round.precommits.keys()).copied());
             signers |= bit_set(round.proposals.iter().map(|proposal| proposal.validator));
         }
         if let Some(certificate) = &self.round_certificate {

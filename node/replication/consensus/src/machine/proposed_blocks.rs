@@ -1,5 +1,9 @@
 //! The blocks that are proposed for one height: which were examined, with which result, and which
 //! peer to ask for a missing body.
+//!
+//! A proposal has only a header. To *examine* it, the chain executes the block's transactions, and answers with a
+//! [`Verdict`]. The voting rules prevote for a block only after a valid one. A *polka* is a quorum of prevotes for one
+//! block.
 
 use std::collections::BTreeMap;
 
@@ -69,27 +73,35 @@ impl ProposedBlocks {
         self.by_id.get(block).is_some_and(|proposed| proposed.examination == Examination::Valid)
     }
 
-    /// Adds a proposed block, and its verdict if it is known.
-    pub(super) fn add(
+    /// Adds a proposed block that waits for its examination. A block that is known keeps its state.
+    pub(super) fn add(&mut self, header: &Header, round: u32, proposer: Peer) {
+        self.get_or_add(header, round, proposer);
+    }
+
+    /// Adds a block whose verdict is known: one that was built here, or one from the journal. The journal does not say
+    /// why a block was refused, so the refusal counts as the kind that a polka can overturn.
+    pub(super) fn add_examined(
         &mut self,
         header: &Header,
         round: u32,
         proposer: Peer,
-        is_valid: Option<bool>,
+        is_valid: bool,
     ) {
-        let proposed = self.by_id.entry(header.id()).or_insert_with(|| ProposedBlock {
+        let proposed = self.get_or_add(header, round, proposer);
+        if is_valid {
+            proposed.examination = Examination::Valid;
+        } else if proposed.examination != Examination::Valid {
+            proposed.examination = Examination::Untimely;
+        }
+    }
+
+    fn get_or_add(&mut self, header: &Header, round: u32, proposer: Peer) -> &mut ProposedBlock {
+        self.by_id.entry(header.id()).or_insert_with(|| ProposedBlock {
             header: header.clone(),
             round,
             proposer,
             examination: Examination::Pending,
-        });
-        match is_valid {
-            Some(true) => proposed.examination = Examination::Valid,
-            Some(false) if proposed.examination != Examination::Valid => {
-                proposed.examination = Examination::Untimely
-            }
-            Some(false) | None => (),
-        }
+        })
     }
 }
 
@@ -108,8 +120,7 @@ impl Machine {
         let SignedProposal { header, round, validator, .. } = proposal;
         let block = header.id();
         let header_check = self.check_header(header);
-        self.proposed_blocks.add(header, *round, *validator, None);
-        let Some(proposed) = self.proposed_blocks.by_id.get_mut(&block) else { return };
+        let proposed = self.proposed_blocks.get_or_add(header, *round, *validator);
         if proposed.examination == Examination::Valid && *round > proposed.round {
             // It was proposed again because validators are locked on it, so its body stays
             // available for peers that lack it.
@@ -149,6 +160,7 @@ impl Machine {
             return;
         }
         let Some(proposed) = self.proposed_blocks.by_id.get_mut(&block) else { return };
+        // A valid block is examined again only to keep its body available. The voting rules have its verdict.
         if proposed.examination == Examination::Valid {
             return;
         }
@@ -246,6 +258,7 @@ impl Machine {
         let others = self.peers.keys().filter(|peer| **peer != proposed.proposer);
         let order: Vec<Peer> = proposer.chain(others).copied().collect();
         proposed.examination = Examination::Fetching { requests: requests + 1 };
+        // Without a peer nothing is requested, and the timer tries again.
         if let Some(from) = order.get(requests % order.len().max(1)) {
             effects.push(Effect::FetchBody { header: proposed.header.clone(), from: *from });
         }

@@ -1,4 +1,8 @@
 //! Who may propose at the height in progress, and for whom it is worth waiting.
+//!
+//! Before protocol 3 the validators simply propose in turn. From then on each has a *score*, which rises when it fails
+//! to propose in its turn, and one with a high score is passed over. [`Turns`] holds the scores and has the rule. Each
+//! header carries the scores after its block, encoded in its field `extension`.
 
 use cairn_ledger::{
     block::Header,
@@ -34,14 +38,20 @@ impl Machine {
         self.turns.as_ref()
     }
 
-    /// The extension that the next header must have if `proposer` builds it; `None` before protocol 3.
+    /// The encoded scores that the next header must carry if `proposer` builds it; `None` before protocol 3.
     pub fn extension_for(&self, proposer: Peer) -> Option<[u8; 16]> {
         let turns = self.turns.as_ref()?;
         Some(turns.after(&self.set, self.tip.height.next(), proposer).encode())
     }
 
+    /// Whether the order of proposers depends on their scores, as it does from protocol 3 on.
+    pub(super) fn uses_scores(&self) -> bool {
+        self.turns.is_some()
+    }
+
     /// Fixes the proposers of the height after the tip.
     pub(super) fn order_proposers(&mut self) {
+        // Without scores nobody is passed over, which is the order before protocol 3.
         let turns = self.turns.clone().unwrap_or_default();
         self.proposers = turns.proposers(&self.set, self.tip.height.next()).into();
         self.core.set_proposers(self.proposers.clone());
@@ -52,11 +62,13 @@ impl Machine {
         self.proposers[round as usize % self.proposers.len()]
     }
 
-    /// Whether the proposer of its round has signed a proposal for the height after the tip. A new block
-    /// must name its signer, who could otherwise blame others for failing.
+    /// Whether the proposer of its round has signed a proposal for the height after the tip. With scores, the header of
+    /// a new block must also name the signer as its proposer. All validators before the named one count as failed, so a
+    /// signer that named a later one would raise the scores of others. A block that is proposed again (`valid_round`)
+    /// keeps the name of its first proposer.
     pub(super) fn is_in_turn(&self, proposal: &SignedProposal) -> bool {
         let SignedProposal { header, round, valid_round, validator, .. } = proposal;
-        let must_name_signer = self.turns.is_some() && valid_round.is_none();
+        let must_name_signer = self.uses_scores() && valid_round.is_none();
         *validator == self.proposer(*round) && (!must_name_signer || header.proposer == *validator)
     }
 
@@ -81,13 +93,17 @@ impl Machine {
         effects: &mut Vec<Effect>,
     ) {
         let SignedProposal { header, round, validator, .. } = proposal;
-        if self.turns.is_none() {
+        if !self.uses_scores() {
+            // The proposer follows from height and round alone, so the proposal can join the messages of its height at
+            // once.
             if *validator == round_robin_proposer(header.height.0, *round, self.proposers.len()) {
                 let added = self.next.add_proposal(proposal, ROUNDS_AHEAD_MAX);
                 self.check_for_double_signing(added, effects);
             }
             return;
         }
+        // The proposers depend on the scores in the block that is not decided yet. So the proposal waits apart, until
+        // `take_early_proposals` can tell whether it was its signer's turn.
         let count = self.early_proposals.iter().filter(|kept| kept.validator == *validator).count();
         if count < EARLY_PROPOSALS_MAX && !self.early_proposals.contains(proposal) {
             self.early_proposals.push(proposal.clone());
@@ -104,16 +120,16 @@ impl Machine {
         }
     }
 
-    /// Whether the first proposer of the height is another validator that is not connected. From protocol
-    /// 3 on its votes count as a sign of life, because others relay them, and being far behind counts as
-    /// absence.
+    /// Whether the first proposer of the height is another validator that will probably not propose, so that the wait
+    /// for it is short. Before protocol 3 that is one without a connection. From then on peers relay its messages, so
+    /// the connection says little: it is absent if neither its votes nor its status show a recent height.
     pub(super) fn is_first_proposer_absent(&self) -> bool {
         let proposer = self.proposer(0);
         if self.is_me(proposer) {
             return false;
         }
         let view = self.peers.get(&proposer);
-        if self.turns.is_none() {
+        if !self.uses_scores() {
             return view.is_none();
         }
         let is_recent = |height: Height| height.0.saturating_add(ABSENT_BLOCKS) > self.tip.height.0;

@@ -1,5 +1,8 @@
 //! Handles the verified messages of peers: keeps them by their height, passes new ones to the voting rules, and
 //! reports double signing.
+//!
+//! The *tip* is the last stored block. The *current* height is the one after it, the *next* height follows that, and
+//! the *previous* height is that of the tip.
 
 use cairn_ledger::{
     ids::{BlockId, Peer},

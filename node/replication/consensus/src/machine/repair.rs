@@ -1,5 +1,8 @@
 //! Repairs lost messages: validators send their status repeatedly, and a peer that has more sends what
 //! is missing. Nothing else repeats a message.
+//!
+//! A [`Status`] names a validator's last block, and the proposals and votes that it has for the next one. It also shows
+//! who is behind; the module `catch_up` then fetches blocks.
 
 use cairn_ledger::ids::{BlockId, Height, Peer};
 
@@ -38,6 +41,7 @@ pub(super) struct PeerView {
 
 impl Machine {
     pub(super) fn add_peer(&mut self, peer: Peer, effects: &mut Vec<Effect>) {
+        // A new connection begins with the longest wait, so that a slow peer gains nothing by connecting again.
         let waited = self.peers.values().map(|view| view.waited).max().unwrap_or(0);
         self.peers.insert(peer, PeerView { waited, ..PeerView::default() });
         effects.push(Effect::Send { to: peer, message: Message::Status(self.own_status()) });
@@ -64,6 +68,7 @@ impl Machine {
         effects.push(Effect::Broadcast(Message::Status(self.own_status())));
         let is_stalled = self.last_status_height == self.tip.height;
         self.last_status_height = self.tip.height;
+        // No block was stored since the last status, so a peer that is only one block ahead is asked too.
         if is_stalled {
             self.catch_up(effects);
         }

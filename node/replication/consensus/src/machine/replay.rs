@@ -1,7 +1,10 @@
 //! Starts the machine. It restores the height in progress from the journal, so that the validator keeps its votes and
 //! its lock across a crash.
+//!
+//! Each [`Record`] is an input that the voting rules ([`crate::core`]) had before the crash. The machine first restores
+//! its own view of the messages and blocks, and then gives the rules the same inputs again.
 
-use super::{Effect, Machine, Phase, ProposalTurn, Record};
+use super::{Effect, Machine, Phase, ProposalTurn, Record, height_messages::ANY_ROUND};
 use crate::{
     core::{RulesError, RulesInput, RulesOutput},
     message::SignedProposal,
@@ -20,6 +23,7 @@ impl Machine {
             return;
         }
         self.phase = Phase::Deciding;
+        // The interval depends on the phase: the short one now replaces the long one of an idle machine.
         self.schedule_status(effects);
         for record in &journal {
             self.restore(record);
@@ -28,6 +32,8 @@ impl Machine {
             Ok(outputs) => self.apply_outputs(outputs, effects),
             Err(error) => return self.halt(error.to_string(), effects),
         }
+        // The journal may hold a quorum of precommits. Then the replay has decided the height, and nothing is left to
+        // resume.
         if self.phase != Phase::Deciding {
             return;
         }
@@ -43,19 +49,20 @@ impl Machine {
     fn restore(&mut self, record: &Record) {
         match record {
             Record::Vote(vote) => {
-                self.current.add_vote(vote, u32::MAX);
+                self.current.add_vote(vote, ANY_ROUND);
             }
             Record::Proposal(proposal) => {
-                self.current.add_proposal(proposal, u32::MAX);
+                self.current.add_proposal(proposal, ANY_ROUND);
                 let SignedProposal { header, round, validator, .. } = &**proposal;
-                self.proposed_blocks.add(header, *round, *validator, None);
+                self.proposed_blocks.add(header, *round, *validator);
             }
             Record::ProposedValue { round, header, proposer, valid, .. } => {
-                self.proposed_blocks.add(header, *round, *proposer, Some(*valid));
+                self.proposed_blocks.add_examined(header, *round, *proposer, *valid);
             }
             Record::PolkaCertificate(certificate) => {
                 self.current.polka = Some(certificate.clone());
             }
+            // Only the voting rules need a timeout.
             Record::TimeoutElapsed { .. } => (),
         }
     }

@@ -1,4 +1,8 @@
 //! The inputs and effects of the machine.
+//!
+//! The *chain* is the caller of [`Machine::step`](super::Machine::step). It has the clock, the network and the disk,
+//! runs each [`Effect`], and reports the results as [`Input`]s. The *tip* is its last stored block. The introduction of
+//! the [crate] explains heights, rounds and votes.
 
 use std::time::Duration;
 
@@ -21,10 +25,10 @@ pub enum Input {
         /// Replayed before anything else.
         journal: Vec<Record>,
     },
-    /// The end of the log, and whether it has a batch after the position of the tip. Sent after
-    /// each change, and after each [`Input::Committed`], which resets it.
+    /// Says whether there are transactions for a block. Sent after each change, and after each [`Input::Committed`],
+    /// after which the machine assumes that there are none.
     Ordered {
-        /// The last readable position.
+        /// The last readable position of the ordered log. No decision of the machine depends on it.
         end: Position,
         /// Whether there are transactions for a block.
         has_work: bool,

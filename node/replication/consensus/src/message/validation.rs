@@ -1,6 +1,7 @@
 //! The checks of a message before it is queued: membership, voting power and signatures.
 
 use cairn_ledger::{
+    block::Header,
     ids::{Peer, PublicKey},
     signature::{self, Claim},
     validator_set::ValidatorSet,
@@ -81,8 +82,7 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
         return Err("the header is of another chain");
     }
     // From protocol 3 on the proposer depends on the parent, so only the machine knows it.
-    let is_round_robin = header.federation.as_ref().is_none_or(|link| link.lineage.is_none());
-    if is_round_robin
+    if is_before_protocol_3(header)
         && *validator != round_robin_proposer(header.height.0, *round, set.validators().len())
     {
         return Err("the signer is not that round's proposer");
@@ -98,6 +98,11 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     let claim =
         Claim { key: consensus_key(set, *validator)?, message: &message, signature: *signature };
     if signature::holds(&claim) { Ok(()) } else { Err("the proposal's signature does not hold") }
+}
+
+/// Only headers from protocol 3 on have a lineage.
+fn is_before_protocol_3(header: &Header) -> bool {
+    header.federation.as_ref().is_none_or(|link| link.lineage.is_none())
 }
 
 fn check_round_signers(

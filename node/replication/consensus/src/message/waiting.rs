@@ -92,6 +92,7 @@ impl WaitingVotes {
     /// [`WaitingVotes::end_wait`] at the [deadline](WaitingVotes::deadline).
     pub fn begin_wait(&mut self, deciding: Option<Height>, now: Duration) {
         self.deciding = deciding;
+        // A lone validator gets no votes, so it needs no deadline.
         if deciding.is_some() && self.verified.set().validators().len() > 1 {
             self.deadline.get_or_insert(now + WAIT_MAX);
         }

@@ -240,7 +240,7 @@ mod tests {
         let h = HOUR;
         #[rustfmt::skip]
         let table = [
-            // offsets of the clocks, time in new blocks, requests
+            // offsets of the clocks, offset of the time in new blocks, description
             (vec![0, 0, 0, 0],          0,  "all are right"),
             (vec![h, 0, 0, 0],          0,  "one is ahead"),
             (vec![-h, 0, 0, 0],         0,  "one is behind"),

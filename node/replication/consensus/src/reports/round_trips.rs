@@ -1,4 +1,7 @@
 //! The round trips to the peers, as the requests for their reports measure them.
+//!
+//! They lengthen the timeouts of the votes for validators that are far apart, and show the direct path which
+//! connections are slow.
 
 use std::{collections::BTreeMap, time::Duration};
 

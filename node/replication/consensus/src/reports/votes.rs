@@ -1,4 +1,6 @@
 //! Which peers' votes arrive, and whether this validator takes part itself.
+//!
+//! [`PeerVotes`] answers the first question, and [`MissedBlocks`] the second. No vote depends on either.
 
 use std::{collections::BTreeMap, time::Duration};
 

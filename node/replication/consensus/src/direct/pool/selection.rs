@@ -1,4 +1,7 @@
 //! When a batch of the pool is due, and which of the due batches a proposer puts into its block.
+//!
+//! A batch is *ready* when its transactions are checked and it may go into the next block. It is *due* when it has also
+//! waited long enough: for the log to order it, and for the previous batch of its origin.
 
 use std::time::Duration;
 
