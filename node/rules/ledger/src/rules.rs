@@ -1,9 +1,12 @@
 //! Validation against the state: which rows a transaction needs, then the checks on these rows.
 //!
-//! [`Checker::check`] is the entry. Each submodule adds the checks of one subject to [`Checker`].
+//! [`Checker::check`] is the entry. Each submodule adds the checks of one subject to [`Checker`]. The *terms* of a
+//! transaction are the members of `metadata.$cairn`; `docs/reference/terms.md` specifies them.
 //!
 //! The order of the checks is part of the protocol: a block records the first refusal, and each read of the registry
 //! counts toward the [`crate::work`] of the block.
+//!
+//! `planted!(..)` is false in the product. Tests switch such a bug on, to prove that they would find it.
 
 mod authority;
 mod creation;
@@ -46,6 +49,12 @@ use crate::{
 /// The field that has the signers of a CREATE.
 pub(crate) const SIGNERS: &str = "inputs[0].owners_before";
 
+/// The index of the input whose signers count. A CREATE has no other input, and neither has the TRANSFER of a record.
+const FIRST_INPUT: usize = 0;
+
+/// The members of the group of a transaction that is in none.
+const NO_GROUP: &[&Parsed] = &[];
+
 /// An unspent output as the state stores it: the fields that checking a spender needs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OutputRow {
@@ -82,7 +91,7 @@ pub enum OutputState {
 pub struct Reads {
     /// Transactions whose existence is checked: the own ids, and those that inputs refer to.
     pub transactions: Vec<TransactionId>,
-    /// Outputs whose state is needed.
+    /// Outputs whose state is needed, and keys of the [`Registry`], whose entries are stored as spent outputs.
     pub outputs: Vec<OutputReference>,
 }
 
@@ -177,7 +186,10 @@ pub fn refusal_until_upgrade(transaction: &Parsed, electorate: &Electorate) -> O
     refusal_in_earlier_protocol(transaction.bytes(), electorate)
 }
 
-/// The refusal by the parser of an earlier protocol, if that is in force. This parser has the newest rules.
+/// The refusal that the parser of the protocol in force gives, if that is an earlier protocol and refuses the bytes.
+///
+/// This program parses by the newest rules. But a block records the refusal, so it must be the one that a validator
+/// with an older program computes.
 fn refusal_in_earlier_protocol(bytes: &[u8], electorate: &Electorate) -> Option<Refusal> {
     let protocol = electorate.rules();
     if protocol == Protocol::NEWEST {
@@ -233,22 +245,24 @@ impl Checker<'_, '_> {
             return Err(groups::incomplete_group());
         }
         self.check_operation(view, transaction)?;
-        self.check_other_records(view, transaction, &[])
+        self.check_other_records(view, transaction, NO_GROUP)
     }
 
     /// Checks a transaction without regard to its group. That is not enough to commit it.
     pub fn check_member(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         self.check_committable(view, transaction)?;
         self.check_operation(view, transaction)?;
-        // Another member of its group may release a unique value.
+        // Another member of its group may release a unique value that this one takes. So `check_group`, which has all
+        // members, checks the other records.
         if transaction.group().is_some() {
             return Ok(());
         }
-        self.check_other_records(view, transaction, &[])
+        self.check_other_records(view, transaction, NO_GROUP)
     }
 
-    /// Checks that this chain can still commit a transaction. Duplicates come before the deadline, and the times of
-    /// blocks only grow. So `EXPIRED` proves that its body was never committed, and never will be.
+    /// Checks that this chain can still commit a transaction: it is no repetition, names no other chain, and has not
+    /// expired. Duplicates are checked before the deadline, and the times of blocks only grow. So `EXPIRED` proves that
+    /// the transaction's body was never committed, and never will be.
     fn check_committable(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         if let Some(refusal) = refusal_until_upgrade(transaction, self.electorate) {
             return Err(refusal);
@@ -313,9 +327,11 @@ impl Checker<'_, '_> {
 
     fn check_operation(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         let electorate = self.electorate;
+        // A declaration writes its text to the registry, in up to about a thousand entries.
         if transaction.declaration().is_some() {
             self.registry.meter.add(ENTRY_STEPS * transaction.entries().len());
         }
+        // From protocol 4 on, a transaction that is exempt from erasure may have no free-form data: see `exempt`.
         let limits_exempt_data = electorate.rules().exempts_only_used_data();
         match transaction.operation() {
             Operation::Create if electorate.rules().has_terms() => {
@@ -326,6 +342,7 @@ impl Checker<'_, '_> {
                 }
                 self.check_create(view, transaction)
             }
+            // Without terms there are no classes and no policy, so anybody may create anything.
             Operation::Create => Ok(()),
             Operation::Transfer => self.check_transfer(view, transaction),
             Operation::ValidatorElection | Operation::ChainMigrationElection => {

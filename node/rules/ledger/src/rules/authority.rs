@@ -1,7 +1,12 @@
 //! The rules for the authority of a class: freezes, what they stop, and the transfers that it signs in place of owners.
+//!
+//! The *authority* is a set of keys that a class names, with the powers to freeze, to reassign or to withdraw shares.
+//! An *act* is a TRANSFER that reassigns or withdraws. A power applies to an asset only if both the current version of
+//! the class and the asset's [accepted version](super::versions) grant it. The keys are those of the current one.
 
 use super::{
-    Checker, OutputRow, SIGNERS, View, count_signers, spent_outputs, unretired_conditions,
+    Checker, FIRST_INPUT, OutputRow, SIGNERS, View, count_signers, spent_outputs,
+    unretired_conditions,
     versions::{ClassVersion, unknown_class},
 };
 use crate::{
@@ -38,7 +43,8 @@ impl Checker<'_, '_> {
         (is_granted || planted!(PowerOverOldAssets)).then(|| class.name.clone())
     }
 
-    /// Checks a reassignment or a withdrawal. It takes the place of the owners' signatures, and of all that stops owners.
+    /// Checks a reassignment or a withdrawal of the outputs `rows`. The authority signs in place of the owners, and no
+    /// freeze, expiry or escrow stops it.
     pub(super) fn check_act(
         &mut self,
         view: &View,
@@ -76,7 +82,8 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    /// Checks a freeze or its end. A ledger with links accepts one for an unknown asset, which may still arrive.
+    /// Checks a freeze or its end. A ledger with links accepts one for an unknown asset, so that the freeze already
+    /// holds when shares of the asset arrive.
     pub(super) fn check_freeze(
         &mut self,
         view: &View,
@@ -91,7 +98,7 @@ impl Checker<'_, '_> {
                 format_args!("names the class `{class}`, which has no authority that may freeze");
             return Err(RegisterRule::AuthorityPower.at(FREEZE, why));
         };
-        check_authority_signed(&authority, transaction, 0, SIGNERS)?;
+        check_authority_signed(&authority, transaction, FIRST_INPUT, SIGNERS)?;
         if let Some(Subject::Asset(asset)) = transaction.terms().and_then(|terms| terms.about)
             && !self.may_still_arrive(view, asset)
             && self.granting_class(view, asset, Power::Freeze).as_ref() != Some(class)
@@ -125,7 +132,8 @@ impl Checker<'_, '_> {
         self.check_not_frozen(view, &current.class, &current.rules, None, keys)
     }
 
-    /// Refuses if the asset, or one of these keys, is frozen within the class. `rules` are those of the asset's accepted version.
+    /// Refuses if one of these keys is frozen within the class, or the `asset`, if one is given. `rules` are those of
+    /// the version that must grant the power to freeze: for an existing asset, its accepted version.
     pub(super) fn check_not_frozen<'k>(
         &mut self,
         view: &View,

@@ -1,10 +1,14 @@
 //! The rules for a CREATE. New assets, further issues and attestations are checked here, and every other kind in the
 //! module of its subject.
+//!
+//! The terms of a CREATE say what it is. A *further issue* adds shares to an existing asset. A *statement* has no
+//! shares to trade, and says something about an asset or a key: an attestation, a freeze, a handover. A *declaration*
+//! sets a rule or orders an action, such as a class or an erasure.
 
 use std::rc::Rc;
 
 use super::{
-    Checker, SIGNERS, View, count_signers,
+    Checker, FIRST_INPUT, SIGNERS, View, count_signers,
     versions::{ClassVersion, not_current, other_unique_fields, unknown_class},
 };
 use crate::{
@@ -45,7 +49,7 @@ impl Checker<'_, '_> {
                 return self.check_refund(view, transaction, refund);
             }
         }
-        self.check_new_shares(view, transaction)
+        self.check_asset_or_issue(view, transaction)
     }
 
     fn check_declaration(
@@ -59,8 +63,8 @@ impl Checker<'_, '_> {
             Declaration::PolicyVote(policy) => self.check_policy_vote(view, transaction, policy),
             Declaration::Policy(policy) => self.check_elected_policy(view, policy),
             Declaration::Observer(_) => {
-                let record = self.electorate.record().expect("a chain with terms has a record");
-                record.check_observer_change(transaction)
+                let federation = self.electorate.record().expect("a chain with terms has a record");
+                federation.check_observer_change(transaction)
             }
             Declaration::Erasure(erasure) => self.check_erasure(view, transaction, erasure),
             Declaration::ErasureVote(parts) => self.check_erasure_vote(view, transaction, parts),
@@ -89,7 +93,7 @@ impl Checker<'_, '_> {
     }
 
     /// Checks an asset, a further issue or an attestation.
-    fn check_new_shares(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
+    fn check_asset_or_issue(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         self.check_subject(view, transaction)?;
         if let Some(reserved) = transaction.reserved()
             && let Some(named) = &reserved.terms.class
@@ -118,7 +122,8 @@ impl Checker<'_, '_> {
         class: &Rc<Class>,
         key: OutputReference,
     ) -> Result<(), Refusal> {
-        if count_signers(transaction, 0, &class.issuers) == 0 && !planted!(AnybodyIssues) {
+        if count_signers(transaction, FIRST_INPUT, &class.issuers) == 0 && !planted!(AnybodyIssues)
+        {
             let why = format_args!("has no issuer of the class `{}`", class.name);
             return Err(Rule::ClassIssuer.at(SIGNERS, why));
         }
@@ -126,7 +131,7 @@ impl Checker<'_, '_> {
             && !planted!(FrozenIssues)
         {
             let current = ClassVersion { class: Rc::clone(class), rules };
-            self.check_staff_not_frozen(view, &current, transaction.signers(0))?;
+            self.check_staff_not_frozen(view, &current, transaction.signers(FIRST_INPUT))?;
         }
         Ok(())
     }
@@ -139,8 +144,10 @@ impl Checker<'_, '_> {
         }
         let Some(member) = self.signing_member(transaction) else { return false };
         let [output] = transaction.outputs() else { return false };
+        // A registration or an upgrade is a CREATE of one share, which the signing member keeps.
         let keeps_one_share = output.amount == 1 && output.public_keys == [member];
-        // The certificate of its block proves that an erased transaction had such a form.
+        // An erased transaction no longer shows the form of its data. The certificate of its block proves that it
+        // passed.
         keeps_one_share && (transaction.is_erased || transaction.has_governance_form())
     }
 

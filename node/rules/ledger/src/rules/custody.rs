@@ -1,6 +1,10 @@
 //! The rules for handovers, which name the next custodian of an asset.
+//!
+//! A *custodian* looks after an asset, but cannot spend it. A *handover* is a statement about the asset, which the
+//! present custodian or the owners sign. It spends nothing, so owners prove their ownership by naming, in `owned_in`,
+//! the transaction whose output has the asset now. Such an asset has one share, and so always one output.
 
-use super::{Checker, OutputRow, OutputState, SIGNERS, View, versions::ClassVersion};
+use super::{Checker, FIRST_INPUT, OutputRow, OutputState, SIGNERS, View, versions::ClassVersion};
 use crate::{
     condition::Condition,
     ids::{OutputReference, PublicKey, TransactionId},
@@ -35,11 +39,12 @@ impl Checker<'_, '_> {
         };
         self.check_custody_class(view, transaction, asset)?;
         self.check_next_number(view, transaction, CUSTODY)?;
-        let signers = Vec::from_iter(transaction.signers(0).copied());
-        let owned = handover.owned_in.and_then(|holder| self.unspent_share(view, asset, holder));
+        let signers = Vec::from_iter(transaction.signers(FIRST_INPUT).copied());
+        let owned = handover.owned_in.and_then(|id| self.unspent_share(view, asset, id));
         let previous = self.registry.get(view, Series::Handovers(asset).key(handover.number - 1));
         let custodian = previous.and_then(|previous| self.registry.custodian(view, previous));
         let has_custodian_signed = custodian.is_some_and(|key| signers.contains(&key));
+        // Protocol 4 has simpler rules: it demands all owners, and ignores freezes and retirement.
         if !self.electorate.rules().has_living_registers() {
             let is_entitled = match handover.owned_in {
                 Some(_) => {
@@ -53,9 +58,11 @@ impl Checker<'_, '_> {
             let why = "must have the present custodian, or with `owned_in` all present owners";
             return Err(RegisterRule::CustodySigner.at(SIGNERS, why));
         }
+        // An unspent share already proves that the asset is not retired.
         if owned.is_none() {
             self.check_not_retired(view, asset)?;
         }
+        // A frozen key cannot hand an asset over. A freeze of the asset itself does not stop a handover.
         if has_custodian_signed {
             return self.check_not_frozen(view, &class, &rules, None, signers.iter());
         }
@@ -66,6 +73,8 @@ impl Checker<'_, '_> {
         self.check_not_frozen(view, &class, &rules, None, signers.iter().chain(&row.owners))
     }
 
+    /// Checks the optional term `custody_class`, which puts the handover under the rule on erasure of the asset's
+    /// class.
     fn check_custody_class(
         &mut self,
         view: &View,
@@ -99,7 +108,8 @@ impl Checker<'_, '_> {
         }
     }
 
-    /// Checks that an asset is not retired. No entry says so, and therefore it follows the one share from its CREATE.
+    /// Checks that an asset is not retired. The registry has no entry for that, so this follows the asset's one share
+    /// from its CREATE, through each transaction that has spent it.
     fn check_not_retired(&mut self, view: &View, asset: TransactionId) -> Result<(), Refusal> {
         let mut transaction = asset;
         for _ in 0..=FOLLOWED_MAX {
@@ -110,7 +120,8 @@ impl Checker<'_, '_> {
                     return Err(Rule::OutputRetired.at("metadata.$cairn.about.asset", why));
                 }
                 Some(OutputState::Spent(by)) => transaction = *by,
-                // An unknown output was made in this block, and the view would have it if it were spent.
+                // An output that the state does not know was made earlier in this block. It is unspent, because the
+                // view has every output that this block has spent.
                 Some(OutputState::Unspent(_) | OutputState::Unknown) | None => return Ok(()),
             }
         }

@@ -1,6 +1,9 @@
-//! The rules for the editors of a class, who revise its records in place of the owners.
+//! The rules for the editors of a class, who revise its [records](super::records) in place of the owners.
+//!
+//! The [accepted version](super::versions) of a record says whether it has editors, and the current version of the
+//! class says who they are. A key is *dismissed* if the accepted version lists it, and the current one does not.
 
-use super::{Checker, OutputRow, SIGNERS, View, is_revision, versions::ClassVersion};
+use super::{Checker, FIRST_INPUT, OutputRow, SIGNERS, View, is_revision, versions::ClassVersion};
 use crate::{
     class::RegisterRules,
     ids::PublicKey,
@@ -12,7 +15,8 @@ use crate::{
 const EDIT: &str = "metadata.$cairn.edit";
 
 impl Checker<'_, '_> {
-    /// Checks a revision that an editor signs. It takes the place of the owners' signatures, and of their freezes.
+    /// Checks a revision that an editor signs in place of the owners. A freeze of an owner's key does not stop it, but
+    /// a freeze of the record or of the editor does.
     pub(super) fn check_edit(
         &mut self,
         view: &View,
@@ -42,7 +46,7 @@ impl Checker<'_, '_> {
             &accepted.class,
             &accepted.rules,
             Some(record),
-            transaction.signers(0),
+            transaction.signers(FIRST_INPUT),
         )
     }
 
@@ -63,7 +67,8 @@ impl Checker<'_, '_> {
         // An issuer owns the records that it has entered, and must not give them away after its dismissal.
         let Some(current) = self.current_version(view, &accepted.class.name) else { return Ok(()) };
         let is_dismissed = |key: &PublicKey| is_staff(accepted, key) && !is_staff(&current, key);
-        if !current.class.is_closed() && transaction.signers(0).any(is_dismissed) {
+        // Closing a class removes all its issuers, which is no dismissal.
+        if !current.class.is_closed() && transaction.signers(FIRST_INPUT).any(is_dismissed) {
             let why = format_args!(
                 "has a key that is no longer an issuer or an editor of `{}`",
                 accepted.class.name
@@ -84,11 +89,12 @@ impl Checker<'_, '_> {
         let current = self.current_version(view, name);
         let has_signed = |version: &ClassVersion| {
             let Some(editors) = &version.rules.editors else { return false };
-            transaction.signers(0).any(|key| editors.includes(&version.class, key))
+            transaction.signers(FIRST_INPUT).any(|key| editors.includes(&version.class, key))
         };
-        // The accepted version may lack the power to freeze, but the editors are the class's own staff.
+        // The current version decides whether an editor can be frozen. The accepted version protects the owner from new
+        // powers, and does not protect the keys that act for the class.
         if let Some(current) = current.filter(has_signed) {
-            return self.check_staff_not_frozen(view, &current, transaction.signers(0));
+            return self.check_staff_not_frozen(view, &current, transaction.signers(FIRST_INPUT));
         }
         if planted!(DismissedEdits) && has_signed(accepted) {
             return Ok(());

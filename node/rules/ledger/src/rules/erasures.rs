@@ -1,6 +1,10 @@
-//! The rules for erasures and their votes.
+//! The rules for [erasures](crate::erasure) and their votes.
+//!
+//! An erasure is a declaration that removes the data of earlier transactions, its *targets*. Its *ground* is the right
+//! on which it rests: an election by the members, or a rule of the target's class that names the issuers, the
+//! administrators, the owner, or a period of retention.
 
-use super::{Checker, Reads, SIGNERS, View};
+use super::{Checker, FIRST_INPUT, Reads, SIGNERS, View};
 use crate::{
     erasure::{Erasure, Ground, Request, Target},
     ids::Hash,
@@ -35,7 +39,7 @@ impl Checker<'_, '_> {
                 self.check_quorum(view, Rule::ErasureQuorum, |member| erasure.vote_key(member));
             return if planted!(ErasureWithoutQuorum) { Ok(()) } else { elected };
         }
-        let signers: Vec<_> = transaction.signers(0).copied().collect();
+        let signers: Vec<_> = transaction.signers(FIRST_INPUT).copied().collect();
         let request =
             Request { ground, signers: &signers, before_ms, time_ms: self.time.expected_ms };
         for target in &erasure.targets {
@@ -52,7 +56,7 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    /// Checks what the rules of a register add to the rule of a class.
+    /// Checks what the rules of a register add to [`Request::check`]: freezes, and the retention of revisions.
     fn check_target(
         &mut self,
         view: &View,
@@ -61,9 +65,10 @@ impl Checker<'_, '_> {
         target: &Target,
     ) -> Result<(), Refusal> {
         let asset = target.asset;
-        let signers = erasure.signers(0);
+        let signers = erasure.signers(FIRST_INPUT);
         // The owner cannot erase a frozen asset. Otherwise a thief could erase what identifies it.
         if ground == Ground::Owner && matches!(self.registry.kind(view, asset), Kind::OfClass(_)) {
+            // A class without the rules of a register has no authority, and so no freezes.
             let Some(accepted) = self.accepted_version(view, asset) else { return Ok(()) };
             return self.check_not_frozen(
                 view,
@@ -77,7 +82,8 @@ impl Checker<'_, '_> {
             return Ok(());
         }
         match ground {
-            // The owner of a handover or an attestation is its writer, who has acted for the class.
+            // A frozen key does not act for its class. Here the ground `Owner` is for a handover or an attestation,
+            // whose owner is the custodian or the issuer who wrote it.
             Ground::Owner | Ground::Issuer | Ground::Administrator => {
                 if let Some(class) = self.registry.erasing_class(view, asset, ground)
                     && let Some(current) = self.current_version(view, &class.name)

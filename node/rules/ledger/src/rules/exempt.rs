@@ -1,7 +1,8 @@
 //! The rules for transactions that are exempt from erasure.
 //!
-//! No erasure removes the data that the rules read. So from protocol 4 on, a transaction with such data has no room
-//! for other text, and only a member writes in the forms of governance.
+//! Declarations, elections, registrations of keys and upgrades are never erased, because the rules read their data. So
+//! from protocol 4 on they have no room for other text, which might be personal data. For the same reason only a member
+//! of the federation may write a CREATE that looks like a registration or an upgrade.
 //!
 //! Refusals are recorded, so they quote nothing of the transaction.
 
@@ -31,7 +32,8 @@ fn has_only_metadata(transaction: &Parsed, is_allowed: impl Fn(&str, &Value<'_>)
         && members.iter().all(|(name, value)| name == RESERVED || is_allowed(name, value))
 }
 
-/// Whether a member of the metadata is a height. It is allowed because it gives a later attempt another id.
+/// Whether a field of the metadata is a height. It is allowed so that a second attempt with the same data can have
+/// another id than the first.
 fn is_height(name: &str, value: &Value<'_>) -> bool {
     name == "height" && matches!(value, Value::Number(digits) if digits.parse::<u64>().is_ok())
 }
@@ -75,11 +77,12 @@ impl Checker<'_, '_> {
     pub(super) fn check_governance(&self, transaction: &Parsed) -> Result<(), Refusal> {
         let registration = Registration::from_transaction(transaction);
         let upgrade = Upgrade::from_transaction(transaction);
-        let Some(record) = self.electorate.record() else { return Ok(()) };
+        // Only protocol 1 has no record of the federation, and it has neither registrations nor this check.
+        let Some(federation) = self.electorate.record() else { return Ok(()) };
         if registration.is_none() && upgrade.is_none() {
             return Ok(());
         }
-        let set = record.set();
+        let set = federation.set();
         let signer = self.signing_member(transaction);
         let member = set.validators().iter().find(|validator| Some(validator.member_key) == signer);
         let Some(member) = member else {
@@ -107,13 +110,15 @@ impl Checker<'_, '_> {
         Err(free_form_refusal("a registration or an upgrade", allowed))
     }
 
-    /// Checks that a VOTE spends ballots. The state forgets an election that has ended, so a member's vote that comes
-    /// too late is known by its shape.
+    /// Checks that a VOTE spends *ballots*: the shares that an election gives to the members.
+    ///
+    /// A member's vote that comes after the election has ended passes too. The state no longer lists that election, so
+    /// such a vote is recognized by its inputs: members spend them straight from the transaction that made them.
     pub(super) fn check_ballots(&mut self, view: &View, vote: &Parsed) -> Result<(), Refusal> {
         let election = vote.asset();
         let electorate = self.electorate;
         let mut open_elections =
-            electorate.record().into_iter().flat_map(|record| record.elections());
+            electorate.record().into_iter().flat_map(|federation| federation.elections());
         if open_elections.any(|open| open.id == election) {
             return Ok(());
         }

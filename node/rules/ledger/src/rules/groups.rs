@@ -1,5 +1,7 @@
-//! The rules for groups. Every member is checked against the state before the group, so none can depend on
-//! another, and nothing has to be undone.
+//! The rules for groups. A *group* is a list of transactions, its *members*, that is committed whole or not at all.
+//!
+//! Every member is checked against the state as it was before the group. So none can depend on another, and nothing has
+//! to be undone when a later member is refused.
 
 use std::collections::HashMap;
 

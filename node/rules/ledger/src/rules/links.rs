@@ -1,4 +1,8 @@
-//! The rules for the versions of a link, and for classes on shards.
+//! The rules for the versions of a [link](crate::link) to another ledger, and for classes on shards.
+//!
+//! Each change of a link is a new numbered version. The members elect it, or it follows from a proof of a block of the
+//! other ledger. *Shards* are linked ledgers that share their classes and their policy. Only the *first* shard declares
+//! those, and the others receive them over their link with `classes`.
 
 use std::rc::Rc;
 
@@ -46,6 +50,7 @@ impl Checker<'_, '_> {
         index: Option<u32>,
     ) -> Result<(), Refusal> {
         self.check_next_link(view, link)?;
+        // Only the first version of a link has an `index`: its place in the list of all links.
         let next = self.registry.link_count(view) + 1;
         if index.is_some_and(|index| index != next) {
             let why = format_args!("must be {next}, one more than the number of links");
@@ -63,6 +68,7 @@ impl Checker<'_, '_> {
     ) -> Result<(), Refusal> {
         let link = self.open_link(view, next.chain, DATA)?;
         check_link_number(next, link.number + 1)?;
+        // A block freezes a link only once. Otherwise anybody could repeat the proof after the members reopen the link.
         let is_used = self.registry.get(view, frozen_by_key(proof.block().header.id())).is_some();
         if is_used || link.after(proof).as_ref() != Some(next) {
             let why = "does not lead from the current version of the link to this one";
@@ -80,6 +86,8 @@ impl Checker<'_, '_> {
         if link.state == LinkState::Closed {
             return Err(link_not_open(&link, DATA));
         }
+        // A version that closes the link may have an outdated number. Otherwise the other ledger could void the votes
+        // to close, by causing a new version.
         if next.state != LinkState::Closed || next.number > link.number {
             check_link_number(next, link.number + 1)?;
         }
@@ -141,6 +149,8 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
+    /// Checks that the version of a class with this key is one that all shards have. A class that was declared on a
+    /// later shard before its linking is not.
     pub(super) fn check_class_is_shared(
         &mut self,
         view: &View,

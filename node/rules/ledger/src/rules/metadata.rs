@@ -1,4 +1,7 @@
 //! The rules of a class on the metadata of its transactions: salt, sealed fields and the schema.
+//!
+//! *Salt* is a random value that keeps anybody from guessing erased data by its hash. A *sealed* field is encrypted for
+//! readers whom the class names. The rules apply to the free-form metadata, without the terms in `$cairn`.
 
 use super::{Checker, is_act_of_authority, is_revision};
 use crate::{
@@ -10,7 +13,7 @@ use crate::{
 };
 
 impl Checker<'_, '_> {
-    /// Checks the salt and the metadata of any transaction of an asset that has this version of a class.
+    /// Checks the salt and the metadata of a transaction of an asset that has this version of a class.
     pub(super) fn check_metadata(
         &mut self,
         class: &Class,
@@ -21,6 +24,8 @@ impl Checker<'_, '_> {
         let has_sealed_fields =
             class.sealed.iter().any(|sealed| sealed.field.starts_with("metadata"));
         let needs_check = schema.is_some() || has_sealed_fields || lacks_salt;
+        // An erased transaction has lost its salt and its metadata. The certificate of its block proves that they
+        // passed.
         if transaction.is_erased || !needs_check {
             return Ok(());
         }
@@ -42,6 +47,8 @@ impl Checker<'_, '_> {
                 format_args!("is missing: the class `{}` demands it with any data", class.name);
             return Err(Rule::ClassSalt.at("metadata.$cairn.salt", why));
         }
+        // The metadata of an act has a fixed form, with only a `reason`, which the schema and the sealed fields of the
+        // class need not allow. The reason is free text and can be erased, so the salt is demanded all the same.
         if is_act_of_authority(transaction) {
             return Ok(());
         }

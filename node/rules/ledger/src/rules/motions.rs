@@ -1,4 +1,8 @@
-//! The rules for motions: the votes, the declaration that carries one out, and the versions that an elected one stops.
+//! The rules for [motions](crate::motion), by which the members close a class, replace its authority or freeze a link.
+//!
+//! Two kinds of CREATE have the term `motion`. A member's *vote* declares nothing. After enough votes, a *declaration*
+//! of the next version of the class or the link carries the motion out. The same functions check both, and return early
+//! for a vote.
 
 use super::{Checker, View, versions::unknown_class};
 use crate::{
@@ -13,21 +17,22 @@ use crate::{
 
 const FIELD: &str = "metadata.$cairn.motion";
 
-/// The rules that refusals of a motion name. A motion has none of its own, and takes those of its subject.
-struct MotionRules {
+/// The [`Rule`]s by which a motion is refused. Motions have no codes of their own: one on a class uses those of
+/// policies, and one on a link those of links.
+struct RefusalRules {
     /// Refuses a vote for its signer.
     voter: Rule,
     /// Refuses a declaration that lacks votes.
     quorum: Rule,
 }
 
-fn rules_of(motion: &Motion) -> MotionRules {
+fn refusal_rules(motion: &Motion) -> RefusalRules {
     match motion {
         Motion::CloseClass { .. } | Motion::ReplaceAuthority { .. } => {
-            MotionRules { voter: Rule::PolicyVoter, quorum: Rule::PolicyQuorum }
+            RefusalRules { voter: Rule::PolicyVoter, quorum: Rule::PolicyQuorum }
         }
         Motion::FreezeLink { .. } => {
-            MotionRules { voter: Rule::LinkVoter, quorum: Rule::LinkQuorum }
+            RefusalRules { voter: Rule::LinkVoter, quorum: Rule::LinkQuorum }
         }
     }
 }
@@ -40,7 +45,7 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         motion: &Motion,
     ) -> Result<(), Refusal> {
-        let rules = rules_of(motion);
+        let rules = refusal_rules(motion);
         let member = self.voting_member(transaction, rules.voter)?;
         match motion {
             Motion::CloseClass { name } => self.check_closing(view, transaction, name)?,
@@ -191,6 +196,8 @@ impl Checker<'_, '_> {
     fn is_elected(&mut self, view: &View, motion: &Motion) -> bool {
         self.electorate.rules().has_motions()
             && !planted!(MotionStopsNothing)
-            && self.check_quorum(view, rules_of(motion).quorum, |key| motion.vote_key(key)).is_ok()
+            && self
+                .check_quorum(view, refusal_rules(motion).quorum, |key| motion.vote_key(key))
+                .is_ok()
     }
 }

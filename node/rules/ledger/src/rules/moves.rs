@@ -1,6 +1,11 @@
-//! The rules for locks, arrivals and refunds.
+//! The rules for moving shares to another ledger. [`crate::link`] has the steps of a move.
+//!
+//! A *lock* takes the shares out of circulation here, an *arrival* pays them out there, and a *refund* returns them if
+//! they did not arrive. Each has the same `record` of the [`Move`]. An asset's *home* is the chain of its CREATE, and
+//! elsewhere its shares are a *voucher*. A *tally* is the running total of an asset's shares that have passed a link in
+//! one direction, and the link's *cap* limits how many are away from home.
 
-use super::{Checker, Reads, View};
+use super::{Checker, FIRST_INPUT, Reads, View};
 use crate::{
     ids::{OutputReference, TransactionId},
     limits::{CLOCK_DRIFT_MS_MAX, MOVE_MS_MAX},
@@ -46,6 +51,7 @@ pub(super) fn add_reads(transaction: &Parsed, Reads { outputs, .. }: &mut Reads)
             Notice::Arrived(record) | Notice::Expired(record) => {
                 outputs.push(Slot::Arrival.key(record.id().0));
             }
+            // A lock writes the entries of its own move, and the registry reads classes and policies on demand.
             Notice::Locked(_) | Notice::Class(_) | Notice::Policy(_) => {}
         }
     }
@@ -106,6 +112,8 @@ impl Checker<'_, '_> {
                 "has a record, or an asset with an expiry or a custodian, which stays on the ledger that created it",
             );
         }
+        // A shard enforces the same classes. The remaining checks are for other ledgers, where the asset loses its
+        // class.
         if link.shard {
             if let Some(named) = named {
                 self.check_class_is_shared(view, named.key(), LOCK)?;
@@ -167,7 +175,8 @@ impl Checker<'_, '_> {
                 "has `keeps_class` if a voucher with a class comes from a shard, and only then";
             return Err(Rule::MoveAsset.at(ARRIVAL, why));
         }
-        // A shard has the same policy, so its assets without a class are older than the policy.
+        // A voucher from a shard is exempt from the policy. The shard has the same policy, so its assets without a
+        // class are older than the policy.
         if is_first
             && !link.shard
             && record.class.is_none()
@@ -197,13 +206,16 @@ impl Checker<'_, '_> {
         if is_closed && !is_late {
             return Err(Rule::MoveDeadline.at(REFUND, "has a move whose deadline has not passed"));
         }
+        // Only the other ledger can prove that the shares did not arrive. A closed link brings no more proofs, so the
+        // deadline must suffice then, even though the shares may have arrived.
         let needs_no_proof = is_closed || (is_late && planted!(RefundByOwnClock));
         if !needs_no_proof {
             let link = self.open_link(view, record.to, REFUND)?;
             self.check_proven(view, &link, payout, REFUND)?;
         }
         self.check_tallies(view, refund, REFUND)?;
-        // A lying ledger may have sent these shares home, because they count as away since their lock.
+        // The shares of a counted move count as away from its lock on. A dishonest ledger could send them home and also
+        // report the move as expired, so that they would be paid out twice.
         if record.counted {
             self.check_balance(view, record, REFUND)?;
         }
@@ -315,12 +327,12 @@ impl Checker<'_, '_> {
 
     /// Whether the consensus key or the member key of a validator has signed the first input.
     pub(super) fn is_signed_by_validator(&self, transaction: &Parsed) -> bool {
-        let Some(record) = self.electorate.record() else { return false };
-        let validators = record.set().validators();
+        let Some(federation) = self.electorate.record() else { return false };
+        let validators = federation.set().validators();
         let mut keys = validators
             .iter()
             .flat_map(|validator| [&validator.consensus_key, &validator.member_key]);
-        keys.any(|key| transaction.signers(0).any(|signer| signer == key))
+        keys.any(|key| transaction.signers(FIRST_INPUT).any(|signer| signer == key))
     }
 
     /// The value of an entry that the transaction writes or the state has. One delivery can continue a series several

@@ -1,4 +1,8 @@
 //! The rules for stating notices, and for delivering those of another ledger.
+//!
+//! A *notice* is a fact that one ledger states for another, such as that a move has arrived. A ledger commits only true
+//! ones. A *delivery* brings notices to the other ledger, with the certificate of their block as the proof. See
+//! [`crate::link`].
 
 use super::{Checker, View};
 use crate::{
@@ -66,6 +70,7 @@ impl Checker<'_, '_> {
             let why = format_args!("has no block of the validators that the link `{name}` has now");
             return Err(Rule::LinkProof.at(PROOF, why));
         }
+        // The notice that a move has arrived settles it here, so its lock must still be open.
         for record in delivery.settled() {
             self.check_open_lock(view, record, PROOF)?;
         }

@@ -1,4 +1,6 @@
-//! The rules for electing the federation's policy.
+//! The rules for electing the federation's [`Policy`], which limits who creates classes and assets.
+//!
+//! Members [vote](super::voting) for the text of the next policy. With their quorum, anybody can declare it.
 
 use super::{Checker, View};
 use crate::{

@@ -1,4 +1,8 @@
 //! The rules for records: the order of revisions, and unique values that follow the present state.
+//!
+//! A *record* is an asset whose data can be updated. Its CREATE is revision 1, and each further *revision* is a
+//! TRANSFER with the new data, its *document*. A record holds a unique value only while its last revision has it.
+//! Taking a value is a *claim*, and the claims of each value are numbered from 1.
 
 use std::rc::Rc;
 
@@ -26,8 +30,8 @@ pub(super) fn revision_conflict() -> Refusal {
 }
 
 impl Checker<'_, '_> {
-    /// Checks the term `revision` of a TRANSFER. Without that term it changes only the owner. Returns the version whose
-    /// schemas the TRANSFER must obey.
+    /// Checks the term `revision` of a TRANSFER. A TRANSFER without that term changes only the owner. Returns the
+    /// version of the class whose schemas the TRANSFER must obey.
     pub(super) fn check_revision(
         &mut self,
         view: &View,
@@ -56,6 +60,7 @@ impl Checker<'_, '_> {
         }
         let class =
             Rc::clone(if named.version == current.version { &current } else { &accepted.class });
+        // Neither an erased revision nor a deletion has a document to check.
         if transaction.is_erased || transaction.retired().is_some() {
             return Ok(class);
         }
@@ -99,7 +104,8 @@ impl Checker<'_, '_> {
             None => Rc::clone(&accepted.class),
         };
         let may_keep_version = accepted.rules.editors.is_none() || is_act_of_authority(transaction);
-        // Released clients name the version of the CREATE, also after an acceptance.
+        // Released clients name the version of the CREATE, also after an acceptance. So each version from that one to
+        // the accepted one stands for the accepted one.
         let original = self.registry.class_of(view, transaction.asset());
         let first = original.map_or(*version, |class| class.version);
         if named == current.version || (may_keep_version && (first..=*version).contains(&named)) {
@@ -108,7 +114,9 @@ impl Checker<'_, '_> {
         Err(not_current(format_args!("{REVISION}.class.version"), name, named, current.version))
     }
 
-    /// Checks what a revision, or the CREATE of a record, says about other records. `members` is its group.
+    /// Checks what a revision, or the CREATE of a record, says about other records: that those which it has read are
+    /// unchanged, and that none holds a unique value that it claims. `members` is its group. Any other transaction
+    /// passes.
     pub(super) fn check_other_records(
         &mut self,
         view: &View,

@@ -1,5 +1,9 @@
 //! The rules of registers for new assets, transfers and splits. `authority`, `custody`, `editors`, `records` and
 //! `versions` have the others.
+//!
+//! A *register* is a class with [`RegisterRules`], such as an authority that freezes, or a field with an expiry. A
+//! *split* is a group that retires assets, the *parents*, and creates new ones from them, the *parts*. A *conserved*
+//! field is a quantity whose total no split may raise. `docs/reference/registers.md` specifies these rules.
 
 use std::{collections::BTreeSet, rc::Rc};
 
@@ -15,8 +19,7 @@ use crate::{
     transaction::{Parsed, Reserved, SeriesEntry},
 };
 
-/// Adds the entries for the terms of a register. The entry of the transaction's own number must be read together with
-/// its id: in a later state the transaction could be committed, and would seem to conflict with itself.
+/// Adds to `reads` the rows that the terms of a register need. Entries of the registry are read like outputs.
 pub(super) fn add_reads(transaction: &Parsed, reserved: &Reserved, reads: &mut Reads) {
     if let Some(SeriesEntry { series, number }) = reserved.series_entry(transaction) {
         reads.outputs.extend([series.key(number - 1), series.key(number)]);
@@ -24,8 +27,9 @@ pub(super) fn add_reads(transaction: &Parsed, reserved: &Reserved, reads: &mut R
     if is_revision(transaction) {
         reads.outputs.push(Series::Acceptances(transaction.asset()).key(1));
     }
-    if let Some(holder) = reserved.register.as_ref().and_then(|terms| terms.custody?.owned_in) {
-        reads.outputs.push(OutputReference { transaction: holder, index: 0 });
+    if let Some(owned_in) = reserved.register.as_ref().and_then(|terms| terms.custody?.owned_in) {
+        // An asset with a custodian has one share, so its transactions have one output.
+        reads.outputs.push(OutputReference { transaction: owned_in, index: 0 });
     }
 }
 
@@ -65,8 +69,10 @@ impl Checker<'_, '_> {
         class: &Class,
         rules: Option<&RegisterRules>,
     ) -> Result<(), Refusal> {
-        let repeated = transaction.register_terms().and_then(|terms| terms.register.as_ref());
-        if repeated != rules.and_then(RegisterRules::repeated).as_ref() {
+        // In its term `register` a CREATE repeats some rules of its class, so that a node can replay it without the
+        // class.
+        let stated_rules = transaction.register_terms().and_then(|terms| terms.register.as_ref());
+        if stated_rules != rules.and_then(RegisterRules::repeated).as_ref() {
             let why = format_args!(
                 "must repeat those of `records`, `compare`, `expires_field` and `conserved_field` that `{}` has",
                 class.name
@@ -74,6 +80,7 @@ impl Checker<'_, '_> {
             return Err(Rule::ClassMismatch.at("metadata.$cairn.register", why));
         }
         let Some(rules) = rules else { return Ok(()) };
+        // The remaining rules are on shares and their receivers, and a statement has neither.
         if !transaction.terms().is_some_and(|terms| terms.has_shares()) {
             return Ok(());
         }
@@ -85,7 +92,7 @@ impl Checker<'_, '_> {
         self.check_not_frozen(view, class, rules, None, receivers(transaction))
     }
 
-    /// Checks a further issue of an asset of this version.
+    /// Checks a further issue of an asset. `class` is the version with which the asset was created.
     pub(super) fn check_register_issue(
         &mut self,
         view: &View,
@@ -115,9 +122,13 @@ impl Checker<'_, '_> {
                 Some(_) | None => Ok(None),
             };
         };
+        // Freezes and expiry stop the owners. They stop neither the authority nor a sender who takes back an escrow,
+        // and `check_edit` has the rules for editors.
         let is_signed_by_owners = terms.is_none_or(|terms| terms.former_owners().is_none());
         if is_signed_by_owners && !self.is_escrow_refund(view, transaction, rows) {
             if !planted!(FrozenMoves) {
+                // Only the senders are checked. A frozen key gets no new shares, but still receives transfers, because
+                // each payer would otherwise have to check first.
                 let owners = rows.iter().flat_map(|row| &row.owners);
                 self.check_not_frozen(view, &accepted.class, &accepted.rules, Some(asset), owners)?;
             }
@@ -142,7 +153,7 @@ impl Checker<'_, '_> {
             && let Some(expires_ms) = self.registry.figures(view, asset).expires_ms
             && expires_ms <= self.time.expected_ms
         {
-            // The refusal is recorded for ever, and so does not quote the time.
+            // The time is part of the asset's data, which a recorded refusal never quotes.
             let why = "has expired: its shares can only be retired";
             return Err(RegisterRule::AssetExpired.at("asset", why));
         }
@@ -165,8 +176,8 @@ impl Checker<'_, '_> {
             if input.fulfils != sender || input.fulfils == row.condition {
                 return false;
             }
-            let Some(lock) = self.registry.lock(view, spent) else { return false };
-            if input.owners_before == [row.owners[lock.receiver]] {
+            let Some(escrow) = self.registry.lock(view, spent) else { return false };
+            if input.owners_before == [row.owners[escrow.receiver]] {
                 return false;
             }
         }
@@ -187,10 +198,12 @@ impl Checker<'_, '_> {
         }
         let refuse =
             |why: &str| Err(RegisterRule::ClassConserved.at("metadata.$cairn.parents", why));
-        let part_rules = part.register_terms().and_then(|terms| terms.register.as_ref());
-        let part_field = part_rules.and_then(|rules| rules.conserved_field.as_ref());
+        let stated_rules = part.register_terms().and_then(|terms| terms.register.as_ref());
+        let part_field = stated_rules.and_then(|rules| rules.conserved_field.as_ref());
         let mut remaining = 0_u128;
         for (parent, field) in &parents {
+            // The CREATE of such an asset always records its quantity. So a parent without one was created on another
+            // ledger, and is a voucher here.
             let Some(quantity) = self.registry.figures(view, *parent).quantity else {
                 return refuse(
                     "has a voucher with a conserved field: move it to its home, and split it there",
@@ -215,6 +228,7 @@ impl Checker<'_, '_> {
             }
             let figures =
                 member.reserved().and_then(|reserved| reserved.figures).map(Figures::decode);
+            // A member without a quantity does not conserve the field. Its own check refuses it, and so the group.
             let quantity = figures.and_then(|figures| figures.quantity).unwrap_or(0);
             if quantity <= remaining {
                 remaining -= quantity;

@@ -1,4 +1,7 @@
 //! The rules for spending outputs: double spends, amounts, owners, escrow.
+//!
+//! An output in *escrow* has two owners and a deadline. Together they can always spend it. The receiver can do so alone
+//! before the deadline, and the sender from then on. `rows` are the spent outputs, in the order of the inputs.
 
 use super::{Checker, OutputRow, OutputState, View, is_revision, records, spent_outputs};
 use crate::{
@@ -50,6 +53,8 @@ impl Checker<'_, '_> {
                 self.check_escrow(view, index, input, row)?;
             }
         }
+        // BigchainDB does not compare the named owners, and neither do the lenient rules. `check_escrow` has compared
+        // those of the inputs that do not fulfil their condition.
         if transaction.strictness() == Strictness::Strict {
             for (index, (input, row)) in transaction.inputs().iter().zip(rows).enumerate() {
                 if input.fulfils == row.condition
@@ -75,8 +80,8 @@ impl Checker<'_, '_> {
         else {
             return Err(Refusal::ConditionMismatch { input: index });
         };
-        let lock = input.spends.and_then(|output| self.registry.lock(view, output));
-        let Some(Lock { until, receiver }) = lock else {
+        let escrow = input.spends.and_then(|output| self.registry.lock(view, output));
+        let Some(Lock { until, receiver }) = escrow else {
             return Err(Refusal::ConditionMismatch { input: index });
         };
         if input.owners_before != [row.owners[signer]] {
@@ -112,11 +117,13 @@ impl Checker<'_, '_> {
             && (matches!(kind, Kind::OfClass(_)) || transaction.register_terms().is_some())
             && let Some(class) = self.check_register_transfer(view, transaction, rows)?
         {
+            // A record can be under a later version of its class than that of its CREATE.
             kind = Kind::OfClass(class);
         }
         let why = match kind {
             Kind::Plain => return Ok(()),
             Kind::OfClass(class) => return self.check_metadata(&class, transaction),
+            // Retiring a statement revokes it.
             Kind::Statement if transaction.retired().is_some() => {
                 if self.electorate.rules().checks_revocations()
                     && let Some(class) = self.registry.class_of(view, transaction.asset())
@@ -138,6 +145,7 @@ fn spent_rows<'v>(view: &'v View, transaction: &Parsed) -> Result<Vec<&'v Output
     for spent in spent_outputs(transaction) {
         match unspent_row(view, spent) {
             Ok(row) => rows.push(row),
+            // Another writer has changed the record first. The remedy is to read it again, which this refusal says.
             Err(Refusal::DoubleSpend { .. }) if is_revision(transaction) => {
                 return Err(records::revision_conflict());
             }
@@ -196,7 +204,8 @@ fn unspent_row(view: &View, spent: OutputReference) -> Result<&OutputRow, Refusa
         OutputState::Spent(by) if !registry::is_key(&spent) => {
             Err(Refusal::DoubleSpend { spent: spent.transaction, by: *by })
         }
-        // BigchainDB answers this case with an internal error.
+        // The transaction has no output with this index. An entry of the registry looks like a spent output, but is
+        // none either. BigchainDB answers this case with an internal error, so the refusal is Cairn's own.
         OutputState::Unknown | OutputState::Spent(_) => {
             Err(Refusal::OutputUnknown { transaction: spent.transaction, index: spent.index })
         }

@@ -1,9 +1,13 @@
 //! The rules for the versions of a class: what the next one may change, who consents to it, and how a record comes
 //! under it.
+//!
+//! The *current* version of a class is its last one. The *accepted* version of an asset is the one with which it was
+//! created, unless it is a record whose owners have accepted a later one. It decides which powers others have over the
+//! asset, so a new version cannot give anybody a power over existing assets.
 
 use std::rc::Rc;
 
-use super::{Checker, SIGNERS, View, count_signers};
+use super::{Checker, FIRST_INPUT, SIGNERS, View, count_signers};
 use crate::{
     class::{Authority, Class, RegisterRules},
     ids::TransactionId,
@@ -110,7 +114,7 @@ impl Checker<'_, '_> {
             }
             let policy = self.registry.policy(view);
             if let Some(class_makers) = &policy.class_makers
-                && count_signers(transaction, 0, class_makers) == 0
+                && count_signers(transaction, FIRST_INPUT, class_makers) == 0
             {
                 let why = "has no key that this federation has elected to make classes";
                 return Err(Rule::ClassMaker.at(SIGNERS, why));
@@ -136,6 +140,7 @@ impl Checker<'_, '_> {
             return Err(other_unique_fields("asset.data.unique", &old.class));
         }
         let chain = self.electorate.chain();
+        // `home` is the shard that keeps the unique values. Without it, that is the chain that declares the class.
         if new.home.or(chain) != old.class.home.or(chain) {
             return Err(Rule::ClassMismatch.at("asset.data.home", "must stay as in version 1"));
         }
@@ -150,28 +155,32 @@ impl Checker<'_, '_> {
         old: &ClassVersion,
     ) -> Result<(), Refusal> {
         let Class { name, administrators, threshold, .. } = &*old.class;
+        // A class without administrators, such as a closed one, has one kind of next version: its authority replaces
+        // its own keys.
         if self.electorate.rules().has_living_registers()
             && administrators.is_empty()
             && old.replaced_authority(declaration).is_some()
         {
             return check_consent(declaration, old);
         }
-        let given = count_signers(declaration, 0, administrators);
+        let given = count_signers(declaration, FIRST_INPUT, administrators);
         if given < *threshold {
             let why = format_args!(
                 "has {given} of the administrators of `{name}`: {threshold} must sign"
             );
             return Err(Rule::ClassAdministrator.at(SIGNERS, why));
         }
-        // With the authority, a frozen administrator can still hand the class to another key.
+        // If the authority signs too, freezes are ignored, so a frozen administrator can still hand the class to
+        // another key. A class without an authority passes here as well, because it has no freezes.
         if check_consent(declaration, old).is_ok() {
             return Ok(());
         }
-        let signers = declaration.signers(0).filter(|key| administrators.contains(key));
+        let signers = declaration.signers(FIRST_INPUT).filter(|key| administrators.contains(key));
         self.check_staff_not_frozen(view, old, signers)
     }
 
-    /// Checks the rules of a register in the version after `old`.
+    /// Checks the rules of a register in the version after `old`. From protocol 5 on, the authority must sign a version
+    /// that replaces its keys or drops one of its powers.
     fn check_next_rules(&self, declaration: &Parsed, old: &ClassVersion) -> Result<(), Refusal> {
         let new = declaration.declared_rules().unwrap_or(&old.rules);
         check_lasting_rules(&old.rules, new)?;
@@ -221,7 +230,7 @@ pub(super) fn not_acceptable() -> Refusal {
 /// Checks that the authority of `old` has signed, if it has one.
 fn check_consent(declaration: &Parsed, old: &ClassVersion) -> Result<(), Refusal> {
     let Some(authority) = old.authority() else { return Ok(()) };
-    let given = count_signers(declaration, 0, &authority.keys);
+    let given = count_signers(declaration, FIRST_INPUT, &authority.keys);
     let needed = authority.needed();
     if given < needed {
         let why = format_args!(
@@ -251,6 +260,7 @@ fn check_lasting_rules(old: &RegisterRules, new: &RegisterRules) -> Result<(), R
         return Err(Rule::ClassMismatch.at("asset.data.editors", why));
     }
     let Some(former) = &old.authority else { return Ok(()) };
+    // `follow` computes which powers the new version must list as dropped.
     let declared = new.authority.clone().unwrap_or_default();
     let mut expected = declared.clone();
     expected.follow(former);
