@@ -1,4 +1,8 @@
 //! Headers and blocks: what validators propose, vote on and store.
+//!
+//! Validators vote on a [`Header`], which commits to the transactions and their outcomes by a Merkle root. A [`Block`]
+//! is a decided header with its transactions, their outcomes and the certificate. This file has its binary form. A
+//! transaction is *whole* unless it is [erased](crate::erasure).
 
 mod header;
 mod leaf;
@@ -34,7 +38,8 @@ use crate::{
     vote::Certificate,
 };
 
-/// Maximum size of an encoded certificate, in bytes: that of [`VALIDATORS_MAX`] signers.
+/// Maximum size of an encoded certificate, in bytes: height, round, block id, and the bitmap and the signatures of
+/// [`VALIDATORS_MAX`] signers.
 const CERTIFICATE_BYTES_MAX: usize = 8 + 4 + 32 + VALIDATORS_MAX.div_ceil(8) + VALIDATORS_MAX * 64;
 /// First bytes of an encoded block.
 const BLOCK_TAG: &[u8; 13] = b"cairn/block/1";
@@ -139,6 +144,7 @@ impl Block {
         let mut reader = Reader::new("block without certificate", shared);
         let offset = certificate_offset(shared).ok_or_else(|| reader.malformed())?;
         let head = reader.raw(offset)?;
+        // The shared part has an empty certificate, of which only the length remains.
         reader.bytes(0)?;
         let mut whole = Writer::default();
         whole.raw(head).bytes(certificate).raw(&shared[offset + LENGTH_BYTES..]);

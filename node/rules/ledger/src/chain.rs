@@ -71,8 +71,8 @@ pub struct Ancestry<'a> {
 }
 
 impl<'a> Ancestry<'a> {
-    /// `voters` vote on the block, and have voted on each one after the height `since`. `recoveries` are those of
-    /// the chain, oldest first. They may include later ones.
+    /// The ancestry of a block on which `voters` vote. They have voted on each block after the height `since`.
+    /// `recoveries` are those of the chain, oldest first, and may include some after the block.
     pub fn with_voters(
         trust: &'a Trust,
         voters: &'a ValidatorSet,
@@ -91,6 +91,7 @@ impl<'a> Ancestry<'a> {
     /// file allows it. A reader that has the block before it also calls [`check_parent`].
     pub fn check(&self, header: &Header, certificate: &Certificate) -> Result<(), ChainFault> {
         check_decided(header, certificate, self.voters)?;
+        // A header names its voters and the recoveries only from protocol 3 on.
         if let Some(lineage) = header.federation.as_ref().and_then(|link| link.lineage) {
             let earlier =
                 self.recoveries.partition_point(|recovery| recovery.height < header.height);
@@ -116,6 +117,7 @@ impl<'a> Ancestry<'a> {
                 return Err(TrustFault::MissedRecovery(*recovery));
             }
         }
+        // If the validators have not changed since the checkpoint, they must be those that the checkpoint names.
         if let Some(checkpoint) = self.trust.checkpoint()
             && (self.since..height).contains(&checkpoint.block.height)
             && *checkpoint.validators != *self.voters
@@ -125,8 +127,11 @@ impl<'a> Ancestry<'a> {
         Ok(())
     }
 
-    /// Checks that the trust file names each recovery up to a header that is not after the checkpoint. It is for a
-    /// reader that passes blocks on before their parent links have led it to the checkpoint.
+    /// Checks that the trust file names each recovery at or below the height of its checkpoint, including `header` if
+    /// that is one.
+    ///
+    /// A recovery that the file does not name begins a branch that cannot lead to the checkpoint. A reader would notice
+    /// that only on reaching the checkpoint's height, which is too late if it passes each block on at once.
     pub fn check_early_recoveries(&self, header: &Header) -> Result<(), TrustFault> {
         let Some(checkpoint) = self.trust.checkpoint() else { return Ok(()) };
         let new_recovery = is_recovery(header).then(|| header.reference());

@@ -1,7 +1,8 @@
 //! The Merkle tree of RFC 9162 over the ids of all blocks. From protocol 4 on each header commits to its root, and a
 //! *digest* is such a root that somebody keeps.
 //!
-//! Entry `i` of the tree is the id of block `i + 1`. The crate `cairn-verifier` checks the proofs.
+//! Entry `i` of the tree is the id of block `i + 1`. A *node* is written as the range of the entries below it. The
+//! crate `cairn-verifier` checks the proofs.
 
 use std::ops::Range;
 
@@ -111,9 +112,11 @@ impl Frontier {
         (roots.len() == size.count_ones() as usize).then_some(Self { size, roots })
     }
 
-    /// The tree up to the block of a header. `state_hash` and `path` are those of its certified digest. `None` unless
-    /// the header commits to them. The caller must check that the header is decided.
+    /// The tree up to and including the block of a header. `state_hash` and `path` are the fields of that name in the
+    /// block's [digest file](crate::receipt::digest_file). `None` unless the header commits to them. The caller must
+    /// check that the header is decided.
     pub fn of_header(header: &Header, state_hash: Hash, path: &[Hash]) -> Option<Self> {
+        // The path of the last entry has the subtrees of all earlier entries, from right to left.
         let roots = path.iter().rev().copied().collect();
         let mut tree = Self::new(header.height.0.checked_sub(1)?, roots)?;
         if root_with_past(state_hash, tree.size, tree.root()) != header.state_root {

@@ -110,7 +110,7 @@ struct BlockExecution {
     view: View,
     /// The outputs of the view that this block has created.
     own_outputs: HashSet<OutputReference>,
-    /// The members that have admitted or revoked an observer in this block.
+    /// The member keys that have admitted or revoked an observer in this block.
     changed_observers: Vec<PublicKey>,
     /// The steps of each transaction, up to the last one that took any.
     steps: Vec<usize>,
@@ -134,6 +134,7 @@ impl BlockExecution {
             }
             match &undecided[0] {
                 Candidate::Admitted(transaction) => self.decide_single(checker, transaction)?,
+                // In the replay of a block with erased transactions, the recorded refusal stands: see `replayed`.
                 Candidate::Refused { refusal: Refusal::Certified(recorded), .. } => {
                     self.refuse(recorded.clone());
                 }
@@ -179,7 +180,8 @@ impl BlockExecution {
             self.refuse(refusal.record_in(checker.electorate.rules()));
             return Ok(());
         }
-        // A delivery can carry the policy of the first shard.
+        // The registry caches the policy, and later transactions of the block must see a new one. A policy comes by a
+        // declaration, or in a delivery from the first shard.
         if let Some(Declaration::Policy(_) | Declaration::Delivery(_)) = transaction.declaration() {
             checker.registry.forget_policy();
         }
@@ -202,7 +204,8 @@ impl BlockExecution {
         Ok(())
     }
 
-    /// Refuses a member's second change of observers, because both were checked against the record before the block.
+    /// Notes that a member of the federation changes its observers, and refuses its second change in one block. The
+    /// rules check each change against the federation before the block, so they have not seen the first one.
     fn note_observer_change(&mut self, transaction: &Parsed) -> Result<(), Refusal> {
         if ObserverChange::of(transaction).is_some() {
             let member = transaction.inputs()[0].owners_before[0];
@@ -238,7 +241,8 @@ impl BlockExecution {
         }
         for (index, output) in (0..).zip(transaction.outputs()) {
             let created = OutputReference { transaction: id, index };
-            // The view has every output that a transaction of the block reads.
+            // The view has a row for each output that a transaction of the block spends. Other new outputs need none,
+            // and `Decisions::changes` adds them to the state.
             if let Some(state) = view.outputs.get_mut(&created) {
                 *state = OutputState::Unspent(row_of(transaction.asset(), output));
                 own_outputs.insert(created);
@@ -255,7 +259,9 @@ impl BlockExecution {
 fn leading_group(transactions: &[Candidate], protocol: Protocol) -> Option<Vec<&Parsed>> {
     group::leading(transactions.iter().map_while(|candidate| {
         let member = candidate.admitted()?;
-        // The parser of an earlier protocol refuses a member with the terms of a register, so its group is not whole.
+        // This program parses the terms of all protocols. A validator that knows only the protocol in force fails to
+        // parse a member with later terms of a register, and so sees no whole group. Both must record the same
+        // refusals.
         let is_parsable =
             member.register_terms().is_none() || protocol.includes(member.earliest_protocol());
         is_parsable.then_some(member)

@@ -1,4 +1,7 @@
 //! The reasons for which a transaction is refused. They are the same on every validator.
+//!
+//! The checks return a [`Refusal`]. A block records its number and its text as a [`RecordedRefusal`], and the header
+//! commits to both. So the recorded texts are part of the protocol, and rewording one is a change of the rules.
 
 mod codes;
 mod rule;
@@ -432,6 +435,7 @@ impl Refusal {
         if !rules.has_erasure() {
             return self.record();
         }
+        // The path of the field has names from the transaction's data, so only its root is recorded.
         if let Self::Rule { rule: rule @ Rule::ClassSchema, field, why } = self {
             let root = if field.starts_with("metadata") { "metadata" } else { "asset.data" };
             return rule.at(root, format_args!("has a value that {why}")).record();

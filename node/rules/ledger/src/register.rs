@@ -1,9 +1,10 @@
 //! The terms of registers, from protocol 4 on: revisions of records, acts of an authority, and handovers. Protocol 5
-//! adds edits, acceptances and reversals.
-//! [`crate::class::RegisterRules`] says which of them a class allows.
+//! adds edits, acceptances and reversals. A *register* is a class with [`crate::class::RegisterRules`], which say which
+//! of these terms it allows. `docs/reference/registers.md` specifies them.
 //!
-//! An entry of the registry is written once. So what changes is a [`Series`] of numbered entries, of which the last one
-//! counts, and each transaction names the number that it takes.
+//! The [`crate::registry`] is something else: the part of the state in which all rules keep their entries. An entry is
+//! written once. So a value that changes is a [`Series`] of numbered entries, of which the last one counts, and each
+//! transaction names the number that it takes.
 
 mod entries;
 mod syntax;
@@ -25,7 +26,7 @@ pub const DOCUMENT: &str = "document";
 /// The member of the metadata, or of a freeze's data, that says why the authority has acted.
 pub const REASON: &str = "reason";
 
-/// The names of the terms of protocol 4.
+/// The names of the terms that a CREATE and a TRANSFER can have in protocol 4.
 pub(crate) const TERMS_OF_CREATE: [&str; 5] =
     ["register", "claims", "unchanged", "freeze", "custody"];
 pub(crate) const TERMS_OF_TRANSFER: [&str; 5] =

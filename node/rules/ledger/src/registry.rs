@@ -2,7 +2,8 @@
 //!
 //! An entry has a key and a value of 32 bytes. It is written once, and follows from its transaction alone
 //! ([`crate::transaction::Parsed::entries`]). Stores and snapshots keep it among the spenders, under an index
-//! that no output has. From protocol 4 on the state's hash covers them.
+//! that no output has. So a key has the type [`OutputReference`], and a value the type [`TransactionId`], whatever its
+//! bytes mean. From protocol 4 on the state's hash covers the entries.
 //!
 //! | key | value |
 //! |---|---|
@@ -10,7 +11,7 @@
 //! | a motion | the declaration that has carried it out |
 //! | a version of a class, the number of a policy | its declaration; further entries have the length and the text |
 //! | an asset | the key of its class's version, or that it is an attestation or a declaration |
-//! | an asset of a class | the shares that its CREATE has made, unless it is one; for an attestation the key of its version |
+//! | an asset of a class | the number of shares that its CREATE has made, if not 1; for an attestation the key of its class's version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
 //! | a revision, a claim, a freeze, a handover, an acceptance, a reversal | see [`crate::register`] |
@@ -109,7 +110,7 @@ pub(crate) fn kind_key(asset: TransactionId) -> OutputReference {
     OutputReference { transaction: asset, index: KIND }
 }
 
-/// The hashed key that an entry has as its value.
+/// Reads the value of an entry as the key of another one. Such a key is always [`hashed`].
 pub(crate) fn key_in(value: TransactionId) -> OutputReference {
     OutputReference { transaction: value, index: HASHED }
 }
@@ -142,7 +143,7 @@ pub(crate) fn text_entries(
     [(key, declaration), length].into_iter().chain(pieces).collect()
 }
 
-/// The escrow of an output.
+/// The escrow of an output. It is unrelated to the *lock* that begins a move to another ledger.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Lock {
     /// The deadline, in milliseconds since 1970.
@@ -172,8 +173,10 @@ pub enum Kind {
     Declaration,
 }
 
-/// Reads entries: from a view if it has them, and otherwise from the state, each once. Which entries a
-/// transaction needs can depend on others, so they cannot all be read ahead.
+/// Reads entries: from a view if it has them, and otherwise from the state, each once. Which entries a transaction
+/// needs can depend on the values of other entries, so they cannot all be read ahead.
+///
+/// The view comes first because it has the entries that earlier transactions of the same block have written.
 pub struct Registry<'r> {
     read: &'r mut dyn FnMut(&Reads) -> View,
     loaded: HashMap<OutputReference, OutputState>,
@@ -226,7 +229,7 @@ impl Registry<'_> {
         }
     }
 
-    /// The row of an entry or an output.
+    /// The row of an entry or an output. `None` if reading the state has failed, which [`Registry::with`] reports.
     pub(crate) fn state<'s>(
         &'s mut self,
         view: &'s View,
@@ -272,8 +275,9 @@ impl Registry<'_> {
         let keys = (TEXT..)
             .take(length.div_ceil(VALUE_BYTES))
             .map(|index| OutputReference { index, ..key });
-        // The steps of a class include its text, whether or not this thread has cached it. Members elect all other
-        // texts.
+        // These reads are not counted here. The text of a class is counted by `class_version`, also if this thread has
+        // cached it, because all voters must count alike. The other texts are those of policies and links, which only
+        // the members can make long.
         self.load_uncounted(keys.clone().collect());
         let mut text = Vec::with_capacity(length.next_multiple_of(VALUE_BYTES));
         for key in keys {
@@ -320,6 +324,7 @@ impl Registry<'_> {
     /// The last number of a series of entries that is numbered from 1 without gaps; 0 if it is empty. `key` gives the
     /// key of a number. The search reads logarithmically many entries.
     pub(crate) fn last_number(&mut self, view: &View, key: impl Fn(u32) -> OutputReference) -> u32 {
+        // The search may probe a number beyond 32 bits. No series reaches `u32::MAX`, so that key is absent too.
         self.last_number_u64(view, |number| key(number.try_into().unwrap_or(u32::MAX))) as u32
     }
 
@@ -351,7 +356,8 @@ impl Registry<'_> {
             None => Kind::Plain,
             Some(STATEMENT) => Kind::Statement,
             Some(DECLARATION) => Kind::Declaration,
-            // The class is missing only if the state cannot be read. Nothing may be transferred then.
+            // The class is missing only if the state cannot be read or the meter is exceeded, and the result is then
+            // discarded. `Declaration` is the safe answer, because no declaration can be transferred.
             Some(version) => {
                 self.class(view, key_in(version)).map_or(Kind::Declaration, Kind::OfClass)
             }
@@ -375,6 +381,7 @@ impl Registry<'_> {
         if self.get(view, kind_key(asset)) == Some(STATEMENT) {
             return 1;
         }
+        // An asset with one share has no such entry.
         self.get(view, detail_key(asset)).map_or(1, number_in)
     }
 
@@ -393,13 +400,14 @@ impl Registry<'_> {
             0 => None,
             number => self.text(view, policy_key(number)),
         };
+        // The default applies until a policy is elected. A stored text parses, because it did when it was committed.
         let policy = Rc::new(text.and_then(|text| Policy::parse(&text).ok()).unwrap_or_default());
         self.policy = Some(Rc::clone(&policy));
         policy
     }
 
-    /// Forgets the classes, links and policy that it may have read from `view`. Call it when the entries of that view
-    /// were only assumed.
+    /// Forgets the classes, links and policy that it may have read from `view`. Call it after a check against a view
+    /// with entries that are not committed, so that later checks do not find them in the caches.
     pub fn forget(&mut self, view: &View) {
         self.classes.retain(|key, _| !view.outputs.contains_key(key));
         self.links.retain(|key, _| !view.outputs.contains_key(key));

@@ -1,4 +1,10 @@
 //! The state changes of a block, and the hash of the state.
+//!
+//! The state is a set of *rows*. An unspent output is a row until it is spent. The other rows never change: committed
+//! ids, spent outputs with their spenders, and the entries of the [`crate::registry`]. These, together with the ids of
+//! all blocks, are the *past*, which the hash covers from protocol 4 on.
+//!
+//! A set of rows is hashed as a [`RowSum`], so a block updates the hash without reading the whole state.
 
 mod sum;
 
@@ -18,12 +24,13 @@ use crate::{
 const ROW_TAG: &[u8] = b"cairn/row/1";
 /// Length of an encoded row without its owners.
 const ROW_BYTES: usize = 132;
-/// Domain tags of the state root, without the past and with it.
+/// Domain tag of the state root without the past.
 const STATE_TAG: &[u8] = b"cairn/state/1";
-const STATE_TAG_2: &[u8] = b"cairn/state/2";
+/// Domain tag of the state root with the past.
+const STATE_WITH_PAST_TAG: &[u8] = b"cairn/state/2";
 /// Domain tag of the [`hash_of_sums`].
 const SUMS_TAG: &[u8] = b"cairn/sums/1";
-/// See [`StateHash::to_bytes`].
+/// The bit of the number of outputs that says, in [`StateHash::to_bytes`], that the past follows.
 const HAS_PAST: u64 = 1 << 63;
 
 /// The state changes of a block, to be stored atomically.
@@ -70,10 +77,12 @@ struct Past {
     blocks: Frontier,
     /// The [`hash_of_sums`] after the last block.
     sums: Hash,
-    /// The [`hash_of_sums`] before the last block. It is zeros if the state was not reached by executing that block.
+    /// The [`hash_of_sums`] before the last block. A header commits to the state before its block, so a certified
+    /// digest needs this value. It is zeros if the state was not reached by executing that block.
     previous_sums: Hash,
 }
 
+// The two hashes are left out: `sums` follows from the rows, and `previous_sums` depends on how the state was reached.
 impl PartialEq for Past {
     fn eq(&self, other: &Self) -> bool {
         self.rows == other.rows && self.blocks == other.blocks
@@ -157,8 +166,9 @@ impl StateHash {
         };
         root_with_past(hash_of_sums(&self.outputs, rows), blocks.size(), blocks.root())
     }
-    /// The [`hash_of_sums`] before the last block. `path` proves the inclusion of that block in the tree. `None` unless
-    /// the block's header commits to both.
+    /// The [`hash_of_sums`] before the block with the header `last`, which is the last block of this state. `path`
+    /// proves the inclusion of that block in the tree over all blocks. `None` unless the header's state root follows
+    /// from that hash and the path.
     pub(crate) fn sums_before(&self, last: &Header, path: &[Hash]) -> Option<Hash> {
         let sums = self.past.as_ref()?.previous_sums;
         let earlier_blocks = last.height.0.checked_sub(1)?;
@@ -210,7 +220,7 @@ fn hash_of_sums(outputs: &RowSum, rows: &RowSum) -> Hash {
 
 /// The state root from protocol 4 on, after this number of `blocks`.
 pub(crate) fn root_with_past(sums: Hash, blocks: u64, blocks_root: Hash) -> Hash {
-    let hash = Sha256::new().chain_update(STATE_TAG_2).chain_update(sums.0);
+    let hash = Sha256::new().chain_update(STATE_WITH_PAST_TAG).chain_update(sums.0);
     Hash(hash.chain_update(blocks.to_be_bytes()).chain_update(blocks_root.0).finalize().into())
 }
 

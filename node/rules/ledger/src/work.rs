@@ -11,9 +11,9 @@
 //! | a proposer | [`BLOCK_STEPS_MAX`] | The batch waits for the next block. |
 //! | a voter | [`BLOCK_STEPS_MAX`] | It does not vote for the block. |
 //!
-//! Only the first limit decides an outcome, so a certified block is executed without the others. Its erased
-//! transactions would give another count. The first and the last apply from protocol 5 on. Voters must count alike, so
-//! no count may depend on a cache.
+//! Only the limit of a schema decides an outcome. A certified block is executed without the other limits, because its
+//! erased transactions would give another count than its voters had. The limits of a schema and of a voter apply from
+//! protocol 5 on. Voters must count alike, so no count may depend on a cache.
 //!
 //! [`SCHEMA_STEPS_MAX`]: crate::limits::SCHEMA_STEPS_MAX
 //! [`BATCH_STEPS_MAX`]: crate::limits::BATCH_STEPS_MAX
@@ -33,7 +33,7 @@ pub struct StepCount {
     own: usize,
     /// The steps for reading its classes, which a block does once for all its transactions.
     shared: usize,
-    /// A fingerprint of those classes.
+    /// A fingerprint of the set of those classes, by which [`StepSum`] recognizes transactions that read the same ones.
     classes_fingerprint: u64,
 }
 

@@ -1,4 +1,8 @@
 //! The header of a block, and its binary form.
+//!
+//! A header does not state its protocol, but has one of three layouts. Protocol 2 appends a [`FederationLink`] to the
+//! fields of protocol 1, and protocol 3 appends a [`Lineage`] to that. The *record* is the
+//! [`Federation`](crate::federation::Federation): the validators, their open elections and their observers.
 
 use std::ops::RangeInclusive;
 
@@ -50,7 +54,8 @@ pub struct Header {
     pub federation: Option<FederationLink>,
 }
 
-/// The [`Federation`](crate::federation::Federation) before and after a block.
+/// The hashes of the [`Federation`](crate::federation::Federation) before and after a block. They link each set of
+/// validators to the next one, and have nothing to do with a [link to another ledger](crate::link).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct FederationLink {
     /// The hash of the record whose validators vote on this block.
@@ -69,6 +74,11 @@ pub struct FederationLink {
 impl FederationLink {
     /// The length without the lineage.
     const BYTES: usize = 2 * 32 + 8 + 16;
+
+    /// Whether the block is of protocol 3 or a later one. Only their headers have a lineage.
+    pub(crate) fn is_from_protocol_3(&self) -> bool {
+        self.lineage.is_some()
+    }
 
     fn read(reader: &mut Reader<'_>, has_lineage: bool) -> Result<Self, DecodeError> {
         Ok(Self {
@@ -155,16 +165,19 @@ impl Header {
             None
         }
     }
-    /// The number of bits of the certificate's bitmap. In protocol 1 it is the number of validators
-    /// in the genesis.
+    /// The number of bits of the certificate's bitmap. In protocol 1 it is `founders`, the number of validators in the
+    /// genesis. Later the validators change, and a fixed width lets a reader decode a block without knowing them.
     pub(crate) fn signers_max(&self, founders: usize) -> usize {
         if self.federation.is_some() { VALIDATORS_MAX } else { founders }
     }
-    /// The number of positions by which the block may advance the log.
+    /// The number of positions by which the block may advance the ordered log, from `order_from` to `order_to`.
+    ///
+    /// A recovery takes no batch. Before protocol 3 all batches come from the log, so each other block takes at least
+    /// one. From protocol 3 on, validators also send their batches directly, so a block may take none from the log.
     fn allowed_advances(&self) -> RangeInclusive<u64> {
         if is_recovery(self) {
             0..=0
-        } else if self.federation.as_ref().is_some_and(|link| link.lineage.is_some()) {
+        } else if self.federation.as_ref().is_some_and(FederationLink::is_from_protocol_3) {
             0..=BLOCK_TRANSACTIONS_MAX as u64
         } else {
             1..=u64::MAX

@@ -1,4 +1,11 @@
-//! The leaves of the Merkle tree over the transactions of a block.
+//! The leaves of the Merkle tree over the transactions of a block. [`leaf_in`] computes one in any protocol.
+//!
+//! In protocol 1 a leaf hashes the whole transaction. From protocol 2 on it has one hash for each of two [`Parts`]: the
+//! free-form *data*, which an erasure removes, and the *rest*. An erased transaction carries the hash of its data, so
+//! its leaf, and with it each certificate and receipt, stays valid.
+//!
+//! From protocol 3 on an erasure keeps some values of the data, because the rules still need them. A third hash, the
+//! *kept* hash, covers those, so that nobody can alter them afterwards. See `docs/reference/receipt.md`.
 
 use std::ops::Range;
 
@@ -17,13 +24,15 @@ use crate::{
     transaction::{RESERVED, is_only_salt, parse},
 };
 
-/// Domain tags of a leaf, in protocol 1 and from protocol 2 on.
-const TAG: &[u8] = b"cairn/leaf/1";
-const TAG_2: &[u8] = b"cairn/leaf/2";
-/// Domain tag of a leaf that also commits to what an erasure keeps.
-const TAG_3: &[u8] = b"cairn/leaf/3";
+/// Domain tag of a leaf that hashes the whole transaction, in protocol 1.
+const WHOLE_TAG: &[u8] = b"cairn/leaf/1";
+/// Domain tag of a leaf with the hashes of the two parts, and no kept hash.
+const PARTS_TAG: &[u8] = b"cairn/leaf/2";
+/// Domain tag of a leaf with the hashes of the two parts, and a kept hash.
+const PARTS_AND_KEPT_TAG: &[u8] = b"cairn/leaf/3";
 
-/// The Merkle leaf of a transaction, whole or erased, in a block whose header has this link.
+/// The Merkle leaf of a transaction, whole or erased, in a block of any protocol. `link` is the
+/// [`Header::federation`](super::Header::federation) of that block, which tells its protocol.
 pub fn leaf_in(link: Option<&FederationLink>, index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
     match link {
         Some(link) => PartHashes::in_block(link, bytes, outcome).leaf(index, outcome),
@@ -31,11 +40,13 @@ pub fn leaf_in(link: Option<&FederationLink>, index: u32, bytes: &[u8], outcome:
     }
 }
 
-/// The Merkle leaf of a transaction in protocol 1: the hash over RFC 6962's leaf prefix, domain tag,
-/// index, length-prefixed bytes, and outcome (kind; for refusals also number and length-prefixed text).
+/// The Merkle leaf of a transaction in protocol 1 only; [`leaf_in`] is right for every protocol.
+///
+/// It is the hash over RFC 6962's leaf prefix, domain tag, index, length-prefixed bytes, and outcome (kind; for
+/// refusals also number and length-prefixed text).
 pub fn leaf(index: u32, bytes: &[u8], outcome: &Outcome) -> Hash {
     let mut front = Writer::tagged(&[merkle::LEAF_PREFIX]);
-    front.raw(TAG).u32(index);
+    front.raw(WHOLE_TAG).u32(index);
     front.u32(u32::try_from(bytes.len()).expect("a transaction is far below 4 GiB"));
     let mut back = Writer::default();
     write_outcome(&mut back, outcome);
@@ -90,16 +101,19 @@ pub(crate) struct LeafInput<'a> {
     pub(crate) kept: Option<Hash>,
 }
 
-/// The SHA-256 of each of the [`Parts`], and a hash of what an erasure keeps of the data.
+/// The hashes in a leaf from protocol 2 on: the SHA-256 of each of the [`Parts`], and the kept hash.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PartHashes {
     pub(crate) rest: [u8; 32],
     pub(crate) data: Hash,
+    /// The hash of the values that outlast an erasure; `None` if there are none. Of a committed transaction these are
+    /// its terms and the hashes that the rules need. Of a refused one they are the id and the asset that it claims.
     pub(crate) kept: Option<Hash>,
 }
 
 impl PartHashes {
-    /// The hashes of a whole or an erased transaction.
+    /// The hashes of a whole or an erased transaction. A refused one gets no kept hash here, because that depends on
+    /// the protocol: see [`Self::in_block`].
     pub(crate) fn of(transaction: &[u8], outcome: &Outcome) -> Self {
         let form = ErasedForm::read(transaction, outcome);
         if *outcome != Outcome::Committed {
@@ -121,7 +135,7 @@ impl PartHashes {
     /// refused transaction claims, so that nobody can pass it off as the target of an erasure.
     pub(crate) fn in_block(link: &FederationLink, transaction: &[u8], outcome: &Outcome) -> Self {
         let mut hashes = Self::of(transaction, outcome);
-        if *outcome != Outcome::Committed && link.lineage.is_some() {
+        if *outcome != Outcome::Committed && link.is_from_protocol_3() {
             hashes.kept = claimed_ids(transaction, outcome).map(|ClaimedIds { id, asset }| {
                 let asset = asset.as_ref().map_or(&[][..], |asset| &asset.0);
                 Hash(blake3::Hasher::new().update(&id.0).update(asset).finalize().into())
@@ -130,7 +144,10 @@ impl PartHashes {
         hashes
     }
 
-    /// `None` if the erased form still has `asset.data`, which the leaf would not cover.
+    /// The hashes of a committed transaction in its erased form.
+    ///
+    /// `None` if the form still has `asset.data`. The stated hash of the data would not cover that text, so anybody
+    /// could have put it there. The caller then hashes the bytes as a whole transaction, which gives another leaf.
     fn of_erased(ErasedForm { text, erased }: ErasedForm) -> Option<Self> {
         let spans = data_spans(&text);
         if !matches!(&text[spans.asset_data.clone()], b"" | b"null") {
@@ -173,7 +190,7 @@ impl PartHashes {
 
     pub(crate) fn leaf(&self, index: u32, outcome: &Outcome) -> Hash {
         let mut leaf = Writer::with_capacity(128);
-        let tag = if self.kept.is_some() { TAG_3 } else { TAG_2 };
+        let tag = if self.kept.is_some() { PARTS_AND_KEPT_TAG } else { PARTS_TAG };
         leaf.u8(merkle::LEAF_PREFIX).raw(tag).u32(index).raw(&self.rest).raw(&self.data.0);
         if let Some(kept) = &self.kept {
             leaf.raw(&kept.0);
@@ -185,11 +202,13 @@ impl PartHashes {
 
 /// The hash of what an erasure keeps of a whole transaction; `None` unless it has terms.
 fn kept_hash(transaction: &[u8], metadata: &[u8]) -> Option<Hash> {
-    // Parsing takes time. The reserved name has a `$`, which may be written as an escape.
+    // Most transactions have no terms, and need not be parsed. Terms are in the member `$cairn`, so metadata with terms
+    // has a `$`, or a backslash that begins its escape.
     let may_have_terms = metadata.contains(&b'$') || metadata.contains(&b'\\');
     if !may_have_terms {
         return None;
     }
+    // Only forged bytes fail to parse: see `data_spans`.
     let metadata = json::parse(metadata, Strictness::Lenient).ok()?;
     if is_only_salt(metadata.get(RESERVED)?) {
         return None;
@@ -197,15 +216,18 @@ fn kept_hash(transaction: &[u8], metadata: &[u8]) -> Option<Hash> {
     parse(transaction.into(), Strictness::Lenient).ok()?.kept_hash()
 }
 
-/// A committed transaction without `asset.data`, and with other metadata.
+/// The bytes of a committed transaction with `null` for its `asset.data`, and with this `metadata` in place of its own.
 pub(crate) fn with_metadata(transaction: &[u8], metadata: &[u8]) -> Vec<u8> {
     let rest = Parts::of(transaction, &Outcome::Committed).rest;
     let null = data_spans(&rest).metadata;
     [&rest[..null.start], metadata, &rest[null.end..]].concat()
 }
 
+/// Finds the free-form data in the bytes of a committed transaction.
 pub(crate) fn data_spans(transaction: &[u8]) -> DataSpans {
-    // A committed transaction is an object with unique keys.
+    // A committed transaction always parses. But `Block::decode` hashes a block from a peer before it is verified, so
+    // any bytes may claim to be committed. They get empty spans: the rest then has all of them, and the leaf matches
+    // none that validators have signed.
     let FreeForm { asset, metadata } = serde_json::from_slice(transaction).unwrap_or_default();
     let span_of = |member: Member<'_>| {
         let Some(value) = member.0 else { return 0..0 };

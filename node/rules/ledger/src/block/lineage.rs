@@ -1,4 +1,6 @@
-//! The part of a header of protocol 3 that lets a receipt skip changes of the validators.
+//! The part of a header that names its own voters and all earlier [recoveries](crate::recovery), from protocol 3 on.
+//!
+//! With it a verifier learns both from the header alone, so a receipt can skip changes of the validators.
 
 use std::{fmt, num::NonZeroU64, str::FromStr};
 

@@ -9,7 +9,8 @@ use crate::{
     merkle,
 };
 
-// Only then is the root over the roots of the shares equal to the root over all leaves.
+// `summarize` spreads the transactions over the cores, in shares of `SHARE` each, and computes a Merkle root for each
+// share. The root over those roots equals the root over all leaves only if `SHARE` is a power of two.
 const _: () = assert!(SHARE.is_power_of_two());
 
 /// The parts of the next header that do not follow from its transactions.
@@ -71,6 +72,7 @@ pub fn check_outcomes(
     candidates: &[Candidate],
     outcomes: &[Outcome],
 ) -> Result<(), HeaderFault> {
+    // Erased transactions do not count toward the limit. Finding them takes time, so the size of all comes first.
     let bytes = body_bytes(candidates);
     let sizes = whole_sizes(candidates.iter().map(Candidate::bytes), outcomes);
     if bytes > BLOCK_BYTES_MAX && sizes.sum::<usize>() > BLOCK_BYTES_MAX {
@@ -109,7 +111,8 @@ fn summarize(
     assert_eq!(candidates.len(), outcomes.len(), "these candidates are what was executed");
     let to_u32 = |number: usize| u32::try_from(number).expect("limits keep blocks far below 2^32");
     let leaf_at = |index: usize| match (&candidates[index], &outcomes[index]) {
-        // Admission has already hashed the parts of the transaction.
+        // Admission has already hashed the parts of the transaction. Protocol 1 has no link, and its leaves do not use
+        // those hashes.
         (Candidate::Admitted(transaction), Outcome::Committed) if link.is_some() => {
             transaction.leaf(to_u32(index))
         }

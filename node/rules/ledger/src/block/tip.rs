@@ -88,8 +88,9 @@ pub enum HeaderFault {
 }
 
 /// Checks that `header` follows from `tip`, apart from its transactions: chain, height, parent,
-/// log position, state root, time, counts within limits. A [recovery](crate::recovery) takes nothing of the log,
-/// and is one millisecond after its parent: members sign it without a chain to compare it with.
+/// log position, state root, time, counts within limits. A [recovery](crate::recovery) takes nothing of the log, and
+/// its time is exactly one millisecond after its parent's. Members sign it while the chain is stopped, so no voter
+/// would compare a freely chosen time with its clock.
 ///
 /// Its time must be later than the parent's, and at most [`CLOCK_DRIFT_MS_MAX`] ahead of `now_ms`,
 /// the time by this validator's clock. A time that is one millisecond after the parent's is always

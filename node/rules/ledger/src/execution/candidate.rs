@@ -1,4 +1,7 @@
-//! The checks of a block's transactions that need no state.
+//! The checks of a block's transactions that need no state: syntax and signatures.
+//!
+//! They turn the bytes of each transaction into a [`Candidate`], which [`super::decide`] then checks against the state.
+//! An [erased](crate::erasure) transaction can no longer pass them, so a replay trusts the certificate of its block.
 
 use std::sync::Arc;
 
@@ -77,7 +80,8 @@ pub fn candidates(
 /// The [`candidates`] of a certified block, whose transactions may be erased. Never use it for a proposal.
 ///
 /// An erased transaction that was committed is executed without its data. One that was refused keeps its recorded
-/// outcome. So do all refused members of groups in that block, because it may have belonged to their group.
+/// outcome. So do all refused members of groups in that block: the erased transaction may have belonged to their group,
+/// which would now look incomplete, and be refused for another reason than the block records.
 pub fn replayed(
     block: &Block,
     find_admitted: impl Fn(&[u8]) -> Option<Arc<Admitted>>,

@@ -56,6 +56,7 @@ impl Decisions {
             }
         }
 
+        // The hash of a set of rows is a sum, so each core hashes some of the rows, and the results are added up.
         let removed = cores.map(&self.removed, |_, rows| hash_rows(rows.iter()));
         let added = cores.map(&changes.created, |_, rows| {
             hash_rows(rows.iter().filter(|(output, _)| !self.transient.contains(output)))
@@ -96,6 +97,7 @@ fn past_rows(
         }
         rows
     });
+    // The state keeps an entry of the registry as a spent output, so both are hashed alike.
     for spenders in [&changes.spent, &changes.entries] {
         partial_sums.extend(cores.map(spenders, |_, spenders| {
             let mut rows = RowSum::default();

@@ -1,11 +1,12 @@
-//! Chooses the changes of the validators that a receipt needs.
+//! Chooses the changes of the validators that a receipt needs. Each one that it contains is a *step*.
 //!
 //! A verifier trusts one set of validators at a time, and accepts a header whose signers hold more
 //! than two thirds of it, whichever changes lie between. So a receipt goes from each trusted set to
 //! the last change that such signers have signed. No later change has the same signers, which bounds
 //! the steps by the number of their combinations: 15 among four keys, however many changes there are.
 //!
-//! A recovery is never skipped.
+//! A [recovery](crate::recovery) is never skipped. The *record* is the [`Federation`], whose hash a header has. It is
+//! hashed in two parts, the validators and the rest, so that a receipt needs only the hash of the rest.
 
 use std::sync::Arc;
 
@@ -67,6 +68,8 @@ impl SetChange {
     pub fn of(block: &Block, voters: &ValidatorSet, next: &Federation) -> Self {
         let step = Step {
             header: block.header.clone(),
+            // A signer is unknown only if the caller passes the wrong voters. The step then has no signatures, and no
+            // verifier accepts it.
             signatures: Signatures::from_certificate(&block.header, &block.certificate, voters)
                 .unwrap_or_default(),
             next_validators: Arc::clone(next.set()),
@@ -130,7 +133,7 @@ pub(super) fn select_steps<'a>(mut changes: &'a [SetChange], target: &Signatures
 /// recovery of protocol 2 with those right before it, so they need that change too.
 fn is_required(changes: &[SetChange]) -> bool {
     let is_of_protocol_2 =
-        |header: &Header| header.federation.as_ref().is_some_and(|link| link.lineage.is_none());
+        |header: &Header| header.federation.as_ref().is_some_and(|link| !link.is_from_protocol_3());
     let second = changes.get(1).map(|change| &change.step.header);
     is_recovery(&changes[0].step.header)
         || second.is_some_and(|header| is_recovery(header) && is_of_protocol_2(header))

@@ -7,7 +7,7 @@ use super::{
     changes::{self, Signatures, TrustPath},
 };
 use crate::{
-    block::{Block, Header, PartHashes, Parts},
+    block::{Block, FederationLink, Header, PartHashes, Parts},
     erasure::form::ErasedForm,
     execution::Outcome,
     ids::Hash,
@@ -46,7 +46,8 @@ impl BlockProof {
         }
     }
 
-    /// An estimate of its size in memory, in bytes.
+    /// An estimate of its size in memory, in bytes. The tree has about twice as many hashes as leaves, and the nodes of
+    /// the map are taken to be half full.
     pub fn size(&self) -> usize {
         let refusals =
             self.refusals.values().map(|refusal| 2 * size_of_val(refusal) + refusal.text.len());
@@ -73,7 +74,7 @@ impl BlockProof {
         let mut signatures = Signatures::from_certificate(&self.header, &self.certificate, voters)?;
         let TrustPath { steps, trusted } = changes::select_steps(changes, &signatures);
         let link = self.header.federation.as_ref();
-        let names_voters = link.is_some_and(|link| link.lineage.is_some());
+        let names_voters = link.is_some_and(FederationLink::is_from_protocol_3);
         // Without the voters, a verifier knows only the keys of the last validators that it trusts.
         if !names_voters && let Some(trusted) = trusted {
             signatures = signatures.known_to(trusted);

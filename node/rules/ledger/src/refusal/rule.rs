@@ -128,7 +128,8 @@ impl Rule {
     }
 }
 
-/// A broken rule of a register. Its value is the number that blocks record. [`Rule`] is released, and cannot grow.
+/// A broken rule of a register. Its value is the number that blocks record. These are no variants of [`Rule`], because
+/// applications may match that released type exhaustively.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum RegisterRule {
@@ -159,6 +160,7 @@ pub enum RegisterRule {
 impl RegisterRule {
     /// The refusal of a field. `why` continues a sentence that begins with the field.
     pub fn at(self, field: impl Display, why: impl Display) -> Refusal {
+        // `Refusal` is released too. Despite its name, `Certified` is its variant for any number and text.
         Refusal::Certified(RecordedRefusal {
             number: self as u16,
             text: format!("`{field}` {why}"),

@@ -1,4 +1,5 @@
-//! The entries of the registry that registers write, and how the rules read them.
+//! The entries of the [`crate::registry`] that the transactions of [registers](super) write, and how the rules read
+//! them. A revision or a handover is named by the id of its transaction, and a record by the id of its CREATE.
 
 use std::rc::Rc;
 
@@ -32,7 +33,8 @@ impl Series<'_> {
         let digits = number.to_be_bytes();
         match self {
             Self::Revisions(record) => hashed(&[b"cairn/revision/1", &record.0, &digits]),
-            // The first claim is the key of the value itself, which an asset that is no record holds for ever.
+            // The first claim has the key of the value itself. An asset that is no record writes the same key, and
+            // never releases the value, so its series ends there.
             Self::Claims(value) if number == 1 => value,
             Self::Claims(value) => hashed(&[b"cairn/claim/1", &value.transaction.0, &digits]),
             Self::Freezes(class, Subject::Asset(asset)) => {
@@ -151,7 +153,8 @@ impl Registry<'_> {
         self.get(view, custodian_key(handover)).map(|value| PublicKey(value.0))
     }
 
-    /// The figures of an asset that was created on this chain.
+    /// The expiry and the conserved quantity of an asset. Both are `None` if its class has no such field, or if the
+    /// asset is a voucher, because only its CREATE writes them.
     pub fn figures(&mut self, view: &View, asset: TransactionId) -> Figures {
         self.get(view, figures_key(asset))
             .map(|value| Figures::decode(Hash(value.0)))

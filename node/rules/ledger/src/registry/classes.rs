@@ -13,7 +13,7 @@ use crate::{
     work::ENTRY_STEPS,
 };
 
-/// A shorter text is read again for each block.
+/// The shortest text of a class that is cached, in bytes. A shorter one is read again for each block.
 const CACHED_BYTES_MIN: u64 = 1024;
 
 /// The most versions that a thread caches.
@@ -44,6 +44,8 @@ pub(super) struct ParsedClass {
 }
 
 impl Registry<'_> {
+    /// The version of a class with this key, whose reading is counted once for the block. `None` if there is no such
+    /// version, or if the meter is exceeded: the result of the check is then discarded, and parsing would waste time.
     pub(super) fn class_version(
         &mut self,
         view: &View,
@@ -62,7 +64,8 @@ impl Registry<'_> {
     }
 
     fn read_version(&mut self, view: &View, key: OutputReference) -> Option<ParsedClass> {
-        // The rules ask next where classes come from, which then costs no further read.
+        // After reading a class, the rules ask whether this chain takes its classes from another shard. Fetching that
+        // entry together with the length saves an access to the state.
         let length_key = OutputReference { index: LENGTH, ..key };
         self.prefetch(view, [length_key, Slot::ClassSource.key([0; 32])]);
         if number_in(self.get(view, length_key)?) < CACHED_BYTES_MIN {

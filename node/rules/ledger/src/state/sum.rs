@@ -1,4 +1,5 @@
-//! A hash over a set of rows.
+//! A hash over a set of rows. Each row is hashed to a vector of 16-bit numbers, the *lanes*, and the hash of a set is
+//! the wrapping sum of its vectors, lane by lane. So removing a row is a subtraction.
 
 use crate::{
     block::Place,
@@ -35,7 +36,7 @@ impl std::fmt::Debug for RowSum {
 }
 
 impl RowSum {
-    /// Adds a committed transaction. `is_asset` says whether an asset has its id.
+    /// Adds a committed transaction. `is_asset` says whether it has created an asset, whose id is then the same.
     pub fn add_committed(&mut self, id: &TransactionId, place: Place, is_asset: bool) {
         let mut row = Writer::with_capacity(64);
         row.raw(COMMITTED_TAG).raw(&id.0).u64(place.height.0).u32(place.index).u8(is_asset.into());
