@@ -11,7 +11,7 @@
 //! | a motion | the declaration that has carried it out |
 //! | a version of a class, the number of a policy | its declaration; further entries have the length and the text |
 //! | an asset | the key of its class's version, or that it is an attestation or a declaration |
-//! | an asset of a class | the number of shares that its CREATE has made, if not 1; for an attestation the key of its class's version |
+//! | an asset of a class | the number of its first shares, if not 1; for an attestation the key of its class's version |
 //! | an output in escrow | the deadline, and which of the two keys receives |
 //! | a link, a move, a tally, a voucher | see [`crate::link`] |
 //! | a revision, a claim, a freeze, a handover, an acceptance, a reversal | see [`crate::register`] |

@@ -302,6 +302,8 @@ impl Checker<'_, '_> {
         transaction: &Parsed,
         field: &str,
     ) -> Result<(), Refusal> {
+        // Only validators continue the reserved series, so a stranger who keeps taking the next number cannot block
+        // moves.
         if transaction.tally_updates().iter().any(|update| update.tally.reserved)
             && !self.is_signed_by_validator(transaction)
         {

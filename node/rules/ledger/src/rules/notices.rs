@@ -74,6 +74,7 @@ impl Checker<'_, '_> {
         for record in delivery.settled() {
             self.check_open_lock(view, record, PROOF)?;
         }
+        // The versions of a class or a policy must be delivered in order, and each once.
         for VersionKeys { key, previous } in delivery.notices().filter_map(Notice::version_keys) {
             if !link.classes {
                 let why = format_args!("has a class or a policy, which do not come from `{name}`");

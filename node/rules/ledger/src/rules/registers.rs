@@ -21,6 +21,9 @@ use crate::{
 
 /// Adds to `reads` the rows that the terms of a register need. Entries of the registry are read like outputs.
 pub(super) fn add_reads(transaction: &Parsed, reserved: &Reserved, reads: &mut Reads) {
+    // The entry that the transaction itself would write must come from the same state as the row of its id, which
+    // `rules::reads` adds. Read later, the entry could be there because the transaction was committed meanwhile, and
+    // the transaction would seem to conflict with itself.
     if let Some(SeriesEntry { series, number }) = reserved.series_entry(transaction) {
         reads.outputs.extend([series.key(number - 1), series.key(number)]);
     }
