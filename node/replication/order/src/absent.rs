@@ -21,7 +21,7 @@ impl Order for Absent {
         Err(AppendError::Unavailable(NO_LOG.to_owned()))
     }
 
-    async fn read(&self, _after: Position, _most_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
+    async fn read(&self, _after: Position, _max_bytes: usize) -> Result<Vec<Ordered>, ReadError> {
         Err(ReadError::Unavailable(NO_LOG.to_owned()))
     }
 

@@ -1,4 +1,7 @@
 //! A log that goes on where an earlier log ended.
+//!
+//! The new log counts its own (*inner*) positions from the start. [`Continued`] adds the last position of the earlier
+//! log to them, so that the (*outer*) positions which the chain sees keep growing.
 
 use std::sync::Arc;
 

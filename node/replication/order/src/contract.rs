@@ -4,13 +4,16 @@ use std::{sync::Arc, time::Duration};
 
 use cairn_ledger::{
     ids::Position,
-    limits::{BATCH_TRANSACTIONS_MAX, TRANSACTION_BYTES_MAX},
+    limits::{BATCH_BYTES_MAX, BATCH_TRANSACTIONS_MAX, TRANSACTION_BYTES_MAX},
 };
 
 use super::{AppendError, Batch, Order, Ordered, ReadError};
 
 /// A timeout that is long enough for a busy machine.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// So many transactions of the largest size fill a batch. With their lengths, they exceed it.
+const LARGEST_PER_BATCH: usize = BATCH_BYTES_MAX / TRANSACTION_BYTES_MAX;
 
 /// Runs all tests on new logs. `make(n)` returns the views of `n` validators of one empty log, and
 /// a value that is kept while they are used.
@@ -32,14 +35,14 @@ pub(crate) async fn suite<T>(make: impl AsyncFn(usize) -> (Vec<Arc<dyn Order>>, 
     }
 }
 
-/// A batch that is unique for its seed.
+/// A batch of `transactions` transactions with `bytes` bytes each. The `seed` only makes its content unique.
 pub(crate) fn batch(seed: u64, transactions: usize, bytes: usize) -> Batch {
-    let one = |index: usize| {
+    let transaction = |index: usize| {
         let mut text = format!("{seed}/{index}/").into_bytes();
         text.resize(bytes.max(text.len()), u8::try_from(seed % 251).unwrap());
         Arc::from(text)
     };
-    Batch { transactions: (0..transactions).map(one).collect() }
+    Batch { transactions: (0..transactions).map(transaction).collect() }
 }
 
 /// Appends a batch. Transient errors are retried, unknown outcomes are not.
@@ -99,7 +102,7 @@ async fn all_views_read_the_same(views: &[Arc<dyn Order>]) {
         batch(0, 1, 1),
         batch(1, 3, 700),
         Batch::default(),
-        batch(2, 12, TRANSACTION_BYTES_MAX),
+        batch(2, LARGEST_PER_BATCH * 3 / 4, TRANSACTION_BYTES_MAX),
         batch(3, BATCH_TRANSACTIONS_MAX, 8),
     ];
     let mut expected = Vec::new();
@@ -119,7 +122,9 @@ async fn all_views_read_the_same(views: &[Arc<dyn Order>]) {
 
 async fn large_batches_are_rejected(views: &[Arc<dyn Order>]) {
     let before = append(&views[0], &batch(10, 1, 1)).await;
-    for batch in [batch(11, BATCH_TRANSACTIONS_MAX + 1, 8), batch(12, 17, TRANSACTION_BYTES_MAX)] {
+    let too_many = batch(11, BATCH_TRANSACTIONS_MAX + 1, 8);
+    let too_long = batch(12, LARGEST_PER_BATCH + 1, TRANSACTION_BYTES_MAX);
+    for batch in [too_many, too_long] {
         for view in views {
             let refused = view.append(&batch).await;
             assert!(matches!(refused, Err(AppendError::TooLarge { .. })), "{refused:?}");

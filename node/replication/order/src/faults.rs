@@ -29,13 +29,15 @@ impl Fault {
     pub(crate) const ALL: [Self; 5] =
         [Self::Drops, Self::Rejects, Self::Claims(1), Self::Claims(1 << 30), Self::Replaces];
 
-    /// The request that the honest code of the leader `to` gets, or else the answer.
+    /// Applies the fault of the leader `to` to a request. `Ok` has the request to pass on to the real leader, and
+    /// `Err` the outcome that the sender gets in its place.
     pub(crate) async fn apply(
         faults: &Mutex<BTreeMap<Peer, Self>>,
         to: Peer,
         request: Bytes,
         within: Duration,
     ) -> Result<Bytes, Result<Bytes, AskError>> {
+        // The type of a request follows the 32 bytes of the id of the chain.
         let fault = faults.lock().get(&to).copied().filter(|_| request.get(32) == Some(&FORWARD));
         let Some(fault) = fault else { return Ok(request) };
         match fault {
@@ -56,7 +58,7 @@ impl Fault {
 /// A complaint about a leader.
 pub(crate) fn complaint(chain: &ChainId, leader: Peer) -> Bytes {
     let mut writer = Writer::tagged(chain.as_bytes());
-    writer.u8(7).u16(leader);
+    writer.u8(crate::supervision::COMPLAINT).u16(leader);
     writer.finish().into()
 }
 

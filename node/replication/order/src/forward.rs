@@ -85,6 +85,7 @@ impl AppendOutcome {
         let mut writer = Writer::default();
         match self {
             Self::Appended(position) => writer.u8(0).u64(*position),
+            // 0 stands for an unknown leader, so the index of a known leader is sent plus one.
             Self::NotLeader(None) => writer.u8(1).u64(0),
             Self::NotLeader(Some(leader)) => writer.u8(1).u64(u64::from(*leader) + 1),
             Self::Unavailable => writer.u8(2),
@@ -229,6 +230,7 @@ impl Forwarder {
     async fn forward(&self, to: Peer, batch: &[u8], within: Duration) -> AppendOutcome {
         let request = encode_request(&self.chain, batch);
         match self.transport.ask(to, request, within).await {
+            // An unreadable answer does not tell whether the batch was appended.
             Ok(answer) => AppendOutcome::decode(&answer).unwrap_or(AppendOutcome::Unknown),
             Err(AskError::Silent(_)) => AppendOutcome::Unknown,
             Err(AskError::Disconnected(_) | AskError::Declined { .. }) => {

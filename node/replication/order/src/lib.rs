@@ -9,7 +9,7 @@
 //!
 //! Up to protocol 2, blocks are slices of the log. From protocol 3 on the log is *independent*: no
 //! block names its positions, and entries may be lost. Its reader begins at the end that the log had
-//! when it was opened, and releases what it has read.
+//! when it was opened, and releases what it has read. To *release* entries is to allow their deletion.
 
 use std::sync::Arc;
 

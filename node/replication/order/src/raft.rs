@@ -284,8 +284,8 @@ impl Raft {
     /// log is damaged and can be opened again. A failed write is never retried: the process must
     /// end. Never returns after [`Order::stop`], or on a node that is not a member.
     ///
-    /// An independent log fails only by its disk. Any other cause may be a lie, and ends
-    /// [`Raft::wait_for_divergence`].
+    /// For an independent log, only an error of the disk is returned. If openraft stops for another reason, a lying
+    /// member may have caused it: the log is then discarded, and [`Raft::wait_for_divergence`] returns instead.
     pub async fn wait_for_failure(&self) -> io::Error {
         if let Some(member) = &self.member
             && let Some(why) = member.wait_for_fatal_error().await
@@ -313,6 +313,7 @@ impl Order for Raft {
                 supervised.member.supervisor.append(Arc::clone(supervised) as _, batch).await
             }
             None => {
+                // A node that is not a member never leads, so it only forwards.
                 let append_here: Option<fn(_, _) -> Ready<AppendOutcome>> = None;
                 self.forwarder.append(batch, append_here).await
             }
@@ -323,8 +324,8 @@ impl Order for Raft {
         let Some(member) = &self.member else {
             return Err(ReadError::Unavailable("this node is not a raft member".to_owned()));
         };
-        if after.0 < member.history_end {
-            return Err(ReadError::Released(Position(member.history_end)));
+        if after.0 < member.read_after {
+            return Err(ReadError::Released(Position(member.read_after)));
         }
         let before = member.machine.applied_index().saturating_add(1);
         let mut from = after.0.saturating_add(1);
@@ -344,6 +345,7 @@ impl Order for Raft {
                 .filter(|entry| entry.kind == RecordKind::Batch)
                 .map(|entry| Ordered {
                     position: Position(entry.id.index),
+                    // A leader can append any bytes. All validators treat an invalid batch as an empty batch.
                     batch: Batch::decode(&entry.payload).unwrap_or_default(),
                 })
                 .collect();

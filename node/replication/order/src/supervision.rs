@@ -34,7 +34,7 @@ pub(crate) mod rules;
 
 const LOG_TARGET: &str = "cairn_node::order::supervision";
 /// The type of a message with a complaint. Earlier programs ignore it.
-const COMPLAINT: u8 = 7;
+pub(crate) const COMPLAINT: u8 = 7;
 /// Waiting is counted in ticks of this length, so that a pause of this process blames no leader.
 const TICK: Duration = Duration::from_millis(250);
 
@@ -54,7 +54,8 @@ pub(crate) trait Supervised: Send + Sync + 'static {
     async fn batch_at(&self, position: Position) -> Option<Bytes>;
 }
 
-/// Completes when an append has failed (false), or is in this member's copy (true).
+/// A *trial* is an append that is followed to test the leader. It completes with true when the batch is in this
+/// member's copy of the log (the leader has *served* it), and with false when the append has failed.
 type Trial = Pin<Box<dyn Future<Output = bool> + Send>>;
 
 /// The complaints that a member knows. The log asks it which validators are deposed.
@@ -283,12 +284,14 @@ fn follow_append(
     let end_before = *end.borrow();
     Box::pin(async move {
         let Some(position) = appended.await else { return false };
+        // That position was taken before the append began, so the leader's claim is false.
         if position <= end_before {
             return false;
         }
         if end.wait_for(|end| *end >= position).await.is_err() {
             return false;
         }
+        // A batch that was released already cannot be compared, and counts as served.
         log.batch_at(position).await.is_none_or(|stored| stored == batch.encode())
     })
 }

@@ -100,13 +100,16 @@ impl KeyTree {
             self.nodes.remove(first);
         }
         self.nodes.insert(start, TreeKey { level, kind: KeyKind::Moved, seed: [0; 32] });
+        // The marker covers the whole subtree. If its first numbers were removed earlier, the marker would make them
+        // count as moved and lower `first()`, so it is cut back. No key is destroyed by this.
         if moved.first() > start {
             self.remove_below(moved.first());
         }
         moved
     }
 
-    /// Destroys the key of a number, and gives it another.
+    /// Destroys the key of a number, and gives it another. A number below [`KeyTree::first`] was removed for good, and
+    /// gets no key.
     ///
     /// # Panics
     /// When the key was moved out.
@@ -176,8 +179,9 @@ impl TreeKey {
         Self { level: 0, kind: KeyKind::Replacement, seed }
     }
 
-    /// The public name of a replacement; `None` for the first key of a number.
-    pub fn version(&self) -> Option<[u8; 8]> {
+    /// An id that tells a replacement from the other keys that its number has had. It reveals nothing of the key, and
+    /// has no order. `None` for the first key of a number.
+    pub fn replacement_id(&self) -> Option<[u8; 8]> {
         if self.kind != KeyKind::Replacement {
             return None;
         }

@@ -2,7 +2,7 @@
 
 use tokio::{
     runtime::{Builder, Handle, Runtime},
-    task::{AbortHandle, JoinError, JoinHandle},
+    task::{JoinError, JoinHandle},
     time::{Instant, Sleep},
 };
 
@@ -52,12 +52,11 @@ impl Drop for OwnedRuntime {
 /// A task that is aborted when this handle is dropped.
 pub(crate) struct AbortOnDrop<T> {
     handle: JoinHandle<T>,
-    abort: AbortHandle,
 }
 
 impl<T> AbortOnDrop<T> {
     pub(crate) fn new(handle: JoinHandle<T>) -> Self {
-        Self { abort: handle.abort_handle(), handle }
+        Self { handle }
     }
 
     pub(crate) async fn result(mut self) -> Result<T, JoinError> {
@@ -67,6 +66,6 @@ impl<T> AbortOnDrop<T> {
 
 impl<T> Drop for AbortOnDrop<T> {
     fn drop(&mut self) {
-        self.abort.abort();
+        self.handle.abort();
     }
 }

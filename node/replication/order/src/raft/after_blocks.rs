@@ -10,6 +10,9 @@
 //! pointer, the next leader creates another pointer, and the first member has a different entry at a
 //! committed position than its leader. Raft excludes this, and openraft stops when it happens. All
 //! entries up to there are in blocks, so [`append_entries`] and [`install_pointer`] treat them as equal.
+//!
+//! A *pointer* is a snapshot of Raft without data: it only names the entry after which the log goes on. See
+//! [`super::machine`].
 
 use openraft::{
     error::RaftError,
@@ -47,8 +50,8 @@ pub(super) async fn restart_log(member: &Member, term: u64) -> Result<(), RaftEr
     Ok(())
 }
 
-/// The member's last applied entry, if the leader has a different entry at its position, or a newer
-/// entry before it.
+/// Compares the `ids` of a leader's entries with this member's last applied entry. Returns that entry if the leader
+/// has one of a later term at its position or before it, which means that the leader has replaced it.
 fn find_replaced_entry(member: &Member, ids: impl Iterator<Item = LogId>) -> Option<LogId> {
     let applied = member.machine.applied_id()?;
     let leaders_id = ids.take_while(|id| id.index <= applied.index).last()?;

@@ -1,5 +1,8 @@
 //! Opens the directory of a member. A directory that cannot be read is renamed, and replaced by an
 //! empty log, which the other members fill again.
+//!
+//! The *record* is the file of [`high_water`] beside the directory. It names the newest entry and vote that the log
+//! had, so a comparison with it shows what the directory has lost.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -45,6 +48,7 @@ pub(super) fn open(
     let recorded = high_water::read(&high_water::path(directory), &config.chain);
     let was_member =
         config.was_member || recorded.is_some() || exists(&directory.join(MARKER_FILE));
+    // Opening a log creates the file of the vote, so a former member without that file has lost its log.
     let is_missing = was_member && !may_exist(&directory.join(VOTE_FILE));
     let mut damage = None;
     let (log, machine) = match open_files(directory, config.chain, sizes) {
@@ -73,6 +77,8 @@ pub(super) fn open(
     let is_whole = loss.is_none() && last.map_or(0, |last| last.index) >= in_blocks;
     prepare_log(config, &log, recorded, lost_entry).map_err(|error| io_error(directory, error))?;
     let is_independent = config.in_blocks.is_none();
+    // A missing record does no harm if nothing can have been lost (a first start), if the log shows no loss and
+    // reaches the blocks, or if no block needs its entries.
     let has_record = recorded.is_some() || !was_member || is_whole || is_independent;
     Ok(OpenedDirectory { log, machine, has_record, lost_entry, loss })
 }

@@ -3,7 +3,8 @@
 //! A majority that changes its `order` and returns begins a new, empty log. A member that was away
 //! meanwhile still has the old log, with other committed entries at the same positions. Raft excludes
 //! this, and openraft stops when it happens. So the member declines such a leader, discards its
-//! own log, and begins again with an empty log. It also does so when a lie has stopped openraft.
+//! own log, and begins again with an empty log. It does the same when openraft has stopped
+//! at an impossible message of a lying member.
 
 use std::time::Duration;
 
@@ -15,7 +16,8 @@ use super::{
 };
 use crate::request_error::RequestError;
 
-/// A log that began empty is kept at least this long, so that a liar rarely has it opened again.
+/// A log that began empty is kept at least this long. This limits how often a lying member can force this member to
+/// discard its log and open a new one.
 const EMPTY_LOG_LIFETIME_MIN: Duration = Duration::from_secs(600);
 
 /// Whether a leader has contradicted this member's committed entries.
@@ -67,6 +69,7 @@ pub(super) fn check(
 /// Whether no log can have both `leaders_id` and the committed entry `applied`. `own_id` is this member's
 /// entry at the position of `leaders_id`, unless it was deleted.
 fn contradicts(leaders_id: LogId, applied: LogId, own_id: Option<LogId>) -> bool {
+    // Ids compare by term first, and terms never decrease along a log.
     if leaders_id.index > applied.index {
         return leaders_id < applied;
     }

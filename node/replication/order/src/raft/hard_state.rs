@@ -116,6 +116,7 @@ impl HardState {
     /// Compares the files with what was written. Returns the name of a damaged file.
     pub(crate) fn find_damaged_file(&self, directory: &Path) -> Option<&'static str> {
         let written = self.written.lock();
+        // A file that cannot be read counts as empty, and so differs from what was written.
         let read = |name| fs::read(directory.join(name)).unwrap_or_default();
         let vote_on_disk = decode_newest_vote(&self.chain, &read(VOTE_FILE));
         if vote_on_disk.map(|numbered| numbered.vote) != written.vote.map(|numbered| numbered.vote)

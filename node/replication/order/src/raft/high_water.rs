@@ -3,6 +3,8 @@
 //!
 //! The file is written after the log is synced, and is never synced itself. So it is exact after
 //! the process was killed. After a power loss it may be older than the log, but never newer.
+//!
+//! This file is the *record* of [`super::recovery`], which decides what a member may do after a loss.
 
 use std::{
     fs::{self, File},

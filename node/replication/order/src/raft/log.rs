@@ -114,6 +114,7 @@ impl RaftLog {
         let log = self.clone();
         run_blocking(move || {
             *log.0.is_closed.write() = true;
+            // Taking the lock waits for a write in progress.
             drop(log.0.files.lock());
         })
         .await;
@@ -127,6 +128,7 @@ impl RaftLog {
 
     /// Observes the duration of each sync in a histogram, in seconds.
     pub(crate) fn observe_syncs(&self, sync_seconds: Histogram) {
+        // The first histogram stays.
         drop(self.0.sync_seconds.set(sync_seconds));
     }
 
@@ -166,7 +168,7 @@ impl RaftLog {
 
     /// The full id of an entry.
     pub(crate) fn id_at(&self, index: u64) -> Option<LogId> {
-        self.locate(index..index + 1, 0).first().map(|location| location.id)
+        self.locate(index..index + 1, usize::MAX).first().map(|location| location.id)
     }
 
     /// Total size of the entries after one index up to another, in bytes.
@@ -230,9 +232,9 @@ impl RaftLog {
         self.0.high_water.set_vote(*vote)
     }
 
-    /// Marks this member's vote for itself as an election that it has not won. openraft lets a
-    /// leader continue in its old term after a restart. If its log lost entries, it would use their
-    /// ids again.
+    /// Makes the stored vote of this member for itself count as an election that it has not won. Otherwise openraft
+    /// would let a restarted leader continue in its old term, and a leader whose log has lost entries would give
+    /// their ids to new entries.
     pub(crate) fn forget_own_election(&self, own_node: u64) {
         let _ = self.0.unelected_node.set(own_node);
     }

@@ -1,4 +1,7 @@
 //! A running member of the Raft group: openraft with its log, and the start of both.
+//!
+//! A log is *independent* if no block names its positions, which holds from protocol 3 on. [`super`] lists the parts
+//! of a member.
 
 use std::{sync::Arc, time::Duration};
 
@@ -39,7 +42,7 @@ pub(super) struct Member {
     pub(super) divergence: Option<Divergence>,
     /// The reader begins after this position. In an independent log it is the last committed
     /// position at the start, and otherwise 0.
-    pub(super) history_end: u64,
+    pub(super) read_after: u64,
 }
 
 pub(super) struct StartedMember {
@@ -65,8 +68,9 @@ impl Member {
             run_blocking(open_directory).await?;
         machine.release(in_blocks.unwrap_or_default().0);
         let is_independent = in_blocks.is_none();
+        // Entry 0 only lists the members, and every log has it.
         let is_empty = log.last().is_none_or(|last| last.index == 0);
-        let history_end = match log.committed() {
+        let read_after = match log.committed() {
             Some(committed) if is_independent => committed.index,
             _ => 0,
         };
@@ -105,7 +109,7 @@ impl Member {
             acknowledged,
             supervisor,
             divergence: is_independent.then(|| Divergence::new(is_empty)),
-            history_end,
+            read_after,
         });
 
         let others = Others { chain, transport: Arc::clone(&config.transport), me, validators };
@@ -113,7 +117,7 @@ impl Member {
             member: Arc::clone(&member),
             others: others.clone(),
             recoveries: config.recoveries.clone(),
-            is_counted: loss.is_some(),
+            is_loss_counted: loss.is_some(),
             is_new: is_independent && is_empty && loss.is_none(),
         };
         let candidate = Candidate { member: Arc::clone(&member), others };
@@ -133,6 +137,7 @@ impl Member {
     pub(super) fn is_behind_blocks(&self) -> bool {
         let in_blocks = self.machine.in_blocks();
         let last_index = self.log.last().map_or(0, |last| last.index);
+        // A log cannot start again at `NUMBER_MAX` or above, because the members reject larger positions.
         !self.is_independent() && in_blocks > last_index && in_blocks < NUMBER_MAX
     }
 
@@ -221,6 +226,7 @@ fn openraft_config(tuning: &RaftTuning) -> Result<Arc<Config>, OrderOpenError> {
         // `succession` decides which member stands for election, and when. The longest timeout is
         // also openraft's lease of a leader.
         enable_elect: false,
+        // openraft requires heartbeat < shortest timeout < longest timeout.
         election_timeout_min: 401,
         election_timeout_max: OPENRAFT_LEASE.as_millis() as u64,
         install_snapshot_timeout: 5_000,

@@ -36,8 +36,8 @@ use super::{
 const ENTRIES_MAX: usize = 1024;
 /// The pause after a failed request to a peer.
 const BACKOFF: Duration = Duration::from_millis(100);
-/// After this many failures in a row the pause is longer. The peer may have another order for good, and each
-/// request carries the entries that it lacks.
+/// After this many failures in a row the pause is longer. The peer may be configured with another `order` and never
+/// answer, and each request carries all the entries that it lacks.
 const QUICK_RETRIES: usize = 200;
 const LONG_BACKOFF: Duration = Duration::from_secs(1);
 
@@ -282,8 +282,8 @@ impl PeerClient {
         decode(&answer).map_err(|error| Unreachable::new(&error))
     }
 
-    /// Ignores a later vote in the answer of a deposed member, which would depose its successor, and a
-    /// term that the others would reject.
+    /// Fails as if the peer had not answered, if the vote in its answer must not reach openraft: a later vote of a
+    /// deposed member, which would end the term of its successor, or a term that the others would reject.
     fn check_vote(&self, own_vote: &Vote, peers_vote: &Vote) -> Result<(), Unreachable> {
         let Some(target) = self.target else { return Ok(()) };
         let is_later = peers_vote.leader_id > own_vote.leader_id;

@@ -56,7 +56,8 @@ pub(super) fn check_snapshot(
     check_members(meta.last_membership.membership(), validators)
 }
 
-/// Other validators get another log, so the members of a log never change.
+/// Rejects a membership that is not exactly the validators. A new validator set gets a new log, so the members of one
+/// log never change.
 fn check_members(
     membership: &Membership<u64, EmptyNode>,
     validators: u16,

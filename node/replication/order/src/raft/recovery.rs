@@ -137,6 +137,8 @@ impl<E: Copy + Ord> Recovery<E> {
 
     /// Whether enough others have answered to vote at all.
     pub fn may_vote(&self) -> bool {
+        // With its record a member knows what it had, so any answer counts. Without it, only the *reports* count: the
+        // answers of members that know the request. The module's introduction derives the numbers.
         match (self.has_record, self.has_waited) {
             (true, false) => self.answers.len() >= self.overlap(),
             (true, true) => self.answers.len() + 1 >= self.majority,

@@ -120,7 +120,7 @@ pub(super) struct Inquiry {
     /// Counts logs that lost entries.
     pub(super) recoveries: Counter,
     /// Whether the current loss has been counted.
-    pub(super) is_counted: bool,
+    pub(super) is_loss_counted: bool,
     /// Whether an independent log began empty. It has lost nothing, whatever the others remember.
     pub(super) is_new: bool,
 }
@@ -154,6 +154,7 @@ impl Inquiry {
             let Ok(Reply { peer, answer }) = joined else { continue };
             let answer = match answer {
                 Ok(bytes) => match decode_answer(&bytes) {
+                    // A malformed or incredible answer counts as none, and the next round asks again.
                     Ok(answer) if self.is_credible(&answer) => Some(answer),
                     _ => continue,
                 },
@@ -161,6 +162,7 @@ impl Inquiry {
                 Err(AskError::Declined { .. }) if self.member.is_independent() => {
                     Some(RecoveryAnswer::default())
                 }
+                // The member has an older version, which does not know the request.
                 Err(AskError::Declined { .. }) => None,
                 Err(AskError::Disconnected(_) | AskError::Silent(_)) => continue,
             };
@@ -193,10 +195,10 @@ impl Inquiry {
         if self.is_new {
             return;
         }
-        if !self.is_counted
+        if !self.is_loss_counted
             && let Some(lost) = missing_entry(newest_had, last)
         {
-            self.is_counted = true;
+            self.is_loss_counted = true;
             report_loss(&self.recoveries, &describe_lost_entries(lost, last));
         }
         if let Some(given_up) = missing_entry(given_up, last) {
@@ -217,7 +219,8 @@ impl Inquiry {
         let newest = Vote::new(term, candidate);
         let own = self.member.raft.server_metrics().borrow().vote;
         if recovery.may_follow() && newest.leader_id > own.leader_id {
-            // This vote changes nothing for the candidate, because its election is over.
+            // openraft stores a vote only by granting it, so the request claims a log that no other log exceeds. The
+            // vote changes nothing for the candidate, because its election is over.
             let longest_log = log_id(NUMBER_MAX, 0, NUMBER_MAX);
             let answer = self.member.raft.vote(VoteRequest::new(newest, Some(longest_log))).await;
             if !answer.is_ok_and(|answer| answer.vote_granted) {
@@ -244,7 +247,7 @@ impl Inquiry {
         }
         state.recovery = None;
         drop(state);
-        if self.is_counted {
+        if self.is_loss_counted {
             tracing::info!(target: "cairn_node::order::raft", "the ordered log is complete again");
         }
         true

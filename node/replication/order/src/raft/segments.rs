@@ -27,7 +27,9 @@ use super::types::{LogId, RecordKind, log_id};
 pub(crate) const SEGMENT_HEADER_BYTES: usize = 64;
 /// Marker, checksum, length, synced, index, term, node, kind.
 pub(crate) const RECORD_HEADER_BYTES: usize = 4 * 4 + 3 * 8 + 1;
+/// The first bytes of a segment.
 const MAGIC: &[u8; 8] = b"CAIRNRL1";
+/// The first bytes of each record, by which intact records are found behind damaged data.
 const MARKER: u32 = 0xca1e_0a27;
 
 /// The log is damaged: synced data differs from what was written.

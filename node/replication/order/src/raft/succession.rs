@@ -195,6 +195,7 @@ impl Candidate {
         let mut is_leader_gone = leader
             .is_none_or(|leader| leader == self.others.me || supervisor.is_deposed(leader))
             || leader_contact.elapsed() >= timeout;
+        // This member votes for itself.
         let mut votes = 1;
         loop {
             if is_leader_gone && votes > self.others.validators / 2 {

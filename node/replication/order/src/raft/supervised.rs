@@ -18,7 +18,8 @@ pub(super) struct SupervisedMember {
 
 #[async_trait::async_trait]
 impl Supervised for SupervisedMember {
-    /// A leader that is gone is left to the election, and a leader without a majority cannot serve.
+    /// The leader that may be blamed for unserved appends. `None` if it is disconnected, because an election replaces
+    /// it then, or if no majority is connected, because no leader could serve then.
     fn leader(&self) -> Option<Peer> {
         let leader = peer_of(self.member.raft.server_metrics().borrow().current_leader?)?;
         let mut present = self.forwarder.reachable();
@@ -37,7 +38,8 @@ impl Supervised for SupervisedMember {
     }
 
     async fn batch_at(&self, Position(index): Position) -> Option<Bytes> {
-        let entry = self.member.log.read(index..index + 1, 0).await.ok()?.pop()?;
+        let entry = self.member.log.read(index..index + 1, usize::MAX).await.ok()?.pop()?;
+        // Another kind of entry yields empty bytes, which differ from every encoded batch.
         Some(if entry.kind == RecordKind::Batch { entry.payload } else { Bytes::new() })
     }
 }

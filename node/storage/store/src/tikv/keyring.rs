@@ -3,6 +3,9 @@
 //!
 //! Each rewritten block adds keys. When they crowd the file, they move into the files of [`parts`], so that an erasure
 //! writes little and memory has few of them. The file of a part counts from the moment that it exists.
+//!
+//! The keyring is a [`KeyTree`] of encryption keys, numbered by height. A [`BlockVersion`] is a block under one such
+//! key; it also derives the keys in TiKV under which that version lies.
 
 mod parts;
 
@@ -35,6 +38,9 @@ pub(super) const ENCRYPTED: u8 = 0xFF;
 
 /// The letter of the family and the height, with which each key of a block begins.
 const KEY_PREFIX_BYTES: usize = 1 + 8;
+
+/// Follows the height in the keys of a rewritten block. It is not below any number of a piece.
+const LATER_VERSION: [u8; 2] = [0xFF; 2];
 
 /// A new key for a block.
 #[derive(Clone, Copy)]
@@ -128,6 +134,7 @@ impl Keyring {
 
     /// Completes a change that has failed, if the last change has.
     pub(super) fn complete_failed_change(&self) -> Result<(), StoreError> {
+        // Every change begins with that recovery, so an empty change is enough.
         self.change(|| Ok(()))
     }
 
@@ -136,7 +143,7 @@ impl Keyring {
         last_pruned(&self.tree.read())
     }
 
-    /// The current key of a block.
+    /// The version of a block that counts now, which its current encryption key determines.
     pub(super) fn version(&self, height: Height) -> Result<BlockVersion, StoreError> {
         let tree = self.tree.read();
         if tree.is_moved(height.0) {
@@ -149,6 +156,7 @@ impl Keyring {
         self.tree.read().clone()
     }
 
+    /// Runs a change of the files, after recovering from an earlier change that has failed.
     fn change(&self, change: impl FnOnce() -> Result<(), StoreError>) -> Result<(), StoreError> {
         let mut is_uncertain = self.is_uncertain.lock();
         if *is_uncertain {
@@ -234,6 +242,7 @@ fn unusable_file(path: &Path, why: &str) -> StoreError {
 
 /// Whether a block is committed in clear. Earlier programs read protocols 1 and 2, and know no encryption.
 pub(super) fn is_committed_in_clear(header: &Header) -> bool {
+    // Headers have a lineage from protocol 3 on.
     header.federation.as_ref().is_none_or(|link| link.lineage.is_none())
 }
 
@@ -244,14 +253,14 @@ pub(super) struct BlockVersion(pub(super) TreeKey);
 impl BlockVersion {
     /// Whether the block still has the key with which it was committed.
     pub(super) fn is_first(&self) -> bool {
-        self.0.version().is_none()
+        self.0.replacement_id().is_none()
     }
 
     /// The key in TiKV for the key of a row. Later versions sort behind all keys of the first version, and
     /// before the next height.
     pub(super) fn key(&self, key: &[u8]) -> Vec<u8> {
-        let Some(version) = self.0.version() else { return key.to_vec() };
-        [&key[..KEY_PREFIX_BYTES], &[0xFF; 2], &version, &key[KEY_PREFIX_BYTES..]].concat()
+        let Some(id) = self.0.replacement_id() else { return key.to_vec() };
+        [&key[..KEY_PREFIX_BYTES], &LATER_VERSION, &id, &key[KEY_PREFIX_BYTES..]].concat()
     }
 
     pub(super) fn range(&self, range: &Range<Vec<u8>>) -> Range<Vec<u8>> {

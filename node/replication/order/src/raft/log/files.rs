@@ -1,4 +1,8 @@
 //! The segment files of the log, and the spare files that become its next segments.
+//!
+//! A *segment* is a file of fixed size with records; [`crate::raft::segments`] has its format. A *spare* is an unused
+//! file of that size. To *rotate* is to rename a spare into the next segment. A file that ends in `.making` is a
+//! spare or pointer that is still being written.
 
 use std::{
     collections::VecDeque,

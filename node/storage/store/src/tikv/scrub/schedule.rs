@@ -5,8 +5,9 @@
 //!                          ‖ [ id of the block ‖ hash of the state after it ]
 //! ```
 //!
-//! Damage leaves the note `tikv.damaged`. An empty note starts a new pass, which pauses only for its bytes. That pass
-//! writes a word into the note, so that a restart continues it.
+//! A *regular* pass is spread over the period. An *urgent* pass follows damage, and is limited only by the highest rate
+//! at which a scrub may read. The file `tikv.damaged`, the *damage note*, carries the urgency over a restart: an empty
+//! note requests a new urgent pass, and a note with [`NOTE_DURING_PASS`] says that this pass has begun.
 
 use std::{cell::RefCell, fs, time::Duration};
 
@@ -42,12 +43,15 @@ impl Scrub {
         let mut file = PositionFile::new(self.position_file.clone());
         let mut needs_urgent_pass = self.has_new_note();
         let mut pass = None;
-        let mut pause = Duration::ZERO;
-        match self.resume(&file.read()) {
-            Resumed::Pass(resumed) => pass = Some(*resumed),
-            Resumed::Ended { .. } if self.tikv.damage_note().exists() => {}
-            Resumed::Ended { began_ms } => pause = time_to_next_pass(began_ms, period),
-        }
+        let mut pause = match self.resume(&file.read()) {
+            Resumed::Pass(resumed) => {
+                pass = Some(*resumed);
+                Duration::ZERO
+            }
+            // Damage is still noted, so the next pass does not wait for the end of the period.
+            Resumed::Ended { .. } if self.tikv.damage_note().exists() => Duration::ZERO,
+            Resumed::Ended { began_ms } => time_to_next_pass(began_ms, period),
+        };
         loop {
             needs_urgent_pass |= match self.signals.wait_to_scrub(pause) {
                 Wakeup::Ending => return,
@@ -58,7 +62,7 @@ impl Scrub {
                 needs_urgent_pass = false;
                 pass = None;
                 file.clear();
-                // Without the note, a restart only continues at the usual pace.
+                // If the note cannot be written, the pass still runs, but at the pace of a regular pass.
                 let _ = fs::write(self.tikv.damage_note(), NOTE_DURING_PASS);
             }
             let current = pass.get_or_insert_with(|| self.new_pass());
@@ -92,8 +96,10 @@ impl Scrub {
         let blocks = pass.last.0.saturating_sub(self.tikv.keyring.pruned_to().0);
         let pauses = (period / 2).min(BLOCK_PAUSE_MAX.mul_f64(blocks as f64));
         let pauses = if is_urgent { Duration::ZERO } else { pauses };
+        // `Pace` spreads any amount over a time. This pace counts blocks in place of bytes, because the size of the
+        // chain is not known in advance.
         let by_blocks = Pace::over(pauses, blocks, wait);
-        let by_bytes = Pace::over(Duration::ZERO, 0, wait);
+        let by_bytes = at_highest_rate(wait);
         let should_continue = || {
             let requests = self.signals.requests();
             // New damage ends a regular pass, so that an urgent pass can begin.
@@ -122,7 +128,8 @@ impl Scrub {
         Ok(true)
     }
 
-    /// Removes the note after a whole pass. While blocks wait for a peer, it asks for another pass instead.
+    /// Removes the damage note after a whole pass. If damaged blocks still wait for a copy from a peer, the note is
+    /// emptied instead, which requests another urgent pass.
     pub(super) fn resolve_damage_note(&self) -> Result<(), StoreError> {
         let note = self.tikv.damage_note();
         if self.blocks.damaged().is_empty() {
@@ -150,11 +157,13 @@ impl Scrub {
         ScrubPosition { height: Height(pass.next.0 - 1), detail: detail.finish() }
     }
 
-    /// The pass of a position. It is a new pass if the store has other blocks than it had then.
+    /// The pass that a saved position continues. It is a new pass if the store has other blocks than it had then.
     pub(in crate::tikv) fn resume(&self, position: &ScrubPosition) -> Resumed {
         let mut detail = Reader::new("position of the scrub", &position.detail);
         let height = position.height;
         let new_pass = self.new_pass();
+        // The file has a checksum, so a detail is either whole or empty. It is empty if the file is missing or
+        // damaged. The height is then 0, which is never kept, and a new pass begins.
         let began_ms = detail.u64().unwrap_or(0);
         if height == ENDED {
             return Resumed::Ended { began_ms };
@@ -167,6 +176,7 @@ impl Scrub {
                 self.blocks.mark_damaged(damaged);
             }
         }
+        // The id and the state are optional: a pass that has skipped a block saves neither.
         let parent = detail.array().ok().map(BlockId);
         let state = StateHash::read(&mut detail).ok();
         let chain_state = parent.zip(state).map(|(parent, state)| ChainState { parent, state });
@@ -192,6 +202,11 @@ impl Scrub {
 pub(in crate::tikv) enum Resumed {
     Pass(Box<Pass>),
     Ended { began_ms: u64 },
+}
+
+/// A pace without a period to fill. It pauses only to stay below the bytes per second that [`Pace`] allows.
+fn at_highest_rate(wait: &dyn Fn(Duration) -> bool) -> Pace<'_> {
+    Pace::over(Duration::ZERO, 0, wait)
 }
 
 /// The time until the next pass is due.
