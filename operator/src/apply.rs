@@ -2,6 +2,7 @@
 //! object that the API server refuses or does not answer holds up only what depends on it; any other
 //! failure ends the pass. Repeating a step has no further effect, so the operator may stop after any
 //! of them.
+//!
 //! Patches are built with `json!`, because they are not whole objects.
 
 use kube::{
@@ -96,8 +97,8 @@ impl ApplyError {
 /// A pass ends when writes of this many kinds were not answered: then the API server itself is slow.
 const UNANSWERED_KINDS_MAX: usize = 2;
 
-/// Carries out a plan. The second value lists the written objects, which the next pass waits to
-/// see.
+/// Carries out a plan. Returns the result and the written objects. The next pass waits until the cache has those
+/// objects, so that it does not plan the same writes again.
 pub(crate) async fn apply(
     client: &Client,
     name: &ClusterName,
@@ -143,8 +144,9 @@ pub(crate) async fn apply(
     (applied, written)
 }
 
-/// Whether a step has to wait for one that was refused. Everything waits for the genesis. A validator's
-/// StatefulSet and restart wait for its configuration, and for objects that its pod would lack.
+/// Whether `step` has to wait because the earlier step `refused` has failed. Everything waits for the genesis. A
+/// validator's StatefulSet and its restart wait for its configuration, and for missing objects without which its
+/// new pod would not start.
 #[must_use]
 pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> bool {
     fn validator_of(manifest: &Manifest) -> Option<&str> {
@@ -156,6 +158,7 @@ pub fn depends_on(step: &PlanStep, refused: &PlanStep, observed: &Observed) -> b
     let is_missing = !observed.has_object(refused.kind, &refused.name);
     let validator = match step {
         PlanStep::Apply(set) if set.kind == Kind::StatefulSet => validator_of(set),
+        // All pods mount the Secret of the one Certificate, so it holds up the restart of any validator.
         PlanStep::RestartPod { .. } if refused.kind == Kind::Certificate => return is_missing,
         PlanStep::RestartPod { validator, .. } => Some(validator.as_str()),
         _ => return false,
@@ -179,6 +182,8 @@ struct Writer<'a> {
 }
 
 impl Writer<'_> {
+    /// Sends one step. Returns `None` if the object to delete or patch is gone, so that there is no write to wait
+    /// for.
     async fn carry_out(
         &self,
         step: &PlanStep,
@@ -383,6 +388,8 @@ fn object_title(manifest: &Manifest) -> String {
 }
 
 fn written_object(watched: WatchedKind, object: &DynamicObject) -> WrittenObject {
+    // A version that is not a number counts as 0, so the next pass does not wait for this write. At worst that pass
+    // repeats the step, which has no further effect.
     let version = object.metadata.resource_version.as_deref().unwrap_or_default();
     WrittenObject {
         watched,
@@ -444,10 +451,13 @@ fn is_uid_conflict(status: &Status) -> bool {
 fn classify(object: &str, error: kube::Error) -> ApplyError {
     let object = object.to_owned();
     match error {
+        // Bad Request, Forbidden, Method Not Allowed, Content Too Large, Unsupported Media Type and Unprocessable
+        // Content: the same request would get the same answer.
         kube::Error::Api(status) if matches!(status.code, 400 | 403 | 405 | 413 | 415 | 422) => {
             ApplyError::Refused { object, message: status.message }
         }
-        // A webhook that is down blocks only the kinds that it is configured for.
+        // A webhook that is down blocks only the kinds that it is configured for. It counts as a refusal, because a
+        // transient error would end the pass, and hold up the other kinds too.
         kube::Error::Api(status) if status.message.contains("failed calling webhook") => {
             ApplyError::Refused { object, message: status.message }
         }

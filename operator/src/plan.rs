@@ -132,7 +132,8 @@ pub enum Progress {
 }
 
 impl Plan {
-    /// Whether the plan stops a pod. Then it is made again with objects read from the API server.
+    /// Whether the plan restarts a pod. The pass then plans again with objects read from the API server, because
+    /// the cache may lag.
     #[must_use]
     pub fn is_disruptive(&self) -> bool {
         self.steps.iter().any(|step| matches!(step, PlanStep::RestartPod { .. }))
@@ -161,7 +162,7 @@ pub fn plan(cluster: &BlockchainCluster, checked: &Checked, observed: &Observed)
     steps.extend(validators::announce_members(&input));
     steps.extend(writes::delete_unneeded(&input));
 
-    let update = plan_disruption(&input);
+    let update = plan_restarts(&input);
     let key_renewals = validators::restart_for_new_keys(&input);
     steps.extend(key_renewals.into_iter().filter(|restart| !update.steps.contains(restart)));
     steps.extend(update.steps);
@@ -170,7 +171,7 @@ pub fn plan(cluster: &BlockchainCluster, checked: &Checked, observed: &Observed)
 }
 
 /// Plans the writes that stop pods in order to change them.
-fn plan_disruption(input: &PlanInput<'_>) -> UpdatePlan {
+fn plan_restarts(input: &PlanInput<'_>) -> UpdatePlan {
     let checked = input.checked;
     if checked.spec.suspend {
         return UpdatePlan::idle(Progress::Suspended);

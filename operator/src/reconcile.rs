@@ -1,4 +1,8 @@
 //! One reconciliation pass over one cluster: observe, check, plan, audit, apply, report.
+//!
+//! A *cluster* is one [`BlockchainCluster`] resource. Only observing, applying and publishing the status talk to
+//! the API server; the steps between them are pure functions. A pass does not wait for a pod: it writes what is
+//! due, and a later pass goes on from what it observes then.
 
 use crate::{
     apply::ApplyError,
@@ -41,6 +45,7 @@ pub async fn reconcile(
             return Ok(context.requeue_at_rest());
         }
     };
+    // A violation is a bug of the operator. It ends the pass before anything is written.
     audit(&plan, &checked, &observed)?;
     let applied = context.apply(name, &observed, &plan).await;
     let outcome = Outcome::Planned { checked: &checked, plan: &plan, applied: &applied };

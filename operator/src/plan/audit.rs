@@ -1,6 +1,9 @@
 //! Checks a finished plan for actions that must never happen. A violation is a bug of the operator,
 //! and nothing of the plan is carried out. To be independent, this module shares no code with the
 //! planning: it counts votes itself, from pods and validators' reports, and spells out the names of objects.
+//!
+//! A validator is *local* if this cluster runs it, and *remote* otherwise. A plan *stops* a validator if it
+//! restarts or removes the validator's pod. The planning has the same rule for stops in `plan/guard.rs`.
 
 use std::collections::BTreeSet;
 
@@ -34,7 +37,7 @@ pub enum Violation {
         /// The voting power of all validators.
         total: u64,
     },
-    /// A validator would be stopped without a record in the status.
+    /// A validator would be stopped, although the plan does not record it as the target of `status.operation`.
     #[error("the plan stops {0} without a record in the status")]
     NotOnRecord(String),
     /// A volume with keys and signing state would be deleted.
@@ -66,7 +69,8 @@ pub fn audit(plan: &Plan, checked: &Checked, observed: &Observed) -> Result<(), 
         check_owner(step, checked, observed)?;
     }
     let mut stopped = stopped_validators(plan, checked, observed);
-    // Without validators in the spec no voting power is known, so none may be stopped.
+    // A cluster that has only observers plans no update, so no stop of a validator can be on record. This case is
+    // checked first, because such a cluster knows no voting power, and would pass the checks below.
     if checked.is_without_validators()
         && let Some(validator) = stopped.first()
     {
@@ -76,8 +80,10 @@ pub fn audit(plan: &Plan, checked: &Checked, observed: &Observed) -> Result<(), 
     if !checked.founded {
         return Ok(());
     }
+    // A founded cluster lacks the voting power only if it has only observers, which was checked above.
     let Some(power) = &checked.power else { return Ok(()) };
     let voters: Vec<_> = power.iter().map(|(name, power)| Voter { name, power }).collect();
+    // Stopping a validator without a vote costs no quorum.
     stopped.retain(|name| voters.iter().any(|voter| voter.name == name.as_str()));
     match stopped.as_slice() {
         [] => Ok(()),
@@ -143,9 +149,8 @@ struct Stop<'a> {
 }
 
 impl<'a> Stop<'a> {
-    /// Checks that the remaining validators have strictly more than two thirds of the voting power. A
-    /// validator may also be stopped if it does not vote, if all others vote and even they are no quorum,
-    /// or if a person has approved the pause of writes.
+    /// Checks that the remaining validators have strictly more than two thirds of the voting power. A validator may
+    /// also be stopped if it does not vote anyway, or if the pause of writes is unavoidable or approved.
     fn check_quorum(&self) -> Result<(), Violation> {
         if is_silent(self.stopped, self.observed) {
             return Ok(());
@@ -153,10 +158,16 @@ impl<'a> Stop<'a> {
         let total: u64 = self.voters.iter().map(|voter| voter.power).sum();
         let left = self.remaining_power();
         let is_quorum = u128::from(left) * 3 > u128::from(total) * 2;
-        if is_quorum || left == self.attainable_power() || self.is_pause_approved() {
+        if is_quorum || self.is_pause_unavoidable(left) || self.is_pause_approved() {
             return Ok(());
         }
         Err(Violation::BelowQuorum { stopped: self.stopped.to_owned(), left, total })
+    }
+
+    /// Whether every other validator that can vote does so, given the power `left` of those that vote. If they are
+    /// still no quorum, as in a federation of three, waiting gains nothing: the validator could never be updated.
+    fn is_pause_unavoidable(&self, left: u64) -> bool {
+        left == self.attainable_power()
     }
 
     fn others(&self) -> impl Iterator<Item = &'a Voter<'a>> {
@@ -209,7 +220,9 @@ impl<'a> Stop<'a> {
             })
     }
 
-    /// The power of all others. With an approval, it lacks the local validators that have lost their keys.
+    /// The most power that the other validators can have by waiting. A local validator that has lost its keys does
+    /// not come back by itself. It is left out only once a person has approved this generation of the spec
+    /// ([`Checked::approved`]), and thereby the pause of writes.
     fn attainable_power(&self) -> u64 {
         let is_written_off = |name: &str| {
             self.checked.approved
@@ -219,7 +232,8 @@ impl<'a> Stop<'a> {
         self.others().filter(|voter| !is_written_off(voter.name)).map(|voter| voter.power).sum()
     }
 
-    /// Whether a person has named remote validators to go on without, and all other validators are healthy.
+    /// Whether a person has named remote validators whose votes the update need not wait for
+    /// ([`Checked::approved_without`]), and all validators that are not named are healthy.
     fn is_pause_approved(&self) -> bool {
         let is_waived = |name: &str| {
             self.is_remote(name) && self.checked.approved_without.iter().any(|named| named == name)
@@ -242,6 +256,8 @@ impl<'a> Stop<'a> {
 
 /// Whether a validator does not vote, and has no volume or another key than the genesis names.
 fn is_keyless(validator: &str, checked: &Checked, observed: &Observed) -> bool {
+    // A missing claim alone is no loss: the operator creates an empty one for a validator whose member key is in a
+    // Secret. It creates none for a barred validator, whose keys stay lost until a person acts.
     let has_no_volume = checked.barred.contains_key(validator)
         && !observed.has_object(Kind::PersistentVolumeClaim, claim_of(checked, validator));
     let mut founders = checked.genesis.iter().flat_map(Genesis::validators);
@@ -346,11 +362,13 @@ fn check_genesis(step: &PlanStep, checked: &Checked, observed: &Observed) -> Res
     if is_replaced { Err(Violation::GenesisReplaced) } else { Ok(()) }
 }
 
-/// Checks that a validator leaves its log only for `direct`, and only on a chain that has the direct path.
+/// Checks that a validator leaves its log only for `direct`, and only on a chain that has the direct path. The
+/// setting `order` names what orders transactions: a log (Raft or TiKV), or `direct`, which needs no log.
 fn check_order(step: &PlanStep, checked: &Checked, observed: &Observed) -> Result<(), Violation> {
     let PlanStep::Apply(Manifest { kind: Kind::ConfigMap, name, value }) = step else {
         return Ok(());
     };
+    // A new ConfigMap, or one without a StatefulSet of its name, configures no validator that has an order yet.
     let Some(live) = observed.object(Kind::ConfigMap, name) else { return Ok(()) };
     let Some(stateful_set) = observed.object(Kind::StatefulSet, name) else { return Ok(()) };
     // The pod template has the hash of the file that the operator wrote. Reverting what someone else wrote
@@ -393,7 +411,8 @@ fn check_owner(step: &PlanStep, checked: &Checked, observed: &Observed) -> Resul
     let controller = owners.into_iter().flatten().find(|owner| owner["controller"] == true);
     let is_ours = match controller {
         Some(owner) => owner["uid"] == checked.uid.as_str(),
-        // Of the objects without an owner, only claims may be deleted: they have none to outlive their cluster.
+        // An object without an owner may be written, but not deleted. Claims are the exception: the operator
+        // creates them without an owner if they are to outlive their cluster.
         None => !matches!(step, PlanStep::Delete { .. }) || kind == Kind::PersistentVolumeClaim,
     };
     if is_ours { Ok(()) } else { Err(Violation::NotOurs(format!("{} {name}", kind.names().kind))) }

@@ -1,4 +1,8 @@
 //! Finds the votes that the disruption budget cannot count on, so that a drain keeps the quorum.
+//!
+//! The *disruption budget* is the PodDisruptionBudget of the validators. A *drain* of a Kubernetes node evicts its
+//! pods only as far as that budget allows. Kubernetes counts ready pods and knows nothing of votes, so the operator
+//! corrects the budget by the [`MissingVotes`].
 
 use super::{input::locate, turns::Turns};
 use crate::{
@@ -9,8 +13,8 @@ use crate::{
     votes::{Location, Vote, Votes},
 };
 
-/// No validator votes before the genesis or in a suspended cluster. Such a cluster gets the budget of a
-/// cluster in which all vote.
+/// Finds the validators whose votes are missing. Before the genesis and in a suspended cluster there is no quorum
+/// to protect, so none counts as missing.
 pub(super) fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVotes {
     let mut missing = MissingVotes::default();
     let Some(power) = checked.power_once_founded() else { return missing };
@@ -43,6 +47,7 @@ pub(super) fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVo
     missing.margin = votes.margin();
     if let Some(turns) = Turns::current(checked, observed) {
         missing.turns = turns.eviction_period(checked, observed);
+        // Outside this cluster's turn, no validator may be evicted.
         if missing.turns.is_some() && !turns.is_open {
             missing.margin = Some(0);
         }

@@ -1,4 +1,8 @@
 //! Finds the validators that do not run the current spec, and the next action for each.
+//!
+//! A change of the spec reaches a validator in three actions: the operator applies the new pod template, the
+//! StatefulSet's controller gives it a revision, and the operator deletes the old pod. *Desired* objects are made
+//! from the spec, and *live* ones are those that the API server has.
 
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::core::v1::Pod;
@@ -96,6 +100,8 @@ fn latest_revision(stateful_set: &Value) -> Option<&str> {
     stateful_set["status"]["updateRevision"].as_str()
 }
 
+/// The change that a validator needs. `None` also if its StatefulSet or its pod is missing or being deleted: that
+/// object is created anew, from the current spec or template.
 fn pending_change(input: &PlanInput<'_>, validator: &ValidatorSpec) -> Option<PendingChange> {
     let desired = input.desired_stateful_set(validator);
     let live = input.live_stateful_set(validator)?;

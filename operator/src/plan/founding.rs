@@ -19,6 +19,8 @@ pub(super) fn publish_genesis(input: &PlanInput<'_>) -> Option<PlanStep> {
     let Some(live) = input.observed.object(Kind::ConfigMap, &manifest.name) else {
         return Some(PlanStep::CreateGenesis(manifest));
     };
+    // The document is immutable, so a ConfigMap that a person has restored with other text is left as it is.
+    // `check` has made sure that it has the genesis of this chain.
     if live["data"] != manifest.value["data"] {
         return None;
     }

@@ -92,6 +92,7 @@ fn check_quorum(input: &PlanInput<'_>, power: &Power, target: &str) -> Result<()
     if power.is_quorum(remaining) {
         return Ok(());
     }
+    // Every validator that has its key votes already, so waiting would bring no further vote.
     if remaining == attainable_power_without(input, power, target) {
         let keyless: Vec<_> = other_keyless_validators(input, power, target).collect();
         if keyless.is_empty() || input.checked.approved {
@@ -118,6 +119,7 @@ fn check_quorum(input: &PlanInput<'_>, power: &Power, target: &str) -> Result<()
     Err(Explanation::new(Reason::QuorumAtRisk, message))
 }
 
+/// Checks that it is this cluster's turn. A target without a vote needs no turn, because its stop costs no vote.
 fn check_turn(input: &PlanInput<'_>, power: &Power, target: &str) -> Result<(), Explanation> {
     let Some(turns) = Turns::current(input.checked, input.observed) else { return Ok(()) };
     if turns.is_open || !power.has_vote(target) {

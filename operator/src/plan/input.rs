@@ -1,4 +1,7 @@
 //! The input of a plan, and the questions about validators that all parts of the plan ask.
+//!
+//! A validator is *fenced* if the spec stops it, and *barred* if [`Checked::barred`] forbids changes to it.
+//! *Desired* objects are made from the spec, and *live* ones are those that the API server has.
 
 use std::collections::BTreeMap;
 

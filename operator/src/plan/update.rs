@@ -113,12 +113,13 @@ fn find_needed_repair<'a>(
     })
 }
 
-/// Validators that do not work come first. The leader comes last, because stopping it causes an election.
+/// Chooses the validator to change next. Validators that do not work come first, because their stop costs no vote.
+/// The leader of the log comes last, because the others have to elect a new leader when it stops.
 fn choose_next_change<'a>(
     input: &PlanInput<'_>,
     changes: &'a [PendingChange],
 ) -> Option<&'a PendingChange> {
-    // During an election, the previous leader is likely to be elected again.
+    // While the log has no leader, the previous one is likely to be elected again.
     let previous_leader = input.cluster.status.as_ref().and_then(|status| status.leader.as_deref());
     let leader = leader(input.observed).or(previous_leader);
     let due = changes.iter().filter(|change| !matches!(change.next, NextAction::Await));
@@ -210,6 +211,7 @@ fn await_return(
     let health = input.health(target);
     let has_old_pod =
         health.pod_uid().is_some_and(|uid| operation.replaces.as_deref() == Some(uid));
+    // The pod that the operation is to replace still exists and is not ready, as after a retry of a halted update.
     let needs_restart = has_old_pod && !health.is_ready() && !health.is_terminating();
     if needs_restart && check_stop(input, target).is_ok() {
         return UpdatePlan {

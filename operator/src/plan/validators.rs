@@ -1,5 +1,7 @@
 //! The writes to validators' volumes, configurations, StatefulSets and pods that stop no validator
 //! with a vote.
+//!
+//! The writes that may stop a validator with a vote are in `update`, which makes them one validator at a time.
 
 use serde_json::Value;
 
@@ -64,6 +66,7 @@ pub(super) fn apply_stateful_sets(input: &PlanInput<'_>) -> Vec<PlanStep> {
         let desired = input.desired_stateful_set(validator);
         match input.live_stateful_set(validator) {
             None if waits_for_backup(input, validator) => {}
+            // A later pass creates the StatefulSet again, once it is gone.
             Some(live) if is_being_deleted(live) => {}
             Some(live) if !may_change_templates && !has_desired_template(desired, live) => {
                 steps.extend(scale_with_live_template(desired, live).map(PlanStep::Apply));

@@ -1,4 +1,7 @@
 //! Makes single steps, and plans the writes to the objects that support the validators.
+//!
+//! *Supporting objects* are all but the genesis and each validator's claim, configuration and StatefulSet. A
+//! [`Manifest`] is an object as the spec wants it, and `live` is that object as the API server has it.
 
 use std::collections::BTreeSet;
 
