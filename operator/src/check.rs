@@ -7,6 +7,10 @@
 //!
 //! A *local* validator is one that this cluster runs. A *remote* validator belongs to the same chain,
 //! and runs in another organisation or another Kubernetes cluster.
+//!
+//! The chain is *founded* once its genesis is published. A validator is *fenced* if `spec.fencedValidators` stops
+//! it. The *generation* is `metadata.generation`, which grows with each edit of the spec, so an approval holds for
+//! one version of the spec.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -91,9 +95,12 @@ pub struct Checked {
     pub pod_defaults: PodDefaults,
     /// Whether validators without `resources` get the default requests.
     pub has_default_requests: bool,
-    /// Whether a person approved this generation's update.
+    /// Whether a person has set [`ANNOTATION_APPROVE`] to this generation. That starts a supervised update, retries
+    /// a halted one, releases a held change of a member key, and accepts a pause of writes for lack of local
+    /// validators that have lost their keys.
     pub approved: bool,
-    /// Remote validators whose votes this generation's update does not wait for, as a person decided.
+    /// Remote validators whose votes this generation's update does not wait for. A person names them in
+    /// [`ANNOTATION_UPDATE_WITHOUT`], independently of `approved`.
     pub approved_without: Vec<String>,
     /// How the spec's validators and those that vote differ.
     pub membership: Membership,
@@ -103,14 +110,16 @@ pub struct Checked {
     pub order_change: OrderChange,
     /// How far the validators are on their way to `spec.store`.
     pub store_change: StoreChange,
-    /// Validators whose volume and pod are not changed, and why.
+    /// Validators whose volume and pod the operator neither creates nor changes, and why: the volume is lost, being
+    /// deleted or of another chain, or a change of the member key is held for a validator with a signer.
     pub barred: BTreeMap<String, Refusal>,
     /// Fields that cannot be carried out, and why.
     pub skipped: Vec<Refusal>,
 }
 
 impl Checked {
-    /// The backend that a validator gets now.
+    /// The backend that a validator gets now: an interim one while its order or store changes, and else that of the
+    /// spec. The store's interim backend comes first, because it was derived from that of the order.
     #[must_use]
     pub fn backend_of(&self, validator: &ValidatorSpec) -> Backend {
         let name = &validator.name;
@@ -152,7 +161,8 @@ impl Checked {
         self.expected_rules().has_observers()
     }
 
-    /// Whether the cluster has only observers. `spec` also lacks validators if none of them can ever vote.
+    /// Whether the user's spec has only observers. Asking `self.spec` would not do: validators that can never vote
+    /// were taken out of it, and are only in `membership.pending`.
     #[must_use]
     pub fn is_without_validators(&self) -> bool {
         self.spec.has_only_observers() && self.membership.pending.is_empty()
@@ -303,7 +313,8 @@ fn check_validators(checked: &mut Checked, cluster: &BlockchainCluster, observed
     store::choose_stores(checked, status.and_then(|status| status.store), observed);
 }
 
-/// The names in the annotation [`ANNOTATION_UPDATE_WITHOUT`], if it is for this generation.
+/// The names in the annotation [`ANNOTATION_UPDATE_WITHOUT`], if it is for this generation. Its value has the form
+/// `7:alice,bob`, where 7 is the generation.
 fn approved_without(cluster: &BlockchainCluster, generation: i64) -> Vec<String> {
     let Some(value) = cluster.annotations().get(ANNOTATION_UPDATE_WITHOUT) else { return vec![] };
     let Some(names) = value.strip_prefix(&format!("{generation}:")) else { return vec![] };

@@ -1,5 +1,8 @@
 //! Observes a cluster: the objects with its label, its pods, and the reports of its validators.
 //! A failed request gives an error, never an old value.
+//!
+//! A *report* ([`NodeReport`]) is what a node says of itself on its admin port; to *probe* a node is to ask for it.
+//! `watch` fills the `cache` with objects, and `reader` combines them and the reports into an [`Observed`].
 
 pub(crate) mod cache;
 pub(crate) mod probe;
@@ -143,7 +146,7 @@ pub struct NodeReport {
     pub members: BTreeMap<String, MemberEntry>,
     /// Whether the chain has retired its consensus key, so that its next start makes a new one.
     pub consensus_key_retired: bool,
-    /// The protocol of the next block. Older versions do not report it.
+    /// The protocol of the next block; 0 from older versions, and until it has opened its chain.
     pub protocol: u16,
     /// The last protocol that its program supports. Versions without protocol 5 do not report it.
     pub newest_protocol: Option<u16>,

@@ -3,6 +3,8 @@
 //! `Unknown`.
 //!
 //! Most modules here make one condition, in a function `finding`; `conditions` lists them all.
+//!
+//! A `Finding` is a condition without its transition time and generation.
 
 use cairn_ledger::genesis::Genesis;
 

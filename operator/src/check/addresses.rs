@@ -1,6 +1,8 @@
-//! Finds the addresses of local validators, for a ledger that is shared with other organisations. A change of
-//! `[peers]` restarts a validator, so that table stays as it was written, and `addresses.toml` has the present
-//! addresses.
+//! Finds the addresses of local validators, for a ledger that is shared with other organisations.
+//!
+//! A validator learns the addresses of its peers from two files. A change of the table `[peers]` in its
+//! `cairn.toml` restarts it, and a change of `addresses.toml` does not. So the operator keeps `[peers]` as it first
+//! wrote it, and puts the present addresses into `addresses.toml`.
 
 use std::collections::BTreeMap;
 
@@ -68,6 +70,8 @@ pub(crate) fn elected_address(
     }
 }
 
+/// The `[peers]` that a validator has now, if that table can stay as it is. `None` if the validator does not read
+/// `addresses.toml`, or its `cairn.toml` is missing or was edited.
 fn written_peers(
     checked: &Checked,
     validator: &str,

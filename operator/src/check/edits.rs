@@ -3,6 +3,10 @@
 //! Organisations edit their specs at different times, so a spec may differ from the chain because the others have
 //! elected something. An edit therefore counts until the chain has agreed with it once, and a validator that the
 //! spec never had is not voted out. Without `spec.federation` there is only one list, and every difference counts.
+//!
+//! An *entry* is a validator in the spec. It asks for [changes](Change), each of which is *fulfilled* once the
+//! chain has agreed with it. If the chain later differs from a fulfilled change, the entry is [`Outdated`].
+//! [`Listed`] remembers the fulfilled changes between passes.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -199,8 +203,9 @@ fn current_report(observed: &Observed) -> Option<&NodeReport> {
     caught_up.max_by_key(|report| report.height)
 }
 
-/// Whether an entry without a vote may be more than a leftover: the chain is not known yet, the validator is local,
-/// or an election is open for its consensus key. The rules refuse an election for a key that was removed.
+/// Whether an entry without a vote may be that of a new validator, and not one that was voted out. That is so if
+/// the chain is not known yet, if the validator is local, or if an election is open for its consensus key: the
+/// rules refuse an election for a key that was removed.
 fn may_join(name: &str, spec: &BlockchainClusterSpec, observed: &Observed) -> bool {
     let Some(report) = current_report(observed) else { return true };
     let Some(member) = spec.remote_member(name) else { return true };

@@ -19,7 +19,8 @@ pub(crate) fn find_founder<'a>(genesis: &'a Genesis, name: &str) -> Option<&'a V
     genesis.validators().iter().find(|founder| founder.name == name)
 }
 
-/// The protocol of the next block. It only grows, and the genesis says nothing of an upgrade.
+/// The protocol of the next block. The genesis has only the first protocol, and an upgrade raises it. Since it
+/// never falls, the highest number in the genesis, the status and the reports is the newest.
 pub(crate) fn protocol(genesis: &Genesis, cluster: &BlockchainCluster, observed: &Observed) -> u16 {
     let reported = observed.reports().map(|report| report.protocol);
     let recorded = cluster.status.as_ref().and_then(|status| status.protocol);
@@ -78,7 +79,9 @@ pub(super) fn needed_validators(
 
 /// The voting power in the report with the most blocks, among the reports that can be relied on.
 fn reported_power(observed: &Observed) -> Option<&BTreeMap<String, u64>> {
-    // Without the reports of non-voters, an organisation would not notice that its last validator was voted out.
+    // A validator without a vote may still be catching up, so its report counts only if it is current, or has seen
+    // its own removal. Without such reports, an organisation would not notice that its last validator was voted
+    // out.
     let informed = observed.reports().filter(|report| {
         let is_informed = report.consensus_key_retired || (report.ready && report.quorum);
         is_informed && report.voting_power.is_some()

@@ -133,7 +133,7 @@ fn check_chain_id(
     Ok(())
 }
 
-/// The label of a volume has only the beginning of a chain id, so a prefix suffices.
+/// Whether the id of this genesis's chain begins with `chain_prefix`. The label of a volume has only such a prefix.
 fn is_of_chain(genesis: &Genesis, chain_prefix: &str) -> bool {
     genesis.chain().to_string().starts_with(chain_prefix)
 }
@@ -188,6 +188,8 @@ fn hold_until_supported(
 ) -> Lookup {
     let protocol = genesis.rules();
     let too_old = validators_without_support(cluster, observed, protocol);
+    // A later protocol is named in the salt, where older programs do not look for it. A genesis whose salt names no
+    // protocol has nothing that they could overlook.
     if too_old.is_empty() || genesis.without_later_protocol().is_none() {
         return Lookup::Found(genesis);
     }
@@ -210,7 +212,8 @@ fn validators_without_support<'a>(
     names.filter(|name| report_with_keys(observed, name).is_some_and(lacks_support)).collect()
 }
 
-/// The protocol of a new chain. For earlier images the default is the one that they were released with.
+/// The protocol of a new chain: that of the spec, or else the default. If a validator's image is too old for
+/// today's default, the default is protocol 3, as it was when that image was released.
 fn first_protocol(cluster: &BlockchainCluster, observed: &Observed) -> Protocol {
     let is_supported = validators_without_support(cluster, observed, Protocol::DEFAULT).is_empty();
     let default = if is_supported { Protocol::DEFAULT } else { Protocol::V3 };

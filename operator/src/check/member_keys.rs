@@ -1,6 +1,10 @@
 //! Decides whether a changed `memberKeySecret` reaches its validator. The operator reads no Secret, so it sees a
 //! new key only after the restart, and the validator has no vote until the others have elected that key. A change
 //! is held where that cannot end well.
+//!
+//! The *member key* is the key by which the federation knows an organisation's validator; it is in a Secret or on
+//! the validator's volume. To *hold* a change means to keep the present Secret in [`Checked::spec`], and to report
+//! why.
 
 use k8s_openapi::api::core::v1::Pod;
 use serde_json::Value;
@@ -60,12 +64,14 @@ fn has_key_on_volume(
     is_recorded || (runs_without_secret && validator.member_key_secret.is_some())
 }
 
-/// Whether validators were asked and none has answered. The next pass may know more, so this is no refusal.
+/// Whether validators were asked and none has answered. A change is then held without a refusal in the status,
+/// because the next pass may know more.
 fn is_unanswered(observed: &Observed) -> bool {
     !observed.nodes.is_empty() && observed.nodes.values().all(Result::is_err)
 }
 
-/// Why a validator must not restart with the key that the spec names.
+/// Why a validator must not restart with the key that the spec names, as words that follow "because". `None` if it
+/// may.
 fn why_held(
     checked: &Checked,
     validator: &ValidatorSpec,

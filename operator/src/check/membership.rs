@@ -1,6 +1,8 @@
-//! Compares the spec's validators with those that vote on the next block. Those of a chain of protocol 1
-//! never change: a difference is only reported. Later protocols change them by elections, for which the
-//! validators vote as the spec says.
+//! Compares the spec's validators with those that vote on the next block.
+//!
+//! Under protocol 1 the validators never change, so a difference is only reported. Later protocols change them by
+//! *elections*: the operator writes the spec's validators into a ConfigMap, the *desired members*, and the local
+//! validators propose and vote for what that file says.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -158,6 +160,7 @@ pub(super) fn compare(
     membership.joining = find_joining(spec, &name, power, observed);
     membership.new_keys = find_new_keys(spec, power, observed);
     edits::separate_outdated(&mut membership, cluster, &name, genesis, observed);
+    // A validator is replaced by admitting the new one first, so removals wait until the new validators vote.
     if !membership.removing.is_empty() {
         for (validator, _) in wanted_powers(spec) {
             let is_new = !power.has_vote(validator) || is_still_awaited(&name, validator, observed);

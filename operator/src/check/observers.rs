@@ -1,5 +1,8 @@
 //! Reads what the manifests of observers depend on, besides the spec: their key, their volumes, and whether
 //! they can be admitted.
+//!
+//! An *observer* is a node that follows the chain without a vote. A cluster's observers are the replicas of one
+//! StatefulSet, and share one key, which a member has to *admit* before validators serve them.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -22,7 +25,8 @@ use crate::{
 pub struct ExistingObservers {
     /// The public key that they share, once a pod has reported it.
     pub public_key: Option<String>,
-    /// Whether the validators have a list of observers. It then stays, because only a list revokes.
+    /// Whether the desired members have a list of observers. The operator then keeps writing the list even if it is
+    /// empty, because validators revoke an admission only if there is a list that lacks it.
     pub has_list: bool,
     /// The claim template of their StatefulSet, which cannot change.
     pub claim_template: Option<VolumeSpec>,
@@ -46,8 +50,9 @@ pub(super) fn find_existing(
     }
 }
 
-/// The key of the last replica, where an update to another key begins. While that pod does not answer, the
-/// key stays as it is, so that no restart revokes it.
+/// The public key that the validators should admit for this cluster's observers. It is that of the last replica,
+/// because a StatefulSet updates that replica first. While that pod does not answer, the key in the status stays,
+/// so that a restart does not revoke it.
 pub(crate) fn observer_key(cluster: &BlockchainCluster, observed: &Observed) -> Option<String> {
     let replicas = cluster.spec.observers.as_ref()?.replicas;
     let reported_key = |ordinal: u32| {

@@ -1,5 +1,9 @@
-//! Decides which order each validator gets while `spec.order` changes. A validator keeps its order
-//! until chain and images are known to allow a change, and all pass through `Direct` between two logs.
+//! Decides which order each validator gets while `spec.order` changes.
+//!
+//! The *order* is what puts transactions into a sequence: a *log* (Raft or TiKV), or `Direct`, which needs none. A
+//! change is *held*, so that each validator keeps its order, until the chain's protocol and the images are known to
+//! allow it. Between two logs, all validators pass through `Direct`. A `cairn.toml` is *intact* if it is the file
+//! that the operator wrote together with the pod template.
 
 use std::collections::BTreeMap;
 
@@ -88,6 +92,7 @@ pub(super) fn choose_orders(
     recorded: Option<OrderKind>,
     observed: &Observed,
 ) {
+    // Without a chain no log has entries, so the validators get the spec's order at once.
     if !checked.founded {
         return;
     }
@@ -134,8 +139,8 @@ fn refuse_change(kept: OrderKind, obstacle: &str) -> Refusal {
     Refusal::of_spec(Reason::OrderChangeHeld, "spec.order.type", message)
 }
 
-/// Before protocol 3, blocks depend on the log. So the order stays until every validator has the block of the
-/// upgrade.
+/// Why the order cannot change yet, if the protocol is too old. Before protocol 3, blocks depend on the log. So the
+/// order stays until every validator has the block of the upgrade.
 fn protocol_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
     if let Some(rules) = checked.rules().filter(|rules| !rules.has_direct_path()) {
         return Some(format!(
@@ -151,8 +156,8 @@ fn protocol_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
     ))
 }
 
-/// A new image is rolled out before a new backend, because only running the chain shows that the image supports
-/// the chain's protocol.
+/// Why the backend cannot change yet, if a validator does not run the wanted image. A new image is rolled out
+/// before a new backend, because only running the chain shows that the image supports the chain's protocol.
 pub(super) fn image_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
     let overridden = checked.spec.pod_overrides.as_ref().and_then(image_in);
     for validator in active_validators(checked, observed) {

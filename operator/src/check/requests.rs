@@ -8,8 +8,9 @@ use crate::{
     observe::Observed,
 };
 
-/// A new ledger gets them, and its pods record that. A ledger that runs without them stays as it is: a
-/// change would restart its validators, whose nodes may have no room.
+/// Whether this cluster's pods get the default requests for CPU and memory. A new ledger gets them, and an
+/// annotation of its pods records that. A ledger that runs without them stays as it is: a change would restart its
+/// validators, and their Kubernetes nodes may have no room for the requests.
 pub(super) fn has_default_requests(observed: &Observed) -> bool {
     let sets: Vec<_> = observed
         .objects

@@ -10,16 +10,23 @@ use cairn_ledger::limits::VOTING_POWER_TOTAL_MAX;
 use super::Refusal;
 use crate::crd::{BlockchainClusterSpec, OrderKind, StoreKind};
 
+/// The most entries of `spec.validators`, as in the CRD's schema.
+const VALIDATORS_MAX: usize = 31;
+
+/// The longest name of a validator, as in the CRD's schema.
+const NAME_BYTES_MAX: usize = 20;
+
 /// Finds all problems of the spec that do not depend on the state of the cluster.
 pub(super) fn check_fields(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
     let mut refusals = Vec::new();
     let mut refuse = |field: &str, message: String| refusals.push(Refusal::invalid(field, message));
     let count = spec.validators.len();
     let only_follows = spec.has_only_observers() && spec.bootstrap.genesis_ref.is_some();
-    if (count == 0 && !only_follows) || count > 31 {
-        refuse("spec.validators", format!("there are {count}: must be 1 to 31"));
+    if (count == 0 && !only_follows) || count > VALIDATORS_MAX {
+        refuse("spec.validators", format!("there are {count}: must be 1 to {VALIDATORS_MAX}"));
     }
     let local_names = spec.validators.iter().map(|validator| &validator.name);
+    // The objects of such a validator could have the same names as those of the observers.
     if spec.observers.is_some() && local_names.clone().any(|name| name.starts_with("observers")) {
         refuse("spec.observers", "the name of a validator must not begin with observers".into());
     }
@@ -80,7 +87,7 @@ pub(super) fn check_fields(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
 
 fn is_dns_label(name: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    (1..=20).contains(&name.len())
+    (1..=NAME_BYTES_MAX).contains(&name.len())
         && name.bytes().all(is_allowed)
         && !name.starts_with('-')
         && !name.ends_with('-')

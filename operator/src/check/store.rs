@@ -1,5 +1,8 @@
-//! Decides which store each validator gets while `spec.store` changes. A validator copies its blocks by itself.
-//! It needs an image that can do so, and its TiKV until the copy is complete.
+//! Decides which store each validator gets while `spec.store` changes.
+//!
+//! The *store* keeps blocks and state, on the validator's volume (`Embedded`) or in TiKV. A validator that restarts
+//! with another store copies its blocks by itself. For that it needs an image that can copy, and the settings of
+//! its TiKV until the copy is complete. The state is `Mixed` until all validators have done so.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -41,6 +44,7 @@ pub(super) fn choose_stores(
     }
     let backends = present_backends(checked, checked.order_change.completed, observed);
     let state = store_state(&backends, recorded, observed);
+    // Only versions that can copy blocks report their store.
     let all_can_copy =
         state.is_some() && opened_reports(observed).all(|report| report.store.is_some());
     let mut obstacle = image_obstacle(checked, observed);
@@ -66,6 +70,8 @@ pub(super) fn choose_stores(
     }
 }
 
+/// Chooses a validator's next backend on the way from `present` to `wanted`. `obstacle` says why no store may
+/// change yet. A move to another prefix in TiKV is held while the old prefix is in use.
 fn choose_backend(
     present: &Backend,
     wanted: &Backend,

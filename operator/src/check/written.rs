@@ -1,4 +1,8 @@
 //! Reads what the operator last wrote for a validator.
+//!
+//! A validator's `cairn.toml` is in a ConfigMap, and the pod template of its StatefulSet has the hash of that file.
+//! The operator writes the ConfigMap first, so the two differ for a moment; they also differ if a person edits the
+//! file. The functions here differ in which of these states they accept.
 
 use serde_json::Value;
 

@@ -164,6 +164,7 @@ impl Cache {
     /// The pods of a cluster, as JSON.
     pub(super) fn pods(&self, name: &ClusterName) -> Vec<Value> {
         let state = self.lock();
+        // The map is sorted by kind and then by name, so this range has exactly the pods.
         let pod_keys =
             (WatchedKind::Pod, String::new())..=(WatchedKind::Pod, char::MAX.to_string());
         let objects = state.objects.get(name).into_iter();
@@ -243,6 +244,7 @@ impl Cache {
 
     /// Removes the objects of a kind that was uninstalled. Returns the affected clusters.
     pub(super) fn close(&self, watch: &Watch) -> BTreeSet<ClusterName> {
+        // An empty list removes every object of the watch.
         self.begin_list(watch);
         let affected = self.end_list(watch);
         self.lock().reached.remove(watch);
@@ -323,6 +325,7 @@ impl CacheState {
         name: &str,
         version: Option<&String>,
     ) {
+        // A missing version counts as 0, which leaves the watch where it is.
         let version = version.and_then(|version| version.parse().ok()).unwrap_or_default();
         if let Some(listing) = self.listing.get_mut(watch) {
             listing.returned.insert(ObjectKey::new(watch, namespace, name));

@@ -105,7 +105,8 @@ impl Prober {
         Self { permits: Semaphore::new(CONCURRENT_MAX), timeout, metrics }
     }
 
-    /// The report of the validator in this pod, or why it could not be asked.
+    /// The report of the node in this pod, or why it could not be asked. `with_genesis` also requests its genesis
+    /// document, which only a restore needs.
     pub(super) async fn probe(&self, pod: &Pod, with_genesis: bool) -> ProbeResult {
         let status = pod.status.as_ref();
         let Some(address) = status.and_then(|status| status.pod_ip.as_deref()) else {
@@ -184,7 +185,7 @@ async fn get(
     Ok(Response { body, clock_ahead })
 }
 
-/// Combines both responses.
+/// Makes a report from the responses of `/status` and `/identity`.
 fn merge(status: JsonObject, identity: JsonObject) -> ProbeResult {
     let newest_protocol = identity.get("newest_protocol").and_then(Value::as_u64);
     let newest_protocol = newest_protocol.and_then(|number| u16::try_from(number).ok());

@@ -1,4 +1,7 @@
 //! Observes one cluster, from the cache or from the API server.
+//!
+//! An ordinary pass reads the [`Cache`], which may lag. A pass that would stop a validator reads everything again
+//! from the API server. Both then ask the nodes for their reports.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -51,8 +54,9 @@ impl ClusterReader<'_> {
         self.assemble(cluster, objects).await
     }
 
-    /// A hash of everything that [`ClusterReader::observe_cached`] reads, except for the validators' reports. `None`
-    /// if it would read from the API server, or ask observers.
+    /// A hash of everything that [`ClusterReader::observe_cached`] reads, except for the validators' reports. A
+    /// pass can be skipped while neither changes. `None` if the observation would read from the API server or ask
+    /// observers, because no hash of the cache covers that.
     pub(crate) fn fingerprint(&self, cluster: &BlockchainCluster) -> Option<u64> {
         if cluster.spec.bootstrap.genesis_ref.is_some() || cluster.spec.observers.is_some() {
             return None;
@@ -183,8 +187,11 @@ impl ClusterReader<'_> {
             .collect();
         let namespace = cluster.cluster_name().namespace;
         let refused = refused::fetch_causes(self.client, &namespace, selectors).await;
-        let probes =
-            pods.iter().map(async |(ordinal, pod)| (*ordinal, self.prober.probe(pod, false).await));
+        // The genesis of a restored chain is taken from the validators.
+        let with_genesis = false;
+        let probes = pods
+            .iter()
+            .map(async |(ordinal, pod)| (*ordinal, self.prober.probe(pod, with_genesis).await));
         let nodes = join_all(probes).await.into_iter().collect();
         ObserverPods { pods, nodes, refused }
     }

@@ -60,7 +60,8 @@ pub(super) async fn fetch_causes<K: Ord + Display>(
     join_all(causes).await.into_iter().flatten().collect()
 }
 
-/// Mounts also fail for a moment in an ordinary start, for example while a volume is attached.
+/// Whether an event reports a lasting failure. A failed mount counts only if a Secret, a ConfigMap or one of their
+/// keys is missing, because mounts also fail for a moment in an ordinary start, such as while a volume is attached.
 fn needs_a_person(event: &Event) -> bool {
     let message = event.message.as_deref().unwrap_or_default();
     event.reason.as_deref() != Some("FailedMount")

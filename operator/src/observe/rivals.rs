@@ -1,10 +1,16 @@
 //! Finds the clusters that use the same keys in the same TiKV cluster. Their ledgers would overwrite each other.
+//!
+//! A ledger keeps its data in TiKV under a key prefix. PD, the placement driver, is the server through which
+//! clients reach a TiKV cluster.
 
 use std::sync::Arc;
 
 use jiff::Timestamp;
 
 use crate::crd::{BlockchainCluster, OrderKind, StoreKind, StoreState};
+
+/// The port of an endpoint of PD that names none.
+const PD_DEFAULT_PORT: &str = "2379";
 
 /// The rank of a cluster among those that want one prefix. The least keeps the prefix.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
@@ -43,7 +49,8 @@ fn precedence(cluster: &BlockchainCluster) -> Precedence<'_> {
     }
 }
 
-/// Two specs name the same TiKV cluster if they share an endpoint of PD.
+/// Whether two clusters use the same prefix in the same TiKV cluster. Two specs name the same TiKV cluster if they
+/// share an endpoint of PD.
 fn has_same_keys(cluster: &BlockchainCluster, other: &BlockchainCluster) -> bool {
     let Some(tikv) = &cluster.spec.tikv else { return false };
     let Some(other_tikv) = &other.spec.tikv else { return false };
@@ -66,7 +73,7 @@ fn pd_endpoints(cluster: &BlockchainCluster) -> Vec<String> {
 fn normalize(endpoint: &str, namespace: &str) -> String {
     let endpoint = endpoint.trim().to_ascii_lowercase();
     let bare = endpoint.split_once("://").map_or(endpoint.as_str(), |(_, rest)| rest);
-    let (host, port) = bare.rsplit_once(':').unwrap_or((bare, "2379"));
+    let (host, port) = bare.rsplit_once(':').unwrap_or((bare, PD_DEFAULT_PORT));
     let host = host.trim_end_matches('.').trim_end_matches(".cluster.local");
     match host.strip_suffix(".svc") {
         Some(host) => format!("{host}:{port}"),

@@ -1,5 +1,9 @@
 //! Watches each kind of object, in each namespace or in all at once. Kinds of other products are
 //! watched as soon as their CRDs are installed, which is checked every few minutes.
+//!
+//! A watch first lists all objects of its kind, and then follows their changes. Each event updates the [`Cache`],
+//! and *wakes* the affected cluster: it puts the cluster into the [`Queue`] for a pass. Kinds of other products,
+//! such as cert-manager's, are called *optional*.
 
 use std::{
     collections::{BTreeMap, BTreeSet},
@@ -65,7 +69,7 @@ pub(crate) struct Watches {
 }
 
 impl Watches {
-    /// `namespaces`: empty for all.
+    /// Prepares the watches of these `namespaces`, or of all if the list is empty. [`Watches::run`] starts them.
     #[must_use]
     pub(crate) fn new(
         client: Client,
@@ -176,6 +180,7 @@ impl Watches {
     /// checked: before that, a pass would report them as missing.
     pub(crate) async fn wait_for_sync(&self) {
         self.cache.wait_for_lists(&self.required_watches()).await;
+        // The wait fails only if the sender is dropped, and `self` owns the sender.
         drop(self.discovered.subscribe().wait_for(|discovered| *discovered).await);
     }
 

@@ -116,7 +116,8 @@ fn no_quorum(input: &ReportInput<'_>) -> Finding {
     let remedy = advise_on_local_votes(input);
     // A validator that only connects again still answers the operator.
     let may_return = |name: &str| {
-        (may_vote(input, name) && !is_silent(input, name)) || has_registered_keys(input, name)
+        (may_vote(input, name) && !runs_without_answer(input, name))
+            || has_registered_keys(input, name)
     };
     if !would_be_quorum(input, may_return) {
         message.extend(remedy);
@@ -136,7 +137,8 @@ fn no_quorum(input: &ReportInput<'_>) -> Finding {
     if may_be_connecting { debounce(input, finding) } else { finding }
 }
 
-/// False only for a local validator that is stopped, or reports that it does not vote.
+/// Whether a validator may be voting, as far as the operator knows. That is false only for a local validator that
+/// is stopped, or reports that it does not vote.
 fn may_vote(input: &ReportInput<'_>, validator: &str) -> bool {
     if !input.is_local(validator) {
         return true;
@@ -167,11 +169,11 @@ fn has_registered_keys(input: &ReportInput<'_>, validator: &str) -> bool {
 fn may_decide_unobserved(input: &ReportInput<'_>) -> bool {
     let nodes = &input.observed.nodes;
     let none_answers = !nodes.is_empty() && nodes.values().all(Result::is_err);
-    none_answers || would_be_quorum(input, |name| is_silent(input, name))
+    none_answers || would_be_quorum(input, |name| runs_without_answer(input, name))
 }
 
 /// Whether a validator seems to run, and does not answer the operator.
-fn is_silent(input: &ReportInput<'_>, validator: &str) -> bool {
+fn runs_without_answer(input: &ReportInput<'_>, validator: &str) -> bool {
     matches!(input.observed.nodes.get(validator), Some(Err(_))) && may_vote(input, validator)
 }
 

@@ -1,4 +1,8 @@
 //! Compares the open elections with the spec.
+//!
+//! An *election* is a vote of the validators on the chain that gives one validator a power, keys and an address.
+//! The power 0 removes the validator. Local validators vote for the elections that agree with the spec; the others
+//! are *opposed*, and the status describes them so that a person can decide.
 
 use super::input::join_sentences;
 use crate::{

@@ -1,4 +1,4 @@
-//! Makes Events from changes of conditions.
+//! Makes Kubernetes Events, which `kubectl describe` shows, from the conditions whose status or reason has changed.
 
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Condition;
 
@@ -51,7 +51,8 @@ pub fn condition_events(
     events
 }
 
-/// A new condition has an Event only if it reports a problem, or is `Progressing`.
+/// Makes the Event for a condition whose status or reason has changed. A condition that is new has an Event only if
+/// it reports a problem, or is `Progressing`.
 fn event_if_changed(previous: &[Condition], condition: &Condition) -> Option<ConditionEvent> {
     let type_ = ConditionType::parse(&condition.type_)?;
     let status = ConditionStatus::parse(&condition.status);

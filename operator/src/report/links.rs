@@ -1,4 +1,8 @@
 //! The condition `LinksOpen`. `Ready` does not depend on it: a ledger serves while another one is down.
+//!
+//! A *link* connects this ledger to another one, so that assets can move between them. Each local validator reports
+//! the state of the links, and the reports are weighed by voting power, so that one faulty validator does not
+//! decide.
 
 use cairn_ledger::{link::LinkState, quorum};
 
@@ -47,6 +51,7 @@ pub(super) fn open_links(input: &ReportInput<'_>) -> Vec<String> {
 /// than half of the local voting power reports the same heights.
 pub(super) fn recoveries(input: &ReportInput<'_>) -> Option<Vec<u64>> {
     let spec = &input.cluster.spec;
+    // Only links need the heights, so a spec without `links` gets none.
     spec.links.as_ref()?;
     let total: u64 = spec.validators.iter().map(|validator| u64::from(validator.power)).sum();
     let voters = ready_voters(input);
@@ -84,7 +89,7 @@ fn find_obstacle(input: &ReportInput<'_>, link: &LinkSpec) -> Option<Finding> {
     None
 }
 
-/// The key that sorts the obstacles that need a person first.
+/// Ranks an obstacle for sorting: 0 for one that needs a person, and higher for those that may end by themselves.
 fn mildness(reason: &Reason) -> u8 {
     match reason {
         Reason::Linking => 2,

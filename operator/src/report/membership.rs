@@ -19,7 +19,8 @@ const TYPE: ConditionType = ConditionType::MembershipChangePending;
 /// How many outdated parts of the spec a message describes.
 const OUTDATED_MAX: usize = 5;
 
-/// `status.membership`: `4`, `4→5`, or `4→5, vote 2 of 3`.
+/// `status.membership`: the number of validators (`4`), followed by the number that the spec wants (`4→5`) and by
+/// the votes of the open election against those that it needs (`4→5, vote 2 of 3`).
 pub(super) fn summary(input: &ReportInput<'_>) -> Option<String> {
     let power = input.power_once_founded()?;
     let present = power.names().count();

@@ -1,4 +1,7 @@
 //! `status.observers`, and the conditions `ObserversReady` and `SinksHealthy`.
+//!
+//! An *observer* is a node that follows the chain without a vote, and a *sink* delivers its blocks to another
+//! system. Either is *current* if it has caught up with the chain.
 
 use cairn_api_types::{ObserverState, SinkState, SinkStatus, attention::Cause};
 

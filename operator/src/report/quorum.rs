@@ -57,7 +57,8 @@ impl<'a> Tally<'a> {
         self.received.max(self.cast.iter().sum())
     }
 
-    /// Whether validators with these powers keep the quorum after the loss of any one of them.
+    /// Whether validators with these powers keep the quorum after the loss of any one of them. A reported margin of
+    /// 0 overrules the sum, because a validator may receive fewer votes than are cast.
     fn survives_one_loss(&self, powers: &[u64]) -> bool {
         let strongest = powers.iter().max().unwrap_or(&0);
         self.power.is_quorum(powers.iter().sum::<u64>() - strongest) && self.margin != Some(0)

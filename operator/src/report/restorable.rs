@@ -46,7 +46,8 @@ pub(super) fn finding(input: &ReportInput<'_>) -> Option<Finding> {
     })
 }
 
-/// A new Secret counts only when the pod has it, and the others have elected its key.
+/// Whether the member key that the chain knows of a validator is only on its volume. A new Secret changes that only
+/// when the pod has mounted it, and the others have elected its key.
 fn has_key_on_volume(input: &ReportInput<'_>, validator: &ValidatorSpec) -> bool {
     let name = &validator.name;
     let pod = input.observed.pods.get(name).and_then(|pod| pod.spec.as_ref());

@@ -1,4 +1,7 @@
 //! `status.trust` and the condition `FederationTrust`: whether a single organisation can stop or fork the chain.
+//!
+//! An *admin domain* is an organisation, as the spec names it. The chain tolerates faulty validators with less than
+//! a third of the voting power, so that tolerance is *effective* only if no domain has more.
 
 use std::collections::BTreeMap;
 
@@ -68,6 +71,8 @@ fn stakes<'a>(input: &ReportInput<'a>) -> Vec<Stake<'a>> {
     if let Some(present) = input.power {
         for (name, power) in present.iter() {
             let member = spec.remote_member(name);
+            // The spec names no domain for a validator that it does not list, which therefore counts as this
+            // cluster's.
             let admin_domain = member.map_or(own_domain, |member| member.admin_domain.as_str());
             stakes.push(Stake { admin_domain, power });
         }

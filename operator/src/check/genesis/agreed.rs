@@ -38,7 +38,7 @@ pub(super) fn read(
     if cluster.spec.has_only_observers() {
         Ok(Lookup::Found(genesis))
     } else if members_can_change(&genesis, cluster, observed) {
-        check_arrival(cluster, name, observed, genesis)
+        check_joining_or_founding(cluster, name, observed, genesis)
     } else {
         check_founding(cluster, observed, genesis)
     }
@@ -46,7 +46,7 @@ pub(super) fn read(
 
 /// Accepts the genesis if this cluster joins or returns to a running chain, and otherwise checks it as for a
 /// founding.
-fn check_arrival(
+fn check_joining_or_founding(
     cluster: &BlockchainCluster,
     name: &ClusterName,
     observed: &Observed,
