@@ -284,8 +284,8 @@ fn follow_append(
     let end_before = *end.borrow();
     Box::pin(async move {
         let Some(position) = appended.await else { return false };
-        // That position was taken before the append began, so the leader's claim is false.
         if position <= end_before {
+            // That position was taken before the append began, so the leader's claim is false.
             return false;
         }
         if end.wait_for(|end| *end >= position).await.is_err() {

@@ -18,8 +18,11 @@
 //! * [`messages`]: what the validators send each other. [`other_writers`]: finds validators that write
 //!   another log.
 //!
-//! An independent log waits for no block and for no other validator. Its reader begins at the end,
-//! damaged slots are skipped, and the writer deletes what it has read itself.
+//! A *hint* is the writer's message with its term and the end of the log. Logs and the status call a term an *epoch*.
+//!
+//! A log is *independent* if no block names its positions, which holds from protocol 3 on. Such a log waits
+//! for no block and for no other validator. Its reader begins at the end, damaged slots are skipped, and the writer
+//! deletes what it has read itself.
 //!
 //! TiKV is trusted to keep what it acknowledged; its administrator is not trusted. Changed slots
 //! are detected and reported by key, and blocks are decided by votes in any case.

@@ -91,7 +91,8 @@ pub struct TikvStore {
     committer: Committer,
     scrub: Arc<Scrub>,
     signals: Arc<Signals>,
-    /// The keys of all volumes that this validator has had.
+    /// The keys of all volumes that this validator has had, from which an erasure deletes blocks too. `None` if an
+    /// erasure must leave them alone.
     all_volumes: Option<TikvKeys>,
     /// This process has deleted the pruned blocks up to here from TiKV.
     deleted_to: Mutex<Height>,
@@ -191,6 +192,7 @@ impl TikvStore {
     /// # Errors
     /// When TiKV does not respond.
     pub async fn unverified_tip(keys: &Space) -> Result<Option<Tip>, CallError> {
+        // A missing tip counts as an empty value, which cannot be decoded.
         let value = keys.client().get(keys.key(families::TIP)).await?.unwrap_or_default();
         let encoded = &value[..value.len().saturating_sub(authenticated::MAC_BYTES)];
         Ok(stored_tip::StoredTip::decode(encoded).ok().map(|stored| stored.tip))
@@ -230,6 +232,7 @@ impl TikvStore {
             KEYRING_FILE,
             KEYRING_PARTS_DIRECTORY,
             pinned::FILE,
+            // The drafts and leftovers of the index, which `IndexDirectory` keeps beside it.
             "rows-partial",
             "rows-new",
             "rows-removed",
@@ -288,7 +291,8 @@ impl TikvStore {
         self.scrub.run()
     }
 
-    /// Does [`TikvStore::read_if_stored`], but fails for a block with a false mark of erasure.
+    /// Does [`TikvStore::read_if_stored`], but fails for a *distrusted* block: one that is readable, but in which a
+    /// transaction is marked as erased without cause, so that a peer has to supply it again.
     fn read_if_trusted<T>(
         &self,
         height: Height,
@@ -324,6 +328,7 @@ impl TikvStore {
     }
 }
 
+/// The `wrap` of [`TikvStore::open_wrapped`] that injects no faults.
 fn unwrapped(keys: TikvKeys) -> Arc<dyn RemoteKeys> {
     Arc::new(keys)
 }
@@ -424,6 +429,7 @@ impl Maintenance for TikvStore {
     fn repair_all(&self, mut blocks: &[Block]) -> Result<(), StoreError> {
         while let Some(first) = blocks.first() {
             self.index.flush_if_full()?;
+            // If another thread has stored or pruned the block meanwhile, `backfill` returns 0, and it is skipped.
             let repaired = if self.absent_heights().contains(&first.header.height) {
                 self.backfill(blocks)?.max(1)
             } else {
@@ -465,6 +471,7 @@ impl Maintenance for TikvStore {
         self.newest_blocks_within(bytes).map_or_else(|_| self.pruned_to(), |newest| newest.after)
     }
 
+    /// 0 while TiKV is unreachable.
     fn block_bytes(&self) -> u64 {
         self.newest_blocks_within(u64::MAX).map_or(0, |newest| newest.bytes)
     }

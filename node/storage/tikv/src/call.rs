@@ -1,4 +1,8 @@
 //! A running call: its time limit, its permits, its attempts, and the pauses between them.
+//!
+//! A *call* is one use of a method of the client. It makes *attempts*, each with a time limit of its own, until one
+//! succeeds. Its *permits* limit how many calls run and how many bytes they write at once. *PD* is the coordinator of
+//! TiKV, and the *stores* are the servers with the data.
 
 use std::{any::Any, future::Future, ops::Range, sync::Arc, time::Duration};
 
@@ -116,7 +120,8 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Waits for permits; this wait is part of the call's time.
+    /// Begins a call that writes `bytes` bytes, which is 0 for a read. It waits for permits; this wait is part of the
+    /// call's time.
     pub(crate) async fn begin(
         shared: &Arc<Shared>,
         kind: CallKind,

@@ -1,4 +1,7 @@
 //! Commits a transaction, and proves the commit by reading it back.
+//!
+//! With two phases, TiKV first locks all keys and then commits them; with one phase it does both in one request.
+//! [`read_back`] explains why the answer of `tikv-client` is no proof.
 
 use std::{collections::HashMap, time::Duration};
 

@@ -119,6 +119,7 @@ async fn collect(
     options: CollectionOptions,
 ) -> Result<CollectionOutcome, AttemptError> {
     let mut lowest = pd.lowest_safe_point().await?;
+    // A safe point of 0 means that no collector has run yet.
     let is_own_registration =
         lowest.safe_point == 0 || Timestamp::from_version(lowest.safe_point).logical == OWN_LOGICAL;
     let has_other_collector = lowest.service == COLLECTOR && !is_own_registration;
@@ -139,16 +140,20 @@ async fn collect(
         outcome = CollectionOutcome::UpToTransaction;
     }
 
-    // PD refuses a new safe point below all registered ones, so no backup can begin below the result.
+    // The collector registers its safe point before it uses it. PD refuses a new safe point below all registered
+    // ones, so no backup can then begin below it. If another service has the lowest safe point, that one limits this
+    // collection.
     if lowest.service == COLLECTOR {
-        lowest = pd.register_safe_point(COLLECTOR, safe_point.version(), i64::MAX).await?;
+        let never_expires = i64::MAX;
+        lowest = pd.register_safe_point(COLLECTOR, safe_point.version(), never_expires).await?;
     }
     if lowest.safe_point < safe_point.version() {
         safe_point = Timestamp::from_version(lowest.safe_point);
         outcome =
             CollectionOutcome::UpToService(String::from_utf8_lossy(&lowest.service).into_owned());
     }
-    // The record that decides an old lock may be among the dropped versions.
+    // Old locks are resolved first. Whether their transaction has committed is recorded in a version that may be
+    // dropped afterwards.
     client.cleanup_locks(.., &safe_point, ResolveLocksOptions::default()).await?;
     pd.advance_safe_point(safe_point.version()).await?;
     Ok(outcome)

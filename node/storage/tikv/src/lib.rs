@@ -5,6 +5,9 @@
 //! configured time, is retried where that is safe, and fails with one of three errors:
 //! [`CallError`].
 //!
+//! TiKV cuts its keys into ranges, the *regions*, which its servers, the *stores*, replicate. *PD*, the placement
+//! driver, knows the leader of each region and hands out the timestamps of transactions.
+//!
 //! There are five kinds of writes. Each may be repeated with the same arguments after
 //! [`CallError::Unreachable`]:
 //!

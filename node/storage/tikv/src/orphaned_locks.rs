@@ -3,6 +3,9 @@
 //! TiKV rolls such a transaction back on request. `tikv-client` 0.4 should send this request, but
 //! does not recognise TiKV's "transaction not found" and returns it to the caller each time. This
 //! module sends the request through the call that resolves locks before garbage collection.
+//!
+//! A transaction of TiKV locks its keys before it commits. One of them is its *primary* key, whose state decides the
+//! whole transaction; the other locks refer to it.
 
 use std::ops::Range;
 

@@ -1,5 +1,8 @@
 //! The requests to PD that `tikv-client` does not offer: its leader, keyspaces, the boundaries of
 //! regions, and safe points.
+//!
+//! PD, the placement driver, is the coordinator of a TiKV cluster. A *region* is a range of keys that is replicated
+//! as a unit. A *safe point* is a time before which a service no longer reads; see [`crate::garbage`].
 
 mod messages;
 
@@ -113,6 +116,7 @@ impl Pd {
     /// The lowest of the registered safe points. PD has no request that only reads it, so this
     /// withdraws a safe point that was never registered.
     pub(crate) async fn lowest_safe_point(&self) -> Result<LowestSafePoint, AttemptError> {
+        // A lifetime of 0 withdraws the safe point, whose value then does not matter.
         self.register_safe_point(b"cairn-unregistered", 0, 0).await
     }
 

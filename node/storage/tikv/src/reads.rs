@@ -103,6 +103,7 @@ async fn get_chunk(
         let can_halve = keys.len() > 1;
         let is_too_large = can_halve && failure.action == RetryAction::Smaller;
         let should_halve = is_too_large || (can_halve && failure.is_unavailable());
+        // An answer that was too large is no failure of TiKV, so the halves follow without a pause.
         if !is_too_large {
             call.pause(&mut retries, failure).await?;
         }

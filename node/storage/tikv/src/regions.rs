@@ -1,4 +1,4 @@
-//! The boundaries of TiKV's regions, at which scans are divided.
+//! The boundaries of TiKV's regions, the ranges of keys that it replicates as units. Scans are divided at them.
 //!
 //! `tikv-client` sends a scan with its whole limit to every region of its range, and drops the
 //! surplus. Paging through a ledger that way would cost the square of its size. The boundaries only

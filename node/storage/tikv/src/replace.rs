@@ -1,9 +1,9 @@
 //! Changes one key again and again, in four round trips instead of seven: the read, a one-phase commit, PD's time, and
 //! the read that proves the commit.
 //!
-//! The transaction was begun during the last of these steps of the call before. So its read may be out of date, and
-//! counts only if the commit succeeds, which proves that nobody has written the key since. In all other cases the call
-//! starts over as [`Client::update`].
+//! Each call *prepares* the transaction of the next call: it begins it during its own last step. The read of a
+//! prepared transaction may be out of date. So it counts only if the commit succeeds, which proves that nobody has
+//! written the key since. In all other cases the call starts over as [`Client::update`].
 
 use std::{sync::Arc, time::Duration};
 
@@ -50,6 +50,8 @@ impl Client {
             let generation = self.shared.connection.generation();
             let prepared = self.take_prepared(generation);
             let decide_once = Arc::clone(&decide);
+            // The value may be out of date, so neither an error of `decide` nor "unchanged" is final. Both lead to
+            // the update below, which decides again.
             let new_value = move |value: Option<&[u8]>| decide_once(value).ok().flatten();
             let fast_path = |client| replace_once(client, prepared, key.clone(), new_value);
             if let Ok(ReplaceOutcome::Written { next }) = call.attempt(fast_path).await {

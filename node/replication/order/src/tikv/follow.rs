@@ -1,4 +1,9 @@
 //! Reads the log as it grows, until this validator holds the lease.
+//!
+//! The log is a row of [slots](super::slot) in TiKV, and the [view](super::view) is what this validator has read of
+//! it. A *hint* is the message in which the writer announces the end of the log. The *floor* is the position up to
+//! which slots were [deleted](super::retention). An *alarm* describes damage that keeps the next slot from being
+//! read.
 
 use std::time::Duration;
 
@@ -19,6 +24,9 @@ const SLOTS_PER_READ: u32 = 16;
 /// The number of different delays with which followers acquire an expired lease.
 const STAGGER_STEPS: u16 = 8;
 
+/// Stands for the term of a slot that was not read. Real terms begin at 1.
+const UNKNOWN_TERM: u64 = 0;
+
 /// A lease that this validator has acquired.
 pub(super) struct AcquiredLease {
     pub(super) lease: Lease,
@@ -36,7 +44,7 @@ pub(super) async fn until_lease_acquired(shared: &SharedState) -> Option<Acquire
         lease_checked_at: None,
         is_located: false,
         blocks_beyond_log: None,
-        rollback_term: 0,
+        rollback_term: UNKNOWN_TERM,
     };
     let mut grown_at = Instant::now();
     loop {
@@ -99,6 +107,7 @@ impl Follower<'_> {
         let shared = self.shared;
         let view = &shared.view;
         let knows_no_slot = !self.is_located && view.next() == 1;
+        // No block needs the entries of an independent log, so its reader skips the history and any damage.
         if shared.is_independent && (knows_no_slot || view.alarm().is_some()) {
             self.skip_to_end().await?;
         }
@@ -114,7 +123,8 @@ impl Follower<'_> {
         if has_new_writer || self.is_lease_check_due() {
             shared.record_result(self.check_lease().await)?;
         }
-        // A hint causes only one read beyond the end, because it may be false.
+        // A hint may be false, so it never moves the end: it only causes a read from TiKV. Without hints, every poll
+        // reads.
         if hint.end >= view.next() || self.is_writer_silent() {
             shared.record_result(self.catch_up().await)?;
         }
@@ -210,12 +220,14 @@ impl Follower<'_> {
             // The positions that blocks contain must not be written again.
             retention::raise_floor(&**keys, in_blocks).await?;
         } else if view.alarm().is_some() {
+            // Damage hides the end of the log, so a writer would not know where to go on.
             return Ok(None);
         }
         let expected = self.observed.value();
         let lease =
             Lease::succeeding(self.observed.lease().as_ref(), view.term(), self.shared.me());
         if lease.term > NUMBER_MAX {
+            // No validator could decode a lease with such a term.
             return Ok(None);
         }
         let since = Instant::now();
@@ -273,15 +285,17 @@ impl Follower<'_> {
         let SharedState { keys, view, .. } = self.shared;
         let values = keys.get(vec![slot::key(next), retention::FLOOR_KEY.to_vec()]).await?;
         if values.contains_key(&slot::key(next)) {
+            // The slot has been written since the scan, and the next poll reads it.
             return Ok(());
         }
         let floor = retention::read_floor(&**keys).await?;
         if view.next() != next {
+            // The slot has arrived from the writer during these calls.
             return Ok(());
         }
         if floor >= next {
             // The slot was deleted while this validator was not running.
-            view.restart_at(floor + 1, 0);
+            view.restart_at(floor + 1, UNKNOWN_TERM);
         } else {
             self.shared.raise_alarm(describe_missing(next));
         }
@@ -297,7 +311,7 @@ impl Follower<'_> {
         // The last slot that begins at `released + 1` or earlier.
         let last_pair = keys.last_pair(slot::key(floor + 1), slot::key(released + 2)).await?;
         let mut end = floor;
-        let mut term = 0;
+        let mut term = UNKNOWN_TERM;
         if let Some((key, value)) = last_pair {
             let Some(first) = slot::position(&key) else {
                 self.shared.raise_alarm(describe_malformed_key(&key));
@@ -306,7 +320,7 @@ impl Follower<'_> {
             match Slot::decode(self.shared.chain(), first, value) {
                 Ok(slot) if slot.last() > released => {
                     // Blocks may contain a part of the slot, which is read completely.
-                    view.restart_at(slot.first, 0);
+                    view.restart_at(slot.first, UNKNOWN_TERM);
                     return Ok(true);
                 }
                 Ok(slot) => {
@@ -322,6 +336,7 @@ impl Follower<'_> {
         }
         view.restart_at(end.max(released) + 1, term);
         if end < released {
+            // Blocks contain positions that no slot has. Unless later slots exist, TiKV has lost the end of the log.
             let later = keys.scan_keys(slot::key(released + 1), slot::key(NUMBER_MAX), 1).await?;
             if later.is_empty() {
                 self.blocks_beyond_log = Some(released);

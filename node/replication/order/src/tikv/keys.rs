@@ -51,7 +51,9 @@ pub(super) enum SetOutcome {
 
 /// The keys of a chain in a TiKV cluster. The log uses a part of them.
 pub(super) enum ChainKeys {
+    /// The chain has claimed its prefix before the log was opened.
     Claimed(Space),
+    /// The first call that reaches TiKV claims the prefix, so that a validator can start without TiKV.
     Unclaimed(Arc<Prefix>),
 }
 
@@ -79,13 +81,15 @@ impl LogKeys for ChainKeys {
 
     async fn scan(&self, from: Vec<u8>, to: Vec<u8>, limit: u32) -> Result<Vec<Pair>, CallError> {
         let space = self.space().await?;
-        let pairs = space.client().scan(space.key(&from)..space.key(&to), limit, false).await?;
+        let backwards = false;
+        let pairs = space.client().scan(space.key(&from)..space.key(&to), limit, backwards).await?;
         Ok(pairs.into_iter().filter_map(|pair| strip_prefix(&space, pair)).collect())
     }
 
     async fn last_pair(&self, from: Vec<u8>, to: Vec<u8>) -> Result<Option<Pair>, CallError> {
         let space = self.space().await?;
-        let pairs = space.client().scan(space.key(&from)..space.key(&to), 1, true).await?;
+        let backwards = true;
+        let pairs = space.client().scan(space.key(&from)..space.key(&to), 1, backwards).await?;
         Ok(pairs.into_iter().find_map(|pair| strip_prefix(&space, pair)))
     }
 

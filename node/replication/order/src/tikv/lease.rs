@@ -100,7 +100,8 @@ impl ObservedLease {
         self.value.clone()
     }
 
-    /// The record; `None` if it is damaged. The terms in the log are still known then.
+    /// The decoded lease; `None` if the key has no value or a damaged one. A successor then takes its term from the
+    /// slots of the log.
     pub(super) fn lease(&self) -> Option<Lease> {
         self.value.as_deref().and_then(|value| Lease::decode(value).ok())
     }

@@ -1,5 +1,8 @@
 //! The messages between validators: hints and slots from the writer, and batches to it. Each message
 //! begins with the id of the chain and a byte for its type.
+//!
+//! A *hint* announces the writer's term and the end of the log. [`super`] lists what a lying validator gains by each
+//! message.
 
 use std::sync::Arc;
 
@@ -50,6 +53,7 @@ impl Service for TikvService {
     /// A hint only causes a read. Its content is not trusted.
     fn notify(&self, from: Peer, message: Bytes) {
         let shared = &*self.0;
+        // Guests of the mesh have greater indexes than the validators, and their messages are ignored.
         if from >= shared.forwarder.validators {
             return;
         }

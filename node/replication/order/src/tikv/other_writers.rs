@@ -2,6 +2,8 @@
 //!
 //! A writer sends hints only while it holds its lease. So hints that go on while another validator renews the
 //! lease of this log are about another log.
+//!
+//! A *hint* is the message in which a writer announces the end of its log.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -1,5 +1,8 @@
-//! Deletes the slots that protocols 1 and 2 have left, which have whole transactions. The writer does that
-//! after a minute, but a chain may have no writer any more.
+//! Deletes the transactions that protocols 1 and 2 have left in the log, after an upgrade to protocol 3.
+//!
+//! Up to protocol 2 the [slots](super::slot) hold whole transactions; later slots hold only *references*, the ids of
+//! batches. A writer deletes old slots after a minute, but an upgraded chain may not use the log any more, and then
+//! has no writer.
 
 use std::sync::Arc;
 
@@ -15,7 +18,7 @@ use crate::{Batch, NUMBER_MAX};
 
 /// The number of slots per read.
 const SLOTS_PER_READ: u32 = 16;
-/// The reference to a batch is shorter, and every transaction is longer.
+/// Tells the two kinds of content apart: a reference is shorter than this, and every transaction is longer.
 const REFERENCE_BYTES_MAX: usize = 64;
 
 /// Deletes the slots with transactions before the first slot with references, and the damaged slots among them.
@@ -32,9 +35,11 @@ pub(super) async fn delete_transactions(
             let slot =
                 slot::position(&key).and_then(|first| Slot::decode(chain, first, value).ok());
             match slot {
+                // An empty slot has no transaction, and does not show which protocol has written it.
                 Some(slot) if slot.batches.is_empty() => continue,
                 Some(slot) if has_only_references(&slot) => return Ok(()),
                 Some(slot) => raise_floor(keys, slot.last()).await?,
+                // A damaged slot may still hold transactions. Its last position is unknown, so the floor stays.
                 None => {}
             }
             keys.write(vec![Write::Delete(key)]).await?;

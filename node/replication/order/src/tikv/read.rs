@@ -40,6 +40,7 @@ impl SharedState {
         while next <= end {
             let slot = match self.load_slot(next, end).await {
                 Ok(slot) => slot,
+                // The batches before the failure are returned. The next read begins at the failure, and reports it.
                 Err(_) if !batches.is_empty() => break,
                 Err(error) => return Err(error),
             };
@@ -75,6 +76,7 @@ impl SharedState {
             }
             match Slot::decode(self.chain(), first, value) {
                 Ok(slot) => slots.push(Arc::new(slot)),
+                // This slot was only read ahead. The read that needs it reports the damage.
                 Err(_) if !slots.is_empty() => break,
                 Err(error) => {
                     let damage = describe_damaged(first, &error);
@@ -112,6 +114,7 @@ impl SharedState {
             return ReadError::Released(Position(floor));
         }
         tracing::error!(target: "cairn_node::order::tikv::read", alarm = damage, "the log in TiKV is not what was written");
+        // No block needs the entries of an independent log, so its reader skips to the end.
         if self.is_independent { ReadError::Released(self.view.end()) } else { unavailable(damage) }
     }
 }

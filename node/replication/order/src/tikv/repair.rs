@@ -40,5 +40,6 @@ pub async fn delete_damaged_slot(
             Err(())
         }
     };
+    // If the value has changed meanwhile, the damaged value is gone all the same.
     log.client().update(keys, delete).await.map(|_| SlotState::Damaged)
 }

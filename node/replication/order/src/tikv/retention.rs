@@ -90,6 +90,8 @@ impl Retention {
             shared.keys.write(vec![Write::Put(released_key(shared.me()), value)]).await?;
         }
         self.last_released = released;
+        // Only the writer deletes. A follower forgets what it knew as a writer, which would be outdated in its next
+        // term.
         if !shared.writer().is_writing {
             *self = Self { last_released: released, ..Self::default() };
             return Ok(());
@@ -124,11 +126,13 @@ impl Retention {
     async fn delete_slots(&mut self, keys: &dyn LogKeys, up_to: u64) -> Result<(), CallError> {
         loop {
             let from = slot::key(self.first_kept);
+            // The slots that begin at `up_to + 1` or earlier. The end of the range is exclusive.
             let slot_keys = keys.scan_keys(from, slot::key(up_to + 2), KEYS_PER_DELETION).await?;
             let Some((kept, deleted)) = slot_keys.split_last() else { return Ok(()) };
             if deleted.is_empty() {
                 return Ok(());
             }
+            // A malformed key does not tell where the log continues, so nothing is deleted.
             let Some(first_kept) = slot::position(kept) else { return Ok(()) };
             raise_floor(keys, first_kept.saturating_sub(1)).await?;
             keys.write(deleted.iter().cloned().map(Write::Delete).collect()).await?;

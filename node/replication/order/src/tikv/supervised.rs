@@ -10,7 +10,8 @@ use crate::{AppendError, Batch, supervision::Supervised};
 
 #[async_trait::async_trait]
 impl Supervised for SharedState {
-    /// The holder of a lease that is being renewed. No writer is blamed while TiKV is away.
+    /// The writer that may be blamed for unserved appends: the holder of a lease that is being renewed. `None` while
+    /// TiKV is unreachable or the log is damaged, because no writer could serve then.
     fn leader(&self) -> Option<Peer> {
         let holder = self.writer().holder?;
         let is_renewed = self.has_lease_changed_within(self.tuning.lease / 2);

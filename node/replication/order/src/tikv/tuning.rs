@@ -12,8 +12,8 @@ pub(super) struct Tuning {
     pub(super) retention_interval: Duration,
     /// Younger slots are never deleted.
     pub(super) slot_age_min: Duration,
-    /// After an insert that took longer, the writer checks whether the slot is above the deleted
-    /// positions.
+    /// An insert that ends within this time is trusted to have found a new key. After a longer one, the key may have
+    /// been free only because its slot was deleted, so the writer compares it with the deleted positions.
     pub(super) trusted_insert: Duration,
     /// Slots that lie more bytes or more positions before the end are kept only until two thirds of
     /// the validators have them in blocks.

@@ -1,4 +1,8 @@
 //! What this validator knows of the log: its end, and its last slots.
+//!
+//! The follower or the writer adds each new [slot](super::slot), and readers take batches from them. A position is
+//! *released* when this validator no longer needs it: its blocks contain it or, in an independent log, it was read.
+//! An *alarm* describes damage in TiKV that keeps the next slot from being read.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -12,8 +16,8 @@ use super::slot::Slot;
 const RECENT_BYTES_MAX: usize = 32 << 20;
 /// This many released slots stay in memory, because supervision looks for appends in them.
 const RELEASED_SLOTS_KEPT: usize = 16;
-/// The maximum number of slots whose sizes are recorded. It is greater than the number that is
-/// retained.
+/// The maximum number of slots whose sizes are recorded. Older slots exceed `Tuning::retained_positions` in any case,
+/// so their sizes do not matter.
 const SIZES_MAX: usize = 1 << 16;
 
 #[derive(Debug, Default)]
@@ -29,7 +33,7 @@ struct ViewState {
     sizes: VecDeque<SlotSize>,
     /// Older slots that were read again from TiKV.
     reread: Vec<Arc<Slot>>,
-    /// This validator's blocks contain the log up to this position.
+    /// This validator no longer needs the log up to this position.
     released: u64,
     /// Why no more slots can be read.
     alarm: Option<String>,

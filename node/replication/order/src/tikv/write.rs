@@ -1,5 +1,8 @@
 //! Writes the log while this validator holds the lease: one slot at a time, each under a key that
 //! has no value yet.
+//!
+//! A key is written only once. So a writer that has lost the [lease](super::lease) without noticing finds the key of
+//! its next [slot](super::slot) taken by its successor, and stops: it is *fenced*.
 
 use std::{sync::Arc, time::Duration};
 
@@ -205,6 +208,7 @@ async fn write_slot(term: &Term, batches: Vec<Bytes>) -> WriteOutcome {
         let other_value = match insert_slot(term, &slot).await {
             InsertOutcome::Inserted { value } => {
                 if !shared.view.push(slot) {
+                    // The view has moved on during the insert, so it does not confirm this slot.
                     return WriteOutcome::Unknown;
                 }
                 shared.broadcast_slot(first, &value);

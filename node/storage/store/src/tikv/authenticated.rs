@@ -3,6 +3,9 @@
 //!
 //! So an administrator of TiKV can remove rows and restore old rows, but cannot forge, change or
 //! move any.
+//!
+//! A *row* is a key with its value in TiKV. A value whose keyed hash (MAC) is not valid is *foreign*. A read that
+//! meets damage creates the *damage note*, an empty file on the volume that requests a [scrub](super::scrub).
 
 use std::{
     collections::HashMap,

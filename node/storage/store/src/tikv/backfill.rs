@@ -1,5 +1,8 @@
 //! The history of a store that began with a snapshot. The blocks before it come from peers, oldest first. Until then
 //! they are *absent*, and reads of those blocks and of lists fail as unreachable.
+//!
+//! The index calls a block *unread* while it lacks its rows. The absent blocks are the unread blocks below the
+//! snapshot.
 
 use std::ops::Range;
 
@@ -88,6 +91,7 @@ impl TikvStore {
             handled = height;
             if height >= snapshot {
                 match self.signals.retry(|| self.index.add_stored_block(height)) {
+                    // A damaged block has been recorded, and reaches the index when a peer supplies it.
                     Ok(()) | Err(StoreError::Damaged { .. }) => continue,
                     Err(error) => return Err(error),
                 }
@@ -112,7 +116,7 @@ impl TikvStore {
         height: Height,
         last: Height,
     ) -> Result<Option<Block>, StoreError> {
-        // The size comes first, because the read of an absent block would leave a damage note.
+        // Reading an absent block would leave a damage note. So its size is read first, which is 0 if it is absent.
         let is_stored = read_ahead.is_next(height)
             || self.signals.retry(|| self.blocks.read_sizes([height].into_iter()))? != [0];
         if !is_stored {

@@ -1,4 +1,7 @@
 //! Reads blocks from TiKV: one alone, or consecutive small blocks in two calls.
+//!
+//! A block is stored as [pieces](super::families::blocks) and a certificate, with a row of [`ends`] that gives its
+//! size. For a *batch* of blocks, the first call reads the sizes, and the second call the pieces of the small blocks.
 
 use std::{
     collections::{HashMap, VecDeque},
@@ -123,6 +126,7 @@ fn decode_block(bytes: &[u8], height: Height, genesis: &Genesis) -> Result<Block
     if block.header.height != height || block.header.chain != genesis.chain() {
         return Err("it holds a block of another height or chain".to_owned());
     }
+    // Only in protocol 1, whose headers have no link to a federation, are the validators always those of the genesis.
     if block.header.federation.is_none() {
         let verified = block.certificate.verify_by(genesis.set());
         verified.map_err(|error| format!("its certificate proves nothing: {error}"))?;

@@ -1,5 +1,8 @@
 //! Commits a block: writes its pieces and the tip to TiKV, pins the tip, and only then shows the block
 //! to readers.
+//!
+//! The *tip* is the key that names the last block. To *pin* it is to copy it to the validator's own volume
+//! ([`super::pinned`]). The *pieces* are the values into which a block is cut ([`super::families::blocks`]).
 
 use std::sync::Arc;
 
@@ -40,6 +43,8 @@ impl Committer {
         let tip = self.index.assert_next(blocks);
         let stored = StoredTip { tip, state: last.changes.state.clone(), writer: self.process };
         self.index.wait_for_capacity()?;
+        // The rows for the index are encoded while TiKV writes. The number of transactions tells the pool whether a
+        // second thread is worthwhile.
         let transactions: usize = blocks.iter().map(|next| next.block.body.len()).sum();
         let encode = || Vec::from_iter(blocks.iter().map(NextBlock::encode_rows));
         let write = || self.write_blocks(&mut commits, blocks, &stored);
@@ -65,8 +70,8 @@ impl Committer {
         if blocks.len() == 1 {
             return self.move_tip(commits, stored, pieces);
         }
-        // The pieces come first. The next start takes missing pieces for damage, unless they belong
-        // to the one block after the pinned tip.
+        // With several blocks, the pieces are written before the tip. After a crash, a start tolerates missing pieces
+        // only in the one block after the pinned tip, and takes all others for damage.
         self.tikv.put_each(pieces)?;
         self.move_tip(commits, stored, Vec::new())
     }

@@ -1,5 +1,8 @@
 //! The keys in TiKV: the tip, the watermark, and two families for blocks. A block always has the same content, so
 //! writing it again is harmless.
+//!
+//! A *family* is all keys that begin with one letter: [`blocks`] has the content of the blocks, and [`ends`] the
+//! places of their transactions.
 
 pub(super) mod blocks;
 pub(super) mod ends;

@@ -26,6 +26,7 @@ use crate::{
     rows::ParsedBlock,
 };
 
+/// The end of the message for an index that cannot be rebuilt.
 const REMEDY: &str = "only if other validators have the ledger, you may instead remove tikv.secret, tikv.keys, tikv.keys.d and tip.pinned, so that it joins again";
 
 /// The source from which the index reads the blocks that it lacks.
@@ -69,7 +70,7 @@ impl StoredBlocks for IndexedBlocks {
         self.tikv.keyring.pruned_to()
     }
 
-    /// After an error the next start only checks more blocks.
+    /// Raises the watermark. An error is ignored: with a lower watermark, the next start only checks more blocks.
     fn on_index_saved(&self, height: Height, block: BlockId) {
         if height > Height(0) {
             let _ = self.tikv.raise_watermark(Watermark { height, block });
@@ -154,6 +155,7 @@ fn open_stored_index(
     let index = Index::open(index_directory, pruned_to, findings)?;
     let (height, block) = index.progress(|progress| (progress.height, progress.block));
     let is_at_tip = height == tip.height && block == tip.block;
+    // An index that is behind the tip catches up, and an empty index fits every store.
     if height < tip.height || height == Height(0) || is_at_tip {
         return Ok(index);
     }
@@ -184,6 +186,8 @@ fn convert_or_remove_earlier_index(
         };
         tree.convert(last_block, limits, pruned_to)
     };
+    // A conversion replaces the earlier index. So the reason is used only if that index is still there below, which
+    // after `Ok` means that `convert` has returned early.
     let why_unconverted = match catch_panics(index_directory, convert) {
         Ok(()) => "it is of another block".to_owned(),
         Err(error @ StoreError::Corrupt { .. }) => error.to_string(),

@@ -1,6 +1,6 @@
 //! Continues from the snapshot of a later height.
 //!
-//! A second index is built chunk by chunk. If its outputs have the certified hash, the last block is stored, and the
+//! A second index, the *draft*, is built from the chunks. If its outputs have the certified hash, the last block is stored, and the
 //! tip moves to it. That commits the snapshot: the second index then replaces the first, also after a crash.
 
 use cairn_ledger::{
@@ -44,7 +44,8 @@ impl TikvStore {
         draft.finish()?;
         self.signals.retry(|| self.committer.move_tip(&mut commits, &stored, Vec::new()))?;
         self.index.take_draft(&last.header, stored.state)?;
-        // An erasure would skip the blocks from before the snapshot until they are found again.
+        // TiKV still has the blocks from before the snapshot, but the new index counts them as absent, and an erasure
+        // skips absent blocks. So they are indexed before the lock lets an erasure run.
         self.index_stored_blocks()?;
         drop(rewriting);
         self.index.announce_tip();

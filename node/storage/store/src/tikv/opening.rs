@@ -81,6 +81,7 @@ impl OpenedKeys {
         let mut pinned = PinFile::open(directory.join(pinned::FILE))?;
         tikv.keyring.create_if_missing(|| is_pinned_block_encrypted(&tikv, &pinned))?;
         let value = tikv.get_one_authentic(WATERMARK)?;
+        // Without a valid watermark, the selection of the tip only checks more blocks.
         let saved = value.and_then(|value| Watermark::decode(&value).ok()).unwrap_or_default();
         let watermark = saved.height.max(tikv.keyring.pruned_to());
         let selection = TipSelection { tikv: &tikv, genesis: &genesis, watermark, findings };
@@ -88,6 +89,7 @@ impl OpenedKeys {
         if !pinned.stored().is_some_and(|pinned| pinned.has_same_block(&stored)) {
             pinned.pin(&stored)?;
         }
+        // After a rollback, the watermark must not vouch for blocks above the tip.
         if stored.tip.height < watermark {
             let lowered = Watermark { height: stored.tip.height, block: stored.tip.block };
             tikv.update(WATERMARK, move |_| Ok(Some(lowered.encode())))?;
@@ -115,9 +117,11 @@ impl TikvStore {
         crate::pool::start();
         let store = Self::assemble(opened, limits, findings)?;
         let index = Arc::clone(&store.index);
-        match store.signals.retry(|| index.catch_up(u64::MAX)) {
-            // The thread continues after the repair.
+        let all_blocks = u64::MAX;
+        match store.signals.retry(|| index.catch_up(all_blocks)) {
+            // The thread of the index continues at a damaged block once a peer has supplied it.
             Ok(()) | Err(StoreError::Damaged { .. }) => {}
+            // The index itself is damaged, and is rebuilt.
             Err(error @ StoreError::Corrupt { .. }) => index.report_damage(&index.index(), &error),
             Err(error) => return Err(error),
         }

@@ -203,7 +203,8 @@ impl RemoteKeys for TikvKeys {
         let range = self.full_key(&range.start)..self.full_key(&range.end);
         self.call_blocking(READ_TIMEOUT, move |client| async move {
             let convert = to_store_error("reading a range of keys", Self::prefix_of(&space));
-            let pairs = client.scan(range, limit, false).await.map_err(convert)?;
+            let backwards = false;
+            let pairs = client.scan(range, limit, backwards).await.map_err(convert)?;
             Ok(pairs.into_iter().filter_map(|pair| strip_prefix(&space, pair)).collect())
         })
     }

@@ -1,5 +1,9 @@
 //! The blocks in TiKV: reads with a cache in front of them, rewrites under new keys, and the blocks that
 //! have to come from a peer.
+//!
+//! A block is cut into [pieces](super::families::blocks), which its key in the [keyring](super::keyring) encrypts. A
+//! rewrite stores a new *version* of the block under a new key. A *damaged* block cannot be read. A *distrusted*
+//! block can, but one of its transactions is marked as erased without cause. A peer supplies both again.
 
 use std::{
     borrow::Cow,
@@ -83,6 +87,7 @@ impl RemoteBlocks {
         }
         let _reading = self.reading.read();
         let reader = self.take_nearest_reader(height);
+        // A read that continues no earlier read may be a single lookup, so it reads nothing ahead.
         let last = if reader.is_some() { last } else { height };
         let mut reader = reader.unwrap_or_default();
         let block = Arc::new(reader.read_block(&self.tikv, &self.genesis, height, last)?);
@@ -246,7 +251,8 @@ impl RemoteBlocks {
         for block in blocks {
             self.tikv.keyring.renew_damaged_part(block.header.height)?;
         }
-        // The stored block may have other bytes, which its key must no longer open.
+        // The copy of an erased or distrusted block differs from the stored block. It gets a new key, so that the
+        // stored bytes become unreadable.
         let (with_new_key, with_old_key): (Vec<_>, Vec<_>) = blocks.iter().partition(|block| {
             block.marks().next().is_some() || self.is_distrusted(block.header.height)
         });

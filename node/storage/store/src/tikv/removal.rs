@@ -1,4 +1,8 @@
 //! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete the blocks that they have encrypted.
+//!
+//! To *erase* is to rewrite a block without the data of some transactions, which leaves *marks* in it. To *prune* is
+//! to drop the oldest blocks. TiKV keeps deleted values in its logs and backups, so only the destroyed key makes them
+//! unreadable.
 
 use cairn_ledger::{block::Block, ids::Height};
 
@@ -44,6 +48,7 @@ impl TikvStore {
         let mut headers = Vec::new();
         for &height in heights {
             if self.absent_heights().contains(&height) {
+                // A block from before the snapshot that no peer has supplied yet has nothing here to erase.
                 continue;
             }
             let read = || self.blocks.read_uncached(height).map(Some);
@@ -56,7 +61,9 @@ impl TikvStore {
                 }
                 Err(error) => return Err(error),
             };
-            // After a rollback, a peer's erased copy has the key of the whole block that was here.
+            // A block with marks that still has its first key was committed in erased form, as a peer's copy. After a
+            // rollback, that key may also have encrypted the whole block, so it is replaced although the block does
+            // not change.
             let needs_new_key =
                 stored.marks().next().is_some() && self.tikv.keyring.version(height)?.is_first();
             if let Some(edited) = apply_edit(&stored, edit)? {

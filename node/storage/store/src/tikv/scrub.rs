@@ -4,7 +4,8 @@
 //! missing block is fetched from a peer ([`Scrub::repair`]), and a wrong index is rebuilt.
 //!
 //! A *pass* goes through the blocks in steps of one large block, or of a [batch](super::batch) of small blocks, which
-//! takes four calls to TiKV. [`schedule`] runs passes in the background.
+//! takes four calls to TiKV. [`schedule`] runs passes in the background. A *foreign* row is one whose
+//! [keyed hash](super::authenticated) shows that this validator did not write it.
 
 pub(super) mod schedule;
 
@@ -141,7 +142,8 @@ pub(super) struct Scrub {
 }
 
 impl Scrub {
-    /// Verifies everything at once. It continues while the store stops in order.
+    /// Verifies everything at once, without pauses. A caller waits for it, so it goes on during an orderly stop of
+    /// the store, and ends early only if the store is interrupted or dropped.
     pub(super) fn run(&self) -> Result<ScrubReport, StoreError> {
         self.index.scrub(&Pace::at_once());
         self.index.wait_for_repairs()?;
@@ -158,6 +160,8 @@ impl Scrub {
     }
 
     fn new_pass(&self) -> Pass {
+        // From protocol 4 on, the state also covers the earlier blocks, its *past*. A pass always computes it, and
+        // accepts a root with or without it.
         let state = StateHash::default().with_past(Default::default(), Default::default());
         let at_genesis = ChainState { parent: BlockId(self.blocks.genesis().chain().0), state };
         let pruned = self.tikv.keyring.pruned_to();
@@ -184,8 +188,8 @@ impl Scrub {
                 return Ok(false);
             }
         }
-        // The keys outside of the kept blocks remain. The next pass checks the keys of the
-        // blocks that were committed meanwhile.
+        // What is left to check are the keys outside of the kept blocks. The next pass checks the keys of the blocks
+        // that were committed meanwhile.
         let kept = self.tikv.keyring.pruned_to().next()..self.index.height().next();
         for letter in LETTERS {
             let all = families::family_range(letter);
@@ -362,6 +366,7 @@ impl Scrub {
 
     /// Whether the index has the rows of a block. If it has other rows, it is rebuilt.
     fn check_index(&self, rows: &Rows, report: &mut ScrubReport) -> Result<bool, StoreError> {
+        // An index that is being rebuilt cannot be compared.
         let Ok(index) = self.index.complete_index() else { return Ok(false) };
         let height = rows.height;
         let error = match index.rows(height) {
@@ -430,6 +435,7 @@ impl Scrub {
         certified::check(block, self.blocks.genesis())?;
         let _rewriting = self.blocks.rewriting.lock();
         if header.height <= self.tikv.keyring.pruned_to() {
+            // The block was pruned since it was requested, and needs no repair.
             return Ok(());
         }
         self.blocks.write_peer_copies(std::slice::from_ref(block))?;

@@ -17,6 +17,7 @@ pub(super) struct Requests {
     pub(super) is_stopping: bool,
     /// The process ends, and nothing may wait for TiKV.
     pub(super) is_interrupted: bool,
+    /// The store is being dropped, and waits for its threads.
     pub(super) is_dropped: bool,
     /// A read has found a damaged block, so a scrub begins immediately.
     pub(super) has_found_damage: bool,
@@ -60,6 +61,7 @@ impl Signals {
         !requests.is_ending()
     }
 
+    /// Waits for `pause`, or until a read finds damage or the store ends. It consumes the report of damage.
     pub(super) fn wait_to_scrub(&self, pause: Duration) -> Wakeup {
         let stopwatch = Stopwatch::start();
         let mut requests = self.requests.lock();

@@ -1,4 +1,7 @@
-//! The sizes of the kept blocks, before compression, for pruning by size. Memory has only the sums of groups of blocks.
+//! Adds up the sizes of the kept blocks, before compression, for pruning by size.
+//!
+//! TiKV has the size of each block. Memory has only a sum for each *group* of [`GROUP_BLOCKS`] heights. Blocks that are
+//! *absent*, because they precede a snapshot and no peer has supplied them yet, count as 0 bytes.
 
 use std::{collections::BTreeMap, ops::Range};
 

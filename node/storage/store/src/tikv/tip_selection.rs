@@ -24,7 +24,7 @@ const ATTEMPTS_MAX: usize = 3;
 pub(super) struct TipSelection<'a> {
     pub(super) tikv: &'a Arc<AuthenticatedKeys>,
     pub(super) genesis: &'a Genesis,
-    /// The index does not need the blocks up to this height.
+    /// The index has saved the blocks up to this height, or they are pruned. So a tip is usable without them.
     pub(super) watermark: Height,
     pub(super) findings: &'a Findings,
 }

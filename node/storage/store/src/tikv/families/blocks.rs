@@ -93,6 +93,7 @@ pub(in crate::tikv) struct Piece {
 pub(in crate::tikv) fn decode_piece(value: &[u8]) -> Result<Piece, DecodeError> {
     let mut reader = Reader::new("piece of a block", value);
     let block_bytes = reader.count(FRAME_BYTES_MAX)?;
+    // The piece follows the four bytes of the length, which `count` has just read.
     let bytes = match &value[4..] {
         [PACKED, packed @ ..] => packed_block::unpack_piece(packed, PIECE_BYTES),
         compressed => cairn_tikv::unpack(compressed, PIECE_BYTES),

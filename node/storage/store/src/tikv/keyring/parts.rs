@@ -1,5 +1,7 @@
 //! The directory `tikv.keys.d`. Each file in it has the keys of one *part* of the chain in which blocks were erased,
 //! and is named after the first height of that part.
+//!
+//! A part is a subtree that was moved out of the [keyring](super), so that an erasure rewrites one small file.
 
 use std::{
     collections::{BTreeSet, VecDeque},
@@ -16,7 +18,7 @@ use crate::{
     files::{io_error, remove_if_there, replace_secret, sync_directory},
 };
 
-/// A part has 4,096 heights, so its file has at most 172 kB.
+/// The level of a part in the key tree. A part has 2^12 = 4,096 heights, so its file has at most 172 kB.
 pub(super) const LEVEL: u8 = if cfg!(test) { 4 } else { 12 };
 /// The number of parts in memory.
 const CACHED_MAX: usize = 8;
@@ -76,6 +78,7 @@ impl Parts {
             sync_directory(&self.directory.with_file_name(""))?;
         }
         let written = replace_secret(&self.path(part), &tree.encode());
+        // Even a failed write may have replaced the file, so the cached keys go in any case.
         self.cached.lock().retain(|entry| entry.part != part);
         written
     }

@@ -96,8 +96,7 @@ impl Scrub {
         let blocks = pass.last.0.saturating_sub(self.tikv.keyring.pruned_to().0);
         let pauses = (period / 2).min(BLOCK_PAUSE_MAX.mul_f64(blocks as f64));
         let pauses = if is_urgent { Duration::ZERO } else { pauses };
-        // `Pace` spreads any amount over a time. This pace counts blocks in place of bytes, because the size of the
-        // chain is not known in advance.
+        // `Pace` spreads any amount over a time. This pace counts blocks, where its documentation speaks of bytes.
         let by_blocks = Pace::over(pauses, blocks, wait);
         let by_bytes = at_highest_rate(wait);
         let should_continue = || {
