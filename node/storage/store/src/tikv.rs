@@ -292,7 +292,7 @@ impl TikvStore {
     }
 
     /// Does [`TikvStore::read_if_stored`], but fails for a *distrusted* block: one that is readable, but in which a
-    /// transaction is marked as erased without cause, so that a peer has to supply it again.
+    /// transaction is marked as erased without proof, so that a peer has to supply it again.
     fn read_if_trusted<T>(
         &self,
         height: Height,

@@ -209,7 +209,7 @@ async fn probe_until_reachable(shared: Weak<Shared>) {
 /// Options that avoid a panic on drop and background tasks that outlive the transaction.
 /// `tikv-client` retries only briefly, because [`Call`] decides about retries and reconnecting.
 pub(crate) fn transaction_options() -> TransactionOptions {
-    // Seven attempts, with pauses that grow from 5 ms to 200 ms.
+    // Up to seven retries, with pauses that grow from 5 ms to 200 ms.
     let region_backoff = Backoff::no_jitter_backoff(5, 200, 7);
     TransactionOptions::new_optimistic()
         .drop_check(CheckLevel::None)

@@ -212,7 +212,7 @@ fn check_format(name: &str, claim: &[u8]) -> Result<(), ClaimError> {
     match claim.first().copied() {
         Some(found) if found > FORMAT => Err(ClaimError::TooNew { name, found }),
         Some(found) if found < FORMAT => Err(ClaimError::TooOld { name, found }),
-        // An empty record names no chain either, so the caller reports it as foreign.
+        // The format is this program's, or the record is empty. The caller reports an empty record as foreign.
         _ => Ok(()),
     }
 }

@@ -1,7 +1,7 @@
 //! Continues from the snapshot of a later height.
 //!
-//! A second index, the *draft*, is built from the chunks. If its outputs have the certified hash, the last block is stored, and the
-//! tip moves to it. That commits the snapshot: the second index then replaces the first, also after a crash.
+//! A second index, the *draft*, is built from the chunks. If its outputs have the certified hash, the last block
+//! is stored, and the tip moves to it. That commits the snapshot: the draft then replaces the index, also after a crash.
 
 use cairn_ledger::{
     block::{Block, Tip},

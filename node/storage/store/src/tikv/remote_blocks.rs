@@ -3,7 +3,7 @@
 //!
 //! A block is cut into [pieces](super::families::blocks), which its key in the [keyring](super::keyring) encrypts. A
 //! rewrite stores a new *version* of the block under a new key. A *damaged* block cannot be read. A *distrusted*
-//! block can, but one of its transactions is marked as erased without cause. A peer supplies both again.
+//! block can, but one of its transactions is marked as erased without proof. A peer supplies both again.
 
 use std::{
     borrow::Cow,
@@ -251,7 +251,7 @@ impl RemoteBlocks {
         for block in blocks {
             self.tikv.keyring.renew_damaged_part(block.header.height)?;
         }
-        // The copy of an erased or distrusted block differs from the stored block. It gets a new key, so that the
+        // The copy of an erased or distrusted block may differ from the stored block. It gets a new key, so that the
         // stored bytes become unreadable.
         let (with_new_key, with_old_key): (Vec<_>, Vec<_>) = blocks.iter().partition(|block| {
             block.marks().next().is_some() || self.is_distrusted(block.header.height)
