@@ -59,7 +59,8 @@ impl Mempool {
                 }
                 let has_log = order.borrow_and_update().is_some();
                 if !has_log {
-                    // The last notification may have been meant for the direct path.
+                    // Without a log, `Mempool::next_batch` takes the batches, and waits for the same notification. This
+                    // task may have consumed one that was meant for it, and so passes it on.
                     self.queued.notify_one();
                 }
                 let is_held = *mode.borrow_and_update() == AdmissionMode::Held;
@@ -77,6 +78,7 @@ impl Mempool {
                 }
             };
             let append = tokio::spawn(Arc::clone(&self).append(taken, permit));
+            // The timeout only ends the wait. The append goes on in its task, beside the next one.
             let _ = timeout(APPEND_DELAY_MAX, append).await;
         }
     }

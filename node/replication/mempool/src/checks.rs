@@ -1,8 +1,9 @@
 //! The queue in which the transactions of clients and of peers are parsed, and their signatures verified.
 //!
-//! A signature costs four times as much alone as among 1,024. Work begins at once while a core is free. Under
-//! load it piles up in its [`WorkSource`], and the next check takes up to [`CHECK_LOAD`] of it: requests of
-//! clients, filled up with batches of peers. Each [`Lane`] may always run one check, so neither starves the other.
+//! A *check* is one run of a thread over some waiting transactions, whose signatures it verifies together: a signature
+//! costs four times as much alone as among 1,024. A check begins at once while a core is free. Otherwise transactions
+//! pile up in their [`WorkSource`], and the next check takes up to [`CHECK_LOAD`] of them: requests of clients, filled
+//! up with batches of peers. Each [`Lane`] may always run one check, so neither starves the other.
 
 #[cfg(test)]
 mod tests;

@@ -3,7 +3,8 @@
 //! [`FairQueue`] is self-clocked fair queueing. An item's [`Turn`] is the work that its client has queued up to and
 //! including it, counted from the turn that was served last. So the first item of a client passes any long queue.
 //!
-//! [`has_room`] is a dynamic threshold. It needs no eviction, so a transaction that was accepted stays.
+//! [`has_room`] decides whom a full mempool refuses: the less room is free, the less a single client may hold. That
+//! needs no eviction, so a transaction that was accepted stays.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -58,6 +59,7 @@ pub struct FairQueue<T> {
     last_turns: HashMap<ClientId, Turn>,
     /// The highest turn that was served.
     served: Turn,
+    /// The number of items that were ever added. It orders the items that have the same turn.
     arrivals: u64,
 }
 

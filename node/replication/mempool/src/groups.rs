@@ -3,6 +3,9 @@
 //! Anybody can sign a transaction that claims a position in a group, and only the hash of all members shows
 //! that it is false. A request may list the hashes of all members, and then only those members are held. Otherwise
 //! `held` keeps all claimants of each position, and `search` looks for the true ones.
+//!
+//! A *group* is a list of transactions, its *members*, that a block commits together or not at all. Each member names
+//! the group's hash and size, and its own position.
 
 use std::sync::Arc;
 
@@ -92,6 +95,7 @@ pub enum GroupError {
 
 /// Checks that a group fits into one batch, which has at most a validator's quota of a block.
 pub fn check_group_size(members: &[Arc<Admitted>], validators: usize) -> Result<(), GroupError> {
+    // The quota is never less than the largest transaction, and never more than half a batch.
     let max_bytes =
         (BLOCK_BYTES_MAX / validators).clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX / 2);
     let bytes = total_bytes(members);

@@ -14,6 +14,10 @@
 //! | `prerequisites` | names the transactions that another one must follow |
 //! | `outgoing` | gives batches to the direct path, from protocol 3 on |
 //! | `appender` | appends batches to the ordered log, in protocols 1 and 2 |
+//!
+//! A transaction is *pending* from its submission until it leaves. A member of a group is *held* while other members
+//! are missing, and is not pending yet. To *certify* a transaction is to send it to a block although it will be
+//! refused, so that its sender gets a receipt of the refusal.
 
 use std::{hash::BuildHasher, sync::Arc, time::Duration};
 
@@ -136,8 +140,9 @@ pub type Lookup = Box<dyn Fn(&TransactionId) -> Option<Place> + Send + Sync>;
 /// The transactions that this process has admitted and no block has decided yet.
 pub struct Mempool {
     state: Mutex<MempoolState>,
-    /// Computes fingerprints. It must be fast, because each validator hashes every transaction twice. A collision only
-    /// causes another verification.
+    /// Computes *fingerprints*: hashes of a transaction's exact bytes, by which [`Mempool::find_admitted`] finds it.
+    /// The hasher must be fast, because each validator hashes every transaction twice. A collision only causes another
+    /// verification.
     hasher: foldhash::quality::RandomState,
     /// Notified when a transaction is queued.
     queued: Notify,
@@ -327,6 +332,7 @@ impl Mempool {
             // Called without the lock, because the store may read from disk.
             let outcome = match (self.lookup)(&duplicate.id) {
                 Some(place) => SubmitOutcome::Committed(place),
+                // The first copy was not found, so the submitters get the refusal as the block records it.
                 None => SubmitOutcome::Refused(duplicate.place, duplicate.refusal),
             };
             self.state.lock().resolve(&duplicate.id, &outcome);
@@ -432,6 +438,7 @@ impl Mempool {
 
     /// Removes transactions that have been pending for longer than `timeout`, until the mempool stops.
     async fn run_expiry(self: Arc<Self>, timeout: Duration) {
+        // A transaction expires late by up to one pause, so the pause is a small part of the timeout.
         let pause = (timeout / 8).clamp(Duration::from_millis(5), Duration::from_secs(1));
         let mut stopping = self.stopping.subscribe();
         while !*stopping.borrow() {

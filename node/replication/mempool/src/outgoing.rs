@@ -1,4 +1,7 @@
 //! Batches for the direct path, which takes them from the mempool while that has no log.
+//!
+//! The direct path orders transactions from protocol 3 on: a validator sends its batches to its peers itself. *Steps*
+//! measure the work of checking a transaction (see [`cairn_ledger::work`]).
 
 use std::sync::Arc;
 
@@ -72,7 +75,8 @@ impl Mempool {
         }
     }
 
-    /// Requests that were checked together are submitted one by one. The first would otherwise leave alone.
+    /// Lets other tasks run for as long as they submit transactions. Requests whose signatures were verified together
+    /// are submitted one by one, and the first would otherwise leave in a batch of its own.
     async fn yield_to_submitters(&self) {
         for _ in 0..YIELDS_MAX {
             let before = self.pending_count();

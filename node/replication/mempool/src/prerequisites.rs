@@ -1,4 +1,7 @@
 //! The transactions that must be committed before another one can be.
+//!
+//! A client may send a transaction while one that it depends on is still pending. The mempool then queues it behind
+//! that one, and does not take a refusal as final if the transaction has overtaken it.
 
 use cairn_ledger::{
     ids::{OutputReference, TransactionId},
@@ -21,6 +24,7 @@ impl Prerequisite {
     /// All prerequisites of a transaction. One may occur twice.
     pub fn required_by(transaction: &Parsed) -> impl Iterator<Item = Self> {
         let spent = transaction.inputs().iter().filter_map(|input| Some(input.spends?.transaction));
+        // A transaction that creates an asset has the asset's id, and does not depend on itself.
         let asset = Some(transaction.asset()).filter(|asset| *asset != transaction.id());
         let subject = match transaction.terms().and_then(|terms| terms.about) {
             Some(Subject::Asset(asset)) => Some(asset),

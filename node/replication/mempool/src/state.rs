@@ -90,6 +90,7 @@ pub(crate) struct MempoolState {
     decided_to: Position,
     last_serial: u64,
     recent_load: Option<RecentLoad>,
+    /// Whether the mempool has stopped. Every later submission gets [`SubmitOutcome::Unknown`] at once.
     is_closed: bool,
 }
 
@@ -266,6 +267,7 @@ impl MempoolState {
         self.last_serial += 1;
         let entry_id = EntryId { transaction: id, serial: self.last_serial };
         self.by_age.push_back(entry_id);
+        // The bytes of a group are counted once, for all its members.
         let bytes = if group.is_some() { 0 } else { transaction.bytes().len() };
         self.pending.insert(Entry {
             transaction,
@@ -290,6 +292,7 @@ impl MempoolState {
     /// Queues an entry in the turn of its client, and after its prerequisites from other clients.
     fn enqueue(&mut self, entry_id: EntryId) {
         let entry = self.pending.entry(&entry_id).expect("only a pending entry is queued");
+        // An entry that goes to the end of the queue is behind its prerequisites anyway, so they are not looked up.
         let after = if self.queue.ends_with(entry.client) {
             None
         } else {
@@ -344,6 +347,7 @@ impl MempoolState {
                 SubmitOutcome::Unknown => trace.given_up(),
             }
         }
+        // A member that was refused for lack of its group can still be committed with it, so its held copies stay.
         let is_final = match outcome {
             SubmitOutcome::Committed(_) => true,
             SubmitOutcome::Refused(_, refusal) => refusal.number != Rule::GroupIncomplete as u16,

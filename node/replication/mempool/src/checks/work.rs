@@ -1,4 +1,7 @@
 //! One check: parses the work of several sources, and verifies their signatures together.
+//!
+//! A [`Work`] is a list of transactions with one sender, such as a request or a peer's batch. A *text* is the bytes of
+//! one transaction. In this file, a *batch* is the signatures that are verified in one call.
 
 use std::sync::Arc;
 
@@ -24,7 +27,7 @@ pub struct Work {
     /// Whether their senders have sent invalid signatures before. One such signature makes its whole batch
     /// about three times as expensive, so this work is verified alone, after the rest.
     pub is_suspect: bool,
-    /// It is called once, when all texts have their verdicts.
+    /// Receives the verdicts. It is called once, when all texts have theirs.
     pub finish: Finish,
 }
 

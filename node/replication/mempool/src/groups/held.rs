@@ -1,7 +1,8 @@
 //! The members of incomplete groups. They reserve no output, and reach no block.
 //!
-//! Each client that sends a member has its own copy. So a stranger who sends a true member too can neither
-//! enlarge it with white space, nor have it dropped when the stranger's copies give way.
+//! Each client that sends a member has its own *copy* of it. A stranger may send a true member too, but enlarged with
+//! white space, or among so many others that the stranger's copies are evicted. Neither affects the copy of the honest
+//! client.
 
 use std::{
     cmp::Reverse,

@@ -2,6 +2,9 @@
 //!
 //! If there are too many combinations to try them all, the search leaves out the claims of some clients. Without
 //! the claims of a single stranger only the true members remain, however many false ones there are.
+//!
+//! A *claim* is a transaction that names a position in the group, as one client has sent it. A *combination* has one
+//! claimant for each position. The true combination is the one whose member hashes give the hash of the group.
 
 use std::{cmp::Reverse, collections::HashMap, sync::Arc};
 

@@ -84,6 +84,7 @@ impl MempoolState {
             if is_full {
                 break;
             }
+            // An entry adds nothing if an earlier member of its group has added the whole group.
             if !added.is_empty() {
                 for member in added {
                     steps.add(member.steps());
@@ -210,6 +211,7 @@ impl MempoolState {
         requeued.len() as u64
     }
 
+    /// Sets the entries that are still pending aside, until [`Self::requeue_deferred`] queues them again.
     pub(super) fn defer(&mut self, entry_ids: impl IntoIterator<Item = EntryId>) {
         for entry_id in entry_ids {
             if self.pending.has_entry(&entry_id) {

@@ -17,7 +17,8 @@ use crate::{
     waiters::{Waiter, send_outcome},
 };
 
-/// A [`Load`] counts for twice its latency, and at most this long.
+/// A measured [`Load`] is reported for twice its latency, and at most this long. After that the validator counts as
+/// idle.
 const LOAD_LIFETIME_MAX: Duration = Duration::from_secs(1);
 
 /// The work that a block leaves to the caller, who does it without the lock.
@@ -76,6 +77,7 @@ impl MempoolState {
         let pending_before = self.usage().transactions;
         let duplicate_number = Refusal::Duplicate(TransactionId::default()).number();
         for ((outcome, id), index) in block.outcomes.iter().zip(ids).zip(0..) {
+            // Bytes without a readable id cannot be a pending transaction.
             let Some(id) = id else { continue };
             let place = Place { height: block.header.height, index };
             let is_committed = *outcome == Outcome::Committed;

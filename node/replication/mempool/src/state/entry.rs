@@ -1,4 +1,7 @@
 //! One pending transaction.
+//!
+//! An [`Entry`] holds the transaction, the submitters that wait for its outcome, and its history in the queue. *Steps*
+//! measure the work of checking a transaction; batches and blocks limit them as they limit bytes.
 
 use std::sync::Arc;
 
@@ -51,6 +54,7 @@ pub(super) struct Entry {
     pub(super) fingerprint: u64,
     pub(super) group: Option<Group>,
     pub(super) waiters: Vec<Waiter>,
+    /// The submitters that get the outcome as the block records it: see [`Submission::certifier`].
     pub(super) certifiers: Vec<Waiter>,
     /// False if the transaction was submitted only to be certified. No rule has checked it then, so no other
     /// transaction may depend on it.

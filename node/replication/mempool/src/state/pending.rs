@@ -1,6 +1,9 @@
 //! The pending transactions, with their indexes and the usage of each client.
 //!
 //! Only this file changes the indexes and the counts. It asserts in constant time that they agree with the entries.
+//!
+//! An entry is *checked* if admission has applied the rules to it, which it has not to a transaction that is only to be
+//! certified. To *charge* a client is to count an entry, or a group, against its share of the limits.
 
 use std::{collections::HashMap, sync::Arc};
 
