@@ -47,7 +47,7 @@ pub(super) struct AddressBook {
 /// The addresses that change while the mesh runs.
 #[derive(Default)]
 struct LearnedAddresses {
-    /// From this member's file.
+    /// The addresses that this member's operator has listed in `addresses.toml`.
     listed: Addresses,
     /// The address that each validator has announced for itself, in this epoch or earlier.
     announced: Addresses,
@@ -115,7 +115,9 @@ impl AddressBook {
         if announcement.is_empty() { None } else { Some(announcement) }
     }
 
-    /// Returns the announcement if it has changed. `remembered` counts for peers that have announced nothing yet.
+    /// Stores the `listed` addresses, and builds this validator's announcement again. Returns the announcement if it
+    /// has changed. `remembered` has addresses that peers announced earlier; they count for peers that have announced
+    /// nothing since.
     pub(super) fn update(&self, listed: &Addresses, remembered: &Addresses) -> Option<Bytes> {
         let mut learned = self.learned.lock();
         learned.listed.clone_from(listed);
@@ -124,6 +126,7 @@ impl AddressBook {
         }
         let mut lines = String::new();
         for (peer, name) in (0..).zip(&self.names) {
+            // The own address comes from the operator's list. Of the others, only their own word is passed on.
             let addresses = if self.me == peer { listed } else { &learned.announced };
             if let Some(address) = addresses.get(name) {
                 lines += &format!("{name} {address}\n");

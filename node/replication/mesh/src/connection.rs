@@ -1,5 +1,8 @@
 //! One authenticated connection: passes received frames to the services, writes what its outbox holds,
 //! measures the round trip, and ends when no bytes come for some time.
+//!
+//! A *service* handles the frames of one [`Channel`]. A *packed* payload is a shorter form of its transactions (see
+//! [`packing`]), which only a peer gets that has said in a ping that it reads it.
 
 use std::{
     collections::HashMap,
@@ -132,7 +135,8 @@ pub(super) enum DisconnectReason {
     Closed,
 }
 
-/// A process that ends closes the stream without a TLS alert; the error for that is long.
+/// Describes an error for the log. A process that ends closes the stream without a TLS alert, and the long message of
+/// rustls for that usual case is replaced.
 fn describe_io_error(error: &io::Error) -> String {
     match error.kind() {
         io::ErrorKind::UnexpectedEof => "closed by the other side".to_owned(),
@@ -147,6 +151,7 @@ impl Connection {
         counters: Arc<LiveCounters>,
     ) -> Self {
         let outbox = Outbox::new();
+        // The first ping tells the peer that this side reads packed frames.
         outbox.push(Frame::ping()).expect("a new outbox has room");
         Self {
             peer: remote.hello.index,
@@ -241,6 +246,7 @@ impl Connection {
         }
         match timeout(within, answer).await {
             Ok(Ok(answer)) => answer,
+            // The connection has ended, or the time is up. The peer may have got the request in both cases.
             Ok(Err(_)) | Err(_) => Err(AskError::Silent(peer)),
         }
     }
@@ -259,7 +265,8 @@ impl Connection {
         }
     }
 
-    /// Measures on the channel of votes, whose frames are sent before blocks and batches.
+    /// Measures the round trip for as long as the connection lasts. It uses the channel of votes, whose frames do not
+    /// wait behind blocks and batches.
     async fn keep_measuring(&self) -> Infallible {
         loop {
             let round_trip = self.probe(Channel::Chain, IDLE_TIMEOUT).await;
@@ -270,6 +277,7 @@ impl Connection {
 
     /// Sends the notice that another process runs as the same validator.
     pub(super) fn send_notice(&self, notice: Notice) {
+        // A notice that finds no room is sent again at the other process's next attempt to connect.
         let _ = self.push(notice.to_frame());
     }
 
@@ -324,6 +332,7 @@ impl Connection {
             }
             writer.flush().await?;
         }
+        // The connection ends whether or not the peer takes the closing alert.
         let _ = timeout(SHUTDOWN_WITHIN, writer.shutdown()).await;
         Ok(())
     }
@@ -415,6 +424,7 @@ impl Connection {
                 () = connection.outbox.closed() => return,
             };
             match answer {
+                // An empty answer acknowledges the batch. It waits to share a write with the next frame.
                 Ok(payload) if is_small_batch && payload.is_empty() => {
                     let frame = Frame { channel, kind: Kind::Answer, id, payload };
                     connection.count_if_dropped(connection.outbox.push_deferred(frame));
@@ -444,6 +454,7 @@ impl Connection {
         let reason = reason.encode();
         // A slice would keep all of a long reason allocated, and the queue would not count it.
         let payload = Bytes::copy_from_slice(&reason[..reason.len().min(REASON_BYTES_MAX)]);
+        // If the queue is full, the drop is counted and the caller times out.
         let _ = self.push(Frame { channel, kind: Kind::Declined, id, payload });
     }
 }

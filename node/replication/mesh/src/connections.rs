@@ -4,6 +4,10 @@
 //! serves at once. The other one *offers* a connection, and uses it only when bytes arrive on it. An offer makes the
 //! first one dial at once, and is accepted if that gives no connection. So both sides end with the same connection,
 //! and one of them needs the other's address. Released programs accept no offer, but use one that is accepted.
+//!
+//! An *incarnation* is a random number that identifies one run of a validator's process. If two processes of one
+//! validator connect, [`Connections::arbitrate`] chooses one, and a *notice* tells the other (see
+//! [`crate::duplicate`]).
 
 mod dialer;
 mod handshake;
@@ -187,6 +191,7 @@ impl Connections {
         let mut current = self.current.lock();
         if current.get(&connection.peer).is_some_and(|listed| Arc::ptr_eq(listed, connection)) {
             current.remove(&connection.peer);
+            // Sending fails only if nobody has subscribed.
             let _ = self.events.send(PeerEvent::Disconnected(connection.peer));
         }
     }
@@ -199,6 +204,7 @@ impl Connections {
         stream: impl AsyncRead + AsyncWrite + Send + Unpin,
     ) {
         let peer = remote.hello.index;
+        // No validator dials a guest, so a guest gets no offers.
         let is_offer = self.is_dialer_for(peer) && !self.members.is_guest;
         match self.arbitrate(&remote).await {
             Arbitration::Lost(Some(notice)) => notice.send_and_close(stream).await,
@@ -223,7 +229,8 @@ impl Connections {
         self.dial_now[usize::from(offer.index)].notify_one();
     }
 
-    /// Replaces an earlier connection to the same peer: a peer connects again only after it has closed it.
+    /// Makes a connection the current one to its peer. An earlier one is closed, because a peer connects again only
+    /// after it has given that one up.
     fn insert(&self, connection: &Arc<Connection>) {
         let mut current = self.current.lock();
         if let Some(replaced) = current.insert(connection.peer, Arc::clone(connection)) {
@@ -303,7 +310,8 @@ impl Connections {
         }
     }
 
-    /// Decides between a process and another one of the same validator that is connected. `duplicate` has the reasons.
+    /// Decides between a process that has finished its handshake and another one of the same validator that is
+    /// connected. The introduction of [`crate::duplicate`] has the rules and their reasons.
     async fn arbitrate(&self, newer: &Remote) -> Arbitration {
         let peer = newer.hello.index;
         let Some(connected) = self.connection_to_other_process(newer.hello) else {
@@ -326,6 +334,7 @@ impl Connections {
         if is_same_key {
             connected.send_notice(Notice { kind: NoticeKind::Duplicate, address: newer.address });
         }
+        // A process that has proved no key may have the same one, and so counts as a duplicate.
         let kind = if is_same_key || newer.consensus_key.is_none() {
             NoticeKind::Duplicate
         } else {

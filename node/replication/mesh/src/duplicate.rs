@@ -121,6 +121,7 @@ impl Notice {
             // Closing a socket with unread bytes resets the connection, which may destroy the notice.
             tokio::io::copy(&mut stream, &mut tokio::io::sink()).await
         };
+        // If the notice is lost, the process tries again and gets another one.
         let _ = timeout(READ_WITHIN, send).await;
     }
 

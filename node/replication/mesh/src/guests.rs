@@ -1,4 +1,7 @@
 //! The members that may connect without being validators, and their indexes.
+//!
+//! Such a *guest* follows the chain, and dials the validators. Services address every peer by an index, so a guest gets
+//! one above those of the validators. It is valid only in this process.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,8 @@
 //! The first bytes after the TLS handshake, in each direction, before any frame:
 //! `tag | version u16 | chain id | index u16 | incarnation u64`, big-endian.
+//!
+//! The hello keeps out processes of another chain or version. Its *index* is the sender's position among the
+//! validators, and its *incarnation* tells one run of a process from the next.
 
 use cairn_ledger::{
     encoding::{Reader, Writer},
@@ -17,8 +20,8 @@ pub(super) const ANY_INDEX: Peer = Peer::MAX;
 /// The version that released programs speak.
 pub(super) const VERSION: u16 = 1;
 
-/// Has the messages of [`VERSION`]. It is for a chain whose genesis names a protocol that released programs overlook.
-/// They would vote by other rules, and refuse this version instead.
+/// A version with the same messages as [`VERSION`], whose only purpose is that released programs refuse it. It is for a
+/// chain whose genesis names a protocol that they overlook, so that they would vote by other rules.
 pub(super) const VERSION_WITHOUT_RELEASED: u16 = 2;
 
 /// Tag and version, which every version begins with.
@@ -100,7 +103,8 @@ pub(super) async fn exchange(
     if remote.chain != own.chain {
         return Err(HelloError::Chain { remote: remote.chain, local: own.chain });
     }
-    // A peer that catches up from the genesis names the index that it had there.
+    // The claimed index is compared only if both sides take the validators to be fixed. A peer that catches up from the
+    // genesis names the index that it had there, which may have changed since.
     let has_fixed_indexes = own.index != ANY_INDEX && remote.index != ANY_INDEX;
     if has_fixed_indexes && remote.index != proven {
         return Err(HelloError::Index { claimed: remote.index, proven });

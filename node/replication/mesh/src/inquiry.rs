@@ -54,13 +54,15 @@ pub(super) async fn ask(
     let mut stream = connector.connect(tls::any_name(), stream).await.ok()?;
     let (_, session) = stream.get_ref();
     if !tls::is_inquiry(session) {
-        // An earlier program would take a hello for a new connection.
+        // The other side is an earlier program without inquiries. It would take the hello for that of a new connection,
+        // so none is sent.
         return None;
     }
     let member_key = tls::proven_key(session)?;
     hello::exchange_without_index(&mut stream, hello).await.ok()?;
     let request = Frame::try_new(Channel::Blocks, Kind::Request, 0, request)?;
     request.write(&mut stream).await.ok()?;
+    // The answer needs no limit beyond that of every frame.
     let answer = frame::read(&mut stream, usize::MAX).await?;
     if answer.kind != Kind::Answer {
         return None;
@@ -83,5 +85,6 @@ pub(super) async fn answer(
         answer.write(&mut stream).await.ok()?;
         stream.shutdown().await.ok()
     };
+    // After any failure the connection closes, and the asking side tries another address.
     let _ = timeout(SERVED_WITHIN, serve).await;
 }

@@ -2,9 +2,8 @@
 //! Services registered for a channel interpret the bytes.
 //!
 //! Each pair of validators shares one connection, which either of them may open. A guest, which follows the chain
-//! without being a validator, dials all.
-//! Delivery is not guaranteed: a message is queued or dropped, a request is answered or not, and a caller
-//! that needs an answer retries.
+//! without being a validator, dials all. Delivery is not guaranteed: a message is queued or dropped, a request is
+//! answered or not, and a caller that needs an answer retries.
 //!
 //! The modules, in the order in which to read them:
 //!
@@ -202,7 +201,8 @@ pub struct MeshConfig<Key = SigningKey> {
     pub is_guest: bool,
     /// Whether the validators never change, so that an index means the same on all sides.
     pub has_fixed_indexes: bool,
-    /// Whether released programs take the chain's genesis for that of an earlier protocol. They then get no connection.
+    /// Whether to refuse the released versions of Cairn. They would take this chain's genesis for that of an earlier
+    /// protocol, and vote by other rules.
     pub excludes_released: bool,
     /// This member's key, or a [`SharedCredential`] with its delegate.
     pub member_key: Key,

@@ -2,6 +2,7 @@
 //!
 //! Batches, bodies and blocks all have each transaction behind its length as a `u32`. So the mesh finds
 //! transactions without knowing those layouts. A wrong guess does no harm, because any bytes can be packed.
+//! A *text* is a part of the payload that is taken for a transaction.
 //!
 //! ```text
 //! length of the payload u32 | other bytes | { length of a text u32 | packed text | other bytes } …
@@ -22,8 +23,9 @@ use super::{
     frame::{Frame, FrameError, Kind, PAYLOAD_BYTES_MAX},
 };
 
-/// The bit of a frame's id by which its sender says that it reads packed frames: in a ping between validators,
-/// and in each request of an observer. Earlier programs ignore the first, and return the second unread.
+/// The bit of a frame's id by which its sender says that it reads packed frames. A validator sets it in its pings,
+/// whose ids earlier programs ignore. An observer sets it in each request, whose id earlier programs only copy into the
+/// answer.
 pub(super) const READS_PACKED: u64 = 1 << 63;
 
 /// A payload is at most so many times as long as its packed form. This bounds the memory and the work that a
@@ -115,6 +117,7 @@ pub(super) async fn pack_async(plain: Bytes) -> Payload {
         pack(&plain)
     } else {
         let plain = plain.clone();
+        // If the task fails, the payload is sent plain, which every peer reads.
         tokio::task::spawn_blocking(move || pack(&plain)).await.ok().flatten()
     };
     Payload { plain, packed }

@@ -1,4 +1,8 @@
 //! The task that opens connections to one peer. It either dials or offers them.
+//!
+//! Of two validators, the one whose name comes first *dials*, and uses its connection at once. The other one *offers* a
+//! connection, which serves only if the first accepts it (see [`super`]). A *notice* is a peer's message that another
+//! process runs as this validator (see [`crate::duplicate`]).
 
 use std::{io, net::SocketAddr, sync::Arc, time::Duration};
 
@@ -83,6 +87,8 @@ impl Dialer {
                         addresses.advance();
                     }
                 }
+                // An offer of the peer has interrupted the attempt. The peer runs, so the next address is tried at
+                // once.
                 Ok(None) => {
                     addresses.advance();
                     continue;

@@ -1,4 +1,7 @@
 //! The steps after TLS that both sides of a connection take, and the errors of a whole handshake.
+//!
+//! TLS proves the member key. Both sides then exchange a [`Hello`], which names the chain and the process, and proofs
+//! of their consensus keys (see [`crate::key_proof`]).
 
 use std::{io, time::Duration};
 

@@ -1,4 +1,7 @@
 //! Accepts the connections of peers, of inquiries and of observers.
+//!
+//! All three use one port, and the TLS handshake negotiates which it is. A peer's connection lasts and carries all
+//! channels. An [`inquiry`] is a single request. An observer is a node that only reads (see [`crate::observers`]).
 
 use std::{collections::VecDeque, net::IpAddr, sync::Arc, time::Duration};
 
@@ -96,6 +99,7 @@ async fn shake_hands(
         answer_inquiry(connections, tasks, proven, stream);
         return Ok(None);
     }
+    // A former member may send inquiries, and gets no lasting connection.
     if proven.peer == FORMER_MEMBER {
         let subject = proven.member_key.to_string();
         connections.counters.report_unauthenticated(&subject, KeyError::Unexpected);

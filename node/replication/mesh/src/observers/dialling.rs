@@ -132,6 +132,7 @@ impl SourceConnection {
             }
             _ => return Err(DialError::Refused(ObserverRefusal::NotAdmitted)),
         }
+        // Incarnations tell the processes of a validator apart, so an observer needs none.
         let hello = Hello { version: VERSION, chain, index: ANY_INDEX, incarnation: 0 };
         hello::exchange_without_index(&mut stream, hello).await.map_err(io::Error::other)?;
         let (requests, queue) = mpsc::channel(REQUESTS_MAX);
@@ -176,7 +177,9 @@ async fn read_answers(
 ) -> io::Result<()> {
     let mut arrived = BytesMut::new();
     loop {
+        // An answer needs no limit beyond that of every frame.
         let frame = read_frame(&mut reader, &mut arrived, usize::MAX).await?;
+        // An answer has no caller if that has timed out.
         let Some(caller) = callers.lock().remove(&frame.id) else { continue };
         let answer = match frame.kind {
             Kind::Answer => Ok(frame.payload),

@@ -1,4 +1,7 @@
 //! The validator's end of an observer's connection.
+//!
+//! An observer is a node that follows the chain without being a peer; [`super`] describes the protocol. The listener
+//! hands each such connection to the [`ObserverService`], which refuses it or answers its requests.
 
 use std::{io, sync::Arc};
 
@@ -47,6 +50,7 @@ impl ObserverConnection {
             self.stream.write_u8(refusal as u8).await?;
             self.stream.shutdown().await
         };
+        // The connection closes whether or not the observer gets the reason.
         let _ = timeout(HANDSHAKE_WITHIN, refuse).await;
     }
 
