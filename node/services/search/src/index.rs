@@ -140,14 +140,17 @@ impl Index {
         }))
     }
 
+    /// Indexes erased transactions again, and returns whether that has ended in time: see [`crate::Search::purge`].
     pub(super) fn purge(&self, places: impl Iterator<Item = Place>, timeout: Duration) -> bool {
         self.state.purges.request_and_wait(&PlaceSet::new(places), timeout)
     }
 
+    /// The number of purges that had to index a transaction again.
     pub(super) fn effective_purges(&self) -> u64 {
         self.state.purges.effective.load(Ordering::SeqCst)
     }
 
+    /// Keeps the places of the transactions that the index does not have as erased.
     pub(super) fn filter_unerased(&self, mut places: Vec<Place>) -> Result<Vec<Place>, StoreError> {
         let snapshot = self.snapshot()?;
         let set = PlaceSet::new(places.iter().copied());

@@ -112,10 +112,11 @@ impl Transaction<'_> {
         })
     }
 
-    /// Whether these labels depend on the CREATE of its asset.
+    /// Whether the CREATE of its asset must be read to decide if this later transaction has the `wanted` labels.
     pub(super) fn needs_origin(&self, wanted: &[Label]) -> bool {
         wanted.iter().any(|label| match label {
-            // Only an asset with shares can be transferred without retiring.
+            // An asset without shares can only be retired. So any other later transaction is of an ordinary asset,
+            // which is the kind that is assumed without the CREATE.
             Label::Kind(_) => self.terms().retire.is_some(),
             label => matches!(label, Label::Class(_) | Label::Issuer(_)),
         })

@@ -238,7 +238,9 @@ impl Search {
         let height = self.store.tip().height;
         let places =
             naive::search_text(&*self.store, height, collection, words, most.saturating_add(1))?;
-        Ok(At { height, found: Matches::first(most, places, true) })
+        // All blocks were read, and one further match shows whether `most` cuts the list.
+        let is_complete = true;
+        Ok(At { height, found: Matches::first(most, places, is_complete) })
     }
 
     /// Finds a page of rows. Blocks the thread.
@@ -321,6 +323,7 @@ impl Search {
     pub fn filter_unerased(&self, places: Vec<Place>) -> Result<Vec<Place>, StoreError> {
         match &self.index {
             Some(index) => index.filter_unerased(places),
+            // Without an index, no file has words that would have to be purged.
             None => Ok(Vec::new()),
         }
     }

@@ -1,4 +1,7 @@
 //! The order of rows, and the page tokens for the ends of pages.
+//!
+//! A *row* is one result of a selection, such as an asset or an output. Its [`Position`] is its sort key and its place
+//! in the chain. A page token encodes the position of a page's last row, and the next page starts after it.
 
 use std::cmp::Ordering;
 

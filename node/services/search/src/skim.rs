@@ -18,6 +18,7 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
             return None;
         }
         previous = name;
+        // The inputs of a CREATE are kept, because their signers are the issuers of the asset.
         let length = if name == "outputs" || (name == "inputs" && is_transfer) {
             array_length(rest.as_bytes())?
         } else {

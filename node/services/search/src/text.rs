@@ -149,6 +149,7 @@ impl TextQuery {
         for (word, count) in counts {
             // The second occurrence counts half, the third a quarter, and so on.
             let frequency = 2.0 - 0.5_f64.powi(i32::try_from(count - 1).unwrap_or(i32::MAX));
+            // A word counts from half to fully, by its share of the words in the string.
             let density = 0.5 * f64::from(count) / f64::from(total) + 0.5;
             let factor =
                 if string.text.eq_ignore_ascii_case(word) { WHOLE_STRING_FACTOR } else { 1.0 };

@@ -1,4 +1,8 @@
 //! The searchable parts of a committed transaction.
+//!
+//! Its *terms* are the members of `metadata.$cairn`, which the ledger interprets. Its *origin* is the kind, class and
+//! issuers of its asset. Parts that nobody can usefully search, such as the salt and the content of sealed fields, are
+//! removed when it is parsed.
 
 use std::sync::Arc;
 

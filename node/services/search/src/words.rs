@@ -37,7 +37,7 @@ pub(super) enum Language {
 
 type StopWords = HashSet<&'static str>;
 
-/// The stop words of Snowball, which has no lists for Romanian and Turkish.
+/// Loads the stop words of a language on first use. They are Snowball's, which has no lists for Romanian and Turkish.
 macro_rules! stop_words {
     ($name:ident) => {{
         static WORDS: LazyLock<StopWords> = LazyLock::new(|| {

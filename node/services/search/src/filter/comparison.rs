@@ -1,4 +1,7 @@
 //! Compares one JSON value with the literal of a filter.
+//!
+//! The index holds numbers as doubles. Two kinds of literals need more precision, and have variants of their own:
+//! *long* whole numbers, and *decimals*, which are strings in a field that a class declares as decimal.
 
 use std::cmp::Ordering;
 
@@ -78,7 +81,7 @@ impl Comparison {
         Some(Self::Decimal { inequality, number, nearest })
     }
 
-    /// Whether it holds for any value at any depth, outside the terms.
+    /// Whether it holds for any value at any depth. The ledger's own terms, under the key `$cairn`, are left out.
     pub(super) fn holds_anywhere(&self, value: &Value<'_>) -> bool {
         match value {
             Value::Array(elements) => elements.iter().any(|element| self.holds_anywhere(element)),

@@ -1,4 +1,7 @@
 //! Parses filters in one pass, with one function for each line of the grammar.
+//!
+//! The grammar and its limits are in the introduction of [`super`]. An error names its position, and what is expected
+//! there.
 
 use cairn_base::text::is_blank;
 use cairn_ledger::json::{self, Strictness};

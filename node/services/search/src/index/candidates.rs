@@ -1,4 +1,8 @@
 //! Finds the documents that may match a selection. The caller reads their transactions to decide.
+//!
+//! The index has one document for each committed transaction, with hashes and rounded numbers, so it cannot decide
+//! every condition. A document that it can neither accept nor exclude is *doubtful*. A document is *irregular* at a
+//! path if the path's column does not describe its values there (see [`super::columns`]).
 
 use std::ops::RangeInclusive;
 
@@ -91,7 +95,7 @@ impl Index {
         self.run_search(|| {
             let selects_by_id = selection.labels.iter().any(|label| matches!(label, Label::Id(_)));
             let certain_query: Box<dyn Query> = if selects_by_id {
-                // The index has only a part of each id.
+                // No match is certain, because the index has only the first digits of each id.
                 Box::new(EmptyQuery)
             } else if let Some(filter) = &selection.filter {
                 self.query_builder(snapshot)
@@ -99,6 +103,7 @@ impl Index {
             } else {
                 Box::new(AllQuery)
             };
+            // The certain documents are only counted, so none is kept.
             let certain = self.find_with_clause(
                 snapshot,
                 selection,
@@ -178,6 +183,7 @@ impl Index {
             Rows::Records | Rows::Revisions => {
                 clauses.push((Occur::Must, fields.term_query(terms::REVISION)));
             }
+            // Any transaction may have such rows. Classes are narrowed down by their label, below.
             Rows::Outputs | Rows::Classes | Rows::Transactions => {}
         }
         if follows_records {

@@ -2,6 +2,9 @@
 //!
 //! Each segment keeps its first documents in a heap. It compares them by their [`Rank`], which consists of integers, so
 //! a string is read only for the documents that remain at the end.
+//!
+//! A *segment* is one of the parts of a tantivy index. tantivy runs a [`SegmentFirstCollector`] over the matches in
+//! each, and [`FirstCollector`] merges their results, which tantivy calls *fruits*.
 
 use std::{
     collections::BinaryHeap,
@@ -135,6 +138,7 @@ impl FirstCollector {
             SortKey::Text(text) => {
                 let key = match texts {
                     Some(texts) => rank_text(texts, text)?,
+                    // The segment has no strings with which this key could be compared.
                     None => 0,
                 };
                 Rank { key_type: self.text_type(), key: self.direct_key(key), place }
@@ -277,6 +281,7 @@ impl SegmentFirstCollector {
 
     /// Whether the heap is full, and a document with this key comes after all of it, whatever its place.
     fn is_after_heap(&self, number: Option<f64>, ordinal: Option<u64>) -> bool {
+        // Only the keys are compared, so any place will do.
         let rank = self.rank_document(number, ordinal, 0);
         self.heap.len() >= self.settings.most
             && self
@@ -329,6 +334,7 @@ impl SegmentFirstCollector {
         } else {
             let mut text = String::new();
             if let Some(texts) = &self.texts {
+                // This is the inverse of `rank_ordinal`.
                 let ordinal = settings.direct_key(rank.key) / 2;
                 texts.ord_to_str(ordinal, &mut text)?;
             }
@@ -365,7 +371,8 @@ fn read_column<T: PartialOrd + Copy + Debug + Send + Sync + 'static>(
     column.first_vals(documents, values);
 }
 
-/// Maps doubles to integers of the same order.
+/// Maps doubles to integers of the same order. Setting the sign bit puts positive numbers above negative ones, and
+/// inverting all bits of a negative number puts the greater magnitude first.
 fn rank_number(number: f64) -> u64 {
     let bits = number.to_bits();
     if bits >> 63 == 0 { bits ^ (1 << 63) } else { !bits }

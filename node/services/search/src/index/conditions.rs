@@ -145,6 +145,7 @@ impl QueryBuilder<'_> {
             }
             Condition::HasNumber { nearest, .. } => match certainty {
                 Certainty::Possible => Ok(self.number_query(*nearest)),
+                // The index has only the nearest double, and also finds numbers within the ledger's terms.
                 Certainty::Certain => Ok(Box::new(EmptyQuery)),
             },
         }
@@ -153,7 +154,7 @@ impl QueryBuilder<'_> {
     /// Adds the clauses for the documents with a label.
     pub(super) fn add_label_clauses(&self, label: &Label, clauses: &mut Clauses) {
         match label {
-            // The usual kind has no term.
+            // An ordinary asset has no term for its kind, so it is found by excluding the other kinds.
             Label::Kind(AssetKind::Asset) => {
                 for kind in AssetKind::WITHOUT_SHARES {
                     if let Some(term) = label_term(&Label::Kind(kind)) {
@@ -380,7 +381,8 @@ impl QueryBuilder<'_> {
             }
         };
         let mut doubtful: Vec<Box<dyn Query>> = Vec::new();
-        // Every number has a term, and only decimal strings need their column for `=`.
+        // The irregular documents must be read whenever the column is used: for an inequality, and for `=` with a
+        // decimal string. `=` with a number uses the number's term, which irregular documents have too.
         if inequality.is_some() || path.is_decimal {
             doubtful.extend(self.irregular_query(path)?);
         }

@@ -46,8 +46,12 @@ const LOG_TARGET: &str = "cairn_node::search::index::feed";
 /// disk.
 const FREE_BYTES_MIN: u64 = 256 * 1024 * 1024;
 
-/// The greatest nice value of merges. An erasure waits for them; other merges only follow the indexing.
+/// The greatest nice value of the threads that merge segments. It is lower than that of indexing, because an erasure
+/// waits for merges.
 const MERGE_NICE: i32 = 3;
+
+/// The pause after repeated failures grows up to this multiple of the first one.
+const RETRY_PAUSE_FACTOR_MAX: u32 = 64;
 
 /// Why indexing failed.
 #[derive(Debug, thiserror::Error)]
@@ -65,7 +69,7 @@ enum FeedError {
 }
 
 impl FeedError {
-    /// Whether it ends without a new index: the store gets the block, or disk space is freed.
+    /// Whether the error passes by itself, when the store gets the block or disk space is freed.
     fn is_transient(&self) -> bool {
         match self {
             Self::LowDiskSpace => true,
@@ -163,7 +167,7 @@ impl Feed {
 
     /// Opens or creates the index, and adds blocks until another command arrives.
     fn open_and_follow(&mut self) -> Result<(), FeedError> {
-        // Opening the index is the requested check.
+        // Opening the index compares its files with their checksums, which is all that `Command::Check` asks for.
         self.state.replace_command(Command::Check, Command::Follow);
         let Some(mut open) = self.open_or_create()? else { return Ok(()) };
         self.committed = open.watermark.height;
@@ -214,8 +218,8 @@ impl Feed {
             self.state.findings.add(IndexProblem::Unusable, &path, &why);
             self.logged_errors.insert(why);
         }
-        // At the start, a new or restored ledger has no list of files, and another layout concerns
-        // the directory. Neither is damage.
+        // The metric counts only damage. At the start, a missing list of files means a new or restored ledger, and a
+        // defect of the whole directory means another layout or chain. Neither is counted.
         let was_in_use = self.committed > Height(0);
         let concerns_segment = path != self.state.directory && !path.ends_with(META_FILE);
         if was_in_use || concerns_segment {
@@ -241,7 +245,10 @@ impl Feed {
         if fails_again && !error.is_disk_full() && has_free_space(&self.state.directory) {
             self.rebuild_because = Some(error.to_string());
         }
-        let backoff = Backoff::new(self.options.retry_pause, 64 * self.options.retry_pause);
+        let backoff = Backoff::new(
+            self.options.retry_pause,
+            RETRY_PAUSE_FACTOR_MAX * self.options.retry_pause,
+        );
         let pause = backoff.after_failures(self.failures);
         let mut commands = self.state.command.subscribe();
         self.runtime.block_on(async {

@@ -54,6 +54,7 @@ pub(super) fn clear_directory(directory: &Path) -> io::Result<()> {
     }
     fs::create_dir_all(directory)?;
     let mode = fs::metadata(directory)?.permissions().mode();
+    // The owner must be able to list, create and remove files, or the index could never be rebuilt.
     if mode & 0o700 != 0o700 {
         fs::set_permissions(directory, Permissions::from_mode(mode | 0o700))?;
     }
@@ -139,6 +140,7 @@ struct Content {
 
 fn read_footer(file: &File) -> io::Result<Content> {
     let truncated = || io::Error::new(io::ErrorKind::UnexpectedEof, "its end is missing");
+    // The last eight bytes are the length of the footer and the magic number.
     let footer_end = file.metadata()?.len().checked_sub(8).ok_or_else(truncated)?;
     let mut trailer = [[0_u8; 4]; 2];
     file.read_exact_at(trailer.as_flattened_mut(), footer_end)?;
@@ -153,12 +155,12 @@ fn read_footer(file: &File) -> io::Result<Content> {
     Ok(Content { length: footer_start, checksum: footer.crc })
 }
 
-/// Earlier versions wrote `closed` and `damaged`.
+/// Whether a file belongs to an index. Only earlier versions wrote the files `closed` and `damaged`.
 fn is_index_file(name: &str) -> bool {
     is_segment_file(name) || [META_FILE, ".managed.json", "closed", "damaged"].contains(&name)
 }
 
-/// The name of a segment is a UUID without hyphens.
+/// Whether a file belongs to a segment. Its name then begins with the segment's UUID, without hyphens.
 fn is_segment_file(name: &str) -> bool {
     let stem = name.split('.').next().unwrap_or_default();
     stem.len() == 32 && stem.bytes().all(|byte| byte.is_ascii_hexdigit())

@@ -1,4 +1,7 @@
 //! Opens an index: checks its chain, its position and the checksums of its files.
+//!
+//! The position is the [`Watermark`], which each commit of the index stores. An index that fails a check is *unusable*:
+//! it holds only copies, so the caller rebuilds it from the blocks.
 
 use std::{
     fmt::Display,
@@ -121,6 +124,7 @@ impl UncheckedIndex {
         let watermark = match &metas.payload {
             Some(payload) => Watermark::decode(payload)
                 .ok_or_else(|| unusable(directory, "its mark is damaged"))?,
+            // An index that was created and never committed has no watermark.
             None => Watermark::empty(chain),
         };
         if !watermark.is_compatible(chain) {
@@ -150,6 +154,7 @@ fn has_last_block(
     watermark: &Watermark,
 ) -> Result<bool, StoreError> {
     if watermark.height == Height(0) {
+        // Before the first block, the id of the chain stands for that of the last block.
         return Ok(watermark.block == BlockId(chain.0));
     }
     match store.header(watermark.height) {

@@ -1,5 +1,8 @@
 //! Gathers the terms and the column values of a document. Most documents have the paths of earlier ones, so
 //! the hashes of paths are cached.
+//!
+//! A *path* names a field, such as `asset.owner.name`. A *term* is a hash by which the index finds a document (see
+//! [`super::terms`]). A *column* has the values of one path, for ranges and sorting (see [`super::columns`]).
 
 use std::collections::HashMap;
 
@@ -44,7 +47,7 @@ struct PathNode {
     exists_term: TermHash,
     irregular_term: TermHash,
     decimal_term: TermHash,
-    /// False within the term `idempotency`, whose random values nobody sorts by.
+    /// False at and below `metadata.$cairn.idempotency`, whose random values nobody sorts by.
     may_have_column: bool,
     children: HashMap<Box<str>, NodeId>,
     kinds: ValueKinds,

@@ -2,6 +2,9 @@
 //!
 //! A segment never changes, and a revision is replaced once. So the revisions of a segment are read when a search first
 //! meets it, and each is marked with the place of its successor. That takes about 45 bytes of memory for a revision.
+//!
+//! A record is an asset whose data changes by revisions. Each revision keeps its document, so that a search at an old
+//! height finds it. A *segment* is one of the parts of a tantivy index; [`super::places`] explains packed places.
 
 use std::{
     collections::HashMap,
@@ -22,9 +25,12 @@ use tantivy::{
 use super::{
     conditions::QueryBuilder,
     places::{pack_block_end, place_column},
-    schema::{REPLACED_PLACE, SHORT_ID_FIELD},
+    schema::{REPLACED_PLACE_BIT, SHORT_ID_FIELD},
     terms,
 };
+
+/// The successor of a revision that is not known to be replaced. It lies after every place.
+const NO_SUCCESSOR: u64 = u64::MAX;
 
 /// The revisions in the segments of the last search.
 #[derive(Default)]
@@ -39,7 +45,7 @@ type Segments = HashMap<SegmentId, Arc<SegmentRevisions>>;
 struct SegmentRevisions {
     /// Their documents, in ascending order.
     documents: Vec<DocId>,
-    /// For each of those documents, the place of its successor; `u64::MAX` while none is known.
+    /// For each of those documents, the place of its successor; [`NO_SUCCESSOR`] while none is known.
     successors: Vec<AtomicU64>,
     /// Their places, in ascending order.
     by_place: Vec<RevisionPlace>,
@@ -98,12 +104,14 @@ impl SegmentRevisions {
         let places = place_column(reader)?;
         let short_ids = reader.fast_fields().u64(SHORT_ID_FIELD)?;
         for (index, document) in revisions.documents.iter().enumerate() {
-            revisions.successors.push(AtomicU64::new(u64::MAX));
+            revisions.successors.push(AtomicU64::new(NO_SUCCESSOR));
             let Some(place) = places.first(*document) else { continue };
             revisions.by_place.push(RevisionPlace { place, index });
             for value in short_ids.values_for_doc(*document) {
-                // A smaller value is the short id itself.
-                if let Some(replaced) = value.checked_sub(REPLACED_PLACE) {
+                // Besides its short id, a later revision has a second value in this column: the place of the revision
+                // that it replaces, marked with a bit.
+                if value & REPLACED_PLACE_BIT != 0 {
+                    let replaced = value & !REPLACED_PLACE_BIT;
                     revisions.replacements.push(Replacement { replaced, successor: place });
                 }
             }

@@ -2,7 +2,8 @@
 //!
 //! * `place`: its position in the chain.
 //! * `short_id`: the first four bytes of its id. A column costs less to write than a unique term. A later revision
-//!   of a record has a second value there: the place of the revision that it replaces, with the bit [`REPLACED_PLACE`].
+//!   of a record has a second value there: the place of the revision that it replaces, marked with
+//!   [`REPLACED_PLACE_BIT`].
 //! * `terms`: hashes of its labels, of each path, and of each path with its value. A transfer also has
 //!   the terms of its asset, so that conditions on outputs need no join.
 //! * `columns`: numbers and strings at the paths that have a column, for ranges and sorting. Strings that are
@@ -34,8 +35,9 @@ pub(super) const PLACE_FIELD: &str = "place";
 pub(super) const SHORT_ID_FIELD: &str = "short_id";
 const COLUMNS_FIELD: &str = "columns";
 
-/// Marks a packed place among the short ids, which have 32 bits.
-pub(super) const REPLACED_PLACE: u64 = 1 << 63;
+/// The column of short ids has two kinds of values. This bit is set in the packed place of a replaced revision, and
+/// never in a short id, which has 32 bits.
+pub(super) const REPLACED_PLACE_BIT: u64 = 1 << 63;
 
 /// The fields of a document.
 #[derive(Clone, Debug)]
@@ -138,8 +140,10 @@ impl Fields {
             }
         }
         if let Some(replaced) = inherited.replaced {
-            document
-                .push(self.short_id, FieldValue::Integer(REPLACED_PLACE | pack_place(replaced)));
+            document.push(
+                self.short_id,
+                FieldValue::Integer(REPLACED_PLACE_BIT | pack_place(replaced)),
+            );
         }
         document
     }

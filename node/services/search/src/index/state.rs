@@ -1,4 +1,7 @@
 //! The state that the indexing thread shares with the searches.
+//!
+//! The thread publishes a [`Snapshot`] after each commit, and searches read only that. In the other direction, the
+//! thread gets a [`Command`], requests for purges, and the number of callers that wait for new blocks.
 
 use std::{
     path::{Path, PathBuf},

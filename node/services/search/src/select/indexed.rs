@@ -1,4 +1,7 @@
 //! The rows that the search index proposes, and those of the newest blocks, which it lacks.
+//!
+//! The index returns documents in the order of the page. It cannot order the *irregular* ones, whose sort key is not in
+//! a column, so all of those are read. The caller sorts the rows of all three sources together.
 
 use cairn_ledger::block::Place;
 use cairn_store::StoreError;

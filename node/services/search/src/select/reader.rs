@@ -1,4 +1,7 @@
 //! Reads a transaction that may match a selection, checks it, and returns its rows.
+//!
+//! A *row* is one result of a [`Selection`]. A transaction has one row, or one for each of its outputs or classes. The
+//! indexes only propose candidates, and this file decides. The sibling modules add the methods that find candidates.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -81,6 +84,7 @@ impl<'s> RowReader<'s> {
     /// Announces the transactions that [`Self::read_rows`] reads next, and the transactions that created their assets.
     /// They are read in the order of the page, which is the worst order for a backup.
     pub(super) fn prefetch(&self, places: impl Iterator<Item = Place>) {
+        // A store that has dropped no block reads nothing from a backup.
         if self.store.dropped_to() == Height(0) {
             return;
         }
@@ -168,6 +172,7 @@ impl<'s> RowReader<'s> {
             return Ok(Vec::new());
         }
         self.explanation.examined += 1;
+        // A committed transaction always parses and has an asset. Anything else has no rows.
         let Some(bytes) = self.store.transaction(place)? else { return Ok(Vec::new()) };
         let Some(transaction) = Transaction::parse(&bytes) else { return Ok(Vec::new()) };
         let Some(asset) = transaction.asset() else { return Ok(Vec::new()) };

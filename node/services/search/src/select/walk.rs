@@ -1,5 +1,9 @@
 //! The outputs of an owner or an asset in the order of the chain, read part by part until a page is
 //! full. The work for a page does not grow with the number of outputs.
+//!
+//! The store keeps three kinds of lists: unspent outputs, all outputs of an owner, and all transactions of an asset. A
+//! *part* is the stretch of a list that one read returns. If few entries match, a page ends early, and its token names
+//! the position that was reached.
 
 use std::cmp::Reverse;
 
@@ -25,7 +29,8 @@ use crate::{
 const PART_SIZE: usize = if cfg!(test) { 3 } else { 512 };
 /// How many outputs or transactions are listed for one page, which then ends early.
 const LISTED_MAX: usize = if cfg!(test) { 400 } else { 100_000 };
-/// If an owner and an asset are selected, the asset's list is walked if only that has fewer entries than this.
+/// A list with fewer entries is short. If both an owner and an asset are selected, the owner's list is walked, unless
+/// it is long and the asset's list is short.
 const SHORT_LIST: usize = if cfg!(test) { 4 } else { 1000 };
 
 impl RowReader<'_> {

@@ -57,6 +57,7 @@ impl AssetCache {
 
     /// Announces the reads for the transfers of a block, so that a backup's file is downloaded once for all of them.
     pub(super) fn prefetch(&self, height: Height, store: &dyn StoreReader) {
+        // A store that has dropped no block reads nothing from a backup.
         if store.dropped_to() == Height(0) {
             return;
         }

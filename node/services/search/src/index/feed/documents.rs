@@ -1,4 +1,8 @@
 //! Reads committed transactions, and the earlier ones that their documents need.
+//!
+//! The document of a transfer also has the data and the origin of its asset, so that a search for outputs needs no
+//! join. They come from the asset's CREATE, or from the last revision if the asset is a record. The *watermark* names
+//! the last block that was added.
 
 use std::sync::Arc;
 

@@ -1,4 +1,8 @@
 //! The loop that adds new blocks to the open index, and decides when to commit them. A commit makes them searchable.
+//!
+//! Here a *commit* is that of the index, not that of a block. It is expensive, so it is delayed: briefly while a caller
+//! waits for new blocks, and longer otherwise. The *watermark* names the last block that was added, and a *purge*
+//! removes the words of erased transactions (see [`super::purge`]).
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 

@@ -2,7 +2,7 @@
 //!
 //! One commit replaces the stale documents. tantivy only marks them as deleted, so their segments are then merged
 //! into new ones, and the old files removed. Each step follows from the index and the store alone, so after a crash
-//! the same request continues.
+//! the same request continues. A document is *stale* if it and the store disagree on whether its transaction is erased.
 
 use std::{
     collections::BTreeSet,
