@@ -1,5 +1,8 @@
 //! Reads at a height that the caller chooses, at or below the last stored block. They read only
 //! blocks up to that height, which never change.
+//!
+//! That height is called `as_of`. A *dropped* block is no longer in the node's own store, but may be read from a
+//! backup. A *pruned* block cannot be read at all.
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -36,6 +39,7 @@ impl Query {
     /// # Errors
     /// When the store cannot be read or has no such block.
     pub fn time_of(&self, height: Height) -> Result<u64, StoreError> {
+        // The cached time does not count once its block is pruned, so that the answer does not depend on earlier reads.
         let last = *self.last_time.lock();
         if let Some(last) = last
             && last.height == height

@@ -1,4 +1,7 @@
 //! The classes that a committed transaction puts in force: its own, or those that it carries to a shard.
+//!
+//! A transaction either *declares* a version of a class, or is a *delivery*, whose notices bring the classes of another
+//! ledger.
 
 use cairn_ledger::{
     class::Class,

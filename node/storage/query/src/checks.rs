@@ -1,4 +1,7 @@
 //! Checks transactions against the stored state, as a next block would. Signatures are not checked.
+//!
+//! Admission uses these checks to refuse a transaction before it takes space in a block. *Steps* measure the work of a
+//! check, and batches and blocks limit them (see [`cairn_ledger::work`]).
 
 use std::{ops::Deref, sync::Arc};
 
@@ -92,7 +95,8 @@ impl Query {
                     transaction.note_steps(StepCount::of(BATCH_STEPS_MAX));
                     continue;
                 }
-                // The block decides whether it is valid.
+                // Only the steps are wanted, so the verdict is dropped. The block decides whether the transaction is
+                // valid.
                 drop(checks.within_steps(|rules| rules.check_member(view, transaction)));
                 transaction.note_steps(checks.steps());
                 sum.add(checks.steps());
@@ -130,7 +134,8 @@ fn reads_for<'a>(
     electorate: &Electorate,
 ) -> Reads {
     let mut reads = Reads::default();
-    // Every CREATE needs the policy. On a chain without one, this saves a second read.
+    // Every CREATE needs the policy, whose search begins at number 1. On a chain without a policy, reading that key now
+    // saves a second read.
     if electorate.rules().has_terms() {
         reads.outputs.push(registry::policy_key(1));
     }

@@ -1,4 +1,6 @@
 //! Digests, and the proofs that a block or an earlier digest lies under one.
+//!
+//! A *digest* is a certified root of the Merkle tree over all blocks up to a height. It exists from protocol 4 on.
 
 use std::ops::Range;
 
@@ -22,6 +24,8 @@ impl Query {
         if state.blocks().is_none() {
             return Ok(At { height, found: None });
         }
+        // The history is replaced a moment after a block that changes the federation is stored. Until then it lacks
+        // that change.
         let federation = block.header.federation.as_ref();
         let is_history_behind =
             federation.is_some_and(|link| link.changed > history.tip().changed());

@@ -1,4 +1,7 @@
 //! Reads of transactions that an erasure covers.
+//!
+//! An *erasure* is a transaction that orders the free-form data of earlier ones removed. Each of those then carries a
+//! [`Mark`], which names the erasure and its time. [`crate::visible`] hides the data until the files have lost it.
 
 use std::{
     collections::HashMap,

@@ -41,7 +41,8 @@ impl Query {
     ) -> Result<At<Vec<OutputReference>>, StoreError> {
         self.read_at_tip(|| {
             let outputs = self.store.outputs_of(owner, spent, self.list_max + 1)?;
-            // A list that is cut must stay too long. A locked output counts as spent, and needs a link.
+            // Locked outputs are removed only if there can be any: they count as spent, and only a ledger with a link
+            // has them. Nothing is removed from a list that is cut, because its length shows the caller that it is.
             let is_cut = outputs.len() > self.list_max;
             if is_cut || matches!(spent, Spent::No) || !self.is_linked()? {
                 return Ok(outputs);
@@ -99,7 +100,8 @@ impl Query {
         Ok(self.find_body(&places, is_wanted)?.into_iter().collect())
     }
 
-    /// False if the asset's first transaction cannot be read, so that no change of an owner is missed.
+    /// Whether an asset is an election. It is false if the asset's first transaction cannot be read: its VOTEs then
+    /// count as TRANSFERs, so that no change of an owner is missed.
     fn is_election(&self, asset: &TransactionId) -> bool {
         let Ok(At { found: Some(first), .. }) = self.transaction(asset) else { return false };
         matches!(

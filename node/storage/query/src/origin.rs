@@ -1,4 +1,8 @@
 //! Reads the terms and the issuers of committed transactions, without the hashes and checks of the rules.
+//!
+//! The *terms* of a transaction are the members of `metadata.$cairn`. The *origin* of an asset is its kind, class and
+//! issuers. A *voucher* stands for an asset of another ledger, its *home*, and begins with an arrival instead of a
+//! CREATE.
 
 use cairn_api_types::{AssetClass, AssetHome, AssetKind, AssetOrigin};
 use cairn_ledger::{
@@ -16,7 +20,7 @@ use crate::{Query, StoreError, unreadable};
 
 /// The terms in the metadata of a transaction. It has none if they are malformed, as a refused one's may be.
 pub fn terms_in(metadata: Option<&Value<'_>>) -> Terms {
-    // Most payments have only these two terms, which `Terms` lacks.
+    // `Terms` has no field for these two. Most payments have no others, and so skip the slow parser.
     parse_terms(metadata, |name| name != "idempotency" && name != "salt")
 }
 

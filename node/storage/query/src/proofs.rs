@@ -46,6 +46,7 @@ impl Query {
         if cached.is_some() && height > self.pruned_to() {
             return Ok(cached);
         }
+        // If stored blocks change during the read, as by an erasure, the proof may be outdated and is not cached.
         let generation = self.generation.load(SeqCst);
         let Some(block) = self.whole_block(height)? else { return Ok(None) };
         let proof = Arc::new(BlockProof::of(&block));

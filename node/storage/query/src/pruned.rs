@@ -1,4 +1,7 @@
 //! Reads that a node answers although it has pruned the blocks.
+//!
+//! Pruning removes old blocks, and keeps the state. The state has a row for each unspent output, with its asset,
+//! amount, owners and the fingerprint of its condition. The answers here are built from such rows.
 
 use std::{collections::HashSet, sync::Arc};
 
@@ -42,6 +45,7 @@ impl Query {
     /// The escrow that an unspent output is in.
     pub fn escrow_of(&self, output: &UnspentOutput) -> Result<Option<OutputEscrow>, StoreError> {
         let owners = &output.row.owners;
+        // An output in escrow is owned by its sender and its receiver, so others need no read of the registry.
         if owners.len() < 2 {
             return Ok(None);
         }
@@ -66,6 +70,7 @@ impl Query {
             public_keys: row.owners.iter().map(ToString::to_string).collect(),
             condition: to_raw_value(&condition).expect("a value is JSON"),
             metadata: None,
+            // The time is in the pruned block, so it is unknown.
             created: DecisionTime { height: place.height, index: place.index, time_ms: 0 },
             spent_by: None,
             retired: false,

@@ -1,4 +1,8 @@
 //! Receipts, and the trust file that verifies them.
+//!
+//! A *receipt* proves offline that a block has committed or refused a transaction. A *trust file* names the validators
+//! that the verifier begins with: those of the genesis, or those after a later block, its *checkpoint*. A receipt
+//! includes the changes of the validators since then.
 
 use std::sync::Arc;
 
@@ -14,6 +18,7 @@ use super::{At, Query, StoreError, missing_at};
 impl Query {
     /// The receipt of a decided transaction, as the text of its file.
     pub fn receipt(&self, id: &TransactionId) -> Result<At<Option<String>>, StoreError> {
+        // A trust file without a checkpoint begins at the genesis.
         self.receipt_from(Height(0), id)
     }
 
@@ -31,7 +36,8 @@ impl Query {
         })
     }
 
-    /// The receipt of a place in a block. An id leads to one place only, and a duplicate has another.
+    /// The receipt of a place in a block. It also reaches a refused duplicate, whose id leads to the place of the first
+    /// copy.
     pub fn receipt_at(
         &self,
         checkpoint: Height,

@@ -1,4 +1,8 @@
 //! Reads the series of registers at a height: revisions, claims, freezes and handovers. They need the state alone.
+//!
+//! A *register* is a class with further rules, such as records that can be revised, or assets that can be frozen. A
+//! [`Series`] is a numbered list of entries in the registry, one for each such event. A *claim* is the entry with which
+//! a record takes a unique value. Entries are only added, so the state at an old height is a prefix of each series.
 
 use cairn_api_types::registers::{Freezes, Standing};
 use cairn_ledger::{

@@ -1,4 +1,8 @@
 //! Reads of the registry. They need the state alone, so a validator that has just joined answers them.
+//!
+//! The *registry* is the part of the state with classes, policies, votes and unique values. Its keys have the form of
+//! outputs, and the transaction that takes a key is stored as the spender of that output. So [`Query::spenders`] reads
+//! entries at any height.
 
 use cairn_api_types::{
     ClassVersion, MotionVotes, PolicyInForce, PolicyVoter, PolicyVotes, VoteCount,
@@ -120,6 +124,7 @@ impl Query {
         values: &[String],
         as_of: Height,
     ) -> Result<Vec<Option<TransactionId>>, StoreError> {
+        // The rules of the first version decide how values are compared, and whether the assets are records.
         let rules = self.rules_of_class(class, 1)?;
         let field = UniqueField::new(field, rules.compare);
         let keys = values.iter().map(|value| unique_key(class, &field, value));

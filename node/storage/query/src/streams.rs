@@ -322,7 +322,7 @@ impl EventStream {
                 () = sleep_until(quiet_until) => break,
             }
             let block = match self.streams.events_at(height, self.filter.needed_details()).await {
-                // It is fetched from a peer: the reader waits, and misses nothing.
+                // The block is being fetched from a peer. The reader waits for it, and misses nothing.
                 Err(error) if self.streams.query.is_being_fetched(&error) => {
                     if Instant::now() >= quiet_until {
                         break;

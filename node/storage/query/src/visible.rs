@@ -1,6 +1,7 @@
 //! A store's blocks and transactions without the data that an erasure covers.
 //!
-//! The files lose that data only some time after the commit, and someone may put an older file back.
+//! The files lose that data only some time after the erasure is committed, and someone may put an older file back. So
+//! [`VisibleStore`] wraps the store, and applies the known erasures to everything that it returns.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -17,7 +18,8 @@ use cairn_store::{
 };
 use tokio::sync::watch;
 
-/// The erasures that a node knows. The eraser is in a later layer.
+/// The erasures that a node knows. This is a trait because the eraser, which implements it, is in a crate above this
+/// one.
 pub trait KnownErasures: Send + Sync {
     /// Whether an erasure may cover the transaction at a place. It reads no block.
     fn may_cover(&self, place: Place) -> Result<bool, StoreError>;
@@ -58,7 +60,7 @@ impl VisibleStore {
     }
 }
 
-// A default would replace the store's own method.
+// Every method must be implemented here: the default of a forgotten one would run in place of the store's own method.
 #[deny(clippy::missing_trait_methods)]
 impl StoreReader for VisibleStore {
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {

@@ -1,4 +1,7 @@
 //! Reads the properties of a transaction that filters use and that its event shows.
+//!
+//! Streams also show refused transactions, which may be malformed. So the bytes are read as plain JSON, and a property
+//! that cannot be read is absent. The *origin* of an asset is its kind, class and issuers; only that needs the store.
 
 use std::collections::HashMap;
 
@@ -34,8 +37,8 @@ pub struct TransactionFields {
     pub origin: Option<Box<AssetOrigin>>,
     /// Only a committed transaction changes a register.
     change: Option<Box<RegisterChange>>,
-    /// The class within which it freezes, or the class of the asset that it hands over. The latter is set only together
-    /// with `origin`.
+    /// The class within which the transaction freezes something, or the class of the asset that it hands over. The
+    /// class of a handover is set only together with `origin`, because it must be read from the store.
     pub class_about: Option<String>,
 }
 
