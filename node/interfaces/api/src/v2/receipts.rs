@@ -9,7 +9,7 @@ use std::sync::Arc;
 use axum::{
     Json,
     extract::{Path, Request, State, rejection::PathRejection},
-    http::{StatusCode, Uri, header},
+    http::{StatusCode, Uri},
     response::Response,
 };
 use cairn_api_types::{
