@@ -130,7 +130,7 @@ impl RegisterFlags {
                 usage("the class has no authority: --authority KEY names one")
             };
         }
-        let mut next = former.cloned().unwrap_or_else(|| Authority::with_keys([]));
+        let mut next = former.cloned().unwrap_or_else(|| Authority::of([]));
         if !self.authority.is_empty() {
             next.keys.clone_from(&self.authority);
         }

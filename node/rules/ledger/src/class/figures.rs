@@ -79,7 +79,7 @@ impl Figures {
 
 fn read_quantity(value: &Value<'_>) -> Option<u128> {
     let number = match value {
-        Value::Number(digits) => Number::from_json(digits),
+        Value::Number(digits) => Number::of_json(digits),
         Value::String(text) => Number::parse(text)?,
         Value::Null | Value::Bool(_) | Value::Array(_) | Value::Object(_) => return None,
     };

@@ -153,7 +153,7 @@ impl fmt::Display for Power {
 impl Authority {
     /// An authority with all powers, for which all of these keys sign.
     #[doc(hidden)]
-    pub fn with_keys(keys: impl IntoIterator<Item = PublicKey>) -> Self {
+    pub fn of(keys: impl IntoIterator<Item = PublicKey>) -> Self {
         Self { keys: keys.into_iter().collect(), may: Power::ALL.into(), ..Self::default() }
     }
 

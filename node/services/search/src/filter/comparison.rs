@@ -191,7 +191,7 @@ pub(crate) fn decimal_as_double(text: &str) -> Option<f64> {
 /// A JSON number or a decimal string, without rounding.
 fn exact_number(value: &Value<'_>) -> Option<Number> {
     match value {
-        Value::Number(digits) => Some(Number::from_json(digits)),
+        Value::Number(digits) => Some(Number::of_json(digits)),
         other => other.as_str().and_then(Number::parse),
     }
 }

@@ -225,7 +225,7 @@ impl SchemaCheck<'_> {
             return Ok(None);
         }
         self.budget.take(steps::of_number(digits))?;
-        Ok(Some(Number::from_json(digits)))
+        Ok(Some(Number::of_json(digits)))
     }
 
     /// Matches a pattern, and compiles it at its first use in this check.

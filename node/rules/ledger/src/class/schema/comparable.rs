@@ -66,7 +66,7 @@ impl BoundedWriter {
             }
             Value::Number(digits) => {
                 self.steps += steps::of_number(digits) + 3 * steps::ALLOCATION;
-                self.write_raw(&Number::from_json(digits).to_string())
+                self.write_raw(&Number::of_json(digits).to_string())
             }
             Value::String(text) => self.write_string(text),
             Value::Array(elements) => {

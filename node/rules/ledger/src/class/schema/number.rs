@@ -32,7 +32,7 @@ impl Number {
 
     /// A number of JSON, as far as a signature covers it: all digits of an integer, and of a fraction the shortest
     /// ones that give the same double.
-    pub fn from_json(text: &str) -> Self {
+    pub fn of_json(text: &str) -> Self {
         let canonical = Spelling::Python.of(text);
         let (digits, exponent) = canonical.split_once('e').unwrap_or((&canonical, "0"));
         let mut number = Self::parse(digits).unwrap_or_default();
@@ -42,8 +42,8 @@ impl Number {
         number
     }
 
-    pub(super) fn from_count(count: usize) -> Self {
-        Self::from_json(&count.to_string())
+    pub(super) fn of_count(count: usize) -> Self {
+        Self::of_json(&count.to_string())
     }
 
     /// The number of its digits from the first to the last one that is not zero.

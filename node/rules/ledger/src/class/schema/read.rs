@@ -358,7 +358,7 @@ impl SchemaReader<'_> {
         if keyword.measure != Measure::Number {
             let count = self.read_count(limit)?;
             let limit_text = count.to_string();
-            return Ok(Bound { keyword, limit: Number::from_count(count as usize), limit_text });
+            return Ok(Bound { keyword, limit: Number::of_count(count as usize), limit_text });
         }
         let expected = if self.is_full { "a number" } else { "a number between -2^53 and 2^53" };
         let Value::Number(digits) = limit.value else { return Err(limit.must_be(expected)) };
@@ -367,14 +367,14 @@ impl SchemaReader<'_> {
             None if self.is_full => truncated(digits, 100).to_owned(),
             None => return Err(limit.must_be(expected)),
         };
-        Ok(Bound { keyword, limit: Number::from_json(digits), limit_text })
+        Ok(Bound { keyword, limit: Number::of_json(digits), limit_text })
     }
 
     /// Reads a count of characters, elements or members. It is capped at `u32::MAX`, which no value reaches.
     fn read_count(&self, field: Field<'_>) -> Result<u32, Refusal> {
         if self.is_full
             && let Value::Number(digits) = field.value
-            && let Some(count) = Number::from_json(digits).in_units(0)
+            && let Some(count) = Number::of_json(digits).in_units(0)
         {
             return Ok(count.try_into().unwrap_or(u32::MAX));
         }
@@ -493,7 +493,7 @@ fn small_number(value: &Value<'_>) -> Option<f64> {
 
 fn read_divisor(field: Field<'_>) -> Result<Number, Refusal> {
     if let Value::Number(digits) = field.value {
-        let divisor = Number::from_json(digits);
+        let divisor = Number::of_json(digits);
         if divisor.is_positive() && divisor.precision() <= 18 {
             return Ok(divisor);
         }
