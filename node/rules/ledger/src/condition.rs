@@ -22,7 +22,8 @@ pub use der::{from_base64url, to_base64url};
 #[doc(hidden)]
 pub use fulfillment::{Fulfillment, FulfillmentError};
 
-/// The `cost` of an ed25519 condition.
+/// The `cost` of an ed25519 condition. The draft defines costs as a measure of the work to verify. Here they matter
+/// only because a fingerprint includes them.
 const ED25519_COST: u64 = 131_072;
 
 /// What each subcondition adds to the `cost` of a threshold.
@@ -181,6 +182,7 @@ impl Fingerprint {
     #[doc(hidden)]
     pub fn of_key(key: &PublicKey) -> Self {
         let mut contents = [0; 36];
+        // The DER of a sequence of 34 bytes, whose only field has the 32 bytes of the key.
         contents[..4].copy_from_slice(&[der::SEQUENCE, 34, der::PRIMITIVE_0, 32]);
         contents[4..].copy_from_slice(&key.0);
         Self { threshold: false, sha256: Sha256::digest(contents).into(), cost: ED25519_COST }
@@ -236,8 +238,10 @@ impl Fingerprint {
 /// Whether `uri` is the [`Fingerprint::uri`] of the condition that `key` signs.
 #[doc(hidden)]
 pub fn is_uri_of_key(uri: &str, key: &PublicKey) -> bool {
+    // `Fingerprint::uri` writes one spelling of the hash, so no other may match.
+    let is_exact = true;
     uri.strip_prefix("ni:///sha-256;")
         .and_then(|rest| rest.strip_suffix("?fpt=ed25519-sha-256&cost=131072"))
-        .and_then(|hash| der::from_base64url(hash.as_bytes(), true))
+        .and_then(|hash| der::from_base64url(hash.as_bytes(), is_exact))
         .is_some_and(|hash| hash == Fingerprint::of_key(key).sha256)
 }

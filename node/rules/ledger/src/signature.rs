@@ -5,6 +5,8 @@
 //! and batch verification use the same equation, so they always agree. Libraries that omit the
 //! factor 8 in one of the two accept different sets of crafted signatures; validators that mixed
 //! such libraries would disagree about blocks.
+//!
+//! The module also has [`SigningKey`], which makes signatures.
 
 mod external;
 mod key_cache;
@@ -105,6 +107,7 @@ pub fn all_hold(claims: &[Claim<'_>]) -> Vec<bool> {
         .filter_map(|(index, claim)| Some((index, Equation::new(claim)?)))
         .collect();
     for large in equations.chunks(LARGE_BATCH) {
+        // A batch that is no larger than a small one is left to the inner loop, so that it is not checked twice.
         let large_holds = large.len() > SMALL_BATCH && batch_holds(large);
         for small in large.chunks(SMALL_BATCH) {
             let small_holds = large_holds || (small.len() > 1 && batch_holds(small));
@@ -120,6 +123,7 @@ pub fn all_hold(claims: &[Claim<'_>]) -> Vec<bool> {
 /// one is not, it does with a probability below 2⁻¹²⁴.
 fn batch_holds(equations: &[(usize, Equation)]) -> bool {
     let terms = combination(equations);
+    // `cairn_simd` gives no answer on a processor without the instructions that it needs.
     if equations.len() >= SIMD_BATCH_MIN
         && let Some(holds) = cairn_simd::sum_is_small_order(&terms)
     {
@@ -191,6 +195,7 @@ pub fn is_point(key: &PublicKey) -> bool {
 /// Whether y is below the field's prime 2²⁵⁵ - 19. The other non-canonical encodings (x = 0 with a
 /// sign bit) are of points of small order, which [`is_sound`] excludes by itself.
 fn has_canonical_y(key: &PublicKey) -> bool {
+    // The bytes are little-endian, and the top bit is the sign of x. The prime is ED FF … FF 7F.
     let [first, middle @ .., last] = key.0;
     first < 0xED || last & 0x7F != 0x7F || middle.iter().any(|byte| *byte != 0xFF)
 }
@@ -223,6 +228,7 @@ impl<Key: Borrow<SigningKey>> Sign for Key {
             SigningKey { key, external: None, .. } => {
                 ed25519_dalek::Signer::sign(key, message).to_bytes()
             }
+            // An external signer ignores entropy, so its signatures are those of RFC 8032.
             external => external.sign(message),
         }
     }
@@ -269,6 +275,8 @@ impl SigningKey {
     pub fn sign(&self, message: &[u8]) -> [u8; 64] {
         use ed25519_dalek::Signer;
         if let Some(external) = &self.external {
+            // This method cannot return an error. Zeros are no valid signature for a sound key, so a node refuses the
+            // result.
             return external.sign(message).unwrap_or([0; 64]);
         }
         let Some(entropy) = &self.entropy else { return self.key.sign(message).to_bytes() };

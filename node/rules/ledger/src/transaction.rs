@@ -2,6 +2,11 @@
 //!
 //! `parse_all` checks everything but signatures. `admit` verifies the signatures of many
 //! transactions in one batch. `rules` has the checks that need the ledger's state.
+//!
+//! The format is BigchainDB's. Its *free-form data* is `asset.data` and `metadata`. Cairn's additions are in the
+//! *reserved member* `metadata.$cairn`, and are called [`Terms`]. An *erasure* removes the free-form data of a
+//! committed transaction; the *erased form* that remains has the terms, and hashes in place of the data. In the
+//! comments of methods, "it" is the transaction. `docs/concepts/glossary.md` defines the other words.
 
 mod admission;
 mod body;
@@ -101,16 +106,19 @@ pub struct Parsed {
     messages: Vec<[u8; 32]>,
     /// The positions of the free-form data in `bytes`. Only the scanner finds them while it parses.
     data_spans: Option<DataSpans>,
+    /// `Some` in a validator election.
     proposed_power: Option<u64>,
+    /// `None` if the metadata has no `$cairn`, or only salt in it.
     reserved: Option<Box<Reserved>>,
     strictness: Strictness,
+    /// Set by `admit`: the first input with an invalid signature.
     unsigned_input: Option<usize>,
     is_salted: bool,
     pub(crate) is_erased: bool,
-    /// Whether `asset.data` has a member that only registrations and upgrades need. Most transactions have none, and
-    /// are not read again.
+    /// Whether `asset.data` has `consensus_key` or `consents`, as the registration of a key and the upgrade of the
+    /// protocol do. Only then is the JSON parsed again to look for these forms.
     pub(crate) may_govern: bool,
-    /// Whether `refusal_in_protocol_1` refuses it.
+    /// Whether it has a `language`, or an id over a spelling of numbers, that protocol 1 refuses.
     needs_protocol_2: bool,
 }
 
@@ -161,20 +169,22 @@ impl Parsed {
     pub fn expires_ms(&self) -> Option<u64> {
         Figures::decode(self.reserved()?.figures?).expires_ms
     }
-    /// Whether it has salt. An erased transaction has none.
+    /// Whether it has salt: random bytes in `$cairn`, so that nobody can guess erased data from its hash. The erasure
+    /// removes the salt too.
     pub fn is_salted(&self) -> bool {
         self.is_salted
     }
-    /// Its position in a group.
+    /// Its position in a group, whose members are committed together or not at all.
     pub fn group(&self) -> Option<GroupMember> {
         self.terms()?.group
     }
-    /// The SHA3-256 of its text with id and fulfillments null. The ledger commits each such hash once. Only a
-    /// transaction with a deadline, and a CREATE with terms, have it.
+    /// The SHA3-256 of its text with id and fulfillments null. The ledger commits each such hash once, so a copy with
+    /// other signatures, and thus another id, is not committed too. Only a transaction with a deadline, and a CREATE
+    /// with terms, have this hash.
     pub fn body_hash(&self) -> Option<Hash> {
         self.reserved()?.body_hash
     }
-    /// The output that it retires, and so spends itself.
+    /// Its own output that it takes out of circulation. That output counts as spent by this transaction.
     pub fn retired(&self) -> Option<OutputReference> {
         Some(OutputReference { transaction: self.id, index: self.terms()?.retire? })
     }
@@ -216,6 +226,7 @@ impl Parsed {
         }
     }
     fn set_reserved(&mut self, reserved: Reserved) {
+        // Some CREATEs pay out shares of an existing asset, and create none: see `Self::asset`.
         self.asset = reserved.terms.paid_asset().unwrap_or(self.asset);
         self.reserved = Some(Box::new(reserved));
     }
@@ -223,7 +234,7 @@ impl Parsed {
     pub fn proposed_power(&self) -> Option<u64> {
         self.proposed_power
     }
-    /// Its mark, if its data is erased.
+    /// The mark that an erasure has left in its text; `None` if its data is not erased.
     pub fn mark(&self) -> Option<Mark> {
         mark_of(&self.bytes, &Outcome::Committed)
     }
@@ -277,7 +288,7 @@ impl Parsed {
     pub fn declaration(&self) -> Option<&Declaration> {
         self.reserved()?.declaration.as_deref()
     }
-    /// The output that it moves to another ledger, and so spends itself.
+    /// Its own output that it moves to another ledger. That output counts as spent by this transaction.
     pub fn locked(&self) -> Option<OutputReference> {
         Some(OutputReference { transaction: self.id, index: self.terms()?.lock.as_ref()?.output })
     }
@@ -285,11 +296,11 @@ impl Parsed {
     pub fn withdrawn(&self) -> Option<OutputReference> {
         self.retired().or_else(|| self.locked())
     }
-    /// Its arrival or its refund.
+    /// Its arrival or its refund: the two ways in which a move between ledgers ends. See [`crate::link`].
     pub fn payout(&self) -> Option<&Payout> {
         self.terms()?.payout()
     }
-    /// The move of a lock, an arrival or a refund.
+    /// The record of the move between ledgers that it begins as a lock, or ends as an arrival or a refund.
     pub fn moved(&self) -> Option<&Move> {
         // The first notice of a lock is `Notice::Locked`.
         if self.locked().is_some()
@@ -303,7 +314,8 @@ impl Parsed {
     pub fn notices(&self) -> &[Notice] {
         self.reserved().map_or(&[], |reserved| &reserved.notices)
     }
-    /// The keys of the tallies that its own tallies continue, and that other transactions have written.
+    /// The keys in the registry of the tallies that its own tallies continue, and that other transactions have written.
+    /// See [`crate::link`] for tallies.
     pub fn previous_tallies(&self) -> Vec<OutputReference> {
         let is_own = |key: &OutputReference| self.entries().iter().any(|(own, _)| own == key);
         let keys = self.tally_updates().iter().filter_map(TallyUpdate::previous_key);
@@ -327,8 +339,8 @@ impl Parsed {
     pub fn signatures(&self) -> usize {
         self.signatures.len()
     }
-    /// The signatures of an input, with their keys. Whoever passes a transaction on can rearrange its
-    /// fulfillments, and so change its id, but not these.
+    /// The signatures of an input, with their keys. Whoever passes a transaction on can rearrange its fulfillments, and
+    /// so change its id, but cannot change the signatures themselves.
     pub fn signatures_of(&self, input: usize) -> impl Iterator<Item = (&PublicKey, &[u8; 64])> {
         let of_input = self.signatures.iter().filter(move |signed| signed.input == input);
         of_input.map(|signed| (&signed.key, &signed.signature))
@@ -338,6 +350,7 @@ impl Parsed {
     pub fn unsigned_input(&self) -> Option<usize> {
         self.unsigned_input
     }
+    /// The hashes from which its leaf in the Merkle tree of a block is computed.
     pub(crate) fn part_hashes(&self) -> PartHashes {
         PartHashes::of_committed(&self.leaf_input())
     }

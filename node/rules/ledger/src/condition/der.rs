@@ -1,4 +1,8 @@
 //! The parts of DER and base64url that conditions use.
+//!
+//! A DER element is a tag, a length and contents. `PRIMITIVE_n` and `CONSTRUCTED_n` are the tags of field number n of a
+//! sequence: a constructed field contains further elements. A length below 128 is one byte. A longer one begins with
+//! `0x80` plus the number of bytes that follow.
 
 pub(super) const SEQUENCE: u8 = 0x30;
 pub(super) const PRIMITIVE_0: u8 = 0x80;
@@ -127,6 +131,7 @@ pub fn to_base64url(bytes: &[u8]) -> String {
 /// otherwise the same bytes have several spellings, and each gives the transaction another id.
 pub fn from_base64url(text: &[u8], exact: bool) -> Option<Vec<u8>> {
     let (groups, rest) = text.as_chunks::<4>();
+    // The last group is filled with the digit zero, and the bytes that result from the filling are removed below.
     let mut last = [ALPHABET[0]; 4];
     last[..rest.len()].copy_from_slice(rest);
     // `NOT_A_DIGIT` has all bits set, so it shows in the union of all digits.

@@ -1,4 +1,7 @@
 //! Fulfillments: the signatures that fulfil a condition.
+//!
+//! The fulfillment of a threshold has two sets: the fulfillments of exactly as many subconditions as are needed, and
+//! the fingerprints of the others. The threshold is not written: it is the size of the first set.
 
 use super::{Condition, Fingerprint, der};
 use crate::{
@@ -240,7 +243,7 @@ fn read_condition(input: &mut &[u8]) -> Option<Fingerprint> {
     contents.is_empty().then_some(Fingerprint { threshold, sha256, cost })
 }
 
-/// Whether the elements of a set are sorted by their bytes.
+/// Whether the elements of a set are sorted by their bytes. It stops at a malformed element, which `read` then refuses.
 fn is_sorted(mut set: &[u8]) -> bool {
     let mut last: &[u8] = &[];
     while let Some(der::Element { encoding, .. }) = der::read(&mut set) {

@@ -1,4 +1,5 @@
-//! A private key that stays in a KMS or an HSM.
+//! A private key that stays in a key management service or a hardware security module. The caller supplies a function
+//! that signs, and gets a [`SigningKey`] that works wherever a local one does.
 
 use std::{fmt::Display, panic::AssertUnwindSafe, sync::Arc};
 
@@ -16,6 +17,7 @@ pub struct SignError(String);
 #[derive(Clone)]
 pub(super) struct External {
     pub(super) public: PublicKey,
+    /// `AssertUnwindSafe` keeps [`SigningKey`] unwind-safe, which a boxed closure is not by itself.
     request: Arc<AssertUnwindSafe<Box<Request>>>,
 }
 
@@ -42,6 +44,8 @@ impl SigningKey {
             Box::new(move |message| sign(message).map_err(|error| SignError(error.to_string())));
         let external = External { public, request: Arc::new(AssertUnwindSafe(request)) };
         let signature = external.sign(b"cairn/secret/1")?;
+        // The second half of the signature, `s`, is the same in each call, and only the holder of the key can compute
+        // it.
         let secret = *signature.last_chunk().expect("a signature has 64 bytes");
         Ok(Self { external: Some(external), ..Self::from_seed(secret) })
     }

@@ -12,7 +12,8 @@ use curve25519_dalek::edwards::{CompressedEdwardsY, EdwardsPoint};
 
 use crate::ids::PublicKey;
 
-/// Maximum number of cached keys, about three megabytes. With one more, the map would double.
+/// Maximum number of cached keys, about three megabytes. A `HashMap` fills seven eighths of its buckets, here 16,384,
+/// so with one more key it would double its memory.
 const KEYS_MAX: usize = 16_384 / 8 * 7;
 
 /// A decoded key. Keys that do not decode are not cached.
@@ -35,6 +36,7 @@ pub(super) fn decode_key(key: &PublicKey) -> Option<DecodedKey> {
     let point = CompressedEdwardsY(key.0).decompress()?;
     let decoded = DecodedKey { point, is_small_order: point.is_small_order() };
     let mut cache = KEY_CACHE.write().unwrap_or_else(PoisonError::into_inner);
+    // A full cache starts anew. That needs no record of use, so a hit takes only the read lock.
     if cache.len() >= KEYS_MAX {
         cache.clear();
     }

@@ -1,4 +1,7 @@
 //! The verification of signatures, which turns a [`Parsed`] transaction into an [`Admitted`] one.
+//!
+//! `admit` also hashes each text for the transaction's *leaf* in the Merkle tree of a block, so that this work is done
+//! before a block waits for it. *Steps* measure the work of the rules: see [`crate::work`].
 
 use std::{ops::Deref, sync::OnceLock};
 
@@ -11,7 +14,8 @@ use crate::{
     work::StepCount,
 };
 
-/// Number of transactions whose leaves are hashed together. With more, texts of similar length are easier to find.
+/// Number of transactions whose leaves are hashed in one call. Texts are hashed in parallel, which is fastest if they
+/// have similar lengths. Among more texts, more have a similar length.
 const HASHED_TOGETHER: usize = 32;
 
 /// A transaction whose signatures are valid. Only [`admit`] creates it, so the type proves the verification. In the
@@ -106,7 +110,8 @@ fn first_unsigned_input(transaction: &Parsed, verdicts: &[bool]) -> Option<usize
     if let Some(index) = verdicts.iter().position(|is_valid| !is_valid) {
         return Some(transaction.signatures[index].input);
     }
-    // The signed messages of an erased transaction are gone, so its signatures prove nothing.
+    // The signed messages of an erased transaction are gone, so its signatures prove nothing. A declaration is a
+    // CREATE, so an invalid certificate in it is blamed on its only input.
     if transaction.is_erased || transaction.declaration().is_some_and(Declaration::is_forged) {
         return Some(0);
     }

@@ -50,6 +50,7 @@ pub(super) fn read(
 
     if strictness == Strictness::Strict {
         check_total(&outputs)?;
+        // The asset of a VOTE is the election, whose id may stand in an output in place of a key.
         let election = if operation == Operation::Vote { asset } else { None };
         for (index, (value, output)) in output_values.iter().zip(&outputs).enumerate() {
             check_output(index, value, output, election)?;
@@ -99,12 +100,14 @@ fn read_input(input: &Value<'_>, strictness: Strictness) -> Result<FulfilledInpu
 fn read_reference(fulfills: &Value<'_>) -> OutputReference {
     let transaction = read_hash(fulfills.get("transaction_id").expect(SHAPE));
     let Some(Value::Number(digits)) = fulfills.get("output_index") else { unreachable!("{SHAPE}") };
-    // An index that does not fit into 32 bits is larger than that of any output.
+    // Python reads `-0` as 0. An index that does not fit into 32 bits becomes the largest one, which no transaction
+    // has, so the rules refuse the input.
     let index = if *digits == "-0" { 0 } else { digits.parse().unwrap_or(u32::MAX) };
     OutputReference { transaction, index }
 }
 
 fn read_keys(value: &Value<'_>) -> Result<Vec<PublicKey>, Refusal> {
+    // The schema allows null in place of a list of keys. It counts as an empty list.
     value.as_array().unwrap_or_default().iter().map(read_key).collect()
 }
 
@@ -138,6 +141,7 @@ pub(super) fn read_condition(details: &Value<'_>) -> Result<Condition, Refusal> 
 
 fn read_amount(digits: &str, strictness: Strictness) -> Result<u64, Refusal> {
     if strictness == Strictness::Strict && digits.len() > 1 && digits.starts_with('0') {
+        // The message has the whole amount: the schema allows at most twenty digits.
         return Err(Refusal::AmountFormat(truncated(digits, 20).to_owned()));
     }
     // Twenty digits fit into 128 bits.
@@ -168,8 +172,9 @@ fn check_total(outputs: &[Output]) -> Result<(), Refusal> {
     if total > u128::from(AMOUNT_MAX) { Err(Refusal::AmountTooLarge) } else { Ok(()) }
 }
 
-/// Spending an output checks only `condition.details`. The other fields that name its owners must
-/// therefore agree with it.
+/// Checks that the keys of an output are sound, and that `public_keys` and `condition.uri` agree with
+/// `condition.details`. Only the details decide who can spend the output, so the other two could otherwise name false
+/// owners. `election` is the election of a VOTE.
 fn check_output(
     index: usize,
     value: &Value<'_>,
@@ -196,6 +201,7 @@ fn check_output(
     Ok(())
 }
 
+/// Refuses a key that no key generator makes. A point of small order is *weak*: anybody can sign for it.
 fn check_sound(key: &PublicKey) -> Result<(), Refusal> {
     if signature::is_sound(key) {
         Ok(())

@@ -1,4 +1,8 @@
 //! Builds and signs transactions: for the command line, load generators and tests.
+//!
+//! An *election* creates an asset whose shares are votes, and gives each validator as many as it has power. A validator
+//! votes by paying them to the election's id. [`Prepared`] is for transactions whose signers are not all in one
+//! process.
 
 mod unsigned;
 
@@ -177,6 +181,7 @@ pub fn vote_of(member: &dyn Sign, election: &Parsed) -> Option<Vec<u8>> {
     let (index, ballot) = ballots.find(|(_, output)| output.condition == condition)?;
     let spend = Spend::of(member.public(), OutputReference { transaction: id, index });
     let outputs = [Share::vote_for(id, ballot.amount)];
+    // This cannot fail: the metadata is JSON, and the member's key is the condition of the ballot.
     spend_outputs(Operation::Vote, id, "null", &[spend], &outputs, &[member]).ok()
 }
 

@@ -3,6 +3,9 @@
 //! The id is the hash of the canonical JSON with `"id":null`. The signed message is the hash with
 //! all fulfillments null too, and the reference to the spent output appended. Both hashes are
 //! computed from one text, and their common prefix is hashed once.
+//!
+//! *Canonical* JSON has sorted keys, no white space, and numbers as Python spells them. The hash is SHA3-256. A
+//! [`Sponge`] is the state of an unfinished hash; several of them absorb their texts in parallel.
 
 use std::{borrow::Cow, io::Write, iter::once, ops::Range};
 
@@ -92,6 +95,7 @@ impl<'t> Canonical<'t> {
         id: &str,
         fulfillments: impl IntoIterator<Item = String>,
     ) -> Vec<u8> {
+        // The capacity is an estimate that covers the fulfillment of one key.
         let mut out = Vec::with_capacity(self.text.len() + 256 * self.fulfillments.len());
         out.extend_from_slice(&self.text[..self.id.start]);
         out.extend_from_slice(id.as_bytes());
@@ -200,6 +204,7 @@ impl CanonicalWriter {
         self.text.push(b'}');
     }
 
+    /// The id is checked before the schema, so this and the other methods write values of any shape.
     fn write_inputs(&mut self, inputs: &[Value<'_>]) {
         self.text.push(b'[');
         for (index, input) in inputs.iter().enumerate() {

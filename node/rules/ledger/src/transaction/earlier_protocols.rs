@@ -1,6 +1,9 @@
 //! The refusals of earlier protocols. [`super::parse`] has the rules of the newest protocol, and accepts more.
 //!
 //! Blocks record the first refusal, so each function makes its checks in the order of the protocol that it stands for.
+//!
+//! A function returns `None` as soon as a check fails that all protocols share: the parser has then reported the same
+//! fault.
 
 use super::{
     free_form,
@@ -30,15 +33,17 @@ pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
     let Document { value, canonical, .. } = Document::read(bytes, Strictness::Strict).ok()?;
     reserved::member(&value)?;
     if check_id(&value, canonical.hash().id).is_err() {
+        // From protocol 2 on, the id may also be the hash of the numbers as they were sent.
         hash_as_written(&value)?;
     }
     schema::check(&value).ok()?;
+    // These protocols treat `$cairn` as any other name that begins with `$`.
     free_form::check_names(&value).err()
 }
 
-/// The refusal of these bytes by a parser that knows only the terms of the protocol `rules`.
-pub(crate) fn refusal_of_terms(bytes: &[u8], rules: Protocol) -> Option<Refusal> {
-    parse_without_scanner(bytes, Strictness::Strict, rules).err()
+/// The refusal of these bytes by a parser that knows only the terms of `protocol`.
+pub(crate) fn refusal_of_terms(bytes: &[u8], protocol: Protocol) -> Option<Refusal> {
+    parse_without_scanner(bytes, Strictness::Strict, protocol).err()
 }
 
 #[cfg(test)]

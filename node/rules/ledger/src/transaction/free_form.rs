@@ -1,6 +1,13 @@
 //! The restrictions on free-form data that BigchainDB inherits from MongoDB.
+//!
+//! *Free-form data* is `asset.data` and `metadata`. BigchainDB stores it in MongoDB, where a name may not begin with
+//! `$` or contain `.` or NUL, and where a member `language` selects the language of the text index. Cairn keeps the
+//! rule on names in all protocols, and the rule on languages in protocol 1.
 
-use super::{python::python_str, reserved::RESERVED};
+use super::{
+    python::{ECHO_BYTES_MAX, python_str},
+    reserved::RESERVED,
+};
 use crate::{
     json::{Text, Value, truncated},
     refusal::Refusal,
@@ -101,10 +108,10 @@ fn check_each_member(
     }
 }
 
-/// `object` is the name that BigchainDB's message gives to the free-form data.
+/// Checks one name by MongoDB's rule. `object` is `asset` or `metadata`, for the message of the refusal.
 fn check_name(key: &Text<'_>, object: &'static str) -> Result<(), Refusal> {
     if key.starts_with('$') || key.bytes().any(|byte| matches!(byte, b'.' | 0)) {
-        return Err(Refusal::KeyName { key: truncated(key, 100).to_owned(), object });
+        return Err(Refusal::KeyName { key: truncated(key, ECHO_BYTES_MAX).to_owned(), object });
     }
     Ok(())
 }

@@ -38,6 +38,7 @@ pub fn hash(members: &[&[u8]]) -> Result<Hash, JsonError> {
 
 /// Makes a group of transactions, each of which names its chain and a deadline. The result has no signatures.
 pub fn bind(members: &[Prepared]) -> Vec<Prepared> {
+    // A `Value::Number` borrows its digits. These are the digits of each index and, last, of the size.
     let numbers: Vec<_> = (0..=members.len()).map(|number| number.to_string()).collect();
     let mut values: Vec<_> = members.iter().map(Prepared::to_value).collect();
     for (value, index) in values.iter_mut().zip(&numbers) {
@@ -65,6 +66,7 @@ pub fn leading<'t>(transactions: impl IntoIterator<Item = &'t Parsed>) -> Option
         members.push(member);
     }
     let is_bound = combined(members.iter().filter_map(|member| member.member_hash())) == first.hash;
+    // `planted!` is false except in tests that plant this bug to prove that they find it.
     (is_bound || planted!(GroupHashIgnored)).then_some(members)
 }
 
@@ -74,8 +76,9 @@ pub(super) fn member_hash(transaction: &Value<'_>) -> Hash {
     Canonical::new(&without_group_hash).hash().signing.body_hash()
 }
 
-/// The refusal of a member whose id covers another spelling of numbers than its hash. It could have two
-/// bodies, of which one is committed and the other expires.
+/// The refusal of a member whose id covers its numbers as they were sent, and not in their canonical spelling. The hash
+/// of a member always covers the canonical spelling. So two transactions with different bodies could be the same
+/// member, of which one is committed and the other expires.
 pub(super) fn respelled_member_refusal() -> Refusal {
     let message = "`metadata.$cairn.group` needs numbers spelled as Python does, such as 1e-07: send others as strings";
     Refusal::Schema { fault: SchemaFault::Value, message: message.to_owned() }

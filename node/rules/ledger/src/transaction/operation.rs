@@ -74,12 +74,14 @@ pub(super) fn check(operation: Operation, transaction: &Value<'_>) -> CheckResul
     let asset = required_field(transaction, "asset");
     let outputs = required_field(transaction, "outputs");
     check_inputs(operation, asset, required_field(transaction, "inputs"))?;
+    // Only the elections read `data`, and `check_inputs` has found it in them.
     let data = asset.get("data").unwrap_or(&Value::Null);
     match operation {
         Operation::Create | Operation::Transfer => Ok(()),
         Operation::ValidatorElection => {
             check_proposal(data)?;
             check_uris(outputs)?;
+            // Only the refusal of a key that does not decode matters here.
             proposed_key(data)?;
             Ok(())
         }
@@ -165,6 +167,7 @@ fn check_power(power: &Value<'_>) -> CheckResult {
     if is_float(digits) {
         return Err(not_of_type(power, "integer"));
     }
+    // Python reads `-0` as 0, so it is not negative.
     if digits.starts_with('-') && *digits != "-0" {
         let message = format!("{} is less than the minimum of 0", python_repr(power));
         return Err(schema_refusal(SchemaFault::Value, message));
@@ -172,8 +175,8 @@ fn check_power(power: &Value<'_>) -> CheckResult {
     Ok(())
 }
 
-/// The voting power that a validator election proposes, capped at `u64::MAX`, which always exceeds
-/// the limit of a third of all power.
+/// The voting power that a validator election proposes. A number beyond 64 bits becomes `u64::MAX`. That changes no
+/// outcome: the rules refuse both, because an election may change less than a third of all power.
 pub(super) fn proposed_power(transaction: &Value<'_>) -> Option<u64> {
     let Value::Number(digits) = asset_data(transaction)?.get("power")? else { return None };
     Some(if *digits == "-0" { 0 } else { digits.parse().unwrap_or(u64::MAX) })
@@ -181,7 +184,8 @@ pub(super) fn proposed_power(transaction: &Value<'_>) -> Option<u64> {
 
 const URI_PATTERN: &str = "^ni:///sha-256;([a-zA-Z0-9_-]{0,86})[?](fpt=ed25519-sha-256(&)?|cost=[0-9]+(&)?|subtypes=ed25519-sha-256(&)?){2,3}$";
 
-/// Checks that each vote belongs to one key. The common schema also accepts thresholds here.
+/// Checks that no output of an election or a VOTE has a threshold, because votes belong to single keys. The common
+/// schema has checked the rest of each URI.
 fn check_uris(outputs: &Value<'_>) -> CheckResult {
     for output in as_array(outputs)? {
         let uri = required_field(required_field(output, "condition"), "uri");
@@ -197,6 +201,7 @@ fn check_uris(outputs: &Value<'_>) -> CheckResult {
 pub(super) fn proposed_key(data: &Value<'_>) -> Result<[u8; 32], Refusal> {
     let key = required_field(data, "public_key");
     let text = |name| key.get(name).and_then(Value::as_str).expect("the shape was checked before");
+    // `check_key_shape` has refused every other `type`, so the default never applies to an election.
     let encoding = KeyEncoding::from_name(text("type")).unwrap_or(BASE64);
     let bytes = encoding.decode(text("value").as_bytes()).ok_or(Refusal::ProposedKeyEncoding)?;
     bytes.try_into().map_err(|_| Refusal::ProposedKeySize)

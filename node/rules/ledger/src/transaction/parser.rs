@@ -2,6 +2,9 @@
 //!
 //! [`scan`] reads the usual transaction in one pass. Any other text is parsed into a whole tree, which [`schema`]
 //! checks and [`body`] reads. Both ways give a [`Document`], and share the checks that follow.
+//!
+//! A transaction is *respelled* if its id is the hash of its numbers as they were sent, such as `0.00005`, and not of
+//! their canonical spelling, `5e-05`. Protocol 2 and later accept that.
 
 use std::sync::Arc;
 
@@ -71,6 +74,7 @@ pub fn claimed_id(bytes: &[u8]) -> Option<TransactionId> {
 /// For tests and fuzzing: panics unless [`parse`] has the same result without its scanner.
 #[doc(hidden)]
 pub fn assert_scanner_agrees(bytes: &[u8]) {
+    // Only the scanner sets `data_spans`, so they are compared by the hashes that follow from them.
     let comparable = |parsed: Parsed| (parsed.part_hashes(), Parsed { data_spans: None, ..parsed });
     for strictness in [Strictness::Strict, Strictness::Lenient] {
         let plain = parse_without_scanner(bytes, strictness, Protocol::NEWEST);
@@ -78,13 +82,14 @@ pub fn assert_scanner_agrees(bytes: &[u8]) {
     }
 }
 
-/// Parses a transaction, and allows only the terms of the protocol `rules`.
+/// Parses a transaction, and allows only the terms of `protocol`.
 pub(super) fn parse_without_scanner(
     bytes: &[u8],
     strictness: Strictness,
-    rules: Protocol,
+    protocol: Protocol,
 ) -> Result<Parsed, Refusal> {
-    check_all(&[bytes.into()], vec![Document::read(bytes, strictness)], strictness, rules).remove(0)
+    check_all(&[bytes.into()], vec![Document::read(bytes, strictness)], strictness, protocol)
+        .remove(0)
 }
 
 /// The JSON of a transaction.
@@ -114,7 +119,7 @@ fn check_all(
     texts: &[Arc<[u8]>],
     documents: Vec<Result<Document<'_>, Refusal>>,
     strictness: Strictness,
-    rules: Protocol,
+    protocol: Protocol,
 ) -> Vec<Result<Parsed, Refusal>> {
     let readable: Vec<_> = documents.iter().flatten().map(|document| &document.canonical).collect();
     let mut all_hashes = canonical::hash_all(&readable);
@@ -125,7 +130,7 @@ fn check_all(
         results.push(match document {
             Ok(document) => {
                 let hashes = all_hashes.next().expect("one hash per text");
-                check(bytes, document, hashes, strictness, rules, &mut signed_inputs)
+                check(bytes, document, hashes, strictness, protocol, &mut signed_inputs)
             }
             Err(refusal) => Err(refusal),
         });
@@ -137,6 +142,7 @@ fn check_all(
         if parsed.operation == Operation::Create
             && let Some(reserved) = &mut parsed.reserved
         {
+            // A CREATE has one input, which spends nothing. So its only message is the hash of its body.
             reserved.add_created_body(parsed.id, parsed.messages[0]);
         }
     }
@@ -150,7 +156,7 @@ fn check(
     document: Document<'_>,
     mut hashes: Hashes,
     strictness: Strictness,
-    rules: Protocol,
+    protocol: Protocol,
     signed_inputs: &mut Vec<SignedInput>,
 ) -> Result<Parsed, Refusal> {
     let mut is_respelled = false;
@@ -162,7 +168,7 @@ fn check(
         hashes = hash_as_written(&document.value).ok_or(refusal)?;
         is_respelled = true;
     }
-    let mut parsed = check_content(bytes, document, &hashes, strictness, rules)?;
+    let mut parsed = check_content(bytes, document, &hashes, strictness, protocol)?;
     if is_respelled && parsed.group().is_some() {
         return Err(group::respelled_member_refusal());
     }
@@ -177,7 +183,7 @@ fn check_content(
     document: Document<'_>,
     hashes: &Hashes,
     strictness: Strictness,
-    rules: Protocol,
+    protocol: Protocol,
 ) -> Result<Parsed, Refusal> {
     let value = &document.value;
     let operation = match &document.scanned {
@@ -188,7 +194,8 @@ fn check_content(
     match reserved_member {
         Some(member) => {
             let is_class = member.get("declares").and_then(Value::as_str) == Some("class");
-            free_form::check_unreserved_names(value, is_class && rules.has_full_schemas())?;
+            let has_schemas = is_class && protocol.has_full_schemas();
+            free_form::check_unreserved_names(value, has_schemas)?;
         }
         None => free_form::check_names(value)?,
     }
@@ -205,22 +212,24 @@ fn check_content(
     if let Some(data) = free_form::asset_data(value) {
         parsed.may_govern = data.get("consensus_key").is_some() || data.get("consents").is_some();
     }
+    // Only protocol 1 restricts `language`. The parser does not know the chain's protocol, so the rules refuse later.
     parsed.needs_protocol_2 = free_form::check_languages(value).is_err();
     if let Some(member) = reserved_member {
         parsed.is_salted = reserved::has_salt(member)?;
-        // `Reserved::read` refuses salt in the other operations.
+        // Salt alone asks nothing of the rules, so such a transaction gets no `Reserved`. Elections and votes may not
+        // have salt: they go on to `Reserved::read`, which refuses it.
         let may_have_salt = matches!(operation, Operation::Create | Operation::Transfer);
         if !(may_have_salt && reserved::is_only_salt(member)) {
-            parsed.set_reserved(Reserved::read(member, value, &parsed, &hashes.signing, rules)?);
+            parsed.set_reserved(Reserved::read(member, value, &parsed, &hashes.signing, protocol)?);
         }
     }
     Ok(parsed)
 }
 
-/// The hashes with all numbers spelled as they were sent, if the transaction has that id.
+/// The hashes with all numbers spelled as they were sent; `None` unless the transaction has that id.
 ///
-/// The signatures cover this spelling, so a third party cannot give the transaction a second id.
-/// JavaScript's spelling rounds large integers, so their last digits would not be signed.
+/// The signatures then cover this spelling, so a third party cannot give the transaction a second id. No further
+/// spelling is tried: that of JavaScript rounds large integers, so their last digits would not be signed.
 pub(super) fn hash_as_written(value: &Value<'_>) -> Option<Hashes> {
     value.get("id")?.as_str()?;
     let hashes = Canonical::with_spelling(value, Spelling::Written).hash();

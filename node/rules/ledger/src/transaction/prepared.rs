@@ -3,6 +3,9 @@
 //! The format is that of BigchainDB's drivers for a prepared transaction: `id` is null, and the
 //! `fulfillment` of each input has the details of its condition. There, a `signature` stands beside the
 //! `public_key` that made it.
+//!
+//! The *details* of a condition are its JSON form, as in `condition.details` of an output. The *payer* is the key to
+//! which an idempotency key belongs. The rules demand its signature even where a threshold is reached without it.
 
 use std::collections::BTreeMap;
 
@@ -85,7 +88,8 @@ impl Prepared {
     /// # Errors
     /// When the bytes are no prepared transaction, or a signature is invalid.
     pub fn read(bytes: &[u8]) -> Result<Self, PreparedError> {
-        // Details repeat each key and signature in a longer form.
+        // The limit is twice that of a transaction, because details take more space than the fulfillment that replaces
+        // them.
         if bytes.len() > 2 * TRANSACTION_BYTES_MAX {
             return Err(PreparedError::TooLarge(bytes.len()));
         }
@@ -115,8 +119,8 @@ impl Prepared {
         Canonical::new(&self.to_value()).hash().signing.body_hash()
     }
 
-    /// Signs every input whose condition names one of these keys. Returns how many signatures it has
-    /// added.
+    /// Signs every input whose condition names one of these keys. Returns how many signatures it has added. If an
+    /// external signer fails, it returns 0 and keeps the signatures made before; [`Self::try_sign`] returns the error.
     pub fn sign(&mut self, keys: &[&SigningKey]) -> usize {
         self.try_sign(keys).unwrap_or(0)
     }
@@ -142,7 +146,8 @@ impl Prepared {
     /// # Errors
     /// When it is another transaction.
     pub fn combine(&mut self, other: Self) -> Result<(), PreparedError> {
-        // A tool may have written `0.00005` as `5e-05`. The signatures are the same for both.
+        // The texts are compared by their canonical hash, because a tool may have written `0.00005` as `5e-05`. The
+        // signatures are the same for both.
         let hash = |prepared: &Self| Canonical::new(&prepared.to_value()).hash().id;
         let has_same_conditions = self
             .inputs
@@ -258,6 +263,7 @@ fn details_json(condition: &Condition, signatures: &Signatures) -> String {
     match condition {
         Condition::Ed25519(key) => {
             let signature = signatures.get(key).map(|signature| {
+                // 64 bytes have at most 88 digits in base58.
                 let mut text = [0; 88];
                 let length = five8::encode_64(signature, &mut text);
                 let text: String =

@@ -1,5 +1,9 @@
 //! What transactions say about the validators: proposals of elections, and registrations of
 //! consensus keys. They are read again from the bytes, because few transactions have them.
+//!
+//! A validator has two keys. Its *member key* signs transactions, such as elections and votes, and its *consensus key*
+//! signs blocks. A *registration* is a CREATE by which the member key names a new consensus key. Its *binding* is
+//! `chain_id` and `replaces`, which say on which chain, and in place of which key, it counts.
 
 use super::{Operation, Parsed, free_form::asset_data, operation::proposed_key};
 use crate::{
@@ -26,8 +30,11 @@ pub struct Proposal {
 
 /// The content of a transaction that registers a consensus key.
 pub(crate) struct Registration {
+    /// The name of the validator.
     pub(crate) validator: String,
+    /// The new consensus key.
     pub(crate) key: PublicKey,
+    /// The chain for which it is meant.
     pub(crate) chain: Option<ChainId>,
     /// The consensus key that it replaces.
     pub(crate) replaces: Option<PublicKey>,
@@ -40,14 +47,16 @@ pub(crate) struct Registration {
 impl Registration {
     /// The registration in a transaction, if it has that form. Who signed it is not checked here.
     pub(crate) fn from_transaction(transaction: &Parsed) -> Option<Self> {
-        // The state could refuse a transaction with terms, and with it the block of a recovery that members have
-        // signed.
+        // A transaction with `$cairn` is never a registration. Members sign the block of a recovery, with its
+        // registrations, in advance. Terms depend on the state, which could refuse the transaction and so void that
+        // block.
         if transaction.earliest_protocol().has_terms() {
             return None;
         }
         let transaction = transaction.value();
         let data = asset_data(&transaction)?;
         let metadata = transaction.get("metadata");
+        // The data has exactly `validator` and `consensus_key`, or these two and the binding.
         let is_bound_in_data = match data.as_object()?.len() {
             2 => false,
             4 => true,
@@ -90,6 +99,7 @@ impl Parsed {
         let member_key = text("member_key")?.map(|key| key.parse());
         Ok(Proposal {
             consensus_key: PublicKey(consensus_key),
+            // The parser has set the power of every validator election.
             power: self.proposed_power().unwrap_or_default(),
             name: text("name")?,
             member_key: member_key

@@ -37,6 +37,7 @@ fn write_repr(value: &Value<'_>, out: &mut String) {
         Value::String(text) => write_quoted(text, out),
         Value::Array(elements) => {
             out.push('[');
+            // Each element takes at least a byte, so those after the first `ECHO_BYTES_MAX` would be cut off.
             for (index, element) in elements.iter().take(ECHO_BYTES_MAX).enumerate() {
                 out.push_str(if index > 0 { ", " } else { "" });
                 write_repr(element, out);

@@ -1,5 +1,10 @@
 //! `metadata.$cairn`: what a transaction asks of the rules beyond BigchainDB's format. BigchainDB and
 //! protocols 1 and 2 refuse the name, so no ledger ignores it. These are the checks that need no state.
+//!
+//! The members of `$cairn` are the transaction's [`Terms`]. From them the parser derives the *entries* that the
+//! transaction adds to the [`registry`], and the *notices* that it states to other ledgers ([`crate::link`]). Both must
+//! outlast an erasure of the free-form data. So the erased form *keeps* the terms, and hashes of what the entries need
+//! from the data.
 
 mod combination;
 mod declaration;
@@ -38,16 +43,18 @@ pub(crate) struct Reserved {
     pub(crate) terms: Terms,
     pub(crate) idempotency_key: Option<IdempotencyKey>,
     pub(crate) motion: Option<Motion>,
+    /// The terms that only registers have: see [`crate::register`].
     pub(crate) register: Option<Box<RegisterTerms>>,
     /// The key in the registry that the reversal of a payment takes.
     pub(crate) reversal_key: Option<OutputReference>,
-    /// The encoded [`Figures`] of an asset.
+    /// The [`Figures`] of an asset, encoded in the 32 bytes of an entry's value. They are not a hash.
     pub(crate) figures: Option<Hash>,
-    /// Whether its expiry has a form that only protocol 5 reads.
+    /// Whether the expiry in its data has a form that protocol 5 reads and protocol 4 refuses.
     has_short_expiry: bool,
     pub(crate) declaration: Option<Box<Declaration>>,
     /// The rules of a register in the class that it declares.
     pub(crate) declared_rules: Option<Box<RegisterRules>>,
+    /// See [`Parsed::body_hash`].
     pub(crate) body_hash: Option<Hash>,
     /// The hash that it contributes to the hash of its group.
     pub(crate) member_hash: Option<Hash>,
@@ -85,7 +92,7 @@ pub(super) fn member<'v, 'a>(transaction: &'v Value<'a>) -> Option<&'v Value<'a>
     transaction.get("metadata")?.get(RESERVED)
 }
 
-/// Whether the reserved member has salt.
+/// Whether the reserved member has salt: random bytes, so that nobody can guess erased data from its hash.
 pub(super) fn has_salt(reserved: &Value<'_>) -> Result<bool, Refusal> {
     let field = Field::root(reserved, "metadata.$cairn");
     let Some(salt) = field.get("salt") else { return Ok(false) };
@@ -95,7 +102,7 @@ pub(super) fn has_salt(reserved: &Value<'_>) -> Result<bool, Refusal> {
     Ok(true)
 }
 
-/// Whether the reserved member asks nothing of the rules.
+/// Whether the reserved member has salt and nothing else. It then asks nothing of the rules.
 pub(crate) fn is_only_salt(reserved: &Value<'_>) -> bool {
     matches!(reserved.as_object(), Some([(name, _)]) if name == "salt")
 }
@@ -108,14 +115,14 @@ impl Reserved {
         tree: &Value<'_>,
         transaction: &Parsed,
         signing: &SigningHash,
-        rules: Protocol,
+        protocol: Protocol,
     ) -> Result<Self, Refusal> {
         let data = free_form::asset_data(tree).unwrap_or(&Value::Null);
-        let mut reserved = Self::read_terms(member, transaction, data, rules)?;
+        let mut reserved = Self::read_terms(member, transaction, data, protocol)?;
         if reserved.terms.payout().is_some() {
             links::check_no_data(tree, data)?;
         }
-        // A CREATE gets its body hash later, from `add_created_body`.
+        // A CREATE gets its body hash from `add_created_body`, once the parser has computed its signed message.
         if reserved.terms.until.is_some() && transaction.operation != Operation::Create {
             reserved.body_hash = Some(signing.body_hash());
         }
@@ -128,9 +135,9 @@ impl Reserved {
             json::write_canonical(data, &mut reserved.data);
         }
         if let Some(document) = reserved.read_document(tree, data)? {
-            reserved.add_kept_values(document, rules)?;
+            reserved.add_kept_values(document, protocol)?;
         }
-        reserved.add_declaration(data, transaction, rules)?;
+        reserved.add_declaration(data, transaction, protocol)?;
         reserved.add_entries(transaction);
         Ok(reserved)
     }
@@ -153,7 +160,8 @@ impl Reserved {
         }
         reserved.figures = kept.figures;
         reserved.member_hash = kept.member_hash;
-        // The entries get the order that the parser gives them, in which the body hash of a CREATE is last.
+        // The entries must have the order that the parser gives them. There, the entry of the body hash comes last in a
+        // CREATE, and among those of `add_entries` in any other transaction.
         let is_create = transaction.operation == Operation::Create;
         if !is_create {
             reserved.body_hash = kept.body_hash;
@@ -162,6 +170,8 @@ impl Reserved {
         if is_create && let Some(hash) = kept.body_hash {
             reserved.add_body(transaction.id, hash);
         }
+        // Of the declarations, only one of notices can be restored: the root over them takes their place. The entries
+        // of the others follow from their data.
         if let Some(kind) = reserved.terms.declares {
             if kind != Declares::Notices {
                 return None;
@@ -200,11 +210,11 @@ impl Reserved {
         member: &Value<'_>,
         transaction: &Parsed,
         data: &Value<'_>,
-        rules: Protocol,
+        protocol: Protocol,
     ) -> Result<Self, Refusal> {
         let field = Field::root(member, "metadata.$cairn");
-        syntax::check_names(field, transaction.operation, rules)?;
-        let register = RegisterTerms::read(field, rules)?;
+        syntax::check_names(field, transaction.operation, protocol)?;
+        let register = RegisterTerms::read(field, protocol)?;
         let terms = syntax::read_terms(field, transaction, register.as_deref())?;
         combination::check(field, &terms, transaction, data)?;
         if let Some(register_terms) = &register {
@@ -213,7 +223,7 @@ impl Reserved {
         links::check_payout(field, &terms, transaction)?;
         let idempotency_key =
             field.optional("idempotency", |key| syntax::read_idempotency_key(key, transaction))?;
-        let motion = field.optional("motion", |motion| Motion::read(motion, rules))?;
+        let motion = field.optional("motion", |motion| Motion::read(motion, protocol))?;
         Ok(Self {
             class_keys: terms.class.as_ref().map(ClassKeys::new),
             kept_metadata: write_kept_metadata(member, idempotency_key),
@@ -261,7 +271,8 @@ impl Reserved {
     }
 }
 
-/// Writes canonical metadata with the members that outlast an erasure. Their names were checked, and need no escapes.
+/// Writes the canonical metadata of the erased form: `$cairn` without `salt`, `files` and `idempotency.request`, or
+/// `null` if nothing is left. The names of the members were checked, and need no escapes.
 fn write_kept_metadata(reserved: &Value<'_>, idempotency_key: Option<IdempotencyKey>) -> Vec<u8> {
     let members = reserved.as_object().unwrap_or_default();
     let mut text = Vec::with_capacity(256);

@@ -22,6 +22,10 @@ use crate::{
     signature,
 };
 
+/// The number of objects around `asset.data`, and around `metadata`.
+const ASSET_DATA_DEPTH: usize = 2;
+const METADATA_DEPTH: usize = 1;
+
 /// The fields that the scanner has checked, and that the tree of its [`Document`] lacks.
 pub(super) struct Scanned {
     pub(super) operation: Operation,
@@ -29,7 +33,8 @@ pub(super) struct Scanned {
     pub(super) data_spans: DataSpans,
 }
 
-/// Reads a usual transaction. Its id, key names and terms are not checked. `scratch` is any buffer.
+/// Reads a usual transaction. Its id, key names and terms are not checked. The caller checks those.
+/// `scratch` is a buffer that the caller reuses to save allocations; its content does not matter.
 pub(super) fn scan<'t>(
     bytes: &'t [u8],
     strictness: Strictness,
@@ -62,17 +67,19 @@ struct Scanner<'t, 's> {
     strictness: Strictness,
     scratch: &'s mut Vec<u8>,
     body: TransactionBody,
+    /// The position in `text` of the fulfillment of each input.
     fulfillments: Vec<Range<usize>>,
 }
 
 impl<'t> Scanner<'t, '_> {
     fn read_transaction(mut self) -> Option<Document<'t>> {
         let (operation, asset, data_span) = if self.skip(r#"data":"#).is_some() {
-            let (data, span) = self.read_free_form(2)?;
+            let (data, span) = self.read_free_form(ASSET_DATA_DEPTH)?;
             (Operation::Create, vec![("data".into(), data)], span)
         } else {
             self.skip(r#"id":"#)?;
             self.body.asset = Some(self.read_hash()?);
+            // A TRANSFER has no `asset.data`, so the span of that data is empty.
             (Operation::Transfer, Vec::new(), 0..0)
         };
         self.skip(r#"},"id":"#)?;
@@ -80,7 +87,8 @@ impl<'t> Scanner<'t, '_> {
         self.skip(r#","inputs":["#)?;
         self.read_elements(if operation.makes_asset() { 1 } else { INPUTS_MAX }, Self::read_input)?;
         self.skip(r#","metadata":"#)?;
-        let (metadata, metadata_span) = self.read_free_form(1)?;
+        let (metadata, metadata_span) = self.read_free_form(METADATA_DEPTH)?;
+        // The schema allows null as metadata, but not an empty object.
         require(metadata.as_object().is_none_or(|members| !members.is_empty()))?;
         self.skip(r#","operation":"#)?;
         require(self.read_string()? == operation.name())?;
@@ -95,7 +103,7 @@ impl<'t> Scanner<'t, '_> {
             ("id".into(), Value::String(id.into())),
             ("metadata".into(), metadata),
         ]);
-        // The hash of a group's member needs the whole tree.
+        // A member of a group is left to the full parser: its member hash is computed from the whole tree.
         require(reserved::member(&value).is_none_or(|terms| terms.get("group").is_none()))?;
         let data_spans = DataSpans { asset_data: data_span, metadata: metadata_span };
         Some(Document {
@@ -116,6 +124,7 @@ impl<'t> Scanner<'t, '_> {
             Some(self.read_reference()?)
         } else {
             self.skip(r#","fulfills":null"#)?;
+            // Only the key of an issuer is checked here. The key that spends an output was checked with that output.
             self.require_sound(&key)?;
             None
         };
@@ -146,6 +155,7 @@ impl<'t> Scanner<'t, '_> {
         self.skip(r#","type":"ed25519-sha-256"},"uri":"#)?;
         require(condition::is_uri_of_key(self.read_string()?, &key))?;
         self.skip(r#"},"public_keys":[""#)?;
+        // `public_keys` must repeat the key of the condition.
         self.skip(owner)?;
         self.require_sound(&key)?;
         let condition = Condition::Ed25519(key);
@@ -153,6 +163,7 @@ impl<'t> Scanner<'t, '_> {
         self.skip(r#""]}"#)
     }
 
+    /// The strict rules refuse keys that no key generator makes: see [`signature::is_sound`].
     fn require_sound(&self, key: &PublicKey) -> Option<()> {
         require(self.strictness == Strictness::Lenient || signature::is_sound(key))
     }
@@ -227,6 +238,7 @@ impl<'t> Scanner<'t, '_> {
 }
 
 fn parse_key(text: &str) -> Option<PublicKey> {
+    // The schema refuses a shorter text, even if it decodes to a key.
     require(text.len() >= KEY_CHARACTERS_MIN)?;
     text.parse().ok()
 }

@@ -1,6 +1,11 @@
 //! The common part of the transaction schema (`transaction_v2.0.yaml`). Faults are found in the
 //! same order, and described in the same words, as by jsonschema 2.5, the library that BigchainDB
 //! uses.
+//!
+//! The part that differs between operations is in [`operation`]. The order and the words matter: blocks record the
+//! first refusal, and clients of BigchainDB read the messages. Where the schema offers alternatives (`anyOf`),
+//! jsonschema names none of them; see `none_of_the_schemas`. The patterns in messages are those of the schema, and the
+//! code beside them matches them by hand.
 
 use super::{
     operation::{self, Operation},
@@ -71,6 +76,8 @@ pub(super) fn missing_field(name: &str) -> Refusal {
     schema_refusal(SchemaFault::Missing, format!("'{name}' is a required property"))
 }
 
+/// Checks that an object has no fields but the `known` ones. Any other value passes, as with `additionalProperties` in
+/// JSON Schema: the caller checks the type.
 pub(super) fn check_known_fields(value: &Value<'_>, known: &[&str]) -> CheckResult {
     let members = value.as_object().unwrap_or_default();
     let mut names = String::new();
@@ -166,6 +173,8 @@ fn check_input(input: &Value<'_>) -> CheckResult {
     )?;
     check_public_keys(required_field(input, "owners_before"))?;
     let fulfillment = required_field(input, "fulfillment");
+    // The schema also allows the details of a condition here, as an unsigned transaction has them. `body` refuses
+    // those.
     let is_valid = match fulfillment.as_str() {
         Some(text) => all_bytes(text, is_base64url),
         None => details_fault(fulfillment, 0).is_none(),
@@ -184,6 +193,7 @@ fn is_base64url(byte: u8) -> bool {
     byte.is_ascii_alphanumeric() | (byte == b'-') | (byte == b'_')
 }
 
+/// Whether a value is a valid `fulfills`. Python reads the index `-0` as the integer 0, so it is not negative.
 fn is_output_reference(value: &Value<'_>) -> bool {
     const FIELDS: [&str; 2] = ["output_index", "transaction_id"];
     check_object(value, &FIELDS, &FIELDS).is_ok()
@@ -206,8 +216,8 @@ fn check_public_keys(value: &Value<'_>) -> CheckResult {
     }
 }
 
-/// BigchainDB's pattern requires 43 consecutive characters from a superset of base58. Decoding
-/// happens later.
+/// The fault in the text of a public key. BigchainDB's pattern is not anchored, and requires only 43 consecutive
+/// characters from a superset of base58 that includes `^`. `body` decodes the key, and refuses what is not one.
 fn key_fault(value: &Value<'_>) -> Option<SchemaFault> {
     let Some(text) = value.as_str() else { return Some(SchemaFault::Type) };
     let is_digit =
@@ -248,6 +258,7 @@ fn details_fault(details: &Value<'_>, depth: usize) -> Option<SchemaFault> {
     const KEY_FIELDS: [&str; 2] = ["public_key", "type"];
     const THRESHOLD_FIELDS: [&str; 3] = ["subconditions", "threshold", "type"];
     let Some(members) = details.as_object() else { return Some(SchemaFault::Type) };
+    // The members of a parsed object are sorted by key, as both lists above are.
     let has_exactly =
         |fields: &[&str]| members.iter().map(|(key, _)| key.as_ref()).eq(fields.iter().copied());
     match details.get("type").and_then(Value::as_str) {
@@ -268,10 +279,11 @@ fn threshold_fault(details: &Value<'_>, depth: usize) -> Option<SchemaFault> {
     if is_float(digits) {
         return Some(SchemaFault::Type);
     }
+    // This is the range in BigchainDB's schema. `Condition::check` applies the lower limit on keys later.
     if !digits.parse().is_ok_and(|threshold: i64| (1..=100).contains(&threshold)) {
         return Some(SchemaFault::ConditionLimit);
     }
-    // The check of the condition's limits would refuse deeper nesting anyway.
+    // BigchainDB's schema has no limit on the depth. `Condition::check` would refuse such a condition later anyway.
     if depth > CONDITION_DEPTH_MAX {
         return Some(SchemaFault::ConditionLimit);
     }

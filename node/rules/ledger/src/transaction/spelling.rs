@@ -1,8 +1,9 @@
-//! Why a transaction with numbers is refused: details for the client that blocks do not record.
+//! Explains two refusals to the client, with details that blocks do not record: which number has caused a wrong id, and
+//! which output index was too large.
 //!
-//! JSON writers spell some numbers differently. Ids are hashes of text, so a signer whose writer
-//! spells a number in its own way computes another id than protocol 1. Later protocols accept it if
-//! the number arrives in that spelling.
+//! JSON writers spell some numbers differently, such as `0.00005` and `5e-05`. An id is the hash of a text with
+//! Python's spelling, so a signer whose writer has another one computes another id. Protocol 1 refuses that id. Later
+//! protocols accept it if the number arrives in the signer's spelling.
 
 use super::{canonical::Canonical, free_form::asset_data, python::ECHO_BYTES_MAX};
 use crate::{
@@ -54,9 +55,9 @@ fn find_respelled(
             let signed = spelling.of(text);
             let canonical = Spelling::Python.of(text);
             (signed != canonical).then(|| RespelledNumber {
-                path: cut(path),
-                signed: cut(&signed),
-                canonical: cut(&canonical),
+                path: truncate_for_message(path),
+                signed: truncate_for_message(&signed),
+                canonical: truncate_for_message(&canonical),
             })
         }
         Value::Array(elements) => elements.iter().enumerate().find_map(|(index, element)| {
@@ -74,7 +75,7 @@ fn find_respelled(
     }
 }
 
-fn cut(text: &str) -> String {
+fn truncate_for_message(text: &str) -> String {
     truncated(text, ECHO_BYTES_MAX).to_owned()
 }
 
@@ -87,7 +88,7 @@ pub fn written_output_index(bytes: &[u8], spends: OutputReference) -> Option<Str
         let Some(Value::Number(digits)) = fulfills.get("output_index") else { return None };
         let id: TransactionId = fulfills.get("transaction_id")?.as_str()?.parse().ok()?;
         let index: u32 = digits.parse().unwrap_or(u32::MAX);
-        (id == spends.transaction && index == spends.index).then(|| cut(digits))
+        (id == spends.transaction && index == spends.index).then(|| truncate_for_message(digits))
     })
 }
 

@@ -1,4 +1,9 @@
 //! Reads committed transactions, whose data may be erased.
+//!
+//! An erasure replaces the free-form data of a transaction in the store by hashes. This [`ErasedForm`] no longer has
+//! the hash that is its id, so the usual parser refuses it, and `parse_erased` reads it.
+//!
+//! The lenient rules apply, because a store may have transactions that were imported from BigchainDB.
 
 use std::sync::Arc;
 
@@ -39,6 +44,7 @@ impl Admitted {
     }
 }
 
+/// `None` unless `bytes` are the erased form of a committed transaction, with no free-form data left in it.
 fn parse_erased(bytes: &Arc<[u8]>, strictness: Strictness) -> Option<Parsed> {
     let ErasedForm { text, erased } = ErasedForm::read(bytes, &Outcome::Committed)?;
     let value = json::parse(&text, strictness).ok()?;
@@ -46,6 +52,7 @@ fn parse_erased(bytes: &Arc<[u8]>, strictness: Strictness) -> Option<Parsed> {
     let has_data = value.get("asset")?.get("data").is_some_and(|data| !data.is_null());
     let members = value.get("metadata")?.as_object().unwrap_or_default();
     let has_metadata = members.iter().any(|(name, _)| name != reserved::RESERVED);
+    // No erasure covers an election, so bytes that claim to be an erased one are not accepted.
     let is_erasable =
         matches!(operation, Operation::Create | Operation::Transfer | Operation::Vote);
     if has_data || has_metadata || !is_erasable {
@@ -55,9 +62,11 @@ fn parse_erased(bytes: &Arc<[u8]>, strictness: Strictness) -> Option<Parsed> {
     let body = body::read(&value, operation, strictness).ok()?;
     let mut parsed = Parsed::new(bytes, id, operation, body, strictness);
     parsed.is_erased = true;
-    // The signed messages are gone, so `admit` refuses it.
+    // The signed messages cannot be computed without the data. `admit` needs one for each input, so zeros take their
+    // place; it never admits an erased transaction.
     parsed.messages = vec![[0; 32]; parsed.inputs.len()];
     let member = reserved::member(&value);
+    // A CREATE whose only terms were erased, such as `files`, still has the entry of its body hash.
     if member.is_some() || erased.kept.body_hash.is_some() {
         parsed.set_reserved(Reserved::restore(member, &parsed, erased.kept)?);
     }

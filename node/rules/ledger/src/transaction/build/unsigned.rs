@@ -89,6 +89,7 @@ pub(in crate::transaction) fn complete(
 ) -> Vec<u8> {
     // The id is a hash over the signatures too.
     let signed = canonical.fill(None, fulfillments);
+    // `signed` already has a null id, so no span of it needs to be replaced for the hash.
     let id = Canonical::in_place(&signed, 0..0, Vec::new()).hash().id.to_string();
     // The result keeps the caller's numbers, because the canonical form rounds them to doubles.
     Canonical::with_spelling(unsigned, Spelling::Written).fill(Some(&id), fulfillments)
@@ -151,7 +152,8 @@ fn details_value<'a>(condition: &Condition) -> Value<'a> {
             object([("public_key", string(key)), ("type", string("ed25519-sha-256"))])
         }
         Condition::Threshold { threshold, subconditions } => {
-            // No condition reaches a threshold above the maximum number of keys, so the table ends there.
+            // A threshold above the maximum number of keys is invalid, and is written as that maximum. The URI still
+            // covers the true threshold, so the parser refuses the output.
             let threshold = &THRESHOLDS[CONDITION_KEYS_MAX.min(*threshold as usize)];
             object([
                 ("subconditions", Value::Array(subconditions.iter().map(details_value).collect())),

@@ -1,4 +1,7 @@
 //! Checks that the terms fit each other, and the rest of their transaction.
+//!
+//! [`Terms`] explains each term. A *statement* (`about`) and a *declaration* (`declares`) are CREATEs that say
+//! something and have no shares to own: for them `Terms::has_shares` is false.
 
 use crate::{
     field::Field,
@@ -55,7 +58,8 @@ pub(super) fn check(
         return invalid("has `issue`, so `asset.data` must be null and `class.unique` left out");
     }
 
-    // Without this rule, a threshold could name a key as an issuer that has not signed.
+    // The rules treat the `owners_before` of these CREATEs as their authors, so all of them must sign. Otherwise a
+    // threshold could name a key as an issuer that has not signed. A CREATE has exactly one input.
     let input = &transaction.inputs[0];
     let is_grouped_create = terms.group.is_some() && transaction.operation == Operation::Create;
     let needs_all_issuers = is_grouped_create || terms.class.is_some() || !terms.has_shares();
@@ -64,6 +68,7 @@ pub(super) fn check(
             "has `group`, `class`, `about` or `declares`, so all `owners_before` must sign",
         );
     }
+    // The format demands an output. That of a statement or a declaration is not something to own, so its form is fixed.
     let gives_one_to_signers =
         |output: &Output| output.amount == 1 && output.condition.fingerprint() == input.fulfils;
     if !terms.has_shares() && !matches!(transaction.outputs(), [only] if gives_one_to_signers(only))

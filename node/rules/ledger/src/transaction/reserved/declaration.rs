@@ -1,4 +1,8 @@
 //! Reads the `asset.data` of a CREATE with the term `declares`, and adds its entries and notices.
+//!
+//! A *declaration* changes what the rules apply: a class, the policy, a link to another ledger. Its *entries* are what
+//! the [`registry`] remembers of it, and its *notices* are what it states to other ledgers ([`crate::link`]). Whether
+//! the signer may declare it depends on the state, and is checked by [`crate::rules`].
 
 use super::Reserved;
 use crate::{
@@ -54,19 +58,24 @@ pub(super) fn has_limited_size(kind: Declares) -> bool {
 }
 
 impl Reserved {
-    /// Does nothing without the term `declares`. Classes and policies are read from `self.data`, the text that the
-    /// registry keeps, so that this text is always valid.
+    /// Reads the declaration in `data`, and adds it with its entries and notices. Does nothing without the term
+    /// `declares`. Classes and policies are read from `self.data`, the text that the registry keeps, so that this text
+    /// is always valid.
     pub(super) fn add_declaration(
         &mut self,
         data: &Value<'_>,
         transaction: &Parsed,
-        rules: Protocol,
+        protocol: Protocol,
     ) -> Result<(), Refusal> {
         let Some(kind) = self.terms.declares else { return Ok(()) };
         let field = Field::root(data, "asset.data");
+        // `self.data` is empty for the kinds without `has_limited_size`, so they pass this check.
         let size = self.data.len();
-        let size_max =
-            if kind == Declares::Class { class::bytes_max(rules) } else { DECLARATION_BYTES_MAX };
+        let size_max = if kind == Declares::Class {
+            class::bytes_max(protocol)
+        } else {
+            DECLARATION_BYTES_MAX
+        };
         if size > size_max {
             return Err(
                 field.must_be(format_args!("at most {size_max} bytes long, and has {size}"))
@@ -74,9 +83,10 @@ impl Reserved {
         }
 
         let id = transaction.id;
+        // A vote counts for its first signer. Every fulfillment has a signature, so there always is one.
         let voter = transaction.signers(0).next();
         let declaration = match kind {
-            Declares::Class => self.add_class(id, rules)?,
+            Declares::Class => self.add_class(id, protocol)?,
             Declares::PolicyVote => {
                 let policy = Policy::parse(&self.data)?;
                 check_keys(policy.class_makers.iter().flatten())?;
@@ -110,15 +120,15 @@ impl Reserved {
             }
             Declares::Link => self.add_link(field, id)?,
             Declares::LinkProof => self.add_link_proof(field, id)?,
-            Declares::Notices => self.add_notices(field, rules)?,
-            Declares::Delivery => self.add_delivery(field, id, rules)?,
+            Declares::Notices => self.add_notices(field, protocol)?,
+            Declares::Delivery => self.add_delivery(field, id, protocol)?,
         };
         self.declaration = Some(Box::new(declaration));
         Ok(())
     }
 
-    fn add_class(&mut self, id: TransactionId, rules: Protocol) -> Result<Declaration, Refusal> {
-        let (class, register) = Class::parse_by(&self.data, rules)?;
+    fn add_class(&mut self, id: TransactionId, protocol: Protocol) -> Result<Declaration, Refusal> {
+        let (class, register) = Class::parse_by(&self.data, protocol)?;
         check_keys(register.authority.iter().flat_map(|authority| &authority.keys))?;
         check_keys(register.editors.iter().flat_map(|editors| &editors.keys))?;
         check_keys(class.administrators.iter().chain(&class.issuers))?;

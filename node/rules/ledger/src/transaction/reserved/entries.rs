@@ -1,4 +1,8 @@
 //! The entries that the terms of a transaction add to the registry.
+//!
+//! An entry is a key and a value that is written once; [`registry`] has the table of all kinds. A value has the type
+//! [`TransactionId`] whatever its bytes mean. A key is *exclusive* if only one transaction may ever take it, such as an
+//! idempotency key. A *statement* is a CREATE with `about`, and a *declaration* one with `declares`.
 
 use super::Reserved;
 use crate::{
@@ -10,7 +14,8 @@ use crate::{
 };
 
 impl Reserved {
-    /// Adds the entries of all terms, after those of a declaration.
+    /// Appends the entries of all terms. The entries of a declaration must be there already, because `add_declaration`
+    /// replaces the list.
     pub(super) fn add_entries(&mut self, transaction: &Parsed) {
         self.add_move(transaction);
         let id = transaction.id;
@@ -28,8 +33,8 @@ impl Reserved {
         for escrow in &self.terms.escrow {
             // The parser has checked that the output has two owners, and that the receiver is one of them.
             let owners = &transaction.outputs[escrow.output as usize].public_keys;
-            let lock =
-                Lock { until: escrow.until, receiver: (owners[1] == escrow.receiver).into() };
+            let receiver_index = usize::from(owners[1] == escrow.receiver);
+            let lock = Lock { until: escrow.until, receiver: receiver_index };
             entries.push(lock.entry(OutputReference { transaction: id, index: escrow.output }));
         }
         self.add_register_entries(transaction, &mut entries);
@@ -61,6 +66,7 @@ impl Reserved {
             self.body_hash.map(registry::body_key),
             self.reversal_key,
         ];
+        // The number 0 takes no claim: the record keeps a value that an earlier revision has claimed.
         let claim_keys = self
             .unique_claims()
             .filter(|claim| claim.number > 0)
@@ -80,8 +86,9 @@ impl Reserved {
 
     /// The value at [`registry::kind_key`]: a mark for a statement or a declaration, or the key of an asset's class.
     fn kind_value(&self) -> Option<TransactionId> {
-        // Nobody can revoke these statements, so they count as declarations. A vote for a motion cannot be withdrawn,
-        // and only the next number of its series ends a freeze or a custody.
+        // A vote for a motion, a freeze and a handover of custody are statements, but get the mark of a declaration,
+        // which nobody can revoke. A vote cannot be withdrawn, and only the next number of its series ends a freeze or
+        // a custody.
         let is_numbered = self
             .register
             .as_ref()
@@ -92,6 +99,7 @@ impl Reserved {
         match self.terms {
             Terms { about: Some(_), .. } => Some(registry::STATEMENT),
             Terms { declares: Some(_), .. } => Some(registry::DECLARATION),
+            // A further issue creates no asset, and the asset that it adds to has its entry.
             Terms { issue: Some(_), .. } => None,
             Terms { .. } => Some(self.class_keys?.named.transaction),
         }

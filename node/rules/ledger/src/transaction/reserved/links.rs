@@ -1,4 +1,8 @@
 //! The checks of links and moves that need no state, and their entries.
+//!
+//! A *link* connects this ledger to another, and a *move* takes shares over it. A *lock* begins the move on the source.
+//! It ends in a *payout*: the *arrival* on the destination, or the *refund* on the source. [`crate::link`] has the
+//! steps, and explains notices, deliveries and tallies.
 
 use super::{Declaration, Parsed, Reserved};
 use crate::{
@@ -35,6 +39,7 @@ impl Reserved {
         id: TransactionId,
     ) -> Result<Declaration, Refusal> {
         let link = Link::read(data.required("link")?)?;
+        // The first version makes a new link, which also takes an index among all links.
         let index = if link.number == 1 {
             data.only(&["link", "index"])?;
             Some(data.required("index")?.integer(1..=LINKS_MAX)?)
@@ -64,12 +69,12 @@ impl Reserved {
     pub(super) fn add_notices(
         &mut self,
         data: Field<'_>,
-        rules: Protocol,
+        protocol: Protocol,
     ) -> Result<Declaration, Refusal> {
         data.only(&["notices"])?;
         let field = data.required("notices")?;
         self.notices = field.binary(Notice::decode_all)?;
-        Notice::check_protocol(self.notices.iter(), rules, field)?;
+        Notice::check_protocol(self.notices.iter(), protocol, field)?;
         Ok(Declaration::Notices)
     }
 
@@ -77,13 +82,14 @@ impl Reserved {
         &mut self,
         data: Field<'_>,
         id: TransactionId,
-        rules: Protocol,
+        protocol: Protocol,
     ) -> Result<Declaration, Refusal> {
-        let delivery = Delivery::read(data, self.terms.chain, rules)?;
+        let delivery = Delivery::read(data, self.terms.chain, protocol)?;
         self.tally_updates = delivery.tally_updates().collect();
         self.entries = delivery.entries(id);
         self.entries.extend(self.tally_updates.iter().map(TallyUpdate::entry));
         self.entries.sort_unstable();
+        // The entries are sorted, so their keys fail to ascend strictly only if one occurs twice.
         if !self.entries.is_sorted_by(|(left, _), (right, _)| left < right) {
             return Err(data.fault(SchemaFault::Value, "has a notice or a tally twice"));
         }
@@ -92,6 +98,7 @@ impl Reserved {
 
     /// Adds the entries, the tally and the notice of a lock, an arrival or a refund.
     pub(super) fn add_move(&mut self, transaction: &Parsed) {
+        // A lock, an arrival and a refund were checked to have `chain`, so a transaction without it has no move.
         let Terms { chain: Some(chain), lock, arrival, refund, .. } = &self.terms else { return };
         let id = transaction.id;
         let mut add_step = |slot: Slot, record: &Move, direction, tally: Option<Tally>| {
@@ -171,6 +178,7 @@ pub(super) fn check_payout(
 /// asset, past the rules of its class.
 pub(super) fn check_no_data(transaction: &Value<'_>, data: &Value<'_>) -> Result<(), Refusal> {
     let metadata = transaction.get("metadata").and_then(Value::as_object).unwrap_or_default();
+    // The one member of the metadata is `$cairn`.
     if data.is_null() && metadata.len() == 1 {
         return Ok(());
     }

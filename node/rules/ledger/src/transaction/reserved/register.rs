@@ -1,4 +1,9 @@
 //! The checks of a register's terms that need no state, and their entries.
+//!
+//! A *register* is a class with further rules; [`crate::register`] has its terms. A *record* is an asset of a register
+//! whose data changes: its CREATE is revision 1, and each later *revision* is a TRANSFER with the whole new data, the
+//! *document*. A *claim* takes a unique value for an asset. Claims are numbered, because a value that one record gives
+//! up can be taken again. The *authority* may move or withdraw shares without their owner.
 
 use super::{
     Operation, Parsed, RESERVED, Reserved,
@@ -28,7 +33,8 @@ pub(crate) struct UniqueClaim {
     pub(crate) field_index: usize,
     /// The key of the value in the registry.
     pub(crate) value_key: OutputReference,
-    /// The number in the [`Series::Claims`] of the value; 0 if a record keeps the value.
+    /// The number that it takes in the [`Series::Claims`] of the value. It is 0 if the transaction takes none, because
+    /// an earlier revision of the record has claimed the value.
     pub(crate) number: u32,
 }
 
@@ -69,7 +75,8 @@ pub(super) fn check_terms(
     if register_terms.custody.is_some() && !matches!(terms.about, Some(Subject::Asset(_))) {
         return invalid("has `custody`, so it must be about an asset");
     }
-    // Without salt two equal updates would be one transaction, and both callers would take it for their own.
+    // Without salt two equal updates would be one transaction, and both callers would take it for their own. An erased
+    // revision has lost its salt with its data.
     if register_terms.revision.is_some() && !transaction.is_salted && !transaction.is_erased {
         return invalid("has `revision`, so it needs a random `salt`");
     }
@@ -90,7 +97,8 @@ pub(super) fn check_terms(
 }
 
 fn check_register_members(field: Field<'_>, operation: Operation) -> Result<(), Refusal> {
-    // The term `register` repeats rules of the class that this term names.
+    // The term `register` repeats the rules of a class, so it needs the term that names this class: `class` in a
+    // CREATE, and `revision` in a TRANSFER.
     let class_term = [if operation == Operation::Create { "class" } else { "revision" }];
     #[rustfmt::skip]
     let rules = [
@@ -116,13 +124,15 @@ fn lists_signers_as_owners(transaction: &Parsed) -> bool {
     })
 }
 
-/// The key that a reversal takes. It covers who pays how much to whom, so only a true repayment can use it up.
+/// The key in the registry that a reversal takes; `None` in other transactions. A *reversal* pays an earlier payment
+/// back, which can be done once. The key covers who pays how much to whom, so only a true repayment can use it up.
 pub(super) fn reversal_key(
     register_terms: &RegisterTerms,
     transaction: &Parsed,
 ) -> Option<OutputReference> {
     let payment = register_terms.reverses?;
     let repaid = transaction.outputs().first()?;
+    // If the authority signs in place of the owners, the owners are still those who pay.
     let mut debtors = match register_terms.former_owners() {
         Some(owners) => Vec::from_iter(owners.iter().map(|key| key.0)),
         None => Vec::from_iter(transaction.signers(0).map(|key| key.0)),

@@ -1,4 +1,7 @@
 //! Reads each member of `metadata.$cairn`, without regard to the others.
+//!
+//! The members are the transaction's [`Terms`], where each is explained. `combination` checks that they fit each other.
+//! A [`Field`] is a JSON value with its path, which a refusal names.
 
 use crate::{
     condition::Condition,
@@ -26,24 +29,24 @@ const NAMES_IN_TRANSFER: &[&str] =
     &["chain", "until", "idempotency", "group", "escrow", "files", "retire", "salt", "move"];
 const NAMES_IN_GOVERNANCE: &[&str] = &["chain", "until", "idempotency"];
 
-/// Checks that the reserved member has terms, and only those that the operation can have in the protocol `rules`.
+/// Checks that the reserved member has terms, and only those that the operation can have in `protocol`.
 /// Blocks of an earlier protocol record a later term as unknown.
 pub(super) fn check_names(
     reserved: Field<'_>,
     operation: Operation,
-    rules: Protocol,
+    protocol: Protocol,
 ) -> Result<(), Refusal> {
     match operation {
         Operation::Create => reserved.only_of(&[
             NAMES_IN_CREATE,
-            names_if(rules.has_motions(), &["motion"]),
-            names_if(rules.has_registers(), &TERMS_OF_CREATE),
-            names_if(rules.has_living_registers(), &LATER_TERMS_OF_CREATE),
+            names_if(protocol.has_motions(), &["motion"]),
+            names_if(protocol.has_registers(), &TERMS_OF_CREATE),
+            names_if(protocol.has_living_registers(), &LATER_TERMS_OF_CREATE),
         ])?,
         Operation::Transfer => reserved.only_of(&[
             NAMES_IN_TRANSFER,
-            names_if(rules.has_registers(), &TERMS_OF_TRANSFER),
-            names_if(rules.has_living_registers(), &LATER_TERMS_OF_TRANSFER),
+            names_if(protocol.has_registers(), &TERMS_OF_TRANSFER),
+            names_if(protocol.has_living_registers(), &LATER_TERMS_OF_TRANSFER),
         ])?,
         Operation::ValidatorElection | Operation::ChainMigrationElection | Operation::Vote => {
             reserved.only(NAMES_IN_GOVERNANCE)?;
@@ -66,6 +69,7 @@ pub(super) fn read_terms(
     let compare = register_terms.and_then(|terms| terms.register.as_ref()?.compare);
     let output_count = transaction.outputs().len();
     Ok(Terms {
+        // Another member of the transaction's group retires shares of each parent, which limits their number.
         parents: reserved.optional_list("parents", GROUP_MEMBERS_MAX - 1, |id| id.hash())?,
         escrow: reserved
             .optional_list("escrow", OUTPUTS_MAX, |escrow| read_escrow(escrow, transaction))?,
@@ -91,6 +95,7 @@ pub(super) fn read_idempotency_key(
     field.only(&["key", "payer", "request"])?;
     let key_field = field.required("key")?;
     let payer_field = field.required("payer")?;
+    // The rules do not read `request`, so only its form is checked.
     field.optional("request", |request| request.hash::<Hash>())?;
     let hash = key_field.hash()?;
     if let Ok(payer) = payer_field.key()
@@ -123,7 +128,8 @@ fn read_escrow(field: Field<'_>, transaction: &Parsed) -> Result<Escrow, Refusal
     if !public_keys.contains(&receiver) {
         return Err(field.required("receiver")?.must_be("one of the two keys of the output"));
     }
-    // Otherwise anybody could make a payment look as if it came from another key.
+    // The sender, who is the other of the two keys, must sign. Otherwise anybody could make a payment look as if it
+    // came from another key.
     let mut signers = transaction.signatures.iter().map(|signature| signature.key);
     if !signers.any(|signer| signer != receiver && public_keys.contains(&signer)) {
         return Err(field.fault(SchemaFault::Value, "needs a signature by the sender's key"));
