@@ -5,6 +5,10 @@
 //! others: see [`gathering`]. When a core is free, [`cairn_mempool::checks`] takes the queued requests and verifies
 //! their signatures. Then [`checker`] lets [`examination`] check them against the state, and sends the results.
 //!
+//! A request has a *single* transaction or a *list*. A *check* is one pass over the requests that were taken together.
+//! Its work is counted in *steps* ([`cairn_ledger::work`]). A *rejection* is this validator's answer alone, and no
+//! block records it.
+//!
 //! # A validator that is behind
 //!
 //! Consecutive requests of a client can reach different validators. So another validator may have reported an input
@@ -48,6 +52,9 @@ pub(crate) use rejection::RejectedTransaction;
 /// Maximum number of requests that wait until this validator has reached the quorum's height.
 const CATCH_UP_MAX: usize = 1024;
 
+/// The `may_wait` of a request that is queued at once: a list, or a second check.
+const WITHOUT_GATHERING: bool = false;
+
 /// The result for one transaction.
 pub(super) type AdmissionResult = Result<Arc<Admitted>, RejectedTransaction>;
 
@@ -59,6 +66,7 @@ pub(super) struct Admission {
     metrics: Arc<Metrics>,
     list_permits: ListPermits,
     catch_up_permits: Semaphore,
+    /// Asks the other validators how many blocks are decided.
     quorum_height: Arc<dyn QuorumHeight>,
     status: watch::Receiver<NodeStatus>,
     /// Maximum time to wait until this validator has reached the quorum's height.
@@ -66,7 +74,7 @@ pub(super) struct Admission {
 }
 
 impl Admission {
-    /// Starts the task that queues requests for their check. It ends when the result is dropped.
+    /// Starts the task that queues requests for their check. The task ends when the `Admission` is dropped.
     pub(super) fn open(
         query: Arc<Query>,
         mempool: Arc<Mempool>,
@@ -105,12 +113,13 @@ impl Admission {
         wait: Wait,
     ) -> Result<AdmissionResult, ApiError> {
         let checked_version = self.state_version();
+        // A client that waits for a block anyway loses little if its check waits for other requests.
         let may_wait = wait != Wait::Accepted;
         let mut result = self.run_single_check(client, Arc::clone(&bytes), may_wait).await?;
         if missing_state(&result).is_some() {
             let lag = self.catch_up_and_assess().await?;
             if self.state_version() != checked_version {
-                result = self.run_single_check(client, bytes, false).await?;
+                result = self.run_single_check(client, bytes, WITHOUT_GATHERING).await?;
             }
             if let Some(missing) = missing_state(&result) {
                 lag.mark_if_behind(&mut result, missing);
@@ -128,13 +137,15 @@ impl Admission {
     ) -> Result<Vec<AdmissionResult>, ApiError> {
         let _permit = self.list_permits.try_acquire(client).ok_or(ApiError::Overloaded)?;
         let checked_version = self.state_version();
-        let mut results = self.run_check(client, Items::List(transactions.clone()), false).await?;
+        let mut results =
+            self.run_check(client, Items::List(transactions.clone()), WITHOUT_GATHERING).await?;
         let provisional = provisional_rejections(&results);
         if !provisional.is_empty() {
             let lag = self.catch_up_and_assess().await?;
             if self.state_version() != checked_version {
                 // The whole list is checked again, because each transaction may spend an earlier one.
-                let new_results = self.run_check(client, Items::List(transactions), false).await?;
+                let new_results =
+                    self.run_check(client, Items::List(transactions), WITHOUT_GATHERING).await?;
                 for rejection in &provisional {
                     results[rejection.index].clone_from(&new_results[rejection.index]);
                 }
@@ -198,6 +209,7 @@ impl Admission {
             if checked_count == unchecked.as_slice().len() {
                 return Ok(results);
             }
+            // Only a list can be checked in part. A single transaction without a result is queued again as it is.
             if let Items::List(transactions) = &mut unchecked {
                 transactions.drain(..checked_count);
             }
@@ -209,12 +221,14 @@ impl Admission {
         let state = self.catch_up().await?;
         let LastChange { height, changed } = self.query.last_change();
         let status = self.status.borrow();
+        // A stored block has changed the federation, but admission still applies the rules from before it.
         let is_epoch_changing = self.query.history().tip().changed() < changed;
         let knows_no_later_block = status.voting && status.best_peer <= height.0;
         let protocol = if is_epoch_changing {
             Some(Behind::EpochChanging)
         } else if state == Some(Behind::NoQuorum) && knows_no_later_block {
-            // Clients learn from the refusal that a chain takes no salt, also while it has no quorum.
+            // Nothing hints at an upgrade, so the refusal stands. Clients learn from it that the chain's protocol
+            // takes no salt, and they need that answer also while the chain has no quorum.
             None
         } else {
             state
@@ -226,6 +240,7 @@ impl Admission {
         StateVersion { height: self.query.height(), protocol: self.query.history().tip().rules() }
     }
 
+    /// Counts a rejection in the metrics, unless it is only the transient error of a validator that is behind.
     fn count_refusal(&self, result: &AdmissionResult) {
         if let Err(rejected) = result
             && !matches!(rejected.fault, Some(FaultDetail::Behind(_)))
@@ -316,7 +331,8 @@ fn provisional_rejections(results: &[AdmissionResult]) -> Vec<ProvisionalRejecti
     let mut provisional: Vec<ProvisionalRejection> = Vec::new();
     for (index, result) in results.iter().enumerate() {
         let Some(mut missing) = missing_state(result) else { continue };
-        // If the input is a transaction of this list, only the state that the input lacks can change the result.
+        // The input may be an output of another transaction of this list. If that one is rejected provisionally, this
+        // one waits for the same state. Otherwise no block of other validators changes this rejection.
         if let Missing::Input(input_id) = missing
             && let Some(input_index) =
                 results.iter().position(|other| transaction_id(other) == Some(input_id))

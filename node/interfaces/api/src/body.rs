@@ -127,6 +127,7 @@ pub(super) fn require_json(headers: &HeaderMap) -> Result<(), ApiError> {
     }
 }
 
+/// `None` also if the header is no number. `receive` enforces the limit on the bytes that arrive.
 fn content_length(headers: &HeaderMap) -> Option<u64> {
     headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok()
 }
@@ -149,6 +150,7 @@ fn declares_gzip(headers: &HeaderMap) -> Result<bool, ApiError> {
 /// Decompresses gzip data. Stops after `bytes_max` bytes, because a small body can expand to any size.
 fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, ApiError> {
     let mut bytes = Vec::new();
+    // One byte more than the limit is read, to tell a body of exactly that size from a larger one.
     let mut reader = MultiGzDecoder::new(compressed).take(bytes_max as u64 + 1);
     reader.read_to_end(&mut bytes).map_err(|_| ApiError::ContentEncoding)?;
     if bytes.len() > bytes_max {

@@ -117,6 +117,7 @@ impl SubmissionTrace {
         tokio::spawn(async move {
             let mut summary = OutcomeSummary::default();
             for receiver in receivers {
+                // If the mempool drops the sender, this validator will not learn the decision.
                 summary.add(&receiver.await.unwrap_or(SubmitOutcome::Unknown));
             }
             summary.log(&request_id, since_arrival);

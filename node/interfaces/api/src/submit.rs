@@ -1,5 +1,8 @@
 //! Submits admitted transactions to the mempool, and waits for their decision if the client does.
 //! API v1 and v2 both use it, for one transaction and for many.
+//!
+//! A *group* is a set of transactions that are committed together or not at all. Its members may come from different
+//! parties, each in a request of its own.
 
 use std::{sync::Arc, time::Duration};
 
@@ -20,7 +23,8 @@ pub(crate) use waiting::wait_for_outcomes;
 pub(super) enum Wait {
     /// As soon as the transactions are in the mempool.
     Accepted,
-    /// When all transactions are decided, after this time, or earlier without a quorum.
+    /// When all transactions are decided, but at the latest after this time. The wait ends earlier if the validator has
+    /// no quorum.
     Committed(Duration),
 }
 
@@ -95,15 +99,17 @@ pub(super) fn validator_count(api: &Api) -> usize {
     api.query.history().epoch().set.validators().len()
 }
 
-/// Whether this member is no validator, as after it was voted out. The log takes no batches from it.
+/// Whether this node belongs to a member that is no validator, as after it was voted out. The other validators take no
+/// transactions from it. An observer is never a validator, and does not count as excluded.
 fn is_excluded(status: &NodeStatus) -> bool {
     let NodeStatus { voting_power, validator, .. } = status;
+    // An empty map says nothing about who is a validator.
     let is_unlisted = !voting_power.is_empty() && !voting_power.contains_key(validator);
     status.observer.is_none() && (status.member_key_unelected || is_unlisted)
 }
 
-/// Whether the transaction is a member of a group, and before its deadline by this validator's clock. A later member
-/// goes into a block, because only a block can refuse it as expired.
+/// Whether the transaction is a member of a group, and its deadline has not passed by this validator's clock. After the
+/// deadline a member is not held but goes into a block, because only a block can refuse it as expired.
 fn can_wait_for_group(transaction: &Admitted) -> bool {
     let Some(terms) = transaction.terms() else { return false };
     terms.group.is_some() && terms.until.is_some_and(|deadline_ms| clock::unix_ms() < deadline_ms)
@@ -125,6 +131,7 @@ async fn hold_for_group(
 }
 
 fn parse_member_hashes(header: &HeaderValue) -> Result<Vec<Hash>, ApiError> {
+    // A header that is not ASCII becomes the empty text, which is no hash and gets the error below.
     let list = header.to_str().unwrap_or_default();
     let hashes: Result<Vec<Hash>, _> = list.split(',').map(|hash| hash.trim().parse()).collect();
     hashes.map_err(|_| ApiError::Parameter {

@@ -1,4 +1,7 @@
 //! Gives waiting requests to the queue of signature checks, and answers them after the check against the state.
+//!
+//! [`cairn_mempool::checks`] has the threads that verify signatures. A free thread calls [`WorkSource::take`], verifies
+//! the transactions, and passes a [`Verdict`] for each to `finish_check`, which runs on that thread.
 
 use std::sync::Arc;
 
@@ -37,11 +40,10 @@ impl WorkSource for Checker {
     fn take(&self, room: usize) -> Vec<Work> {
         let TakenRequests { ordinary, suspect } = self.queue.lock().take(room);
         let mut works = Vec::new();
-        if !ordinary.is_empty() {
-            works.push(self.make_work(ordinary, false));
-        }
-        if !suspect.is_empty() {
-            works.push(self.make_work(suspect, true));
+        for (requests, is_suspect) in [(ordinary, false), (suspect, true)] {
+            if !requests.is_empty() {
+                works.push(self.make_work(requests, is_suspect));
+            }
         }
         works
     }
@@ -78,8 +80,10 @@ impl Checker {
             }
         }
         let replies: Vec<_> = requests.into_iter().map(|request| request.reply).collect();
+        // `door` is the label of checks in admission, as opposed to those of transactions from other validators.
         self.metrics.checked("door", transaction_count, verification_s + stopwatch.seconds());
-        // A task sends the results: this thread would need a system call to wake each request.
+        // A task sends the results, because this thread would need a system call to wake each request. A send fails
+        // only if its client has gone.
         self.runtime.spawn(async move {
             match examined {
                 Ok(results_by_request) => {

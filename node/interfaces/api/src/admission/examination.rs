@@ -4,6 +4,9 @@
 //!
 //! BigchainDB reports a missing input or a double spend before an invalid signature, so the state is checked
 //! for transactions with invalid signatures too.
+//!
+//! *Steps* measure the work of the rules ([`cairn_ledger::work`]). A transaction may depend on an *undecided* one,
+//! which no block has yet: see [`super::undecided`].
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -74,6 +77,7 @@ impl Item {
             Verdict::Signed(admitted) => Self::Signed(admitted),
             Verdict::Unsigned(parsed) => Self::Unsigned(parsed),
             Verdict::Unparsed(bytes, refusal) => {
+                // The parser has the rules of the newest protocol. The chain's protocol may have another refusal.
                 let refusal = rules::refusal_of(&bytes, refusal, &query.electorate());
                 let fault = find_respelled_number(&bytes, &refusal);
                 let rejected = RejectedTransaction { id: None, refusal, fault, missing: None };
@@ -135,6 +139,7 @@ impl Examination<'_, '_, '_> {
                 continue;
             }
             if let Some(first) = first.signed() {
+                // The steps of a whole group count for its first member.
                 first.note_steps(self.checks.steps());
             }
             for admitted in unit.iter().filter_map(Item::signed) {
@@ -158,11 +163,14 @@ impl Examination<'_, '_, '_> {
         steps: &mut StepSum,
     ) -> Vec<Result<(), Refusal>> {
         let mut results = self.apply_rules(self.view, members, is_single, steps);
+        // Most transactions need only the stored state. The others are checked again with the undecided transactions,
+        // unless an invalid signature rejects them anyway.
         let may_need_undecided =
             refusals(&results).any(|refusal| Prerequisite::may_cause(refusal.number()));
         if may_need_undecided && unit.iter().all(|item| item.signed().is_some()) {
             let view = self.undecided.view_for(members, self.view, self.checks.rules.electorate);
             results = self.apply_rules(&view, members, is_single, steps);
+            // The caches of the rules must not keep classes that are only assumed to be committed.
             self.checks.rules.registry.forget(&view);
         }
         for ((result, member), item) in results.iter_mut().zip(members).zip(unit) {
@@ -251,7 +259,7 @@ fn find_fault_detail(query: &Query, refused: &Parsed, refusal: &Refusal) -> Opti
         Refusal::SignatureInvalid => {
             refused.unsigned_input().map(|input| FaultDetail::Signature { input })
         }
-        // The parser reads a larger index as `u32::MAX`.
+        // The parser reads an index beyond 32 bits as `u32::MAX`. The client is told the index that it wrote.
         Refusal::OutputUnknown { transaction, index: u32::MAX } => {
             let spent = OutputReference { transaction, index: u32::MAX };
             let index = transaction::written_output_index(refused.bytes(), spent)?;
@@ -269,7 +277,8 @@ fn find_respelled_number(bytes: &[u8], refusal: &Refusal) -> Option<FaultDetail>
 }
 
 /// Counts the signatures of an input that fails only because some are missing. The state has just the condition's
-/// fingerprint, so the condition is read from the transaction that created the output.
+/// fingerprint, so the condition is read from the transaction that created the output. If that read fails, the client
+/// gets the refusal without this detail.
 fn find_too_few_signatures(query: &Query, spender: &Parsed, input: usize) -> Option<FaultDetail> {
     let spent = spender.inputs().get(input)?.spends?;
     let creator_bytes = query.transaction(&spent.transaction).ok()?.found?;

@@ -17,8 +17,9 @@ use super::AdmissionRequest;
 /// The wait ends at the latest with this many transactions.
 const TRANSACTIONS_MAX: usize = 512;
 
-/// The wait ends when it has the transactions that were pending at the last block, divided by this. A proposer
-/// waits for three quarters of them, so the rest does not delay it. Up to four clients never wait.
+/// The wait ends when the gathered transactions are a quarter of those that were pending at the last block. A proposer
+/// waits for three quarters of that number, so holding back one quarter does not delay its block. With up to four
+/// pending transactions the quarter is one, and no request waits.
 const PENDING_DIVISOR: usize = 4;
 
 /// The wait ends after the time that the last commit took, divided by this, and at the latest after [`WAIT_MAX`].
@@ -47,6 +48,7 @@ pub(super) async fn gather(
             break;
         }
         next = if may_wait {
+            // The gathering ends at the deadline, and when the channel is closed.
             timeout_at(deadline, arriving.recv()).await.unwrap_or(None)
         } else {
             arriving.try_recv().ok()

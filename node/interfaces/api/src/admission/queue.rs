@@ -1,4 +1,7 @@
 //! The requests that wait for their check, and the limit of concurrent lists. Clients share both fairly.
+//!
+//! The *load* of a request is the work of verifying it, by [`load_of`]. A *suspect* is a client whose requests have
+//! been expensive. They are verified apart, so that they do not slow down those of the others.
 
 use std::collections::{HashMap, HashSet};
 
@@ -14,7 +17,8 @@ pub(super) const QUEUE_MAX: usize = 16_384;
 /// Maximum number of lists that are in admission at once.
 const LISTS_MAX: usize = 64;
 
-/// When there are more suspects, all are forgotten.
+/// Bounds the memory for suspects. When there are more, all are forgotten: a client that misbehaves again is marked
+/// again.
 const SUSPECTS_MAX: usize = 4096;
 
 /// The waiting requests, in the turns of their clients.
@@ -39,9 +43,11 @@ impl RequestQueue {
     pub(super) fn extend(&mut self, requests: Vec<AdmissionRequest>) {
         for request in requests {
             if self.requests.len() >= QUEUE_MAX {
+                // The send fails only if the client has gone.
                 let _ = request.reply.send(Err(ApiError::Overloaded));
                 continue;
             }
+            // Clients get equal shares of transactions, not of requests.
             let cost = request.items.as_slice().len();
             self.load += load_of(request.items.as_slice());
             self.requests.push(request.client, cost, Turn::default(), request);
@@ -97,6 +103,7 @@ impl ListPermits {
         let mut lists_by_client = self.lists_by_client.lock();
         let own_lists = lists_by_client.get(&client).copied().unwrap_or(0);
         let all_lists = lists_by_client.values().sum();
+        // Beyond the limit, a client with few lists is still admitted, so that one client cannot take all places.
         if !has_room(LISTS_MAX, all_lists, own_lists, 1) {
             return None;
         }

@@ -1,4 +1,8 @@
 //! Why admission rejects a transaction, and whether a later block could change that.
+//!
+//! This validator may lack blocks that others have. If the rules refuse a transaction because something is [`Missing`]
+//! from the state, the rejection is therefore provisional: see [`super`]. An *entry* is a fact in the
+//! [registry](cairn_ledger::registry), such as a class or a vote.
 
 use std::fmt;
 
@@ -49,6 +53,7 @@ pub(crate) struct RejectedTransaction {
     /// `None` if the transaction could not be parsed.
     pub(crate) id: Option<TransactionId>,
     pub(crate) refusal: Refusal,
+    /// What the client is told beyond the refusal.
     pub(super) fault: Option<FaultDetail>,
     /// Set if the signatures are valid, and a block that is not here yet could change the result.
     pub(super) missing: Option<Missing>,

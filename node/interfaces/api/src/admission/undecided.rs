@@ -1,5 +1,9 @@
 //! Lets a transaction use an output, an asset or a class of a transaction that is not decided yet. That
 //! *prerequisite* stands earlier in the same request, or is in the mempool. A block executes it first.
+//!
+//! The rules read the state through a [`View`]. Its `outputs` also hold the entries of the
+//! [registry](cairn_ledger::registry): an entry that exists is `OutputState::Spent`, with its value in place of the
+//! spender. The *provider* of a prerequisite is the undecided transaction that creates it.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -21,7 +25,8 @@ pub(super) struct UndecidedTransactions<'a> {
     /// Admitted transactions that are not in `admitted` yet. Most checks never need that map.
     unindexed: Vec<Arc<Admitted>>,
     admitted: HashMap<Prerequisite, Arc<Admitted>>,
-    /// The registry entries that the moves and deliveries of this check write. Later moves continue their tallies.
+    /// The registry entries that this check's moves between ledgers and deliveries write. A later move needs them,
+    /// because it continues the running total, the *tally*, of an earlier one.
     move_entries: HashMap<OutputReference, TransactionId>,
 }
 
@@ -40,6 +45,7 @@ impl<'a> UndecidedTransactions<'a> {
         let is_delivery = matches!(admitted.declaration(), Some(Declaration::Delivery(_)));
         if admitted.moved().is_some() || is_delivery {
             for (key, value) in admitted.entries() {
+                // Entries that name the transaction itself are left out, for the reason that `assume_committed` gives.
                 if *value != admitted.id() {
                     self.move_entries.insert(*key, *value);
                 }
@@ -47,8 +53,9 @@ impl<'a> UndecidedTransactions<'a> {
         }
     }
 
-    /// The rows that these transactions read, as if their undecided prerequisites were committed. They get a view of
-    /// their own: in a shared view, a prerequisite that is sent again would be a duplicate of itself.
+    /// Returns the rows that these transactions read, as if their undecided prerequisites were committed. The rows are
+    /// copied into a new view. If the shared view were changed, a prerequisite that is sent again in the same check
+    /// would be refused as a duplicate of itself.
     pub(super) fn view_for(
         &mut self,
         transactions: &[&Parsed],
@@ -57,6 +64,7 @@ impl<'a> UndecidedTransactions<'a> {
     ) -> View {
         let mut view = copy_rows(transactions, stored, electorate);
         for (key, state) in &mut view.outputs {
+            // A move that is sent again must not find its own entries taken.
             if let Some(value) = self.move_entries.get(key)
                 && !writes_entry(transactions, key)
             {
@@ -127,8 +135,10 @@ fn assume_committed(view: &mut View, provider: &Admitted) {
             };
         }
     }
-    // Entries that name the provider are left out, except that of its class. A refusal because of an idempotency key
-    // or a unique value says that its user is committed, so a block must decide these conflicts.
+    // An entry whose value is the provider's id says that the provider has taken a key, such as an idempotency key or a
+    // unique value. These entries are left out: the refusal for a taken key tells the client that the other transaction
+    // is committed, so only a block may decide such a conflict. The exceptions are the entries that dependent
+    // transactions must find: the provider's class, and below its revision of a record.
     let declared_class = Prerequisite::declared_by(provider);
     for (key, value) in provider.entries() {
         if *value != id || declared_class == Some(Prerequisite::Class(*key)) {

@@ -37,6 +37,7 @@ pub(crate) async fn wait_for_outcomes(
             tokio::select! {
                 biased;
                 outcome = &mut receiver => {
+                    // If the mempool drops the sender, this validator will not learn the decision.
                     outcomes.push(outcome.unwrap_or(SubmitOutcome::Unknown));
                     continue;
                 }
@@ -54,7 +55,7 @@ async fn wait_for_deadline(api: &Api, commit_timeout: Duration) {
     if is_healthy(&api.status.borrow()) {
         sleep(WATCH_STATUS_AFTER.min(commit_timeout)).await;
     }
-    // The future is boxed, because few requests get here.
+    // The future is boxed, so that the many requests that end before this point do not carry its size.
     Box::pin(async {
         let outage_timeout = api.settings.outage_timeout;
         tokio::select! {
@@ -79,7 +80,8 @@ async fn wait_until_held_for(
             break;
         }
     }
-    // The sender of the status is dropped, so the validator stops. That ends the request.
+    // The sender of the status is dropped, so the validator stops. The condition has not held for long enough, so
+    // this function never returns: the request ends with the validator, or at its own deadline.
     std::future::pending().await
 }
 

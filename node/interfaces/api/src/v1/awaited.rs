@@ -22,7 +22,9 @@ pub(super) struct Registration<'a> {
 pub(super) struct AlreadyAwaited(pub(super) TransactionId);
 
 impl AwaitedTransactions {
-    /// Returns `None` for bytes without an id, and for a member of a group that is registered already.
+    /// Registers the transaction in `bytes`, or fails if it is registered already. Returns `None`, and lets the request
+    /// go on, in two cases: the bytes have no id, so admission will reject them; or they are a member of a group that
+    /// is registered already.
     pub(super) fn register(
         &self,
         bytes: &[u8],
@@ -32,7 +34,8 @@ impl AwaitedTransactions {
         if is_new {
             return Ok(Some(Registration { awaited: self, id }));
         }
-        // Other parties have a member of a group too, and must not make its sender fail.
+        // The parties to a group have each other's members. One that sends another's member first must not make the
+        // request of that party fail.
         let parsed = transaction::parse(bytes.into(), Strictness::Strict);
         let is_group_member = parsed.is_ok_and(|parsed| parsed.group().is_some());
         if is_group_member { Ok(None) } else { Err(AlreadyAwaited(id)) }

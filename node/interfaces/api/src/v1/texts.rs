@@ -1,4 +1,7 @@
 //! Full-text search in assets and metadata.
+//!
+//! These routes answer as BigchainDB does, which searches its MongoDB collections `assets` and `metadata`. Here the
+//! search index finds the transactions, and `collection_document` builds from each what MongoDB would have stored.
 
 use std::{sync::Arc, time::Duration};
 
@@ -27,15 +30,15 @@ const INCOMPLETE: HeaderName = HeaderName::from_static("cairn-incomplete");
 
 /// `GET /api/v1/assets?search&limit`.
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
-    respond(with_words(&api, &uri, Collection::Assets).await)
+    respond(search_words(&api, &uri, Collection::Assets).await)
 }
 
 /// `GET /api/v1/metadata?search&limit`.
 pub(super) async fn metadata(State(api): ApiState, uri: Uri) -> Response {
-    respond(with_words(&api, &uri, Collection::Metadata).await)
+    respond(search_words(&api, &uri, Collection::Metadata).await)
 }
 
-async fn with_words(
+async fn search_words(
     api: &Arc<Api>,
     uri: &Uri,
     collection: Collection,
@@ -46,17 +49,17 @@ async fn with_words(
     if words.is_empty() {
         return Err(ApiError::SearchEmpty);
     }
-    // BigchainDB treats a missing limit as 0, and MongoDB treats -5 as 5.
-    let most = match limit {
+    // To BigchainDB a missing limit is 0, which means no limit, and MongoDB treats -5 as 5.
+    let rows_max = match limit {
         None | Some(0) => ROWS_MAX,
         Some(limit) => usize::try_from(limit.unsigned_abs()).map_or(ROWS_MAX, |n| n.min(ROWS_MAX)),
     };
     api.require_search()?;
-    // If the index is still behind, the result is returned with its height.
+    // If the index is still behind after the wait, the search runs anyway. The response names the index's height.
     api.search.reaches(api.query.height(), INDEX_TIMEOUT).await;
     let search = Arc::clone(&api.search);
     let answer = api.read(move |query| {
-        let At { height, found } = search.text(collection, &words, most)?;
+        let At { height, found } = search.text(collection, &words, rows_max)?;
         let mut text = vec![b'['];
         let mut is_complete = found.is_complete;
         for place in found.places {
@@ -64,7 +67,7 @@ async fn with_words(
                 is_complete = false;
                 break;
             }
-            if let Some(row) = row(collection, &query.body_of(place)?) {
+            if let Some(row) = collection_document(collection, &query.body_of(place)?) {
                 if text.len() > 1 {
                     text.push(b',');
                 }
@@ -83,14 +86,16 @@ async fn with_words(
 }
 
 /// The document in BigchainDB's collection for a transaction; `None` if it cannot be parsed.
-fn row(collection: Collection, transaction: &[u8]) -> Option<Vec<u8>> {
+fn collection_document(collection: Collection, transaction: &[u8]) -> Option<Vec<u8>> {
     let asset = field(transaction, "asset")?;
     let own_id = field(transaction, "id")?;
     let (name, value, id) = match (collection, field(asset, "id")) {
         (Collection::Assets, None) => ("data", field(asset, "data")?, own_id),
-        // It is the last revision of a record, which has no document once it is erased.
+        // A TRANSFER is found among the assets only as the last revision of a record. The record's data is then the
+        // document in its metadata, which is gone once the revision is erased.
         (Collection::Assets, Some(record)) => {
-            let document = field(transaction, "metadata").and_then(|it| field(it, DOCUMENT));
+            let document =
+                field(transaction, "metadata").and_then(|metadata| field(metadata, DOCUMENT));
             ("data", document.unwrap_or(b"null"), record)
         }
         (Collection::Metadata, _) => ("metadata", field(transaction, "metadata")?, own_id),

@@ -1,4 +1,7 @@
 //! Routes that submit and read transactions.
+//!
+//! API v1 is that of BigchainDB, and answers as BigchainDB does. Its modes `async` and `sync` are the same here: both
+//! respond once the transaction is checked and in the mempool.
 
 use std::{sync::Arc, time::Duration};
 
@@ -59,6 +62,7 @@ async fn submit_body(
         Mode::Async | Mode::Sync => Wait::Accepted,
         Mode::Commit => Wait::Committed(timeout),
     };
+    // While this value lives, a second request that waits for the same transaction fails, as in BigchainDB.
     let _registration = if mode == Mode::Commit {
         match api.awaited.register(&bytes) {
             Ok(registration) => registration,
@@ -77,6 +81,7 @@ async fn submit_body(
     let id = admitted.id();
     let outcome = submit(api, vec![admitted], wait, submission).await?.pop();
     let height = match outcome {
+        // The client does not wait for the decision.
         None => api.query.height(),
         Some(SubmitOutcome::Committed(place)) => place.height,
         Some(SubmitOutcome::Refused(_, refusal)) => {

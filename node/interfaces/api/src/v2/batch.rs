@@ -1,6 +1,9 @@
 //! `POST /api/v2/transactions`: submits one transaction or a list.
 //!
 //! `split` finds the transactions in the body of a list, and `list` submits them.
+//!
+//! Both ways pass [admission](crate::admission), which checks the transactions, and then [`submit`]. A request with
+//! `certify=true` is answered by [`certify`].
 
 use std::sync::Arc;
 
@@ -161,6 +164,7 @@ async fn submit_body(
     charge_transactions(&head.extensions, ranges.len())?;
     let transactions = ranges.into_iter().map(|range| Arc::from(&body.bytes[range])).collect();
     let reports = submit_list(api, transactions, wait, submission).await?;
+    // An empty list has no reports, and gets the current height.
     let height = reports.iter().map(|report| report.as_of).max();
     Ok(with_height(height.unwrap_or_else(|| api.query.height()), Json(reports)))
 }
@@ -188,6 +192,7 @@ async fn submit_single(
     let height = api.query.height();
     let outcome = submit(api, vec![admitted], wait, submission).await?.pop();
     match outcome {
+        // The client does not wait for the decision.
         None => {
             let report = Report::new(Some(id), TransactionStatus::Pending, height);
             Ok(report_response(StatusCode::ACCEPTED, report.resubmitted(was_pending)))
@@ -203,7 +208,8 @@ async fn submit_single(
     }
 }
 
-/// The checkpoint for the receipt; `None` unless the request has `certify=true`.
+/// The height of the checkpoint in the trust file that will verify the receipt; by default 0, the genesis. `None`
+/// unless the request has `certify=true`.
 fn parse_certify_checkpoint(parameters: &QueryParameters) -> Result<Option<Height>, ApiError> {
     match (parameters.boolean("certify")?, parameters.height("checkpoint")?) {
         (Some(true), checkpoint) => Ok(Some(checkpoint.unwrap_or(Height(0)))),
@@ -246,7 +252,8 @@ async fn report_already_committed(api: &Arc<Api>, id: TransactionId) -> Result<R
             Report::new(Some(id), TransactionStatus::Committed, decision.height)
         }
     };
-    Ok(report.resubmitted(true))
+    let was_submitted_before = true;
+    Ok(report.resubmitted(was_submitted_before))
 }
 
 fn report_response(status: StatusCode, report: Report) -> Response {

@@ -14,7 +14,7 @@ use super::{super::error::ApiError, parameters::QueryParameters};
 /// Domain tag of the checksum; change it with the layout.
 const TAG: &[u8] = b"cairn/cursor/1";
 
-const SEAL_BYTES: usize = 16;
+const CHECKSUM_BYTES: usize = 16;
 
 /// Maximum length of a cursor in bytes.
 const TEXT_BYTES_MAX: usize = 8 * 1024;
@@ -33,7 +33,8 @@ pub(super) struct Cursor {
 pub(super) struct CursorScope(Sha256);
 
 impl CursorScope {
-    /// For a query of a path on a chain.
+    /// The scope of a query of `path` on a chain. It covers the parameters that select and order the rows, so a client
+    /// may change `limit` between pages.
     pub(super) fn to(chain: ChainId, path: &str, parameters: &QueryParameters) -> Self {
         let mut hash = Sha256::new().chain_update(TAG).chain_update(chain.0);
         let mut part = |text: &str| {
@@ -48,7 +49,7 @@ impl CursorScope {
         Self(hash)
     }
 
-    fn seal(&self, content: &[u8]) -> [u8; SEAL_BYTES] {
+    fn checksum(&self, content: &[u8]) -> [u8; CHECKSUM_BYTES] {
         let hash: [u8; 32] = self.0.clone().chain_update(content).finalize().into();
         *hash.first_chunk().expect("32 bytes begin with 16")
     }
@@ -56,25 +57,25 @@ impl CursorScope {
 
 impl Cursor {
     /// The cursor as text.
-    pub(super) fn text(&self, of: &CursorScope) -> String {
+    pub(super) fn text(&self, scope: &CursorScope) -> String {
         let mut bytes = self.as_of.0.to_be_bytes().to_vec();
         bytes.extend(&self.mark);
-        bytes.extend(of.seal(&bytes));
+        bytes.extend(scope.checksum(&bytes));
         BASE64_URL_SAFE_NO_PAD.encode(bytes)
     }
 
     /// Parses a client's cursor.
-    pub(super) fn read(text: &str, of: &CursorScope) -> Result<Self, ApiError> {
-        Self::open(text, of).ok_or(ApiError::Cursor)
+    pub(super) fn read(text: &str, scope: &CursorScope) -> Result<Self, ApiError> {
+        Self::decode(text, scope).ok_or(ApiError::Cursor)
     }
 
-    fn open(text: &str, of: &CursorScope) -> Option<Self> {
+    fn decode(text: &str, scope: &CursorScope) -> Option<Self> {
         if text.len() > TEXT_BYTES_MAX {
             return None;
         }
         let bytes = BASE64_URL_SAFE_NO_PAD.decode(text).ok()?;
-        let (content, seal) = bytes.split_last_chunk::<SEAL_BYTES>()?;
-        if *seal != of.seal(content) {
+        let (content, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>()?;
+        if *checksum != scope.checksum(content) {
             return None;
         }
         let (as_of, mark) = content.split_first_chunk()?;

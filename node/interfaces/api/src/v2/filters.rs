@@ -1,4 +1,7 @@
 //! The parameters that select the rows of a list. The structs describe them for the OpenAPI document.
+//!
+//! [`Criteria::of`] reads the parameters of a request into a [`Selection`] for the search index. A [`Label`] is a
+//! property under which the index files a row, such as its class or its issuer.
 #![expect(dead_code, reason = "only the descriptions of the fields are used")]
 
 use cairn_api_types::{AssetKind, address::parse_key, schema};
@@ -136,24 +139,26 @@ impl Criteria {
     /// Narrows all rows of a list by the parameters.
     pub(super) fn of(parameters: &QueryParameters, all: Selection) -> Result<Self, ApiError> {
         let filter = parameters.text("filter").map(Filter::parse).transpose();
-        let (sort, descending) = sort(parameters.text("sort").unwrap_or("height"))?;
+        let (sort, descending) = parse_sort(parameters.text("sort").unwrap_or("height"))?;
         let mut selection = Selection {
             filter: filter.map_err(|FilterError { at, wanted }| ApiError::Filter { at, wanted })?,
             owner: parameters.key("public_key")?,
             asset: parameters.transaction("asset_id")?,
+            // A statement is revoked by spending its output. No route has both parameters.
             spent: parameters.boolean("spent")?.or(parameters.boolean("revoked")?),
             sort,
             descending,
             most: parameters.limit()?,
             ..all
         };
-        let kind = kind(parameters, &selection)?;
-        selection.labels.extend(labels(parameters)?.chain(kind.map(Label::Kind)));
+        let kind = parse_kind(parameters, &selection)?;
+        selection.labels.extend(parse_labels(parameters)?.chain(kind.map(Label::Kind)));
         let (since_ms, until_ms) = dates(parameters)?;
         Ok(Self { selection, since_ms, until_ms })
     }
 
-    /// The selection at a height. A mistyped class is an error, so that it does not look like one without assets.
+    /// The selection at a height, with its dates turned into heights. Two mistakes are errors, so that they do not look
+    /// like empty lists: a class that does not exist, and the id of a later transaction in place of its asset's.
     pub(super) fn at(mut self, query: &Query, as_of: Height) -> Result<Selection, ApiError> {
         for label in &self.selection.labels {
             match label {
@@ -162,6 +167,7 @@ impl Criteria {
                 }
                 Label::About(Subject::Asset(id)) => check_filter(query, "about", *id, as_of)?,
                 Label::Parent(id) => check_filter(query, "parent", *id, as_of)?,
+                // The other labels name nothing that must exist.
                 _ => {}
             }
         }
@@ -175,10 +181,10 @@ impl Criteria {
 /// The first millisecond of `since`, and the last of `until`.
 pub(super) fn dates(parameters: &QueryParameters) -> Result<(Option<u64>, Option<u64>), ApiError> {
     let read = |name: &'static str| {
-        parameters.text(name).map(|it| parse_moment(name, it, None)).transpose()
+        parameters.text(name).map(|text| parse_moment(name, text, None)).transpose()
     };
-    let since_ms = read("since")?.map(|it| it.first_ms);
-    let until_ms = read("until")?.map(|it| it.last_ms);
+    let since_ms = read("since")?.map(|moment| moment.first_ms);
+    let until_ms = read("until")?.map(|moment| moment.last_ms);
     if since_ms.zip(until_ms).is_some_and(|(since, until)| since > until) {
         let wanted = "must not be before `since`".to_owned();
         return Err(ApiError::Value { name: "until", wanted });
@@ -186,7 +192,7 @@ pub(super) fn dates(parameters: &QueryParameters) -> Result<(Option<u64>, Option
     Ok((since_ms, until_ms))
 }
 
-/// The name of a class, from any case.
+/// Parses the name of a class, in upper or lower case.
 pub(super) fn class_name(text: &str) -> Option<String> {
     Some(bare(text).to_ascii_lowercase()).filter(|name| is_name(name))
 }
@@ -197,12 +203,16 @@ pub(super) fn unknown_class(name: &str) -> ApiError {
     ApiError::Value { name: "class", wanted }
 }
 
-/// A hash, from any case: some programs print capitals.
+/// Parses a hash in upper or lower case, because some programs print capitals.
 pub(super) fn hash(text: &str) -> Option<Hash> {
     bare(text).to_ascii_lowercase().parse().ok()
 }
 
-fn kind(parameters: &QueryParameters, of: &Selection) -> Result<Option<AssetKind>, ApiError> {
+/// The kind of asset whose rows are listed; `None` for all kinds.
+fn parse_kind(
+    parameters: &QueryParameters,
+    selection: &Selection,
+) -> Result<Option<AssetKind>, ApiError> {
     let kinds = [
         ("asset", Some(AssetKind::Asset)),
         ("statement", Some(AssetKind::Statement)),
@@ -219,12 +229,15 @@ fn kind(parameters: &QueryParameters, of: &Selection) -> Result<Option<AssetKind
         ("delivery", Some(AssetKind::Delivery)),
         ("any", None),
     ];
-    // A list with labels of its own, such as that of statements, has chosen its kind.
-    let wants_shares = of.rows != Rows::Transactions && of.asset.is_none() && of.labels.is_empty();
+    // By default a list has only assets with shares, and no statements or declarations. That default does not apply to
+    // transactions, to a list of one asset, or to a list with labels of its own, such as that of statements.
+    let wants_shares = selection.rows != Rows::Transactions
+        && selection.asset.is_none()
+        && selection.labels.is_empty();
     Ok(parameters.word("kind", &kinds)?.unwrap_or(wants_shares.then_some(AssetKind::Asset)))
 }
 
-fn labels(parameters: &QueryParameters) -> Result<impl Iterator<Item = Label>, ApiError> {
+fn parse_labels(parameters: &QueryParameters) -> Result<impl Iterator<Item = Label>, ApiError> {
     const HASH: &str = "a hash (64 hexadecimal digits)";
     let subject = |text: &str| {
         let key = || parse_key(bare(text)).ok().map(Subject::Key);
@@ -248,7 +261,8 @@ fn labels(parameters: &QueryParameters) -> Result<impl Iterator<Item = Label>, A
     Ok(labels.into_iter().flatten())
 }
 
-fn sort(text: &str) -> Result<(SortBy, bool), ApiError> {
+/// The order that the parameter `sort` names, and whether it is descending.
+fn parse_sort(text: &str) -> Result<(SortBy, bool), ApiError> {
     let (text, descending) = text.strip_prefix('-').map_or((text, false), |path| (path, true));
     if text == "height" {
         return Ok((SortBy::Chain, descending));

@@ -10,7 +10,8 @@ use cairn_search::Row;
 use super::lists::{Shown, Size};
 use crate::reads::stored::{StoredTransaction, decision_time};
 
-/// It parses a transaction once, because its outputs are beside each other in a page, and reads an asset once.
+/// Reads the outputs of one page. It keeps the last transaction, because the outputs of a transaction follow each other
+/// in a page, and it reads each asset once.
 pub(super) struct OutputReader {
     /// Whether the outputs get the origin of their asset.
     with_asset: bool,
@@ -37,7 +38,7 @@ impl OutputReader {
     }
 
     pub(super) fn show(&mut self, query: &Query, row: &Row) -> Shown<Output> {
-        let transaction = match self.last.take().filter(|it| it.place == row.place) {
+        let transaction = match self.last.take().filter(|last| last.place == row.place) {
             Some(known) => known,
             None => {
                 let (stored, bytes) = StoredTransaction::at(query, row.place, row.body.as_ref())?;
@@ -48,6 +49,7 @@ impl OutputReader {
         let asset_id = transaction.stored.asset();
         let ReadAsset { home, origin } = self.asset(query, asset_id)?;
         let ReadTransaction { stored, bytes, created, .. } = self.last.insert(transaction);
+        // Every row of a list of outputs has an index.
         let output_index = row.output.unwrap_or_default();
         let output = stored.outputs.get(output_index as usize);
         let output = output
@@ -69,9 +71,9 @@ impl OutputReader {
             pruned: false,
             erased: stored.erased.clone(),
         };
-        let texts =
-            shown.metadata.as_ref().map_or(0, |it| it.get().len()) + shown.condition.get().len();
-        Ok((Some(shown), Size { read: *bytes, shown: texts }))
+        let text_bytes = shown.metadata.as_ref().map_or(0, |metadata| metadata.get().len())
+            + shown.condition.get().len();
+        Ok((Some(shown), Size { read: *bytes, shown: text_bytes }))
     }
 
     fn asset(&mut self, query: &Query, id: TransactionId) -> Result<ReadAsset, StoreError> {

@@ -1,4 +1,8 @@
 //! Routes that find and count assets, outputs, transactions and statements.
+//!
+//! Each route describes its rows as a [`List`], which runs the search. The route supplies a function that reads the
+//! item of the response for each row of the search index. The selections here have the height 0 as a placeholder, which
+//! `List` replaces by the height of the request.
 
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api_types::{Asset, Attestation, Count, Output, Page, Step, registers::AssetState};
@@ -49,7 +53,7 @@ use crate::{
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
     let list = List {
         filters: &[BY_CONTENT, BY_KIND, BY_PERIOD, BY_TRANSACTION, &["include"]],
-        ..list_of(Rows::Assets)
+        ..list_with_common_filters(Rows::Assets)
     };
     let answer = async {
         let included = list.parameters(&uri, PAGING)?.word("include", &[("circulation", ())])?;
@@ -73,7 +77,7 @@ pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "The number", body = Count), CommonFailures),
 )]
 pub(super) async fn count_assets(State(api): ApiState, uri: Uri) -> Response {
-    respond(list_of(Rows::Assets).count(&api, &uri).await)
+    respond(list_with_common_filters(Rows::Assets).count(&api, &uri).await)
 }
 
 /// Find transactions
@@ -89,8 +93,9 @@ pub(super) async fn count_assets(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "A page", body = Page<Step>), CommonFailures),
 )]
 pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
-    let finish = |query: &Query, steps: Vec<Step>| in_units(query, steps, |it| it.asset_id);
-    respond(list_of(Rows::Transactions).finished_page(&api, &uri, step_at, finish).await)
+    let finish = |query: &Query, steps: Vec<Step>| in_units(query, steps, |step| step.asset_id);
+    let list = list_with_common_filters(Rows::Transactions);
+    respond(list.finished_page(&api, &uri, step_at, finish).await)
 }
 
 /// Count transactions
@@ -105,7 +110,7 @@ pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "The number", body = Count), CommonFailures),
 )]
 pub(super) async fn count_transactions(State(api): ApiState, uri: Uri) -> Response {
-    respond(list_of(Rows::Transactions).count(&api, &uri).await)
+    respond(list_with_common_filters(Rows::Transactions).count(&api, &uri).await)
 }
 
 /// Find statements
@@ -145,21 +150,23 @@ pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
     let answer = async {
         let parameters = list.parameters(&uri, PAGING)?;
         let with_asset = parameters.word("include", &[("asset", ())])?.is_some();
+        // Some lists of unspent outputs come from the state, and need neither the index nor the blocks.
         if let Some(page) = super::state_outputs::page(&api, &uri, &parameters).await? {
             return Ok(page);
         }
         let mut reader = OutputReader::new(with_asset);
         let show = move |query: &Query, row: &Row, _| reader.show(query, row);
+        // Whether the outputs get `decimals`, the number of decimal places of their asset.
         let has_unit = with_asset || may_add_members(&api, crate::certified::pinned().is_some());
         let finish = move |query: &Query, outputs: Vec<Output>| {
-            in_units(query, outputs, |it| has_unit.then_some(it.asset_id))
+            in_units(query, outputs, |output| has_unit.then_some(output.asset_id))
         };
         list.finished_page(&api, &uri, show, finish).await
     };
     respond(answer.await)
 }
 
-fn list_of(rows: Rows) -> List {
+fn list_with_common_filters(rows: Rows) -> List {
     List::new(Selection::all(rows, Height(0)), &[BY_CONTENT, BY_KIND, BY_PERIOD, BY_TRANSACTION])
 }
 
@@ -169,7 +176,7 @@ struct ListedAsset {
     asset: Asset,
     #[serde(skip_serializing_if = "Option::is_none")]
     state: Option<AssetState>,
-    /// Left out unless it is requested.
+    /// `None` leaves the member out: it was not requested. `Some(None)` is null: only the asset's supply can tell.
     #[serde(skip_serializing_if = "Option::is_none")]
     in_circulation: Option<Option<bool>>,
 }

@@ -2,6 +2,9 @@
 //! come from the state, so they stay spendable without the blocks, and no wallet waits for a backup.
 //!
 //! With `source=state` no block adds to a row. So all nodes give the same bytes, which a certified read needs.
+//!
+//! The *state* has the owners and the amount of each unspent output, but not its transaction. A node that has *dropped*
+//! old blocks may still read them from a backup; those that it has *pruned* it cannot read at all.
 
 use std::sync::Arc;
 
@@ -38,7 +41,8 @@ use crate::{
 /// A page ends early when it has left out so many statements and declarations.
 const LEFT_OUT_MAX: usize = 100_000;
 
-/// `None` if the query does not name the state, and either no block is dropped or the state cannot answer it.
+/// Responds with a page from the state. `None` leaves the request to the search index: it does not have `source=state`,
+/// and either no block is dropped, the read is certified, or the state cannot answer its filters.
 pub(super) async fn page(
     api: &Arc<Api>,
     uri: &Uri,
@@ -51,9 +55,11 @@ pub(super) async fn page(
         return Ok(None);
     }
     let selection = Criteria::of(parameters, Selection::all(Rows::Outputs, Height(0)))?.selection;
-    // An editor finds a record's output by its asset. A node that reads from a backup has the whole rows of that list.
+    // The state lists outputs by owner. It lists them by asset alone only if blocks are pruned: the editor of a record
+    // finds its output that way. A node that reads dropped blocks from a backup gives the whole rows instead.
     let has_owner = selection.owner.is_some();
     let is_listable = has_owner || (!is_only_state && api.query.pruned_to() > Height(0));
+    // The state has neither the data of transactions nor earlier heights, so it answers no other filter or order.
     let is_plain = is_listable
         && matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
         && matches!(selection, Selection { filter: None, sort: SortBy::Chain, .. })
@@ -71,12 +77,14 @@ pub(super) async fn page(
     let scope = CursorScope::to(chain, uri.path().trim_end_matches('/'), parameters);
     let start = match Cursor::of(parameters, &scope, None) {
         Ok(cursor) => cursor.map(Start::After),
+        // Earlier releases made their cursors with another scope. A cursor of neither scope fails below.
         Err(_) => {
             let earlier = CursorScope::to(chain, "outputs of the state", parameters);
             Cursor::of(parameters, &earlier, None)?.map(Start::At)
         }
     };
-    let first_height = start.as_ref().map(|(Start::After(it) | Start::At(it))| it.as_of);
+    let first_height =
+        start.as_ref().map(|(Start::After(cursor) | Start::At(cursor))| cursor.as_of);
     if let Some(least) = first_height.max(parameters.min_height()?) {
         stored(api, least).await?;
     }
@@ -109,6 +117,8 @@ enum Start {
 }
 
 impl Start {
+    /// The position after which the page begins. For a cursor that names the first output, that is the position just
+    /// before this output in the order of the list. No output needs to be there.
     fn after(&self, query: &Query, newest_first: bool) -> Result<OutputPlace, ApiError> {
         let cursor = match self {
             Self::After(cursor) => return Ok(PageToken(cursor.mark.clone()).output_place()?),
@@ -143,12 +153,14 @@ struct StateList {
 impl StateList {
     fn page(self, query: &Query) -> Result<Page<InUnit<Output>>, ApiError> {
         let UnspentRange { as_of, newest_first, most, .. } = self.range;
-        let mut after = self.start.as_ref().map(|it| it.after(query, newest_first)).transpose()?;
+        let mut after =
+            self.start.as_ref().map(|start| start.after(query, newest_first)).transpose()?;
         let mut reader = OutputReader::new(false);
         let mut items = Vec::new();
         let mut bytes = 0;
         let mut left_out = 0;
         let mut passed = 0;
+        // `end` is the position after which the next page begins, or `None` on the last page.
         let end = 'parts: loop {
             // One output more shows whether there is another page.
             let part = query.unspent_part(&UnspentRange { after, most: most + 1, ..self.range })?;
@@ -175,7 +187,8 @@ impl StateList {
             }
             after = part.next;
         };
-        let items = in_units(query, items, |it: &Output| self.has_unit.then_some(it.asset_id))?;
+        let items =
+            in_units(query, items, |output: &Output| self.has_unit.then_some(output.asset_id))?;
         let cursor = |end| Cursor { as_of, mark: PageToken::after_output(end).0 }.text(&self.scope);
         Ok(Page { as_of, items, next_cursor: end.map(cursor), explain: None })
     }
@@ -189,7 +202,8 @@ impl StateList {
         has_shares: bool,
     ) -> Result<(Option<Output>, usize), StoreError> {
         let UnspentOutput { place, at, row } = output;
-        // Without its metadata, a statement would look like shares. A nested condition is only in the block.
+        // An output of a dropped block comes from the state, with two exceptions. A statement needs its metadata,
+        // without which it would look like shares. And the details of a nested condition are only in the block.
         let may_lack_block = || has_shares && place.height <= query.dropped_to();
         let from_state = || Ok((Some(query.pruned_output(output)?), 0));
         if self.is_only_state || (may_lack_block() && condition_details(row).is_some()) {
@@ -202,7 +216,8 @@ impl StateList {
             spent_by: None,
             body: None,
         };
-        // A wallet goes on without such an output. An editor needs its condition, and tries the next node.
+        // If the block cannot be read, a wallet can go on with the row from the state. The editor of a record, who
+        // lists by asset, needs the output's condition: it gets the error, and tries the next node.
         let is_optional = !matches!(self.range.list, UnspentList::Asset(_));
         match reader.show(query, &row) {
             Err(StoreError::Pruned { .. } | StoreError::Unreachable(_))

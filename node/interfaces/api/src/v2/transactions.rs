@@ -113,7 +113,8 @@ async fn report_refused(
 
 /// Looks a transaction up in the mempool and in the store.
 pub async fn read_status(api: &Arc<Api>, id: TransactionId) -> Result<KnownStatus, ApiError> {
-    // A certified read reports only commits: validators differ in what is pending, and a later commit hides a refusal.
+    // In a certified read all validators must give the same answer for one height. So it reports only commits:
+    // validators differ in what is pending, and a later commit hides a refusal.
     if let Some(height) = certified::pinned() {
         let place = api.read_blocking(move |query| Ok(query.committed_at(&id, height)?)).await?;
         let decision = At { height, found: place.map(Decision::Committed) };
@@ -153,6 +154,7 @@ pub(super) async fn receipt(
 }
 
 async fn get_receipt(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+    // Without a checkpoint, the receipt is for a trust file that has only the genesis.
     let checkpoint = parse_checkpoint(api, uri).await?.unwrap_or(Height(0));
     let id = parse_id_in_path(id)?;
     let is_pending = api.mempool.is_pending(&id);

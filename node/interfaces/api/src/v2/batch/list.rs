@@ -96,6 +96,8 @@ fn check_against_mempool(api: &Api, results: Vec<AdmissionResult>) -> Vec<Checke
             Ok(admitted) => unit.push(admitted),
             Err(rejected) => items.push(CheckedItem::Rejected(rejected)),
         }
+        // Admission accepts or rejects the members of a group together, and they stand next to each other. So `unit` is
+        // filled without a gap. After a rejection it is empty, and the check below does nothing.
         let group = unit.first().and_then(|first| first.group());
         if group.is_some_and(|group| unit.len() < group.size) {
             continue;
