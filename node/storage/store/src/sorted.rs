@@ -73,9 +73,10 @@ pub fn verify_checksums(tree: &Keyspace, pace: &Pace<'_>) -> io::Result<()> {
     Ok(())
 }
 
-/// Whether an error of the tree means that its files are damaged.
+/// Whether an error of the tree means that its files are damaged. An error that does not come from the operating
+/// system counts as damage, unless it says that the tree is open elsewhere.
 pub fn is_damaged(error: &fjall::Error) -> bool {
-    io_cause(error).is_none_or(crate::files::is_damage)
+    !matches!(error, fjall::Error::Locked) && io_cause(error).is_none_or(crate::files::is_damage)
 }
 
 /// Whether a tree that has failed to open may be intact, and open later. Damaged files cause errors of many kinds, so

@@ -517,6 +517,11 @@ mod tests {
     }
 
     #[test]
+    fn a_locked_tree_is_not_damaged() {
+        assert!(!crate::sorted::is_damaged(&fjall::Error::Locked));
+    }
+
+    #[test]
     fn the_state_always_describes_the_rows() {
         let (_scratch, path) = scratch();
         let table = Table::open(path.clone()).unwrap();
