@@ -14,10 +14,7 @@ use std::{
     },
 };
 
-use cairn_base::{
-    files::{RESERVE_BYTES, check_room},
-    pace::Pace,
-};
+use cairn_base::files::{RESERVE_BYTES, check_room};
 use cairn_ledger::encoding::Reader;
 use cairn_store::{
     StoreError,
@@ -107,8 +104,7 @@ impl Table {
                 }
             };
             let (rows, _) = table.open_tree(directory).map_err(failed)?;
-            sorted::verify_checksums(rows, &Pace::at_once())
-                .map_err(|error| failed(error.into()))?;
+            sorted::verify_checksums(rows).map_err(|error| failed(error.into()))?;
         }
         Ok(table)
     }

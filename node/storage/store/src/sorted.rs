@@ -9,10 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use cairn_base::{
-    files::{is_full, open_uncached},
-    pace::Pace,
-};
+use cairn_base::files::{is_full, open_uncached};
 use fjall::{
     AbstractTree as _, Database, Keyspace, KeyspaceCreateOptions, UserKey, UserValue,
     config::{PartitioningPolicy, PinningPolicy},
@@ -60,12 +57,13 @@ pub fn take_in_order<I: DoubleEndedIterator>(
 }
 
 /// Compares the files of a tree with their checksums.
-pub fn verify_checksums(tree: &Keyspace, pace: &Pace<'_>) -> io::Result<()> {
-    // Keeps a compaction from removing the files.
+pub fn verify_checksums(tree: &Keyspace) -> io::Result<()> {
+    // Keeps a compaction from removing the files with the rows of this version. It does not keep the file that lists
+    // them, nor the files of a later version, which `files` may return.
     let _version = tree.tree.current_version();
     for file in files(tree)? {
-        match file.check(pace) {
-            // The tree has replaced the file meanwhile.
+        match file.check() {
+            // The file was not kept, and the tree has replaced it meanwhile.
             Err(_) if !files(tree)?.contains(&file) => {}
             checked => checked?,
         }
@@ -106,22 +104,20 @@ struct FixedFile {
 
 impl FixedFile {
     /// Reads the file and compares it with its checksum.
-    fn check(&self, pace: &Pace<'_>) -> io::Result<()> {
-        if self.compute_checksum(pace)? == self.checksum {
+    fn check(&self) -> io::Result<()> {
+        if self.compute_checksum()? == self.checksum {
             return Ok(());
         }
         Err(io::Error::new(io::ErrorKind::InvalidData, "its checksum does not match"))
     }
 
-    fn compute_checksum(&self, pace: &Pace<'_>) -> io::Result<u128> {
+    fn compute_checksum(&self) -> io::Result<u128> {
         let mut file = open_uncached(&self.path)?;
         let mut hasher = Xxh3::new();
         let mut piece = vec![0; PIECE_BYTES];
         loop {
             match file.read(&mut piece)? {
                 0 => return Ok(hasher.digest128()),
-                // The scrub is stopped, so the file counts as intact.
-                length if !pace.has_read(length as u64) => return Ok(self.checksum),
                 length => hasher.update(&piece[..length]),
             }
         }
@@ -168,7 +164,8 @@ pub fn store_error(doing: &'static str, path: &Path, error: fjall::Error) -> Sto
     let source = if let Some(cause) = io_cause(&error)
         && is_full(cause)
     {
-        // An `io::Error` cannot be cloned.
+        // `io_error` must recognize a full disk to return `StoreError::Full`, so that cause is passed on however deeply
+        // it is nested. An `io::Error` cannot be cloned.
         match cause.raw_os_error() {
             Some(code) => io::Error::from_raw_os_error(code),
             None => cause.kind().into(),

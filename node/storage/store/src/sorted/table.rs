@@ -27,7 +27,6 @@ use std::{
 use cairn_base::{
     clock::random,
     files::{RESERVE_BYTES, check_room},
-    pace::Pace,
 };
 use cairn_ledger::encoding::{DecodeError, Reader, Writer};
 use fjall::{Database, Keyspace, compaction::Leveled};
@@ -216,7 +215,7 @@ impl Table {
     /// Compares the files of the tree with their checksums.
     pub fn scrub(&self) -> Result<(), StoreError> {
         let Some(tree) = self.content.read().tree.clone() else { return Ok(()) };
-        super::verify_checksums(&tree.rows, &Pace::at_once()).map_err(|error| {
+        super::verify_checksums(&tree.rows).map_err(|error| {
             if is_damage(&error) {
                 self.mark_damaged(error)
             } else {
