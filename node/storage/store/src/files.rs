@@ -26,8 +26,8 @@ const LABEL: &str = "store.json";
 /// blocks.
 pub(crate) const BUILD_RESERVE_BYTES: u64 = 4 * RESERVE_BYTES;
 
-/// Whether an error means that a file is damaged: it is missing or too short, or the disk cannot
-/// read it.
+/// Whether an error means that a file is damaged: it is missing or too short, its content is invalid, or the disk
+/// cannot read it.
 pub(super) fn is_damage(error: &io::Error) -> bool {
     let kinds = [io::ErrorKind::NotFound, io::ErrorKind::UnexpectedEof, io::ErrorKind::InvalidData];
     let unreadable = rustix::io::Errno::IO.raw_os_error();
@@ -55,7 +55,8 @@ pub(super) fn corrupt(path: &Path, at: u64, what: impl Into<String>) -> StoreErr
     StoreError::Corrupt { path: path.display().to_string(), at, what: what.into() }
 }
 
-/// Converts the error of a read at the offset `at`. A missing, short or unreadable file counts as damaged.
+/// Converts the error of a read at the offset `at`. If it [means damage](is_damage), it becomes
+/// [`StoreError::Corrupt`].
 pub(super) fn read_error(path: &Path, at: u64) -> impl Fn(io::Error) -> StoreError {
     move |error| {
         if is_damage(&error) {

@@ -10,9 +10,9 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use crate::{StoreError, files::io_error};
 
-/// Lowers the priority of this thread, so that its sorting and merging do not delay votes: they use much CPU, on all
-/// validators at the same time. The thread of the search index has an even lower priority, because no commit waits for
-/// it.
+/// Lowers the priority of the calling thread, which is the indexer or a scrub, so that its work does not delay votes.
+/// That matters most for the indexer: its sorting and merging use much CPU, on all validators at the same time. The
+/// thread that feeds the search index has an even lower priority, because no commit waits for it.
 pub(super) fn lower_priority() {
     cairn_base::priority::set_thread_nice(5);
 }
@@ -38,6 +38,7 @@ impl Workers {
     /// Waits for all threads, which the caller has asked to end.
     pub(super) fn join(&self) {
         for worker in self.0.lock().drain(..) {
+            // The scrub of the embedded store waits in `cairn_base::pace::pause`, which no `Monitor` wakes.
             worker.thread().unpark();
             // A panic of the thread was already printed.
             let _ = worker.join();

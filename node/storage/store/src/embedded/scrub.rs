@@ -122,7 +122,7 @@ impl Scrub {
         self.index.add_damage_counts(blocks)
     }
 
-    /// Reads everything once. The repair of the index continues after that.
+    /// Reads everything once. It does not wait for the repair of a damaged index, which the indexer's thread does.
     pub(super) fn run(&self, pace: &Pace<'_>) {
         self.scrub_small_files(pace);
         self.run_from(&Position::default(), pace, &Cell::new(true));

@@ -72,7 +72,8 @@ const WRITE_SECTORS_MAX: usize = 2 * 1024 * 1024 / SECTOR;
 // header and for rounding.
 const _: () = assert!(SEGMENT_BYTES as usize > FRAME_BYTES_MAX / 504 * 512 + 4096);
 
-/// The place of a record. A block without a record has no sectors.
+/// The place of a record. A block without a record has no sectors, but still a position: if it is the last block, a
+/// start [scans](super::scan) for later records from there.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Span {
     pub(super) segment: u32,

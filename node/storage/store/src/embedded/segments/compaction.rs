@@ -168,7 +168,7 @@ impl Log {
         synced
     }
 
-    /// Writes the new file, and changes the places to those in it.
+    /// Writes the new file, and changes the spans in `records` to those in it. The log's places stay as they are.
     fn copy(
         &self,
         old: &File,

@@ -254,7 +254,7 @@ impl Places {
         self.saved
     }
 
-    /// Whether a checkpoint is worth its sync at a start.
+    /// Whether the checkpoint is missing or outdated, so that a new one is worth its sync at a start.
     pub(super) fn has_changed(&self) -> bool {
         self.has_changed || self.saved.is_none_or(|saved| saved.last_gap != self.last_gap)
     }

@@ -34,7 +34,8 @@ pub(super) struct Segments<'a> {
 #[derive(Default)]
 struct LostPlaces {
     heights: Heights,
-    /// The segment of the block before the first of them. The search begins there.
+    /// The segment of the block before the first of them. The search begins there, and a block of which it finds no
+    /// record is placed at the beginning of that segment.
     near: u32,
 }
 
@@ -87,7 +88,11 @@ impl Segments<'_> {
         Ok(None)
     }
 
-    /// The checkpoint of the places, unless the segments have changed in a way that it does not describe.
+    /// The checkpoint of the places, unless it does not describe the segments as they are now, or blocks that it counts
+    /// as pruned are kept again.
+    ///
+    /// It is not used either if the last block has no record. `Scan::run` begins at that block's place, and a compaction
+    /// updates only places with a record. So [`Self::relocate`] must correct that place first.
     fn valid_checkpoint(self, places: &Places) -> Result<Option<Checkpoint>, StoreError> {
         let has_last_record = places.height() == Height(0)
             || places.get(places.height()).is_some_and(|span| span.has_record());
@@ -134,6 +139,8 @@ impl Segments<'_> {
                 }
             }
         }
+        // If one of these is the last block, `Scan::run` begins at its place. From `near` on, it need not read the
+        // whole log.
         for height in unplaced.iter() {
             place(height, Span { segment: near, ..Span::default() });
         }
@@ -167,6 +174,8 @@ impl Segments<'_> {
                 let actual = match is_current.get(&segment) {
                     // The segment is not compacted.
                     None => continue,
+                    // The hash covers only places with a record, so this sector may be one of the file before the
+                    // compaction. `Scan::run` begins at the last block's sector, and at sector 0 it skips no record.
                     Some(_) if !span.has_record() => without_record,
                     Some(true) => continue,
                     Some(false) => {
@@ -205,7 +214,8 @@ impl Segments<'_> {
         is_current
     }
 
-    /// The records of a segment whose first sector is intact.
+    /// The places of the records in a segment. A record is found if its own first sector is intact; its other sectors
+    /// are not checked.
     fn walk(self, segment: u32, length: u64) -> Result<BTreeMap<Height, Span>, StoreError> {
         let path = segment_path(self.directory, segment);
         let walk = || -> io::Result<_> {
@@ -278,6 +288,7 @@ impl Log {
             let _names = self.names.write();
             let _moving = self.moving.lock();
             let places = &mut *self.places.write();
+            // A draft is no new damage: it lacks the file's name only because it could not be saved yet.
             self.has_lost_places.fetch_or(!places.is_draft(), Relaxed);
             places.copy_to_draft().map_err(io_error("writing", &path))?;
             // An older copy of the file may have been written over it, with places from before a compaction.

@@ -42,7 +42,7 @@ impl Task {
     const ALL: [Self; 5] =
         [Self::Flush, Self::Renew, Self::CatchUp, Self::Merge, Self::ListUnspent];
 
-    /// The pause after it has failed.
+    /// The pause after the task has failed.
     fn retry_after(self) -> Duration {
         match self {
             Self::Flush | Self::CatchUp => PAUSE,
