@@ -220,7 +220,7 @@ impl Executor {
         self.store_valid(id, header, certificate)
     }
 
-    /// The body of a valid block or of the tip, for a peer that lacks it.
+    /// The body of a valid block or of the tip. `None` for any other block, and for a tip with erased transactions.
     pub fn body_of(&self, id: &BlockId) -> Result<Option<Body>, StoreError> {
         if let Some(valid) = self.valid_blocks.get(id) {
             return Ok(Some(to_body(&valid.candidates)));

@@ -1,6 +1,6 @@
 //! Fetches decided blocks, headers and snapshots from validators: over the mesh, or over an observer's connections.
 //!
-//! Nothing here is verified. The caller checks blocks with [`cairn_ledger::chain`].
+//! No signature is verified here. The caller checks blocks with [`cairn_ledger::chain`].
 
 use std::time::Duration;
 

@@ -13,10 +13,11 @@
 //! signature or below it, also after another restart ([`Journal::learn`](super::journal::Journal::learn)).
 //!
 //! *Safety.* What a validator signs goes to every peer, and it signs a height only after the one before was
-//! decided. So the signatures that an old journal lacks are at heights that are closed now, or none of the
-//! peers that answered has received them. The latter takes a validator that was cut off from all of these
-//! peers when it signed, and then lost its journal. It counts as one of the faulty validators that the
-//! voting rules tolerate, and whoever sees both signatures keeps them as evidence.
+//! decided. So the signatures that an old journal lacks are at heights that are closed now, or no *honest*
+//! peer among those that answered has them. The latter takes a validator that was cut off from these honest
+//! peers when it signed (with four validators and a liar, that is one peer), and then lost its journal. Rule 1
+//! does not protect such a validator. It counts as one of the faulty validators that the voting rules
+//! tolerate, and whoever sees both signatures keeps them as evidence.
 //!
 //! *Liars.* A peer proves its answer with the signature itself. A liar can withhold what it has seen, and
 //! cannot keep a validator from signing.
@@ -33,8 +34,11 @@
 //! signing ([`is_more_than_a_third`]): one of these peers is honest.
 //!
 //! When the notices have expired, the process begins its epoch again, with the journal read from the disk
-//! and with rule 1. That is as safe as a restart: a peer answers only the process that has its connection,
-//! and two quorums share an honest peer. For the same reason a new epoch need not know of earlier notices.
+//! and with rule 1. That is as safe as a restart. To pass rule 1, each of the two processes needs a quorum,
+//! and the two quorums share more than a third of the voting power. The duplicated validator is in both. If
+//! it and the faulty validators together have less than a third, the quorums also share an honest peer, and
+//! that peer answers only the process that has its connection. Every epoch begins with rule 1, so a new
+//! epoch need not know of earlier notices either.
 //!
 //! This module has the decisions. The tasks that ask and wait are in `runtime/identity.rs`.
 

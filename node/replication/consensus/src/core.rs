@@ -225,11 +225,13 @@ impl Core {
                 assert!(height >= self.state.height(), "heights only grow");
                 // A restart would discard the queued messages of the height.
                 let is_restart = false;
+                // With a target time, the library would schedule a timeout that `timeout_from_library` drops.
+                let target_time = None;
                 convert::Input::StartHeight(
                     height,
                     self.voters.clone(),
                     is_restart,
-                    None,
+                    target_time,
                     VoteExtensionPolicy::Disabled,
                 )
             }

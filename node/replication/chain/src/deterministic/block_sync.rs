@@ -2,6 +2,9 @@
 //!
 //! A validator that is behind catches up this way. The machine verifies the certificate of the *offered* block. That
 //! block is then stored in one write with the decided blocks that follow it in the response; together they are a *run*.
+//!
+//! The machine also asks for the block at the height of its own tip, if a peer claims another block there. That block
+//! is offered too, but never stored: the machine only checks whether it proves a fork.
 
 use std::collections::VecDeque;
 
@@ -38,7 +41,8 @@ impl BlockSync {
 
     /// Replaces the waiting blocks by the response of a peer.
     fn receive(&mut self, from: Peer, blocks: Vec<Block>, set: &ValidatorSet) {
-        // The machine verifies one block after the other. The last block of a long response shows how far the chain is.
+        // The certificate of the last block shows how far the chain is, before the blocks ahead of it are stored. That
+        // costs an extra verification, which is left out if the last block is the next one or the one after it.
         if blocks.len() > 2
             && let Some(last) = blocks.last()
             && last.certificate.verify_by(set).is_ok()
@@ -115,6 +119,8 @@ impl<H: Host> Chain<H> {
         let Some(block) = blocks.iter().find(|block| block.header.id() == id) else {
             return Ok(());
         };
+        // Consensus keys suffice, because a recovery, which member keys sign, is never pending: it comes with its body,
+        // and `passes_recovery_rules` has executed that body before the machine decides it.
         if block.certificate.verify_by(&self.set).is_err() {
             return Ok(());
         }
@@ -144,7 +150,8 @@ impl<H: Host> Chain<H> {
     fn passes_recovery_rules(&self, from: Peer, block: &Block) -> bool {
         let height = block.header.height;
         if height != self.machine.tip().height.next() {
-            // A stored recovery overrules an ordinary block of its height.
+            // The machine checks a stored height for a fork (`Machine::compare_tips`). A stored recovery overrules an
+            // ordinary block of its height, so such a block is no fork, and the machine must not see it.
             return !self.history.recoveries().contains(&height);
         }
         // Signatures alone do not make a recovery valid, and an invalid certified block would end the process.

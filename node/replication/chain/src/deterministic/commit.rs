@@ -57,7 +57,8 @@ pub(super) struct BlockTimes {
 /// How this validator has learnt that a block is decided.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DecidedBy {
-    /// Its machine has counted the precommits.
+    /// Its machine has counted the precommits. Every [`PendingCommit`] counts as such, also one that a falsely erased
+    /// block has left.
     Votes,
     /// A peer has sent the block with its certificate.
     Certificate,

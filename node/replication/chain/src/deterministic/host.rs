@@ -31,8 +31,10 @@ pub trait Host {
     /// Sends a message to all other validators.
     fn broadcast(&mut self, message: &Message);
 
-    /// Announces that a precommit for a block is about to be sent. Others may decide that block long before
-    /// this turn ends.
+    /// Tells the other threads of this process, not the peers, that a precommit for a block is about to be sent. A host
+    /// that publishes the status must raise [`precommitted`](super::ChainStatus::precommitted) to this height before it
+    /// returns. Peers may decide the block long before this turn ends, and until then this validator would name too
+    /// low a height to those who ask how far the chain may be.
     fn announce_precommit(&mut self, height: Height);
 
     /// Sends a message to one validator.

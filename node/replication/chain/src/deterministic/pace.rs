@@ -1,7 +1,7 @@
 //! Decides when this validator proposes: immediately, or a little later with more transactions.
 //!
-//! Each block costs the same votes and syncs, whatever its size. On busy machines, where blocks
-//! take long, the proposer uses two thirds of the time to collect transactions for the next block.
+//! Each block costs the same votes and syncs, whatever its size. So the proposer collects transactions
+//! for up to twice as long as the last block took, but never beyond [`INTERVAL_MAX`] after that block's proposal.
 //! It stops waiting when most clients of the previous block have sent another transaction.
 
 use std::time::Duration;

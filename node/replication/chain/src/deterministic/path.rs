@@ -1,5 +1,5 @@
 //! The path by which transactions reach a block. A chain chooses it once, because another protocol begins another
-//! epoch. Every difference between the paths is a `match` here; `direct` has the work of the direct path alone.
+//! epoch. Where the paths differ, a `match` here chooses; `direct` has the work of the direct path alone.
 
 use std::{sync::Arc, time::Duration};
 

@@ -163,7 +163,7 @@ impl<H: Host> Chain<H> {
         self.signing.seed.is_some() && matches!(self.signing.identity, Identity::Unchecked)
     }
 
-    /// The records that the journal had at the start, until signing begins.
+    /// The records that the journal had at the start, until signing begins or this validator abstains.
     pub fn replay(&self) -> &[Record] {
         self.signing.replay()
     }

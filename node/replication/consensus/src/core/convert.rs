@@ -221,7 +221,8 @@ pub(crate) fn timeout_to_library(round: u32, step: RoundStep) -> Timeout {
 }
 
 /// The round and step of a timeout. Rebroadcasts are ignored, because the exchange of statuses
-/// repairs losses, including those of proposals.
+/// repairs losses, including those of proposals. The library schedules `FinalizeHeight` only for a
+/// height that has a target time, and `core.rs` starts every height without one.
 pub(crate) fn timeout_from_library(timeout: Timeout) -> Option<(u32, RoundStep)> {
     let step = match timeout.kind {
         TimeoutKind::Propose => RoundStep::Propose,

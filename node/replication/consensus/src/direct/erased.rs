@@ -19,7 +19,9 @@ pub(crate) fn as_proposed<'b, 'h>(
     held: impl Iterator<Item = &'h Arc<[u8]>>,
 ) -> Cow<'b, Body> {
     let mut body = Cow::Borrowed(&block.body);
-    let Some((_, mark)) = block.marks().next() else { return body };
+    // An erased form contains its mark, and the marks of a block may differ. So both the held transactions and the
+    // erased ones are given the same mark, which replaces an earlier one, before they are compared. Any mark will do.
+    let Some((_, common_mark)) = block.marks().next() else { return body };
     let held = held.collect::<Vec<_>>();
     // The erased form depends on the outcome, so the held transactions are indexed once for each outcome.
     let mut originals_by_refusal = HashMap::new();
@@ -29,7 +31,7 @@ pub(crate) fn as_proposed<'b, 'h>(
             Outcome::Committed => None,
             Outcome::Refused(refusal) => Some(refusal.number),
         };
-        let erase = |bytes: &[u8]| erased_form(bytes, outcome, mark).ok();
+        let erase = |bytes: &[u8]| erased_form(bytes, outcome, common_mark).ok();
         let originals: &HashMap<_, _> = originals_by_refusal.entry(refusal).or_insert_with(|| {
             held.iter().filter_map(|bytes| Some((erase(bytes)?, *bytes))).collect()
         });

@@ -20,6 +20,7 @@ use crate::{
 impl Machine {
     /// Handles a verified message. Messages for the height after the tip are processed, those for
     /// the following height are kept, and later ones only show that this validator is behind.
+    /// Votes for the height of the tip are checked for double signing, and earlier messages are dropped.
     pub(super) fn receive(&mut self, from: Peer, message: Message, effects: &mut Vec<Effect>) {
         if let Message::Status(status) = message {
             return self.receive_status(from, status, effects);

@@ -108,7 +108,8 @@ pub enum Verdict {
 }
 
 /// An action for the chain. The chain executes effects in order. Before a `Broadcast` or `Send` it syncs
-/// the journal up to the last record with a signature of this validator.
+/// the journal up to the last record with a signature of this validator or a body. So a body counts as
+/// *durable* in this module once it is appended to the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
     /// Append a record to the write-ahead log of the height.
@@ -184,12 +185,12 @@ pub enum Effect {
     FetchBlocks {
         /// The peer to ask.
         from: Peer,
-        /// The height after the tip.
+        /// The height after the tip; or that of the tip, to check a peer's other block for a fork.
         height: Height,
     },
     /// Store this proof that a validator signed two conflicting messages.
     Evidence(Evidence),
-    /// Log an error: a guarantee is violated.
+    /// Log an error: a peer or this validator has broken the protocol. The machine continues.
     Alarm(String),
     /// Log the reason and end the process, because continuing could violate a guarantee. The
     /// machine handles no further input.
@@ -220,11 +221,11 @@ pub enum Timer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
     /// The timeout for a proposal and its body. It covers building the block, a sync by proposer
-    /// and voter, the transfer of the body through the log, and its execution.
+    /// and voter, the transfer of the transactions, and its execution.
     pub propose: Duration,
-    /// The timeout for the first proposal of a height if its proposer is not connected. Usually the
-    /// proposer is down, and the others need not wait long. Later rounds have the full timeout,
-    /// because this validator may be the one that is disconnected.
+    /// The timeout for the first proposal of a height if its proposer seems absent (`is_first_proposer_absent`).
+    /// Usually the proposer is down, and the others need not wait long. Later rounds have the full
+    /// timeout, because this validator may be the one that is disconnected.
     pub absent: Duration,
     /// The timeout for further prevotes.
     pub prevote: Duration,

@@ -10,7 +10,8 @@ use cairn_ledger::ids::{Height, Peer};
 /// arrive before the votes that it mentions.
 const LOST_REPORTS: u32 = 3;
 
-/// A validator that missed this number of consecutive blocks does not vote.
+/// After this number of consecutive missed blocks, a validator's status says that it takes no part.
+/// It goes on voting.
 const MISSED_BLOCKS: u32 = 3;
 
 /// Blocks in quicker succession are ignored, because the votes of a distant validator arrive too
@@ -53,7 +54,8 @@ impl PeerVotes {
         if voted <= heights.seen {
             heights.lost_reports = 0;
         } else if voted > heights.reported || voted > tip {
-            // Votes of decided heights are not sent again, so one report is enough.
+            // A missing vote of a decided height is never sent again, so it counts only at its first
+            // report. One of an undecided height should be sent again, so it counts at each report.
             heights.lost_reports = heights.lost_reports.saturating_add(1);
         }
         heights.reported = voted;
@@ -119,7 +121,7 @@ impl MissedBlocks {
 mod tests {
     use super::*;
 
-    /// An event of the votes of a peer, and whether they arrive in the end.
+    /// An event that concerns the votes of a peer.
     enum Step {
         Seen(u64),
         /// The height of the peer's last vote, and of the last block here.

@@ -1,5 +1,8 @@
 //! The ordered log on the direct path: its entries name batches. A reference that is lost or repeated costs
 //! at most a short wait, so nothing is tried again, and the log keeps nothing that was read.
+//!
+//! A *reference* is the encoded [`BatchId`] of a batch of the direct path. The log's own [`Batch`] is another thing:
+//! one entry, whose "transactions" are any bytes. Here each of them is a reference.
 
 use std::{sync::Arc, time::Duration};
 
@@ -32,9 +35,9 @@ pub(super) async fn append(
 ) {
     let mut batches = Vec::new();
     while own_batches.recv_many(&mut batches, BATCH_TRANSACTIONS_MAX).await > 0 {
-        let transactions = batches.drain(..).map(|id| id.reference().into()).collect();
+        let references = batches.drain(..).map(|id| id.reference().into()).collect();
         let watch = Stopwatch::start();
-        let answer = order.append(&Batch { transactions }).await;
+        let answer = order.append(&Batch { transactions: references }).await;
         cairn_mempool::count_append(&metrics, &answer, watch.seconds());
     }
 }
