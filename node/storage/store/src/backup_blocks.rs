@@ -22,7 +22,7 @@ pub struct BackupBlocks {
 }
 
 impl BackupBlocks {
-    /// `open` gives the blocks from a height on. It is called only after the loss of a file.
+    /// `open` gives the blocks from a height on. It is not called before a block is needed.
     pub fn new(
         genesis: &Genesis,
         open: impl Fn(Height) -> Result<EncodedBlocks, String> + Send + Sync + 'static,

@@ -390,7 +390,6 @@ impl BlockTree {
         if !self.follow_from(store, self.last_frontier()?)? {
             return Ok(false);
         }
-        // An id that no stored block has does not keep new ones out, as long as the roots above it are intact.
         let (size, stored) = self.with_nodes(|nodes| Ok((nodes.size, nodes.stored)))?;
         // The tree has a gap that the store's blocks cannot fill. New ids are still added at the end of the file, as
         // long as the roots above the gap are intact.

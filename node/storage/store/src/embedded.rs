@@ -102,7 +102,8 @@ impl Embedded {
     /// # Errors
     /// [`StoreError::InUse`], [`StoreError::FormatTooNew`]; [`StoreError::Foreign`] when the directory
     /// belongs to another chain; [`StoreError::Corrupt`] when a committed block is damaged and cannot
-    /// be fetched. A damaged index causes no error: it is rebuilt.
+    /// be fetched. A damaged index is rebuilt from the blocks. If some of these are pruned and the store has no peers,
+    /// it causes [`StoreError::Corrupt`] too.
     pub fn open(
         directory: &Path,
         genesis: Arc<Genesis>,

@@ -13,7 +13,7 @@ pub enum Problem {
     DamagedLabel,
     /// A block cannot be read. Other validators have it.
     DamagedBlock(Height),
-    /// A block cannot be read, and the genesis names no other validator.
+    /// A block cannot be read, and the store has no peer from which to fetch it.
     DamagedOnlyCopy(Height),
     /// A part of the block log is lost or damaged.
     DamagedBlockLog {
@@ -170,7 +170,7 @@ pub struct DamageCounts {
     pub blocks: u64,
     /// Missing or wrong blocks, rows and files.
     pub damaged: u64,
-    /// Blocks that were replaced by the copy of a peer, and files that were made again.
+    /// Damaged blocks that were replaced or pruned, and files that were made again.
     pub repaired: u64,
     /// When everything had last been read, in Unix time in milliseconds.
     pub read_ms: Option<u64>,

@@ -228,7 +228,7 @@ impl Index {
         is_new
     }
 
-    /// The size of its files. The rows on the disk end where the active memtable starts.
+    /// The size of its rows and runs on the disk. The rows of a flush that has not ended count already.
     pub(crate) fn bytes(&self) -> u64 {
         let tables = self.tables.read();
         tables.active.start + tables.runs.iter().map(|run| run.info.bytes).sum::<u64>()

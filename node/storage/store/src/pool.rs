@@ -1,5 +1,6 @@
-//! A pool of threads, one for each core, all named `block`. They hash, encode and look up for the thread that executes
-//! and commits. Work is counted in *items*, usually transactions, and is divided into shares of [`SHARE`] items.
+//! A pool of threads, one for each core up to a limit, all named `block`. They hash, encode and look up for the thread
+//! that executes and commits. Work is counted in *items*, usually transactions, and is divided into shares of [`SHARE`]
+//! items.
 //!
 //! Work of at most one [`SHARE`] stays on the calling thread, because waking another costs more. The work
 //! is the same code in both places, and its result does not depend on the place. It must take no lock of a store:

@@ -4,8 +4,8 @@ use std::{num::NonZero, panic::resume_unwind, thread};
 
 const THREADS_MAX: usize = 8;
 
-/// Maps all items in parallel, with an equal share for each core. The results are in the order of
-/// the items.
+/// Maps all items in parallel, in equal shares, on one thread for each core but at most [`THREADS_MAX`]. The results
+/// are in the order of the items.
 pub(super) fn map_on_all_cores<T: Sync, R: Send>(
     items: &[T],
     work: impl Fn(&T) -> R + Sync,

@@ -22,7 +22,7 @@ pub(super) struct Damage {
     pub(super) distrusted: BTreeSet<Height>,
     /// The number of blocks and files that were found damaged.
     pub(super) found: u64,
-    /// The number of those that are repaired.
+    /// The number of those that are repaired, or were pruned meanwhile.
     pub(super) repaired: u64,
     /// Blocks that were read to find damage.
     pub(super) scrubbed: u64,

@@ -98,7 +98,8 @@ impl Scrub {
                     }
                     Ok(None) => {}
                     Err(StoreError::Pruned { .. }) => has_pruned = true,
-                    // This error means that all other blocks are done, so it must not hide another error.
+                    // To callers of `Maintenance::erase` this error means that all other blocks are done, so it must
+                    // not hide another error.
                     Err(error @ StoreError::Damaged { .. }) => {
                         unfinished.get_or_insert(error);
                     }

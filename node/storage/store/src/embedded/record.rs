@@ -44,7 +44,7 @@ pub(super) enum SectorState {
     Unwritten,
     /// It was written and then damaged.
     Damaged,
-    /// It was not written by this validator.
+    /// It holds other data: its checksum is wrong, and its end does not resemble the mark.
     Foreign,
 }
 

@@ -6,9 +6,8 @@
 //! block changes data and no metadata: it takes one fdatasync, and the disk cannot
 //! become full in between. The next segment is allocated in the background.
 //!
-//! Nothing is overwritten. A damaged block is written again at the end of the log, and the file
-//! [`places`] has its new position. Erasing and
-//! pruning replace or remove whole segments ([`compaction`]).
+//! No committed record is overwritten. A damaged block is written again at the end of the log, and the file [`places`]
+//! has its new position. Erasing and pruning replace or remove whole segments ([`compaction`]).
 
 mod compaction;
 mod files;
@@ -171,7 +170,7 @@ impl Log {
     ///
     /// # Errors
     /// [`StoreError::Corrupt`] when a committed block is missing or the last one is damaged, unless
-    /// damaged blocks are fetched. Nothing is changed in that case.
+    /// damaged blocks are fetched. No segment is changed in that case.
     pub(super) fn open(
         directory: &Path,
         chain: &ChainId,
@@ -277,8 +276,8 @@ impl Log {
     }
 
     /// Writes and syncs the record of a block above the last one. Blocks in between are missing.
-    /// After an error nothing more is written, because the kernel marks pages clean that could not
-    /// be synced, so that a later sync would succeed.
+    /// After a failed write or sync of a record nothing more is written, because the kernel marks pages clean that
+    /// could not be synced, so that a later sync would succeed.
     pub(super) fn append(&self, height: Height, payload: &[&[u8]]) -> Result<(), StoreError> {
         let mut tail = self.tail.lock();
         assert!(height > self.height(), "a block is appended above the last one");

@@ -77,7 +77,8 @@ impl Index {
     }
 }
 
-/// The rows of a chunk. The spent outputs are added first.
+/// The rows of a chunk. The spent outputs must be added first, because any other output of a transaction counts as
+/// unspent.
 #[derive(Default)]
 struct ChunkRows {
     spent: BTreeMap<OutputReference, TransactionId>,

@@ -13,7 +13,8 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::StoreError;
 
-/// What the key of an entry stands for.
+/// What the key of an entry stands for. The order matters: a run's file has its sections in it, and a memtable has hash
+/// tables for the first three families, which must be those with [point lookups](Self::has_point_lookups).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Family {
     /// The id of a committed transaction.
