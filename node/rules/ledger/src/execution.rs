@@ -152,6 +152,9 @@ impl BlockExecution {
         self.decisions.outcomes.len()
     }
 
+    /// Decides the members of a whole group. Unlike [`Self::decide_single`], it need not look for a change of observers
+    /// or a new policy: both come in declarations, and the parser refuses a declaration in a group (`MEMBER_RULES` in
+    /// `transaction/reserved/combination.rs`).
     fn decide_group(
         &mut self,
         checker: &mut Checker<'_, '_>,
@@ -208,6 +211,7 @@ impl BlockExecution {
     /// rules check each change against the federation before the block, so they have not seen the first one.
     fn note_observer_change(&mut self, transaction: &Parsed) -> Result<(), Refusal> {
         if ObserverChange::of(transaction).is_some() {
+            // `Federation::check_observer_change` has made sure that one member key is the only signer.
             let member = transaction.inputs()[0].owners_before[0];
             if self.changed_observers.contains(&member) {
                 return Err(ObserverChange::stale_refusal());
@@ -262,6 +266,10 @@ fn leading_group(transactions: &[Candidate], protocol: Protocol) -> Option<Vec<&
         // This program parses the terms of all protocols. A validator that knows only the protocol in force fails to
         // parse a member with later terms of a register, and so sees no whole group. Both must record the same
         // refusals.
+        //
+        // No other member needs this test. Its terms are those of protocol 3, because the other later terms belong to
+        // declarations and motions, which cannot be in a group. And before protocol 3 each member is refused for its
+        // own syntax, in a group or not. A new term that a member may have must be tested here.
         let is_parsable =
             member.register_terms().is_none() || protocol.includes(member.earliest_protocol());
         is_parsable.then_some(member)

@@ -167,9 +167,10 @@ pub enum Kind {
     Plain,
     /// An asset of this version of a class.
     OfClass(Rc<Class>),
-    /// An attestation.
+    /// An attestation. The registry marks the other statements as declarations.
     Statement,
-    /// A declaration, such as a version of a class or a vote.
+    /// A declaration, such as a version of a class or a vote. Freezes, handovers and votes for motions have this kind
+    /// too, so that nobody can revoke them.
     Declaration,
 }
 
@@ -268,16 +269,16 @@ impl Registry<'_> {
         self.loaded.extend(view.outputs);
     }
 
-    /// The `asset.data` of the declaration with a [`class_key`] or [`policy_key`].
+    /// The `asset.data` of the declaration with a [`class_key`], a [`policy_key`] or a [`Link::key`].
     pub fn text(&mut self, view: &View, key: OutputReference) -> Option<Vec<u8>> {
         let length = number_in(self.get(view, OutputReference { index: LENGTH, ..key })?);
         let length = length.min(CLASS_BYTES_MAX as u64) as usize;
         let keys = (TEXT..)
             .take(length.div_ceil(VALUE_BYTES))
             .map(|index| OutputReference { index, ..key });
-        // These reads are not counted here. The text of a class is counted by `class_version`, also if this thread has
-        // cached it, because all voters must count alike. The other texts are those of policies and links, which only
-        // the members can make long.
+        // These reads are not counted here. `class_version` counts the text of each class that it returns, also if this
+        // thread has cached it, because all voters must count alike. Policies and links are not counted: only the
+        // members can make them long. Neither is a text that `rules/notices.rs` compares with a notice.
         self.load_uncounted(keys.clone().collect());
         let mut text = Vec::with_capacity(length.next_multiple_of(VALUE_BYTES));
         for key in keys {

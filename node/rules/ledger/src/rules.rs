@@ -89,7 +89,8 @@ pub enum OutputState {
 /// The read set: the keys of all rows that checking some transactions needs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reads {
-    /// Transactions whose existence is checked: the own ids, and those that inputs refer to.
+    /// Transactions whose existence is checked: the checked ones themselves, those that their inputs refer to, the
+    /// assets that statements are about, and the targets of erasures.
     pub transactions: Vec<TransactionId>,
     /// Outputs whose state is needed, and keys of the [`Registry`], whose entries are stored as spent outputs.
     pub outputs: Vec<OutputReference>,
@@ -237,8 +238,9 @@ impl Checker<'_, '_> {
     /// Checks one transaction. A member of a group is refused, because it is alone.
     ///
     /// First come the checks of BigchainDB, in its order and with its texts, then those that Cairn
-    /// adds. The caller verifies the signatures, and reports an invalid one only when this check
-    /// passes. For elections BigchainDB reports it earlier, and so does this function.
+    /// adds. The caller verifies the signatures. Like BigchainDB, the API reports an invalid one only when this check
+    /// passes; a block records it without this check. For elections BigchainDB reports it earlier, and so does this
+    /// function.
     pub fn check(&mut self, view: &View, transaction: &Parsed) -> Result<(), Refusal> {
         self.check_committable(view, transaction)?;
         if transaction.group().is_some() {

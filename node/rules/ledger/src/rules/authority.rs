@@ -23,14 +23,14 @@ const ACT: &str = "metadata.$cairn.authority";
 const FREEZE: &str = "metadata.$cairn.freeze";
 
 impl Checker<'_, '_> {
-    /// The authority of the current version of a class, if it has a power.
+    /// The authority of the current version of a class, if it has this power.
     fn authority(&mut self, view: &View, class: &str, power: Power) -> Option<Authority> {
         let version = self.registry.version(view, class);
         let rules = self.registry.rules_at(view, registry::class_key(class, version))?;
         rules.authority.clone().filter(|authority| authority.may.contains(&power))
     }
 
-    /// The name of the class of an asset, if its accepted version grants a power.
+    /// The name of the class of an asset, if its accepted version grants this power.
     fn granting_class(
         &mut self,
         view: &View,
@@ -44,7 +44,7 @@ impl Checker<'_, '_> {
     }
 
     /// Checks a reassignment or a withdrawal of the outputs `rows`. The authority signs in place of the owners, and no
-    /// freeze, expiry or escrow stops it.
+    /// freeze or expiry stops it. It can take shares in escrow too, but must then leave their owner no rest.
     pub(super) fn check_act(
         &mut self,
         view: &View,

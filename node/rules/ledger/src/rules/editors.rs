@@ -41,6 +41,8 @@ impl Checker<'_, '_> {
             let why = "must leave the record with its owner, whose keys are `from`";
             return Err(RegisterRule::RecordEditor.at(EDIT, why));
         }
+        // Only a freeze of the record can refuse here: `check_editor` has already refused a frozen signer. The signers
+        // are passed all the same, because the reads of their freezes count toward the work of the block.
         self.check_not_frozen(
             view,
             &accepted.class,
@@ -78,7 +80,7 @@ impl Checker<'_, '_> {
         Ok(())
     }
 
-    /// Checks that an editor of the current version has signed.
+    /// Checks that an editor of the current version has signed, and that no signer is frozen.
     fn check_editor(
         &mut self,
         view: &View,
@@ -91,8 +93,8 @@ impl Checker<'_, '_> {
             let Some(editors) = &version.rules.editors else { return false };
             transaction.signers(FIRST_INPUT).any(|key| editors.includes(&version.class, key))
         };
-        // The current version decides whether an editor can be frozen. The accepted version protects the owner from new
-        // powers, and does not protect the keys that act for the class.
+        // An editor can be frozen if the current version grants that power, even if the accepted version does not. The
+        // accepted version protects the owner from new powers, and not the keys that act for the class.
         if let Some(current) = current.filter(has_signed) {
             return self.check_staff_not_frozen(view, &current, transaction.signers(FIRST_INPUT));
         }

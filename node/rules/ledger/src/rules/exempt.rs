@@ -15,7 +15,7 @@ use crate::{
     upgrade::Upgrade,
 };
 
-/// The length of `seed` and `node_id` in an election. BigchainDB has a UUID and 40 digits there.
+/// The greatest length of `seed` and `node_id` in an election. BigchainDB has a UUID and 40 digits there.
 const LABEL_BYTES_MAX: usize = 64;
 
 /// The refusal of text in a transaction of this `kind`, beyond the `allowed` fields.

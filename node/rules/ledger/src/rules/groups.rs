@@ -1,7 +1,8 @@
 //! The rules for groups. A *group* is a list of transactions, its *members*, that is committed whole or not at all.
 //!
-//! Every member is checked against the state as it was before the group. So none can depend on another, and nothing has
-//! to be undone when a later member is refused.
+//! Every member is checked against the state as it was before the group. So none can spend an output of another, and
+//! nothing has to be undone when a later member is refused. The rules that span members, on conflicts, parents, unique
+//! values and conserved fields, read the other members themselves.
 
 use std::collections::HashMap;
 

@@ -42,6 +42,9 @@ fn receivers(transaction: &Parsed) -> impl Iterator<Item = &PublicKey> {
 
 impl Checker<'_, '_> {
     /// Whether a series has exactly this many entries. It needs two reads, fewer than a search for the length.
+    ///
+    /// The parser keeps the numbers of a series within `1..u32::MAX` (`register/syntax.rs`). So neither `number + 1`
+    /// here nor `number - 1` in the callers overflows.
     pub(super) fn has_length(&mut self, view: &View, series: Series<'_>, number: u32) -> bool {
         (number == 0 || self.registry.get(view, series.key(number)).is_some())
             && (self.registry.get(view, series.key(number + 1)).is_none() || planted!(NumberTwice))

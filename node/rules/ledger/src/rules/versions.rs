@@ -182,6 +182,7 @@ impl Checker<'_, '_> {
     /// Checks the rules of a register in the version after `old`. From protocol 5 on, the authority must sign a version
     /// that replaces its keys or drops one of its powers.
     fn check_next_rules(&self, declaration: &Parsed, old: &ClassVersion) -> Result<(), Refusal> {
+        // The parser gives each declaration of a class its rules, even if they are empty, so the fallback is not used.
         let new = declaration.declared_rules().unwrap_or(&old.rules);
         check_lasting_rules(&old.rules, new)?;
         let keeps_authority = old.authority().is_none_or(|former| {
