@@ -1,6 +1,8 @@
-//! Plans the next writes. Pure: the same cluster and the same observation give the same plan. At
-//! most one validator is stopped at a time, and only while the others have a quorum. [`audit`]
-//! checks this again for the finished plan, with independent code.
+//! Plans the next writes. Pure: the same cluster and the same observation give the same plan.
+//!
+//! An update stops at most one validator with a vote at a time, and only while the others have a quorum, unless a
+//! pause of writes is unavoidable or approved: `plan/guard.rs` has the rule. [`audit`] checks it again for the finished
+//! plan, with independent code. The rule does not apply to the stops that the spec asks for, by suspending or fencing.
 
 pub mod audit;
 mod budget;

@@ -1,5 +1,5 @@
 //! Checks a finished plan for actions that must never happen. A violation is a bug of the operator,
-//! and nothing of the plan is carried out. To be independent, this module shares no code with the
+//! and nothing of the plan is carried out. To be independent, this module shares only its input with the
 //! planning: it counts votes itself, from pods and validators' reports, and spells out the names of objects.
 //!
 //! A validator is *local* if this cluster runs it, and *remote* otherwise. A plan *stops* a validator if it

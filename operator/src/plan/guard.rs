@@ -1,5 +1,5 @@
-//! Decides whether a validator may be stopped: only if the others keep a quorum, or if it does not
-//! vote anyway. The *target* is the validator that is to be stopped.
+//! Decides whether a validator may be stopped: if the others keep a quorum, if it does not vote anyway, or if a
+//! pause of writes is unavoidable or approved. The *target* is the validator that is to be stopped.
 
 use super::{input::PlanInput, turns::Turns};
 use crate::{
@@ -12,9 +12,11 @@ use crate::{
 
 /// Checks that a validator may be stopped now, or explains what it waits for.
 ///
-/// * A validator that certainly does not vote may always be stopped.
+/// * A validator that does not [work](PlanInput::is_working), and certainly does not vote, may always be stopped.
+/// * A validator whose pod is ready, but which does not answer the operator, is not stopped.
 /// * A validator that is ready may be stopped when all other local ones are ready, vote and are caught
-///   up: problems are solved before another validator is stopped.
+///   up: problems are solved before another validator is stopped. They are not waited for if the quorum lacks only
+///   remote votes.
 /// * The others must have strictly more than two thirds of the voting power. If even all of them
 ///   together have less (three validators or fewer, or one with a third of the power), it is enough
 ///   that all of them vote. Writes then pause until the validator is back; otherwise it could never
@@ -32,6 +34,7 @@ pub(super) fn check_stop(input: &PlanInput<'_>, target: &str) -> Result<(), Expl
         let message = format!("{target} waits: {}", health.why_not_ready());
         return Err(Explanation::new(Reason::NotAsked, message));
     }
+    // The power is unknown only without a genesis or without validators, and `plan_restarts` plans no update then.
     let Some(power) = &input.checked.power else { return Ok(()) };
     if health.is_ready() && !lacks_only_remote_votes(input, power, target) {
         for other in other_local_voters(input, power, target) {

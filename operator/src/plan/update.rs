@@ -1,7 +1,7 @@
 //! Changes one validator at a time: record it in the status, apply its template, replace its pod,
 //! wait until it votes again. Each pass derives the next action from the observed objects. The
-//! status only records the validator and the time, so the operator can stop and continue at any
-//! point. The *target* is the validator that is being changed.
+//! status records which change has begun and when, but not how far it has come, so the operator can stop
+//! and continue at any point. The *target* is the validator that is being changed.
 
 use jiff::SignedDuration;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::Time;
