@@ -130,7 +130,7 @@ pub struct Chain<H> {
     missed_blocks: MissedBlocks,
     metrics: Arc<Metrics>,
     times: BlockTimes,
-    /// Whether other validators vote on the next block. Then this chain does nothing more.
+    /// Whether a stored block has ended the epoch (see `follow_federation`). Then this chain does nothing more.
     is_over: bool,
 }
 
@@ -202,7 +202,7 @@ impl<H: Host> Chain<H> {
         &self.reports
     }
 
-    /// Whether other validators vote on the next block. Then another chain must take over.
+    /// Whether a recovery, other members or another protocol have ended the epoch. Then another chain must take over.
     pub fn is_over(&self) -> bool {
         self.is_over
     }

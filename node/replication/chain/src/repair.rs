@@ -118,8 +118,8 @@ impl Repair {
         }
     }
 
-    /// Requests blocks before the snapshot from one peer, for [`POLL_INTERVAL`] at most. Returns whether the peer has
-    /// provided any.
+    /// Requests blocks before the snapshot from one peer, and begins no request after [`POLL_INTERVAL`]. Returns
+    /// whether any block was stored.
     async fn backfill(&self, peer: Peer, has_failed: &mut bool) -> bool {
         let watch = Stopwatch::start();
         let first = first_absent(&*self.store);

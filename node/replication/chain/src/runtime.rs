@@ -107,7 +107,7 @@ pub struct ChainParts {
 pub enum ChainEnd {
     /// [`RunningChain::stop`] was called.
     Stopped,
-    /// Other validators vote on the next block.
+    /// A block has ended the epoch: it is a recovery, or changes the members or the protocol.
     ValidatorsChanged,
     /// Another process ran as this validator, and is gone. The next chain may sign.
     DuplicateGone,
@@ -204,7 +204,7 @@ impl RunningChain {
         let _ = self.is_running.clone().changed().await;
     }
 
-    /// Stops after the current event. Returns the reason if the chain had ended before.
+    /// Stops after the events that are queued. Returns the reason if the chain had ended before.
     pub fn stop(self) -> Result<ChainEnd, Fatal> {
         self.inbox.end_chain(ChainEnd::Stopped);
         self.store.stop_retrying();

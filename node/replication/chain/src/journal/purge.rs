@@ -34,6 +34,7 @@ impl Journal {
         };
         match opened {
             Ok((mut journal, _)) => journal.purge(),
+            // The journal of another chain holds no transaction of this one.
             Err(JournalError::Missing { .. } | JournalError::ForeignChain { .. }) => Ok(()),
             Err(JournalError::Corrupt { .. }) => {
                 truncate(path).map_err(in_file(path)).map_err(JournalError::io("truncating"))

@@ -15,7 +15,7 @@ use sha2::{Digest, Sha256};
 pub enum SnapshotRequest {
     /// The [`SnapshotOffer`] of the peer.
     Offer,
-    /// The first block after this height that changed the federation.
+    /// The first block after this height that changed the federation, or else the last change.
     ChangeAfter(Height),
     /// The first block after this height that changed more than elections, or else the last change: the
     /// open elections before it with their length, then the block. From protocol 3 on.

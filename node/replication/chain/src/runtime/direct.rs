@@ -1,7 +1,7 @@
 //! The tasks of the direct path in a validator's process. They run the [`Action`]s of the chain.
 //!
-//! [`cairn_consensus::direct`] explains the path, and makes its decisions. A *reference* is the entry of the ordered
-//! log that names a batch.
+//! [`cairn_consensus::direct`] explains the path, and makes its decisions. A *reference* names a batch in the
+//! ordered log; one entry of the log may hold several.
 //!
 //! | module | does |
 //! |---|---|

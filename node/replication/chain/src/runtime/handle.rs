@@ -52,7 +52,8 @@ impl ChainHandle {
     /// that is not among `discards`. Returns the blocks that it has precommitted.
     ///
     /// # Errors
-    /// Why the validator goes on voting.
+    /// Why the validator goes on voting. After [`AbstainError::Silent`] that is not certain: the request may still be
+    /// in the chain's queue.
     pub fn abstain(
         &self,
         height: Height,

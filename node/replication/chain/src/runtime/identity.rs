@@ -54,7 +54,8 @@ pub(super) async fn ask_peers(
                 being_asked.remove(&peer);
                 match answer {
                     Ok(answer) => check.record_answer(peer, &answer),
-                    // An earlier program does not know the request, and so has no signature to show.
+                    // An earlier program does not know the request, and so has no signature to show. A peer that is
+                    // overloaded declines too, and then counts like one that withholds what it has seen.
                     Err(AskError::Declined { .. }) => check.record_answer(peer, &[]),
                     // The peer has not answered, so the loop asks it again while it is needed.
                     Err(AskError::Disconnected(_) | AskError::Silent(_)) => {}

@@ -22,7 +22,7 @@ const QUEUED_MESSAGES_MAX: usize = 1024;
 
 /// An entry of the queue.
 pub(super) enum Delivery {
-    /// An event for the chain. The permit limits its source until the thread has taken the event.
+    /// An event for the chain. The permit limits its source until the thread has handled the event.
     Event(Event, Option<OwnedSemaphorePermit>),
     /// The thread must end, for this reason.
     End(ChainEnd),

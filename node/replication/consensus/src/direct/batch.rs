@@ -20,7 +20,7 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 
-/// The domain tag of a batch's signature, and the beginning of its entry in the log.
+/// The domain tag of a batch's signature, and the beginning of its reference in the log.
 const TAG: &[u8] = b"cairn/batch/1";
 
 /// The least load of a transaction. With it, one number limits both the bytes and the transactions of a block.
@@ -40,7 +40,7 @@ impl BatchId {
         [TAG, &hash.0].concat()
     }
 
-    /// The batch that an entry of the log names, if it names one.
+    /// The batch that these bytes of the log name; `None` if they are no [reference](Self::reference).
     pub fn from_reference(bytes: &[u8]) -> Option<Self> {
         Some(Self(Hash(bytes.strip_prefix(TAG)?.try_into().ok()?)))
     }
@@ -84,7 +84,7 @@ impl Limits {
         (2 * nearest_batches.max(1) * self.batch).min(self.window)
     }
 
-    /// The number of transactions in a batch.
+    /// The most transactions in a batch.
     pub fn transactions(&self) -> usize {
         self.batch / TRANSACTION_LOAD
     }

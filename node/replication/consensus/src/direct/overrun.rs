@@ -22,7 +22,7 @@ pub(crate) struct Selected {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Reduced {
     pub(crate) batches: Vec<Selected>,
-    /// A batch with more steps than its origin may give it. It is never proposed here.
+    /// A batch with more steps than its origin may give it. The pool drops it.
     pub(crate) oversized: Option<Selected>,
 }
 

@@ -1,7 +1,7 @@
 //! The batches that a validator holds and that are in no block yet.
 //!
 //! Each *origin*, the validator that has signed a batch, has a queue with limited room. A batch enters with
-//! [`Pool::offer`], gets its checked transactions and perhaps a *reference* (its entry in the ordered log), and leaves
+//! [`Pool::offer`], gets its checked transactions and perhaps a *reference* (its name in the ordered log), and leaves
 //! when a block has it or it expires. [`Limits`] explains *load* and *window*.
 
 mod selection;

@@ -1,5 +1,5 @@
 //! The ordered log on the direct path: its entries name batches. A reference that is lost or repeated costs
-//! at most a short wait, so nothing is tried again, and the log keeps nothing that was read.
+//! at most a short wait, so no append is tried again, and the log keeps nothing that was read.
 //!
 //! A *reference* is the encoded [`BatchId`] of a batch of the direct path. The log's own [`Batch`] is another thing:
 //! one entry, whose "transactions" are any bytes. Here each of them is a reference.
