@@ -43,7 +43,8 @@ impl RetryingStore {
         self.changed.notify_all();
     }
 
-    /// Repeats a call while it fails with a transient error, until [`Self::stop_retrying`]. `doing` is for the log.
+    /// Repeats a call while the store is unreachable, or has no space and wrote nothing, until [`Self::stop_retrying`].
+    /// [`StoreError::Damaged`] is returned at once, although it is transient too. `doing` is for the log.
     pub fn retry<T>(
         &self,
         doing: &str,

@@ -37,8 +37,8 @@ pub trait Store: StoreReader + StoreWriter + Maintenance {
         StoreStatus::default()
     }
 
-    /// Ends calls to a remote backend early, because the process is about to exit. Local stores
-    /// ignore it.
+    /// Ends waits and long work early, because the process is about to exit: calls to a remote backend, a commit that
+    /// waits for the index, scrubs, erasing and pruning.
     fn interrupt(&self) {}
 
     /// Ends background work and writes pending data.
@@ -226,8 +226,8 @@ pub trait StoreReader: Send + Sync + 'static {
 
 /// Stores blocks. One thread calls `commit`, in the order of heights.
 ///
-/// When `commit` returns, the block, its certificate, the state and the position in the log are
-/// durable; before that, none of them is. A reopened store returns the same data.
+/// When `commit` returns, the block, its certificate and the position in the log are durable, by one atomic write. The
+/// state follows from the blocks, so a reopened store returns the same data.
 pub trait StoreWriter {
     /// Stores the next block durably and atomically. After an error, the store is unchanged, or all
     /// later commits fail; it never contains a part of the block. After [`StoreError::Unreachable`]
@@ -261,7 +261,7 @@ pub trait Maintenance {
     }
 
     /// Reads everything at once, and repairs what can be repaired without peers. What cannot is
-    /// reported by [`Maintenance::damaged`], also after the next opening.
+    /// reported by [`Maintenance::damaged`]; if the store has peers, also after the next opening.
     ///
     /// # Errors
     /// When that cannot be recorded, or the backend cannot be reached.

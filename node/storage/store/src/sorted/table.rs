@@ -61,7 +61,7 @@ pub struct TableRow {
     pub value: Vec<u8>,
 }
 
-/// Rows are added or replaced, and never removed. After damage every call fails until [`Table::clear`].
+/// Rows are added or replaced, and never removed. After damage, lookups and saves fail until [`Table::clear`].
 pub struct Table {
     path: PathBuf,
     /// Writers hold it, so no row is added during a save.
