@@ -1,9 +1,10 @@
 //! The queue in which the transactions of clients and of peers are parsed, and their signatures verified.
 //!
 //! A *check* is one run of a thread over some waiting transactions, whose signatures it verifies together: a signature
-//! costs four times as much alone as among 1,024. A check begins at once while a core is free. Otherwise transactions
-//! pile up in their [`WorkSource`], and the next check takes up to [`CHECK_LOAD`] of them: requests of clients, filled
-//! up with batches of peers. Each [`Lane`] may always run one check, so neither starves the other.
+//! costs four times as much alone as among 1,024. A check begins at once while a core is free, except that a further
+//! check of peers needs the load [`WORTH_A_THREAD`]. Otherwise transactions pile up in their [`WorkSource`], and the
+//! next check takes up to [`CHECK_LOAD`] of them: requests of clients, filled up with batches of peers. Each [`Lane`]
+//! may always run one check, so neither starves the other.
 
 #[cfg(test)]
 mod tests;
@@ -20,13 +21,14 @@ use tokio::runtime::Handle;
 
 pub use self::work::{Finish, Verdict, Work};
 
-/// A check takes work until it has this load: 1,024 small transactions. Larger batches are not verified faster.
+/// A check takes work from a source until it has this load: 1,024 small transactions. Larger batches are not verified
+/// faster.
 pub const CHECK_LOAD: usize = BATCH_BYTES_MAX;
 
 /// The load of peers' transactions that starts a further thread. A smaller load waits for the thread that is busy.
 pub const WORTH_A_THREAD: usize = CHECK_LOAD / 4;
 
-/// The load of transactions: their bytes, and at least 1 KiB for each.
+/// The load of transactions: their total bytes, or their number times 1 KiB if that is more.
 pub fn load_of(texts: &[Arc<[u8]>]) -> usize {
     let bytes: usize = texts.iter().map(|text| text.len()).sum();
     bytes.max(texts.len() * (CHECK_LOAD / BATCH_TRANSACTIONS_MAX))

@@ -73,7 +73,7 @@ pub enum GroupError {
         /// A validator's quota of a block, which shrinks when validators join.
         max_bytes: usize,
     },
-    /// The members, which came one by one, take too long to check.
+    /// The members together take this number of steps to check, which is more than a batch may take.
     #[error("the members of the group take {0} steps to check, and at most {BATCH_STEPS_MAX} fit")]
     TooManySteps(usize),
     /// Too many members are held, in all or for this group.
@@ -95,7 +95,9 @@ pub enum GroupError {
 
 /// Checks that a group fits into one batch, which has at most a validator's quota of a block.
 pub fn check_group_size(members: &[Arc<Admitted>], validators: usize) -> Result<(), GroupError> {
-    // The quota is never less than the largest transaction, and never more than half a batch.
+    // The group must fit into the batches of both callers of `Mempool::next_batch`. The direct path takes the quota,
+    // and at least the largest transaction (`Limits::for_set` in cairn-consensus). An observer takes half of
+    // `BATCH_BYTES_MAX` (its module `forwarding`).
     let max_bytes =
         (BLOCK_BYTES_MAX / validators).clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX / 2);
     let bytes = total_bytes(members);

@@ -2,8 +2,8 @@
 //! their submitters. Its size is bounded.
 //!
 //! [`Mempool::submit_each`] adds transactions, and the chain calls [`Mempool::apply_block`] for each stored block. A
-//! transaction leaves by a decision, an erasure or its expiry, and never because a block or an append has failed.
-//! The members of a group always travel in one batch.
+//! transaction leaves by a decision, an erasure or its expiry. If a batch reaches no block, its transactions are queued
+//! again, a limited number of times. The members of a group always travel in one batch.
 //!
 //! | module | does |
 //! |---|---|
@@ -82,6 +82,7 @@ impl Default for MempoolLimits {
 }
 
 /// Whether transactions enter and leave the mempool. Each one that leaves takes space on the disks of all validators.
+/// The mempool itself only keeps transactions from leaving: submitters must check [`Mempool::admission_mode`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdmissionMode {
     /// Transactions enter and leave.
@@ -150,7 +151,7 @@ pub struct Mempool {
     append_permits: Arc<Semaphore>,
     mode: watch::Sender<AdmissionMode>,
     stopping: watch::Sender<bool>,
-    /// The ordered log. `None` before the first epoch, and on the direct path.
+    /// The ordered log. While it is `None`, as on the direct path, only [`Mempool::next_batch`] takes batches.
     order: watch::Sender<Option<Arc<dyn Order>>>,
     lookup: Lookup,
     checks: Arc<CheckQueue>,
@@ -296,8 +297,8 @@ impl Mempool {
         self.state.lock().find_conflict(transaction)
     }
 
-    /// Finds a pending transaction by its exact bytes, so that it is not verified again when it
-    /// is read from the log.
+    /// Finds a pending transaction by its exact bytes, so that it is not verified again when it is read from the log or
+    /// from a block.
     pub fn find_admitted(&self, bytes: &[u8]) -> Option<Arc<Admitted>> {
         // The bytes are hashed and compared without the lock.
         let fingerprint = self.fingerprint(bytes);

@@ -1,4 +1,5 @@
-//! Batches for the direct path, which takes them from the mempool while that has no log.
+//! Batches for a caller that takes them from the mempool while that has no log: the direct path, or an observer that
+//! forwards them to a validator.
 //!
 //! The direct path orders transactions from protocol 3 on: a validator sends its batches to its peers itself. *Steps*
 //! measure the work of checking a transaction (see [`cairn_ledger::work`]).

@@ -145,7 +145,8 @@ impl MempoolState {
         Some(Arc::clone(&entry.transaction))
     }
 
-    /// Adds all transactions or none. A transaction that is pending already gains only the waiter.
+    /// Adds all transactions or none. A transaction that is pending already is not queued again. Its entry gains the
+    /// waiter, and the group if it had none.
     pub(crate) fn submit(
         &mut self,
         submissions: Vec<Submission>,

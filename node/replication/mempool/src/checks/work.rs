@@ -59,8 +59,9 @@ impl From<Verdict> for Candidate {
     }
 }
 
-/// Checks and finishes all work in its order, with that of suspects last. So the batches of peers never wait
-/// for the answers to clients, which read the store. Returns the number of batches in which it was verified.
+/// Checks and finishes all work in its order, with that of suspects last. `Scheduler::begin_after` puts the work of
+/// peers first, so unless it is suspect, it does not wait for the answers to clients, which read the store. Returns the
+/// number of batches in which it was verified.
 pub(super) fn check(mut works: Vec<Work>) -> usize {
     works.sort_by_key(|work| work.is_suspect);
     let mut works = works.into_iter().map(ParsedWork::parse).peekable();

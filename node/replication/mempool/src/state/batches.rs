@@ -17,8 +17,9 @@ use super::{
 };
 use crate::SubmitOutcome;
 
-/// How often a transaction is appended to the log before its outcome is [`SubmitOutcome::Unknown`].
-/// The limit is reached when blocks repeatedly omit it, or when its log is repeatedly replaced.
+/// How many batches take a transaction, for the log or through [`crate::Outgoing`], before its outcome is
+/// [`SubmitOutcome::Unknown`]. The limit is reached when blocks repeatedly omit it, or when its log is repeatedly
+/// replaced.
 const APPENDS_MAX: u8 = 8;
 
 /// The log encodes the number of a batch's transactions, and the length of each, in so many bytes.

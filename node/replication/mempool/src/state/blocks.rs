@@ -107,7 +107,8 @@ impl MempoolState {
                     send_outcome(certifiers, &SubmitOutcome::Refused(place, refusal.clone()));
                     effect.duplicates.push(Duplicate { id: *id, place, refusal: refusal.clone() });
                 }
-                // The entry stays pending, and is deferred until its prerequisite is decided.
+                // The entry stays pending, and waits for its prerequisite. `defer_log_through` defers it below if it is
+                // in the log, and otherwise the drop of its `Outgoing` does.
                 Outcome::Refused(refusal) if self.has_overtaken_prerequisite(entry, refusal) => {}
                 Outcome::Refused(refusal) => {
                     self.resolve(id, &SubmitOutcome::Refused(place, refusal.clone()));
