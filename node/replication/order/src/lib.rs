@@ -44,7 +44,8 @@ const NUMBER_MAX: u64 = 1 << 56;
 /// anything.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Batch {
-    /// The bytes of each transaction, as a client has sent them.
+    /// Up to protocol 2, the bytes of each transaction, as a client has sent them. In an independent log each element
+    /// is a *reference* instead: the id of a batch that its validator has sent to the peers itself.
     pub transactions: Vec<Arc<[u8]>>,
 }
 
@@ -145,9 +146,10 @@ pub enum Lead {
 
 /// The ordered log.
 ///
-/// The positions of appended batches increase. All readers see the same batches at the same
-/// positions, in order and without gaps. An acknowledged batch is never lost, and what `read` has
-/// returned never changes. The tests in `contract.rs` check this for every implementation.
+/// The positions of appended batches increase, but need not be consecutive. All readers see the same batches at the
+/// same positions, in order, and miss none. An acknowledged batch is not lost, and what `read` has returned does not
+/// change. The tests in `contract.rs` check this for every log that stores batches. A lying leader or the loss of
+/// stored data can break these promises, so the chain does not rest its safety on them.
 #[async_trait::async_trait]
 pub trait Order: Send + Sync + 'static {
     /// Appends a batch durably and returns its position. Any validator may call it.

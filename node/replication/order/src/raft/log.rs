@@ -205,7 +205,7 @@ impl RaftLog {
         self.0.find_damage()
     }
 
-    /// Writes records with one sync for all of them, or two if a segment ends. Entries must continue the log.
+    /// Writes records, with one sync for all that go into the same segment. Entries must continue the log.
     pub(crate) fn write(&self, records: Vec<LogRecord>) -> io::Result<()> {
         let inner = &self.0;
         let mut files = inner.files.lock();

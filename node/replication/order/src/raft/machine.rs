@@ -102,8 +102,8 @@ impl StateMachine {
         self.0.state.lock().restart_after = last;
     }
 
-    /// Records that blocks contain the log up to a position. Returns whether more entries are
-    /// released.
+    /// Records that blocks contain the log up to a position, or that an independent log was read up to there. Returns
+    /// whether more entries are released.
     pub(crate) fn release(&self, up_to: u64) -> bool {
         let mut state = self.0.state.lock();
         state.in_blocks = state.in_blocks.max(up_to);
@@ -144,8 +144,8 @@ impl StateMachine {
 }
 
 impl RaftSnapshotBuilder<TypeConfig> for StateMachine {
-    /// Points to the last released entry, not to the last applied entry, because only entries in this
-    /// node's blocks may be deleted.
+    /// Points to the last released entry, not to the last applied entry, because openraft deletes the entries that a
+    /// snapshot covers.
     async fn build_snapshot(&mut self) -> Result<Snapshot, StorageError> {
         let meta = {
             let state = self.0.state.lock();

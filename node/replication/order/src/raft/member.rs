@@ -191,6 +191,7 @@ impl Member {
         let metrics = self.raft.metrics();
         let has_stopped = metrics.has_changed().is_err() || metrics.borrow().running_state.is_err();
         if has_stopped {
+            // The ten minutes are `EMPTY_LOG_LIFETIME_MIN` in `divergence`.
             return Lead::Unknown(
                 "raft has stopped, and starts again within ten minutes".to_owned(),
             );

@@ -315,6 +315,7 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         let answer = self.ask(RaftRequest::Append(request), &option, decode_append_answer).await?;
         match &answer {
             AppendEntriesResponse::Success => self.record_acknowledged(last),
+            // This does not occur, because `decode_append_answer` rejects such an answer.
             AppendEntriesResponse::PartialSuccess(matching) => self.record_acknowledged(*matching),
             AppendEntriesResponse::HigherVote(peers_vote) => self.check_vote(&vote, peers_vote)?,
             AppendEntriesResponse::Conflict => {}

@@ -11,8 +11,8 @@
 //! There are three sources for what the member had:
 //!
 //! 1. *Its own record* beside the directory of the log (`high_water`), which is written after every
-//!    sync. It is exact, so any number of members may lose entries at once as long as their records
-//!    are there.
+//!    sync. It is exact unless the power has failed, so any number of members may lose entries at once
+//!    as long as their records are there.
 //! 2. *The records of the other members*: each knows which entries this member acknowledged to it
 //!    while it led, and which entries this member wrote as a leader. This detects a loss that the
 //!    member's own record cannot show, because the whole data directory was replaced.

@@ -26,8 +26,9 @@ use crate::forward::Transport;
 
 /// A member does not vote for another candidate for this long after a message of the leader.
 pub(super) const LEASE: Duration = Duration::from_millis(1200);
-/// openraft itself rejects every vote for this long after a leader's message, even a vote for that
-/// leader.
+/// openraft itself rejects every vote for this long after a leader's message, even a vote for that leader. It is the
+/// longest election timeout, which `openraft_config` in [`super::member`] sets to the least value that its heartbeat of
+/// 400 ms allows.
 pub(super) const OPENRAFT_LEASE: Duration = Duration::from_millis(402);
 /// A connected leader may be silent for this long, because the sync of a disk may stall.
 const STALL_MAX: Duration = Duration::from_secs(2);

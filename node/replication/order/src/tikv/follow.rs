@@ -19,7 +19,8 @@ use super::{
 };
 use crate::NUMBER_MAX;
 
-/// The maximum number of slots per read. So many full slots have 4 MiB.
+/// The maximum number of slots per read. So many slots of [`slot::SLOT_BYTES_TARGET`] have 4 MiB, and slots with the
+/// largest batches four times as much.
 const SLOTS_PER_READ: u32 = 16;
 /// The number of different delays with which followers acquire an expired lease.
 const STAGGER_STEPS: u16 = 8;

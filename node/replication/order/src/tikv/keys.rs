@@ -27,7 +27,8 @@ pub(super) trait LogKeys: Send + Sync + 'static {
         limit: u32,
     ) -> Result<Vec<Vec<u8>>, CallError>;
 
-    /// Writes a key that has no value. Returns the existing value otherwise.
+    /// Writes a key that has no value, or returns the value that it has. A key that has this very value counts as
+    /// written, so a call may be repeated after an error (see [`cairn_tikv::Client::insert`]).
     async fn insert(&self, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, CallError>;
 
     /// Replaces the value of a key if it equals `expected`.

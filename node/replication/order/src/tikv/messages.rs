@@ -50,7 +50,8 @@ pub(super) struct TikvService(pub(super) Arc<SharedState>);
 
 #[async_trait::async_trait]
 impl Service for TikvService {
-    /// A hint only causes a read. Its content is not trusted.
+    /// Handles a complaint, a hint or a slot. A hint is not trusted: it never moves the end of the view, and only makes
+    /// the follower read from TiKV.
     fn notify(&self, from: Peer, message: Bytes) {
         let shared = &*self.0;
         // Guests of the mesh have greater indexes than the validators, and their messages are ignored.

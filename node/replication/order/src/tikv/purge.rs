@@ -1,8 +1,8 @@
 //! Deletes the transactions that protocols 1 and 2 have left in the log, after an upgrade to protocol 3.
 //!
 //! Up to protocol 2 the [slots](super::slot) hold whole transactions; later slots hold only *references*, the ids of
-//! batches. A writer deletes old slots after a minute, but an upgraded chain may not use the log any more, and then
-//! has no writer.
+//! batches. A writer deletes old slots (see [`super::retention`]), but an upgraded chain may not use the log any more,
+//! and then has no writer.
 
 use std::sync::Arc;
 

@@ -15,8 +15,8 @@ pub(super) struct Tuning {
     /// An insert that ends within this time is trusted to have found a new key. After a longer one, the key may have
     /// been free only because its slot was deleted, so the writer compares it with the deleted positions.
     pub(super) trusted_insert: Duration,
-    /// Slots that lie more bytes or more positions before the end are kept only until two thirds of
-    /// the validators have them in blocks.
+    /// Slots that lie more bytes or more positions before the end are kept only until more than two thirds of the
+    /// validators, by number and not by power, have them in blocks.
     pub(super) retained_bytes: usize,
     pub(super) retained_positions: u64,
     pub(super) poll: PollIntervals,

@@ -156,7 +156,7 @@ impl LogView {
         }
     }
 
-    /// Records that blocks contain the log up to a position.
+    /// Records that this validator no longer needs the log up to a position.
     pub(super) fn release(&self, up_to: u64) {
         let mut state = self.state.lock();
         state.released = state.released.max(up_to);

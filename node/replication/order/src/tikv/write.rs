@@ -42,7 +42,8 @@ struct Term {
 }
 
 impl Term {
-    /// Whether no other validator can have acquired the lease.
+    /// Whether the term goes on, and its lease has not expired. Another validator may have taken the lease all the
+    /// same, if it counts this one as deposed. The fencing then stops this writer.
     fn holds_lease(&self) -> bool {
         !*self.is_over.borrow() && self.renewed_at.lock().elapsed() < self.shared.tuning.lease
     }

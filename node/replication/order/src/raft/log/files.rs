@@ -28,8 +28,9 @@ use crate::raft::{
     types::LogRecord,
 };
 
-/// Maximum number of unused files that are kept for reuse. It is more than one purge empties, so a
-/// busy log does not have to fill new files with zeros.
+/// Maximum number of unused files that are kept for reuse. A purge usually empties four or five:
+/// `RaftTuning::compact_bytes` divided by `LogSizes::segment`. So a busy log does not have to fill new files with
+/// zeros.
 const SPARES_MAX: usize = 6;
 
 #[derive(Debug)]
