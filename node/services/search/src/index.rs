@@ -162,6 +162,7 @@ impl Index {
     pub(super) fn stop(&self) {
         self.state.command.send_replace(Command::Stop);
         for handle in self.threads.lock().drain(..) {
+            // The scrub sleeps in `cairn_base::pace::pause`, which parks its thread and does not watch the command.
             handle.thread().unpark();
             // A panic of the thread was printed when it happened.
             let _ = handle.join();

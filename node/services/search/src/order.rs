@@ -72,7 +72,7 @@ pub(super) fn sort_prefix(text: &str) -> &str {
 pub(super) struct Position {
     pub(super) key: SortKey,
     pub(super) place: Place,
-    /// 0 for assets.
+    /// [`Row::output`], or 0 if the row has none.
     pub(super) output: u32,
 }
 

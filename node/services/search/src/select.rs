@@ -21,7 +21,7 @@ use crate::{
     Page, SearchError, Selection, SortBy, index::Index, newest::NewestBlocks, order::Position,
 };
 
-/// Maximum number of transactions that are read for one page.
+/// The number of transactions that may be read for one page. Readers check it between batches, so they can exceed it.
 const EXAMINED_MAX: usize = 20_000;
 
 /// Finds a page of rows. `index` is `None` for the outputs of an owner or an asset, which are found in the store.

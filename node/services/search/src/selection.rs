@@ -171,7 +171,8 @@ pub struct Row {
     pub place: Place,
     /// The id of that transaction.
     pub transaction: TransactionId,
-    /// The index of the output; `None` for an asset or a transaction.
+    /// The index of the output, or for [`Rows::Classes`] that of the class among the new classes of the transaction.
+    /// `None` for all other rows.
     pub output: Option<u32>,
     /// The transaction that had spent the output at the height `as_of`.
     pub spent_by: Option<TransactionId>,

@@ -18,7 +18,8 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
             return None;
         }
         previous = name;
-        // The inputs of a CREATE are kept, because their signers are the issuers of the asset.
+        // The inputs of a CREATE are kept, because their signers are the issuers of the asset. `is_transfer` is known
+        // by then, because `asset` sorts before `inputs`.
         let length = if name == "outputs" || (name == "inputs" && is_transfer) {
             array_length(rest.as_bytes())?
         } else {

@@ -15,7 +15,7 @@ use cairn_ledger::json::Value;
 
 use crate::words::{Language, fold, is_run, words};
 
-/// Maximum number of different words in a search; further words are ignored.
+/// Maximum number of different wanted words in a search, and also of excluded words. Further words are ignored.
 const WORDS_MAX: usize = 256;
 
 /// The factor of the score for a word that is the whole string.

@@ -10,7 +10,7 @@ use std::{borrow::Cow, collections::HashSet, iter, sync::LazyLock};
 use rust_stemmers::{Algorithm, Stemmer};
 use unicode_normalization::UnicodeNormalization;
 
-/// Longer words are not stemmed, because no rule of any language applies to them.
+/// Longer words are not stemmed. They are data, such as hashes, rather than words of a language.
 const STEMMED_BYTES_MAX: usize = 128;
 
 /// The language whose rules split and stem a text.

@@ -16,7 +16,8 @@ pub(super) const META_FILE: &str = "meta.json";
 /// The size of the pieces in which files are read for their checksums.
 pub(super) const PIECE_BYTES: usize = 256 * 1024;
 
-// A file consists of its content, a footer with the checksum, the length of the footer, and a magic number.
+// In tantivy's format, a file consists of its content, a footer with the checksum, the length of the footer, and a
+// magic number.
 const FOOTER_MAGIC: u32 = 1337;
 const FOOTER_BYTES_MAX: u32 = 50_000;
 

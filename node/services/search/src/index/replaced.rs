@@ -137,7 +137,8 @@ impl SegmentRevisions {
         }
     }
 
-    /// The revisions at a place. An erased revision may have two documents.
+    /// The revisions at a place. There may be two, because a purge adds a new document for an erased revision, and the
+    /// old one stays in its segment until that is merged.
     fn revisions_at(&self, place: u64) -> impl Iterator<Item = &RevisionPlace> {
         let start = self.by_place.partition_point(|revision| revision.place < place);
         self.by_place[start..].iter().take_while(move |revision| revision.place == place)

@@ -27,8 +27,8 @@ const WORD_BYTES_HASHED: usize = 48;
 /// Identifies a path. It is computed key by key, so a path shares the work of its parent.
 pub(super) type PathHash = [u8; 16];
 
-/// The hash of a label, or of a path and its value. With a billion of them, a search finds a wrong document once
-/// in ten billion times. Found transactions are always read and checked.
+/// The hash of a label, or of a path and its value. With a billion of them, a search finds a wrong document once in ten
+/// billion times. The transactions of a page are read and checked, but [`crate::Search::count`] trusts the terms.
 pub(super) type TermHash = [u8; 8];
 
 /// The term of all transactions that create assets.

@@ -32,6 +32,7 @@ impl Feed {
     ) -> Result<Vec<IndexDocument>, FeedError> {
         let height = open.watermark.height.next();
         let block = self.store.block_to_follow(height)?;
+        // A single transaction reads at most one CREATE, so there are no downloads to combine.
         if block.body.len() > 1 {
             self.assets.prefetch(height, &*self.store);
         }

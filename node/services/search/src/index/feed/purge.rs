@@ -1,8 +1,9 @@
 //! Removes the words of erased transactions from the files of the index, while new blocks are added.
 //!
-//! One commit replaces the stale documents. tantivy only marks them as deleted, so their segments are then merged
-//! into new ones, and the old files removed. Each step follows from the index and the store alone, so after a crash
-//! the same request continues. A document is *stale* if it and the store disagree on whether its transaction is erased.
+//! One commit replaces the stale documents. tantivy only marks them as deleted, so the policy in
+//! [`crate::index::merges`] has their segments rewritten, and the old files are then removed. Each step follows from
+//! the index and the store alone, so after a crash the same request continues. A document is *stale* if it and the
+//! store disagree on whether its transaction is erased.
 
 use std::{
     collections::BTreeSet,
