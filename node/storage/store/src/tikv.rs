@@ -9,11 +9,11 @@
 //! | [`Indexer`] | the tip that reads see, and the [index](crate::index) on the volume; [`indexing`] gives it the blocks |
 //! | [`Scrub`] | the thread that compares all keys and the index with the blocks |
 //!
-//! The pieces of a block are written, and the tip is moved to it, at the same time; then the validator
-//! pins that tip, which commits the block. Blocks above the pinned tip do not exist. The pinned tip takes
-//! precedence, so that a rollback of TiKV is detected ([`tip_selection`]). [`remote`] has the calls to TiKV,
-//! and [`fault_injection`] the faults for the simulation. [`install`] begins with a snapshot,
-//! and [`backfill`] is the history before it. [`batch`] reads blocks, and [`sizes`] adds up their bytes.
+//! A commit writes the pieces of its blocks and moves the tip: at the same time for one block, and in this order for
+//! several. Then the validator pins that tip, and only then do reads see the blocks. A start compares the two tips, and
+//! so detects a rollback of TiKV ([`tip_selection`]). [`remote`] has the calls to TiKV, and [`fault_injection`] the
+//! faults for the simulation. [`install`] begins with a snapshot, and [`backfill`] is the history before it. [`batch`]
+//! reads blocks, and [`sizes`] adds up their bytes.
 //!
 //! A thread that holds several locks takes them in this order: [`TikvStore::fetching`], [`Committer::commits`],
 //! [`RemoteBlocks::rewriting`], the locks of the [`Indexer`].
@@ -114,10 +114,10 @@ impl TikvStore {
     /// authenticates the rows, and the pinned tip.
     ///
     /// # Errors
-    /// [`StoreError::InUse`], [`StoreError::FormatTooNew`]; [`StoreError::Foreign`] when the directory
-    /// belongs to another chain; [`StoreError::Unreachable`] when TiKV does not respond. Removed or
-    /// rolled back rows cause no error: they are logged, and the store continues from the last tip
-    /// whose blocks exist.
+    /// [`StoreError::InUse`], [`StoreError::FormatTooNew`]; [`StoreError::Foreign`] when the directory belongs to
+    /// another chain; [`StoreError::Unreachable`] when TiKV does not respond. Removed or rolled back rows cause no
+    /// error: they are logged, and the store continues from a tip whose blocks exist, or from the genesis. A pruned
+    /// store cannot start again from the genesis, so it fails with [`StoreError::Corrupt`] if no such tip is left.
     pub fn open(
         space: Space,
         directory: &Path,

@@ -235,7 +235,8 @@ impl AuthenticatedKeys {
         &self.damage_note
     }
 
-    /// An existing note is kept, because the scrub records its progress in it.
+    /// An existing note is kept, because the [scrub](super::scrub::schedule) marks in it that its urgent pass has
+    /// begun.
     fn ensure_damage_note(&self) {
         if !self.damage_note.exists() {
             self.write_empty_note(&self.damage_note);

@@ -20,7 +20,7 @@ use crate::{StoreError, index::Indexer, next_block::NextBlock, pool};
 pub(super) struct Committer {
     /// Identifies this process in the tip, so that an older process detects a newer process.
     pub(super) process: [u8; 16],
-    /// Locked for a whole commit, before all other locks.
+    /// Locked for a whole commit. [`super`] gives the order of the locks.
     pub(super) commits: Mutex<CommitState>,
     pub(super) tikv: Arc<AuthenticatedKeys>,
     pub(super) blocks: Arc<RemoteBlocks>,
@@ -70,8 +70,8 @@ impl Committer {
         if blocks.len() == 1 {
             return self.move_tip(commits, stored, pieces);
         }
-        // With several blocks, the pieces are written before the tip. After a crash, a start tolerates missing pieces
-        // only in the one block after the pinned tip, and takes all others for damage.
+        // With several blocks, the pieces are written before the tip. After a crash, a start (`TipSelection::select`)
+        // tolerates missing pieces only in the one block after the pinned tip, and takes all others for damage.
         self.tikv.put_each(pieces)?;
         self.move_tip(commits, stored, Vec::new())
     }

@@ -1,7 +1,8 @@
 //! The tip on the validator's own volume, which an administrator of TiKV cannot roll back.
 //!
-//! It is one file with two slots, written in turn and synced after each block. If a crash
-//! interrupts a write, the checksum of that slot is wrong, and the other slot counts.
+//! It is one file with two slots, which are written in turn and synced at each commit. If a crash interrupts a write,
+//! the checksum of that slot is wrong, and the other slot counts. Tips that are too large for these slots use a second
+//! pair; the intact slot with the most writes counts.
 
 use std::{
     fs::{self, File},

@@ -23,7 +23,8 @@ pub(super) type UpdateFn =
 
 /// The keys of a validator below a prefix, which is added and removed internally.
 pub(super) trait RemoteKeys: Send + Sync + 'static {
-    /// The prefix of the keys, for messages.
+    /// The prefix of the keys. Messages name it, and `AuthenticatedKeys::new` derives the MAC key from it, so another
+    /// spelling would make all stored rows foreign.
     fn name(&self) -> String;
 
     /// The values of the keys that exist, from one consistent snapshot.

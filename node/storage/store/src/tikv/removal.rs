@@ -1,8 +1,9 @@
 //! Erases and prunes. Both first destroy keys of the [`super::keyring`], and then delete the blocks that they have encrypted.
 //!
-//! To *erase* is to rewrite a block without the data of some transactions, which leaves *marks* in it. To *prune* is
-//! to drop the oldest blocks. TiKV keeps deleted values in its logs and backups, so only the destroyed key makes them
-//! unreadable.
+//! To *erase* is to rewrite a block without the data of some transactions, which leaves *marks* in it. To *prune* is to
+//! drop the oldest blocks. TiKV keeps deleted values in its logs and backups, so only the destroyed key makes them
+//! unreadable. Blocks of protocols 1 and 2 are committed without encryption ([`is_committed_in_clear`]), so their first
+//! version can only be deleted.
 
 use cairn_ledger::{block::Block, ids::Height};
 

@@ -40,7 +40,7 @@ const NAMED_MAX: usize = 64;
 /// The result of a scrub.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ScrubReport {
-    /// Verified blocks.
+    /// The number of checked blocks, including the unreadable ones.
     pub blocks: u64,
     /// Unreadable blocks, which must come from a peer.
     pub damaged: Vec<Height>,

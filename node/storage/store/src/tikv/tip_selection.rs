@@ -1,11 +1,11 @@
 //! Selects the tip from which an opened store continues.
 //!
-//! There is one tip in TiKV, and the pinned tip on the validator's own volume. After a crash during
-//! the write of a block, the tip in TiKV is one block ahead, and that block may be incomplete: the
-//! pinned tip counts. If TiKV was restored to an earlier state, the pinned tip counts if its block
-//! still exists; otherwise the validator continues from the earlier tip. In both cases the chain
-//! fetches the missing blocks from peers: certificates prove them, and the journal prevents a second
-//! signature.
+//! There is one tip in TiKV, and the pinned tip on the validator's own volume. After a crash during the write of a
+//! block, the tip in TiKV is one block ahead, and that block may be incomplete: the pinned tip counts. A tip in TiKV
+//! that is further ahead counts if its blocks exist, because a commit of several blocks writes them before the tip (see
+//! [`super::commit`]). If TiKV was restored to an earlier state, the pinned tip counts if its block still exists;
+//! otherwise the validator continues from the earlier tip. In each case the chain fetches the missing blocks from
+//! peers: certificates prove them, and the journal prevents a second signature.
 
 use std::sync::Arc;
 

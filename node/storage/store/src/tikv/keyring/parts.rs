@@ -120,6 +120,7 @@ impl Parts {
         let mut parts = BTreeSet::new();
         for entry in entries {
             let path = entry.map_err(&listing_error)?.path();
+            // `files::replace` gives this extension to the file that it is writing.
             if path.extension().is_some_and(|extension| extension == "new") {
                 remove_if_there(&path)?;
             }
