@@ -219,9 +219,10 @@ fn the_name_of_a_record_opens_its_last_revision() {
     let data = r#"--data {"n":1,"of":{"ill":"flu"}}"#;
     market.run(&format!("asset create --class visit {data} {seal}"));
     market.run(&format!("record update visit/1 --revision 1 {data} {seal}"));
-    for why in ["`of.ill` is invalid: it was sealed in revision 2", "--seal of.ill --for"] {
-        market.refuses(&format!("record update visit/1 --revision 2 {data}"), why);
-    }
+    market.refuses(
+        &format!("record update visit/1 --revision 2 {data}"),
+        "`of.ill` is invalid: it was sealed in revision 2",
+    );
     let shown = r#"--data {"n":1,"of":{"ill":"(sealed\u0020for\u0020a)"}}"#;
     market.refuses(
         &format!("record update visit/1 --revision 2 {shown} {seal}"),

@@ -233,9 +233,7 @@ fn of_terms(error: &TermsError) -> Rejection {
             (ErrorCode::ClassAdministrator, "administrator")
         }
         TermsError::GroupSize(_) => (ErrorCode::FieldValue, "transfers"),
-        TermsError::ClassField(field, _) | TermsError::WasSealed(field, _) => {
-            (ErrorCode::FieldValue, field.as_str())
-        }
+        TermsError::ClassField(field, _) => (ErrorCode::FieldValue, field.as_str()),
         TermsError::NoRecord(_) | TermsError::NoShares(_) => {
             return Rejection::new(ErrorCode::NotFound, error);
         }

@@ -396,7 +396,11 @@ fn check_stays_sealed(earlier: &str, revision: u32, prepared: &Prepared) -> Resu
     let transaction = value_of("data", &text)?;
     let document = transaction.get("metadata").and_then(|it| it.get(DOCUMENT));
     let Some(path) = document.and_then(|it| unsealed_path(&earlier, it)) else { return Ok(()) };
-    Err(TermsError::WasSealed(path.join("."), revision).into())
+    let why = format!(
+        "it was sealed in revision {revision}, and this update would publish it: seal it again, or remove \
+         the field in one revision before you write it in clear"
+    );
+    Err(TermsError::ClassField(path.join("."), why).into())
 }
 
 /// Whether two revisions have the same unique values. The later one then claims none.

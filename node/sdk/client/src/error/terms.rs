@@ -191,12 +191,6 @@ pub enum TermsError {
     /// A class would seal this field, or make it unique, and no asset could have it for this reason.
     #[error("the field `{0}` is invalid: {1}; nothing was sent")]
     ClassField(String, String),
-    /// An update has the field with this path in clear, and the revision with this number has it sealed.
-    #[error(
-        "the field `{0}` is invalid: it was sealed in revision {1}, and this update would publish it: seal it again, or \
-         remove the field in one revision before you write it in clear; nothing was sent"
-    )]
-    WasSealed(String, u32),
     /// An offer has this other metadata for this asset.
     #[error("the offer has other metadata for asset {0}: {1}; nothing was signed")]
     OtherMetadata(TransactionId, String),

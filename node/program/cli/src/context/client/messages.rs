@@ -203,9 +203,6 @@ fn terms(error: &TermsError) -> String {
         TermsError::NotOwner(id) => {
             format!("{error} with cairn record accept. cairn asset show {id} lists its owners")
         }
-        TermsError::WasSealed(field, _) => {
-            format!("{error}. --seal {field} --for READERS seals it")
-        }
         TermsError::NoPower(..) => format!(
             "{error}. A record gets a later power once its owner has run cairn record accept"
         ),
