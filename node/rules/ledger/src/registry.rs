@@ -278,7 +278,7 @@ impl Registry<'_> {
             .map(|index| OutputReference { index, ..key });
         // These reads are not counted here. `class_version` counts the text of each class that it returns, also if this
         // thread has cached it, because all voters must count alike. Policies and links are not counted: only the
-        // members can make them long. Neither is a text that `rules/notices.rs` compares with a notice.
+        // members can make them long.
         self.load_uncounted(keys.clone().collect());
         let mut text = Vec::with_capacity(length.next_multiple_of(VALUE_BYTES));
         for key in keys {
@@ -287,6 +287,13 @@ impl Registry<'_> {
         }
         text.truncate(length);
         Some(text)
+    }
+
+    /// Whether a declaration has this text. The reading is counted, because a short text can name a long one.
+    pub(crate) fn has_text(&mut self, view: &View, key: OutputReference, text: &[u8]) -> bool {
+        let Some(stored) = self.text(view, key) else { return false };
+        self.meter.add(ENTRY_STEPS * stored.len().div_ceil(VALUE_BYTES));
+        stored == text
     }
 
     /// The version of a class with a [`class_key`].

@@ -58,7 +58,7 @@ pub fn build_header(
         state_root: tip.state_root,
         federation,
     };
-    assert!(header.has_valid_advance(), "a block takes at least one position of the log");
+    assert!(header.has_valid_advance(), "the draft continues the log as its protocol requires");
     header
 }
 

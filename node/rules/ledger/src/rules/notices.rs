@@ -38,7 +38,7 @@ impl Checker<'_, '_> {
             }
             Notice::Class(text) | Notice::Policy(text) => {
                 let Some(VersionKeys { key, .. }) = notice.version_keys() else { return false };
-                self.registry.text(view, key).as_ref() == Some(text)
+                self.registry.has_text(view, key, text)
             }
         }
     }

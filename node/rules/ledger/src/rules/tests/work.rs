@@ -6,6 +6,7 @@ use super::*;
 use crate::{
     execution::{self, Candidate, Decisions, Overrun},
     limits::{BLOCK_BYTES_MAX, BLOCK_STEPS_MAX, BLOCK_TRANSACTIONS_MAX},
+    link::{Notice, to_text},
     rules::Reads,
     work::Meter,
 };
@@ -166,6 +167,21 @@ fn a_block_pays_once_for_each_class_whether_or_not_the_thread_has_kept_it() {
         first
     });
     assert!(one > 300_000 && (3 * one..4 * one).contains(&four), "{one} and {four}");
+}
+
+#[test]
+fn a_short_false_notice_pays_for_the_long_class_that_it_names() {
+    let (ledger, _) = block_of(&large_schemas()[2], 5, 1, 1);
+    let class = json!({"name": "c0", "version": 1, "administrators": [], "issuers": [public(1)]});
+    let notice = Notice::Class(class.to_string().into_bytes());
+    let data = json!({"notices": to_text(&notice.encode())}).to_string();
+    let chain = founders_of(5, &[1; 4]).0.chain();
+    let metadata = json!({"$cairn": {"chain": chain, "declares": "notices"}}).to_string();
+    let transaction = build::create(&data, &metadata, &[to(1, 1)], &key(1)).unwrap();
+    let block = checked([transaction].into_iter());
+    assert!(block[0].admitted().is_some());
+    assert_ne!(decide(&ledger, &block, BLOCK_STEPS_MAX).unwrap().outcomes, [Outcome::Committed]);
+    assert!(decide(&ledger, &block, 100_000).is_err());
 }
 
 #[expect(clippy::disallowed_methods, reason = "it measures the real time")]
