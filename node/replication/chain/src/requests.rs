@@ -61,6 +61,9 @@ pub enum Request {
 }
 
 impl Request {
+    /// The error with which every release declines a kind of request that it does not know.
+    pub(crate) const UNKNOWN: DecodeError = DecodeError { what: "block request", at: 1 };
+
     /// The bytes that are sent to a peer.
     pub fn encode(self) -> Bytes {
         let mut writer = Writer::default();

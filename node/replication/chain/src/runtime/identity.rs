@@ -3,6 +3,7 @@
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use bytes::Bytes;
 use cairn_consensus::ValidatorIndex;
 use cairn_ledger::validator_set::ValidatorSet;
 use cairn_mesh::{AskError, Channel, Mesh};
@@ -43,28 +44,36 @@ pub(super) async fn ask_peers(
             answers.push(async move {
                 let request = Request::OwnSignature.encode();
                 let answer = mesh.ask(peer, Channel::Blocks, request, ANSWER_WITHIN).await;
-                if matches!(answer, Err(AskError::Disconnected(_) | AskError::Silent(_))) {
+                let shown = shown_signature(answer);
+                if shown.is_none() {
                     sleep(RETRY_AFTER).await;
                 }
-                (peer, answer)
+                (peer, shown)
             });
         }
         tokio::select! {
-            Some((peer, answer)) = answers.next() => {
+            Some((peer, shown)) = answers.next() => {
                 being_asked.remove(&peer);
-                match answer {
-                    Ok(answer) => check.record_answer(peer, &answer),
-                    // An earlier program does not know the request, and so has no signature to show. A peer that is
-                    // overloaded declines too, and then counts like one that withholds what it has seen.
-                    Err(AskError::Declined { .. }) => check.record_answer(peer, &[]),
-                    // The peer has not answered, so the loop asks it again while it is needed.
-                    Err(AskError::Disconnected(_) | AskError::Silent(_)) => {}
+                // The loop asks a peer without an answer again while it is needed.
+                if let Some(shown) = shown {
+                    check.record_answer(peer, &shown);
                 }
             }
             () = sleep(RETRY_AFTER) => {}
         }
     }
     inbox.send(Event::SignaturesChecked(check.into_signatures()));
+}
+
+/// The signature that a peer shows, which is empty if it has seen none. `None` if the peer has not looked.
+fn shown_signature(answer: Result<Bytes, AskError>) -> Option<Bytes> {
+    match answer {
+        Ok(signature) => Some(signature),
+        // A program of the first release does not know the request, and would never answer it.
+        Err(AskError::Declined { reason, .. }) if reason.is(Request::UNKNOWN) => Some(Bytes::new()),
+        // An honest peer also declines when it is overloaded, although it may have seen a signature.
+        Err(AskError::Declined { .. } | AskError::Disconnected(_) | AskError::Silent(_)) => None,
+    }
 }
 
 /// Stops the chain's signing when enough peers report another process of this validator. Ends the chain when too few
@@ -94,4 +103,22 @@ async fn await_no_duplicate(mesh: &Mesh, set: &ValidatorSet) {
     let mut reports = mesh.duplicate_reports();
     let is_gone = reports.wait_for(|reports| !is_more_than_a_third(set, reports.keys().copied()));
     drop(is_gone.await.expect("the mesh keeps the sender"));
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_mesh::Decline;
+
+    use super::*;
+
+    #[test]
+    fn only_a_peer_that_does_not_know_the_request_answers_by_declining() {
+        let declined = |reason| shown_signature(Err(AskError::Declined { peer: 1, reason }));
+        assert_eq!(declined(Decline::new("too many requests at once; ask again later")), None);
+        assert_eq!(declined(Decline::new("reading blocks failed")), None);
+
+        let of_first_release = Decline::new("malformed block request at byte 1");
+        assert_eq!(of_first_release, Request::decode(&[u8::MAX]).unwrap_err().into());
+        assert_eq!(declined(of_first_release), Some(Bytes::new()));
+    }
 }
