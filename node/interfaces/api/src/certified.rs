@@ -1,6 +1,6 @@
 //! `?certified=true`: the routes that take it, and their results after a given block.
 //!
-//! The ordinary handlers compute these results. They take their default height from [`Api::latest`],
+//! The ordinary handlers compute these results. They take their default height from [`Api::latest_height`],
 //! which is pinned meanwhile, so that validators with different tips get the same bytes.
 
 use std::{cell::Cell, sync::Arc};
@@ -22,9 +22,10 @@ use tower::Service as _;
 use crate::{
     Api,
     error::ApiError,
+    heights::wait_until_stored,
     v2::{
-        described,
-        parameters::{self, decode, stored},
+        documented_routes,
+        parameters::{parse_height, percent_decode},
     },
     with_height,
 };
@@ -71,13 +72,14 @@ pub const QUESTION_BYTES_MAX: usize = 16 * 1024;
 const RESULT_BYTES_MAX: usize = 7 << 20;
 
 tokio::task_local! {
-    static PINNED: Pinned;
+    static PINNED_HEIGHTS: PinnedHeights;
 }
 
 /// The heights of a result that is being computed.
-struct Pinned {
+struct PinnedHeights {
+    /// The block after which the result is computed.
     latest: Height,
-    /// The height that the question has selected. A 404 has no other place for it.
+    /// The height that the question has selected. It is kept here, because the body of a 404 does not have it.
     selected: Cell<Height>,
 }
 
@@ -119,16 +121,16 @@ impl ReadResults {
         question: &Question,
         latest: Height,
     ) -> Result<At<Option<String>>, Box<Response>> {
-        let failed = |error: ApiError| Box::new(error.to_v2_response());
+        let to_response = |error: ApiError| Box::new(error.to_v2_response());
         let mut request = Request::new(Body::empty());
-        *request.uri_mut() = uri_of(question).map_err(failed)?;
+        *request.uri_mut() = signable_uri(question).map_err(to_response)?;
         let mut router = self.0.clone();
-        let pinned = Pinned { latest, selected: Cell::new(latest) };
-        let answer = PINNED.scope(pinned, async move {
+        let pinned = PinnedHeights { latest, selected: Cell::new(latest) };
+        let computing = PINNED_HEIGHTS.scope(pinned, async move {
             let Ok(response) = router.call(request).await;
-            (response, PINNED.with(|it| it.selected.get()))
+            At { height: PINNED_HEIGHTS.with(|pinned| pinned.selected.get()), found: response }
         });
-        let (response, height) = answer.await;
+        let At { height, found: response } = computing.await;
         let body = match response.status() {
             StatusCode::OK => to_bytes(response.into_body(), RESULT_BYTES_MAX).await.ok(),
             StatusCode::NOT_FOUND => return Ok(At { height, found: None }),
@@ -136,77 +138,82 @@ impl ReadResults {
         };
         let Some(text) = body.and_then(|bytes| String::from_utf8(bytes.into()).ok()) else {
             let why = "a certified result has at most 7 MiB: ask for a list, with a lower `limit`";
-            return Err(failed(ApiError::TooMuch(why.to_owned())));
+            return Err(to_response(ApiError::TooMuch(why.to_owned())));
         };
         Ok(At { height, found: Some(text) })
     }
 }
 
 impl Api {
-    /// Sets who collects signatures, once. Returns the source of the results that it needs.
+    /// Sets the service that collects signatures; it must be called only once. Returns the source of the results that
+    /// this service needs.
     pub fn certify_with(self: &Arc<Self>, certifier: Arc<dyn Certify>) -> ReadResults {
         assert!(self.certifier.set(certifier).is_ok(), "the certifier is set once");
-        let routes = described().into_iter().filter(|(path, _)| ROUTES.contains(path));
-        let router = routes.fold(Router::new(), |router, (path, it)| router.route(path, it));
-        // The default of 404 would be signed as an absence.
-        ReadResults(
-            router.fallback(async || other_route().to_v2_response()).with_state(Arc::clone(self)),
-        )
+        let mut router = Router::new();
+        for (path, handlers) in documented_routes() {
+            if ROUTES.contains(&path) {
+                router = router.route(path, handlers);
+            }
+        }
+        // The default fallback is a 404, which would be signed as an absence.
+        let router = router.fallback(async || route_not_certifiable().to_v2_response());
+        ReadResults(router.with_state(Arc::clone(self)))
     }
 
     /// The height of a read that names none: the last block, or that of a certified read.
-    pub(crate) fn latest(&self) -> Height {
-        pinned().unwrap_or_else(|| self.query.height())
+    pub(crate) fn latest_height(&self) -> Height {
+        pinned_height().unwrap_or_else(|| self.query.height())
     }
 }
 
 /// The latest block of the certified read that this task computes.
-pub(crate) fn pinned() -> Option<Height> {
-    PINNED.try_with(|it| it.latest).ok()
+pub(crate) fn pinned_height() -> Option<Height> {
+    PINNED_HEIGHTS.try_with(|pinned| pinned.latest).ok()
 }
 
-/// Notes the height that a question selects. A certified read fails for one above its latest block.
-pub(crate) fn select(wanted: Height) -> Result<(), ApiError> {
-    let checked = PINNED.try_with(|Pinned { latest, selected }| {
-        selected.set(wanted);
-        let error = ApiError::HeightNotReached { wanted, reached: *latest };
-        if wanted <= *latest { Ok(()) } else { Err(error) }
-    });
-    checked.unwrap_or(Ok(()))
+/// Records the height that a question selects. A certified read fails for a height above its latest block. Outside of
+/// a certified read, this does nothing.
+pub(crate) fn select_height(wanted: Height) -> Result<(), ApiError> {
+    let Some(latest) = pinned_height() else { return Ok(()) };
+    PINNED_HEIGHTS.with(|pinned| pinned.selected.set(wanted));
+    if wanted > latest {
+        return Err(ApiError::HeightNotReached { wanted, reached: latest });
+    }
+    Ok(())
 }
 
-/// Answers a request with the parameter `certified`, so that no route ignores it. Passes on all others.
+/// Answers a request with the parameter `certified`, so that no route ignores it. Passes on all other requests.
 pub(crate) async fn intercept(
     api: &Arc<Api>,
     mut request: Request,
     next: Next,
 ) -> Result<Response, ApiError> {
-    let pairs = request.uri().query().unwrap_or_default().split('&');
-    let mut names = pairs.filter_map(|pair| decode(pair.split('=').next()?).ok());
-    if !names.any(|name| name == "certified") {
+    if !has_parameter_certified(request.uri()) {
         return Ok(next.run(request).await);
     }
-    let question = request.uri().path_and_query().and_then(|it| Question::parse(it.as_str()));
-    let question = question.ok_or_else(malformed)?;
+    let question =
+        request.uri().path_and_query().and_then(|target| Question::parse(target.as_str()));
+    let question = question.ok_or_else(malformed_query)?;
     match question.parameter("certified").unwrap_or_default().to_ascii_lowercase().as_str() {
-        // Boxed, so that the other requests do not allocate and copy its state.
-        "true" if is_certifiable(&request) => Box::pin(answer(api, &question)).await,
+        // The future is boxed, so that the other requests do not allocate and copy its state.
+        "true" if is_certifiable(&request) => Box::pin(certify_read(api, &question)).await,
         "true" => {
+            // A wrong method is reported first, and only the router knows the methods of a route.
             request.extensions_mut().insert(Uncertifiable);
             let response = next.run(request).await;
             let lacks_method = response.status() == StatusCode::METHOD_NOT_ALLOWED;
-            if lacks_method { Ok(response) } else { Err(other_route()) }
+            if lacks_method { Ok(response) } else { Err(route_not_certifiable()) }
         }
         "false" => {
-            let plain = question.without(&["certified"]).to_string();
-            *request.uri_mut() = plain.parse().map_err(|_| malformed())?;
+            let plain_target = question.without(&["certified"]).to_string();
+            *request.uri_mut() = plain_target.parse().map_err(|_| malformed_query())?;
             Ok(next.run(request).await)
         }
-        _ => Err(invalid("must be `true` or `false`")),
+        _ => Err(invalid_certified("must be `true` or `false`")),
     }
 }
 
-/// Keeps a request that [`intercept`] refuses from its handler. It runs only for methods that the route has.
+/// Stops a request that [`intercept`] rejects, before it reaches its handler. It runs only for methods that the route has.
 pub(crate) async fn stop_uncertifiable(request: Request) -> Result<Request, StatusCode> {
     match request.extensions().get::<Uncertifiable>() {
         Some(_) => Err(StatusCode::BAD_REQUEST),
@@ -214,17 +221,17 @@ pub(crate) async fn stop_uncertifiable(request: Request) -> Result<Request, Stat
     }
 }
 
-/// The error for a malformed id, key or name in a path. A proof of its absence would pass for one about the
-/// value that was meant.
+/// The error for a malformed id, key or name in a path. A certified read must not answer 404 for it, because
+/// the proof of that absence could be taken for a proof about the value that was meant.
 pub(crate) fn malformed_path() -> ApiError {
-    match pinned() {
+    match pinned_height() {
         Some(_) => ApiError::Parameter { name: "path", text: "has a malformed id, key or name" },
         None => ApiError::NotFound,
     }
 }
 
 /// Adds the parameters and the answer to the OpenAPI document.
-pub(crate) fn describe(document: &mut Value) {
+pub(crate) fn add_to_openapi(document: &mut Value) {
     let parameters = [
         json!({
             "name": "certified", "in": "query", "required": false, "schema": {"type": "boolean"},
@@ -244,57 +251,71 @@ pub(crate) fn describe(document: &mut Value) {
     }
 }
 
-fn is_certifiable(request: &Request) -> bool {
-    let route = request.extensions().get::<MatchedPath>();
-    request.method() == Method::GET
-        && route.is_some_and(|it| ROUTES.contains(&it.as_str().trim_end_matches('/')))
+fn has_parameter_certified(uri: &Uri) -> bool {
+    uri.query().unwrap_or_default().split('&').any(|pair| {
+        let name = pair.split('=').next().unwrap_or_default();
+        percent_decode(name).is_ok_and(|name| name == "certified")
+    })
 }
 
-async fn answer(api: &Arc<Api>, asked: &Question) -> Result<Response, ApiError> {
+fn is_certifiable(request: &Request) -> bool {
+    let Some(route) = request.extensions().get::<MatchedPath>() else { return false };
+    request.method() == Method::GET && ROUTES.contains(&route.as_str().trim_end_matches('/'))
+}
+
+/// `requested` has all parameters of the request. Validators sign only some of them.
+async fn certify_read(api: &Arc<Api>, requested: &Question) -> Result<Response, ApiError> {
     if !api.query.history().rules().certifies_reads() {
-        return Err(invalid("needs protocol 3: upgrade the chain"));
+        return Err(invalid_certified("needs protocol 3: upgrade the chain"));
     }
-    let height = |name| {
-        let height = asked.parameter(name).map_or(Some(Height(0)), parameters::height);
-        height.ok_or(ApiError::Parameter { name, text: "must be a height (a whole number)" })
-    };
-    let question = asked.signed();
-    let checkpoint = height("checkpoint")?;
-    uri_of(&question)?;
-    stored(api, height("min_height")?.max(checkpoint)).await?;
-    let certifier = api.certifier.get().ok_or_else(|| invalid("is not served here"))?;
+    let question = requested.signed();
+    let checkpoint = height_parameter(requested, "checkpoint")?;
+    signable_uri(&question)?;
+    let min_height = height_parameter(requested, "min_height")?;
+    wait_until_stored(api, min_height.max(checkpoint)).await?;
+    let certifier = api.certifier.get().ok_or_else(|| invalid_certified("is not served here"))?;
     match certifier.certify(&question, checkpoint).await {
-        Ok(At { height, found }) => {
-            Ok(with_height(height, ([(header::CONTENT_TYPE, MEDIA_TYPE)], found)))
+        Ok(At { height, found: file }) => {
+            Ok(with_height(height, ([(header::CONTENT_TYPE, MEDIA_TYPE)], file)))
         }
         Err(Uncertified::Failed(response)) => Ok(*response),
-        Err(Uncertified::Unavailable(why)) => Err(ApiError::NotCertified(why)),
+        Err(Uncertified::Unavailable(reason)) => Err(ApiError::NotCertified(reason)),
     }
 }
 
-/// Fails for a question that no validator signs.
-fn uri_of(question: &Question) -> Result<Uri, ApiError> {
-    if question.parameter("explain").is_some_and(|it| !it.eq_ignore_ascii_case("false")) {
-        return Err(invalid("excludes `explain`, which differs between validators"));
+/// A parameter that is a height; 0 if the question does not have it.
+fn height_parameter(question: &Question, name: &'static str) -> Result<Height, ApiError> {
+    let Some(text) = question.parameter(name) else { return Ok(Height(0)) };
+    parse_height(text)
+        .ok_or(ApiError::Parameter { name, text: "must be a height (a whole number)" })
+}
+
+/// The target of the request that computes the result. Fails for a question that no validator signs.
+fn signable_uri(question: &Question) -> Result<Uri, ApiError> {
+    if question.parameter("explain").is_some_and(|value| !value.eq_ignore_ascii_case("false")) {
+        return Err(invalid_certified("excludes `explain`, which differs between validators"));
     }
     let text = question.to_string();
     if text.len() > QUESTION_BYTES_MAX {
-        return Err(invalid("needs a path and query of at most 16 KiB"));
+        return Err(invalid_certified("needs a path and query of at most 16 KiB"));
     }
-    text.parse().ok().filter(|_| *question == question.signed()).ok_or_else(malformed)
+    if *question != question.signed() {
+        return Err(malformed_query());
+    }
+    text.parse().map_err(|_| malformed_query())
 }
 
-fn other_route() -> ApiError {
-    invalid(
+fn route_not_certifiable() -> ApiError {
+    invalid_certified(
         "this route cannot be certified, only a GET of assets, outputs, accounts, transactions, \
          statements, classes or unique values in API v2",
     )
 }
 
-fn malformed() -> ApiError {
+fn malformed_query() -> ApiError {
     ApiError::Parameter { name: "query", text: "must be percent-encoded, with each parameter once" }
 }
 
-fn invalid(text: &'static str) -> ApiError {
+fn invalid_certified(text: &'static str) -> ApiError {
     ApiError::Parameter { name: "certified", text }
 }

@@ -13,6 +13,7 @@
 //! * `submission_trace`: logs and traces requests with transactions.
 //! * `v1`: the API of BigchainDB 2.x.
 //! * `v2`: Cairn's own API.
+//! * `heights`: waits until the store, the search index or the federation has reached a height.
 //! * [`reads`]: reads of assets and transactions, for v2 and the pages.
 //! * [`certified`]: reads with the signatures of validators.
 //! * [`pages`]: the interface for the pages of the crate `cairn-explorer`.
@@ -79,6 +80,7 @@ mod error;
 mod event_source;
 mod files;
 pub mod guard;
+mod heights;
 pub mod pages;
 mod path;
 mod pruned;
@@ -226,7 +228,7 @@ pub struct Api {
     certify_limit: v2::certify::CertifyLimit,
     // The server sets the next three services after it has opened the API.
     certifier: OnceLock<Arc<dyn certified::Certify>>,
-    erasing: OnceLock<v2::erasures::Erasing>,
+    erasures: OnceLock<v2::erasures::ErasureServices>,
     linker: OnceLock<Arc<cairn_links::Linker>>,
 }
 
@@ -291,7 +293,7 @@ impl Api {
             awaited: v1::AwaitedTransactions::default(),
             certify_limit: v2::certify::CertifyLimit::default(),
             certifier: OnceLock::new(),
-            erasing: OnceLock::new(),
+            erasures: OnceLock::new(),
             linker: OnceLock::new(),
         })
     }

@@ -1,4 +1,4 @@
-//! The interface between the API and the pages for people that are served on its port.
+//! The interface between the API and the web pages that are served on its port.
 //!
 //! The API applies access control, logs and metrics to the routes of [`Pages`] as to its own. Pages use
 //! [`crate::reads`], and the parts of the API that this module exports.
@@ -11,12 +11,11 @@ use crate::{Api, access::AccessSettings};
 
 pub use crate::{
     error::ApiError,
+    heights::{last_height_until, newest_searchable_height},
     v1::{origin, root},
     v2::{
-        accounts::last_height_until,
         batch::post as submit_transactions,
         blocks::validator_name,
-        lists::newest_searchable_height,
         parameters::{
             QueryParameters, parse_key_in_path, parse_moment, parse_number, parse_public_key,
         },
@@ -25,7 +24,7 @@ pub use crate::{
     },
 };
 
-/// Pages for people.
+/// The web pages of a node. The crate `cairn-explorer` implements them.
 #[async_trait::async_trait]
 pub trait Pages: Debug + Send + Sync {
     /// Adds the routes of the pages, and `/`.

@@ -1,12 +1,17 @@
-//! `/api/v2`: Cairn's own API.
+//! `/api/v2`: Cairn's own API. The crate `cairn-api-types` declares its responses.
 //!
-//! `batch` submits transactions; `transactions` returns the status of one, and `idempotency` that of a
-//! key; `assets` serves one
-//! asset; `select` finds assets and outputs; `blocks`, `federation`, `receipts` and `stream` serve
-//! the rest. `parameters` parses queries, and `page` and `cursor` implement lists.
-//! `filters` and `lists` implement those of the search index. `classes`, `policy` and `related` serve what
-//! the terms of transactions add, and `records` and `standing` what those of registers add.
-//! `openapi` generates the OpenAPI document. The crate `cairn-api-types` declares the responses.
+//! Most modules have the routes of one subject. Each route has a handler, from whose doc comment and attribute
+//! `openapi` generates the OpenAPI document. The handler calls a function that can fail with an [`ApiError`].
+//!
+//! * `batch` submits transactions, and `transactions` returns the status of one.
+//! * `select` finds assets, outputs, transactions and statements.
+//!
+//! These modules have the parts that the routes share:
+//!
+//! * `parameters` parses queries.
+//! * `cursor` encodes the position in a list.
+//! * `filters` describes the parameters that select rows of the search index, and `criteria` parses them.
+//! * `lists` reads a page of such rows, or counts them.
 
 use std::sync::Arc;
 
@@ -18,12 +23,13 @@ use axum::{
 
 use crate::{Api, add_route, error::ApiError};
 
-pub(crate) mod accounts;
+mod accounts;
 mod assets;
 pub(super) mod batch;
 pub(super) mod blocks;
 pub(crate) mod certify;
 mod classes;
+mod criteria;
 mod cursor;
 mod digests;
 pub(crate) mod erasures;
@@ -32,13 +38,12 @@ mod feed;
 mod filters;
 mod idempotency;
 mod links;
-pub(super) mod lists;
+mod lists;
 mod lookups;
 mod motions;
 mod moves;
 pub(crate) mod openapi;
 mod output_reader;
-mod page;
 pub(super) mod parameters;
 mod policy;
 mod receipts;
@@ -51,7 +56,7 @@ mod stream;
 pub(super) mod transactions;
 
 /// Every documented route, with its path in the OpenAPI document.
-pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
+pub(super) fn documented_routes() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
     vec![
         ("/api/v2", get(federation::index)),
         ("/api/v2/transactions", post(batch::post).get(select::transactions)),
@@ -118,23 +123,22 @@ pub(super) fn described() -> Vec<(&'static str, MethodRouter<Arc<Api>>)> {
     ]
 }
 
-/// Adds the routes.
-pub(super) fn routes(router: Router<Arc<Api>>) -> Router<Arc<Api>> {
-    let router = described()
-        .into_iter()
-        .fold(router, |router, (path, routes)| add_route(router, path, routes));
+/// Adds all routes of API v2.
+pub(super) fn routes(mut router: Router<Arc<Api>>) -> Router<Arc<Api>> {
+    for (path, handlers) in documented_routes() {
+        router = add_route(router, path, handlers);
+    }
     router
-        .route("/api/v2/docs", get(openapi::to_page))
+        .route("/api/v2/docs", get(openapi::redirect_to_page))
         .route("/api/v2/docs/", get(openapi::page))
-        .route("/api/v2/docs/{*file}", get(openapi::part))
+        .route("/api/v2/docs/{*file}", get(openapi::page_file))
 }
 
 /// The response, or the failure as a problem document.
-fn respond(answer: Result<Response, ApiError>) -> Response {
-    answer.unwrap_or_else(|failure| failure.to_v2_response())
+fn respond(result: Result<Response, ApiError>) -> Response {
+    result.unwrap_or_else(|failure| failure.to_v2_response())
 }
 
-/// A response as JSON.
-fn json(response: &impl serde::Serialize) -> String {
+fn to_json(response: &impl serde::Serialize) -> String {
     serde_json::to_string(response).expect("text keys and plain fields always serialise")
 }

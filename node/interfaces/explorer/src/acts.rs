@@ -136,7 +136,7 @@ pub(super) fn freezing_classes(
     }
     let found = Prominent::find_by(r#"metadata."$cairn".freeze.class"#, String::clone, |search| {
         attestations::in_force(reader, Subject::Key(key), &search, |row| {
-            let (stored, _) = StoredTransaction::at(reader.query(), row.place, row.body.as_ref())?;
+            let stored = StoredTransaction::read(reader.query(), row.place, row.body.as_ref())?;
             Ok(stored.register.freeze.map(|it| it.class).unwrap_or_default())
         })
     })?;

@@ -250,7 +250,7 @@ fn history(
     total: u128,
 ) -> Result<Markup, ApiError> {
     let range = AssetRange { to: reader.height, newest_first: true, after, most: ROWS + 1 };
-    let (steps, next) =
+    let assets::HistoryPage { transactions: steps, continue_after: next } =
         assets::read_history(reader.query(), id, &range)?.ok_or(ApiError::NotFound)?;
     Ok(html! {
         h2 { "Provenance" }

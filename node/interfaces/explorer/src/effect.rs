@@ -353,7 +353,7 @@ fn party(reader: &Reader, party: &Party) -> Markup {
 fn source(reader: &Reader, input: &StepInput, owners: &Owners) -> Result<Party, ApiError> {
     if let Some(output) = input.fulfills.as_ref().filter(|_| owners.is_joint())
         && let Some(place) = reader.query().committed_at(&output.transaction_id, reader.height)?
-        && let (maker, _) = StoredTransaction::at(reader.query(), place, None)?
+        && let maker = StoredTransaction::read(reader.query(), place, None)?
         && let Some(escrow) =
             maker.outputs.get(output.output_index as usize).and_then(|it| it.escrow)
     {

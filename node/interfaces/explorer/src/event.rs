@@ -91,8 +91,7 @@ impl Events {
         for member in &members {
             self.seen.insert((member.height.0, member.index));
             // A single input is always read, so that large transactions do not hide usual ones.
-            inputs += StoredTransaction::at(reader.query(), *member, None)?
-                .0
+            inputs += StoredTransaction::read(reader.query(), *member, None)?
                 .inputs
                 .len()
                 .saturating_sub(1);

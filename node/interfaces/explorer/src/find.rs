@@ -158,7 +158,7 @@ fn lines_of(reader: &Reader, places: &[Place], asked: &str) -> Result<Lines, Api
     let mut others = Vec::new();
     let mut earlier = Vec::new();
     for place in places {
-        let (stored, _) = StoredTransaction::at(reader.query(), *place, None)?;
+        let stored = StoredTransaction::read(reader.query(), *place, None)?;
         let asset = stored.asset();
         let (is_present, is_outdated) = match stored.register.revision_number() {
             Some(number) => {
@@ -212,7 +212,7 @@ async fn path_of(api: &Arc<Api>, id: TransactionId) -> Result<Option<String>, Ap
         return Ok(moved.await?.found.or(known.then(|| format!("{PATH}/transactions/{id}"))));
     };
     let answer = api.read(move |query| {
-        let found = creates_asset(&StoredTransaction::at(query, place, None)?.0);
+        let found = creates_asset(&StoredTransaction::read(query, place, None)?);
         Ok(At { height: place.height, found })
     });
     let kind = if answer.await?.found { "assets" } else { "transactions" };

@@ -50,7 +50,7 @@ pub(super) fn largest(
     asset: &Asset,
     from: usize,
 ) -> Result<Option<Markup>, ApiError> {
-    let (outputs, is_complete) = unspent::list_by_asset(
+    let unspent::AssetOutputs { outputs, is_complete } = unspent::list_by_asset(
         reader.query(),
         asset.id,
         reader.height,

@@ -183,7 +183,7 @@ fn outputs(
 }
 
 fn output(reader: &Reader, row: &Row) -> Result<Markup, ApiError> {
-    let (stored, _) = StoredTransaction::at(reader.query(), row.place, row.body.as_ref())?;
+    let stored = StoredTransaction::read(reader.query(), row.place, row.body.as_ref())?;
     let output =
         stored.outputs.get(row.output.unwrap_or_default() as usize).ok_or(ApiError::NotFound)?;
     Ok(html! {

@@ -45,7 +45,7 @@ pub(super) fn committed(
         }
         Err(other) => return Err(other),
     };
-    let id = StoredTransaction::at(reader.query(), place, None)?.0.id;
+    let id = StoredTransaction::read(reader.query(), place, None)?.id;
     let what = html! { a href={ "/explorer/transactions/" (id) } { (title) } };
     Ok(line(&what, &sentences, reader.query().time_of(place.height)?, &id))
 }
@@ -68,7 +68,7 @@ fn described(
 /// The line of the asset that the transaction at a place has created or revised. A record has its present data, and the
 /// time of its last revision.
 pub(super) fn asset(reader: &Reader, place: Place) -> Result<Markup, ApiError> {
-    let id = &StoredTransaction::at(reader.query(), place, None)?.0.asset();
+    let id = &StoredTransaction::read(reader.query(), place, None)?.asset();
     let asset = match reader.present(id) {
         Err(ApiError::Pruned(_)) => return committed(reader, &mut Events::default(), place),
         found => found?,

@@ -289,7 +289,7 @@ fn in_words(reader: &Reader, entry: &StatementEntry) -> Result<Markup, ApiError>
     let rules = reader.rules(&movement.asset_id)?;
     let place = Place { height: movement.decided.height, index: movement.decided.index };
     let (terms, signers) = if rules.records || rules.authority.is_some() {
-        let (stored, _) = StoredTransaction::at(reader.query(), place, None)?;
+        let stored = StoredTransaction::read(reader.query(), place, None)?;
         (stored.register.clone(), stored.signers())
     } else {
         Default::default()

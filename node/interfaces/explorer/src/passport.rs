@@ -222,7 +222,7 @@ fn freeze_of_only_owner(reader: &Reader, asset: &Asset) -> Result<Option<Transac
         return Ok(None);
     }
     let Some(place) = last_place(reader, &asset.id)? else { return Ok(None) };
-    let (last, _) = StoredTransaction::at(reader.query(), place, None)?;
+    let last = StoredTransaction::read(reader.query(), place, None)?;
     let is_issued_further = || -> Result<bool, ApiError> {
         let Some(class) = &asset.class else { return Ok(false) };
         Ok(classes::version(reader, &class.name, Some(class.version))?.1.reissuable)

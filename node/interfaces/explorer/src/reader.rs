@@ -251,7 +251,7 @@ impl Reader {
                 assets::creation_place(self.query(), id, self.height)?.ok_or(ApiError::NotFound)?
             }
         };
-        let asset = Rc::new(assets::created_at(self.query(), place, None)?.0);
+        let asset = Rc::new(assets::asset_created_at(self.query(), place, None)?);
         self.assets.borrow_mut().insert((*id, 1), Rc::clone(&asset));
         Ok(asset)
     }

@@ -49,7 +49,7 @@ pub(super) fn revision(
     record: TransactionId,
     number: u32,
 ) -> Result<Record, ApiError> {
-    Ok(revision_at(reader.query(), place_of(reader, record, number)?, None)?.0)
+    Ok(revision_at(reader.query(), place_of(reader, record, number)?, None)?.value)
 }
 
 fn place_of(reader: &Reader, record: TransactionId, number: u32) -> Result<Place, ApiError> {

@@ -2,7 +2,7 @@
 
 use cairn_api::{
     pages::{ApiError, QueryParameters},
-    reads::{assets::is_circulating, catalog::compare_decimals, records::present_asset},
+    reads::{Measured, assets::is_circulating, catalog::compare_decimals, records::present_asset},
 };
 use cairn_api_types::{Asset, AssetKind, registers::AssetState};
 use cairn_ledger::{
@@ -222,7 +222,8 @@ impl Line {
     fn of(reader: &Reader, row: &Row) -> Result<Self, ApiError> {
         let query = reader.query();
         let height = reader.height;
-        let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), height)?;
+        let Measured { value: asset, bytes } =
+            present_asset(query, row.place, row.body.as_ref(), height)?;
         let state = reader.state(&asset)?;
         let mut words = passport::words(&state, reader.now_ms);
         let may_be_gone = state.revision.is_none() && state.withdrawn_by.is_none();

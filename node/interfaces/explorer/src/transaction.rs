@@ -107,8 +107,8 @@ pub(super) fn committed(reader: &Reader, place: Place) -> Result<Page, ApiError>
 
 /// The page of a transaction whose asset or inputs are in pruned blocks.
 fn without_history(reader: &Reader, place: Place, cause: &ApiError) -> Result<Page, ApiError> {
-    let (StoredTransaction { id, metadata, erased, .. }, _) =
-        StoredTransaction::at(reader.query(), place, None)?;
+    let StoredTransaction { id, metadata, erased, .. } =
+        StoredTransaction::read(reader.query(), place, None)?;
     let content = html! {
         h1 { "Committed" }
         (layout::copied(&id.to_string()))

@@ -1,19 +1,18 @@
-//! Tells the id of an asset from the ids of its later transactions, which look the same.
-
-use std::sync::Arc;
+//! Distinguishes the id of an asset from the ids of its later transactions, which look the same.
 
 use cairn_ledger::ids::{Height, TransactionId};
-use cairn_query::{At, Query};
+use cairn_query::Query;
 
 use super::{assets::creation_place, stored::StoredTransaction};
 use crate::{Api, error::ApiError};
 
-/// The failure for an id of no asset. It names the right id, if this one is of a later transaction.
+/// The failure for an id that is no asset's. For the id of a later transaction, it names the id of the asset.
 pub fn missing_asset_error(query: &Query, id: TransactionId, as_of: Height) -> ApiError {
-    mistake(query, id, as_of).unwrap_or_else(|| ApiError::missing("asset", id, as_of))
+    later_transaction_error(query, id, as_of)
+        .unwrap_or_else(|| ApiError::missing("asset", id, as_of))
 }
 
-/// Refuses the id of a later transaction in a filter, where it would match nothing. An unknown id passes,
+/// Rejects the id of a later transaction in the parameter `name`, where it would match nothing. An unknown id passes,
 /// because its asset may still be created.
 pub fn check_filter(
     query: &Query,
@@ -21,33 +20,42 @@ pub fn check_filter(
     id: TransactionId,
     as_of: Height,
 ) -> Result<(), ApiError> {
-    mistake(query, id, as_of)
-        .map_or(Ok(()), |why| Err(ApiError::Value { name, wanted: why.to_string() }))
+    match later_transaction_error(query, id, as_of) {
+        Some(error) => Err(ApiError::Value { name, wanted: error.to_string() }),
+        None => Ok(()),
+    }
 }
 
-/// The same for several ids, on a thread that may block.
+/// Applies [`check_filter`] to several ids, on a thread that may block.
 pub(crate) async fn check_filters(
-    api: &Arc<Api>,
+    api: &Api,
     name: &'static str,
     ids: Vec<TransactionId>,
 ) -> Result<(), ApiError> {
     if ids.is_empty() {
         return Ok(());
     }
-    let height = api.latest();
-    let checked = api.read(move |query| {
-        let found = ids.into_iter().try_for_each(|id| check_filter(query, name, id, height));
-        Ok(At { height, found })
-    });
-    checked.await?.found
+    let height = api.latest_height();
+    api.read_blocking(move |query| {
+        for id in ids {
+            check_filter(query, name, id, height)?;
+        }
+        Ok(())
+    })
+    .await
 }
 
-/// A transaction that is pruned or damaged here counts as no mistake, so that its asset stays spendable.
-pub(crate) fn mistake(query: &Query, id: TransactionId, as_of: Height) -> Option<ApiError> {
+/// [`ApiError::NotAnAsset`] if the id is that of a later transaction of an asset. A transaction that is pruned or
+/// damaged here gives `None`, so that its asset stays spendable.
+pub(crate) fn later_transaction_error(
+    query: &Query,
+    id: TransactionId,
+    as_of: Height,
+) -> Option<ApiError> {
     if matches!(creation_place(query, &id, as_of), Ok(Some(_))) {
         return None;
     }
-    let place = query.committed_at(&id, as_of).ok()??;
-    let asset = StoredTransaction::at(query, place, None).ok()?.0.asset();
+    let Ok(Some(place)) = query.committed_at(&id, as_of) else { return None };
+    let asset = StoredTransaction::read(query, place, None).ok()?.asset();
     (asset != id).then_some(ApiError::NotAnAsset { id, asset })
 }

@@ -17,12 +17,15 @@ use cairn_ledger::{
 use cairn_query::{AssetRange, Query, StoreError};
 
 use super::{
-    PAGE_BYTES_MAX,
+    Measured, PAGE_BYTES_MAX,
     catalog::parsed_at,
     owners::Owners,
-    stored::{Output, StoredTransaction, decision_time},
+    stored::{Input, Output, StoredTransaction, decision_time},
 };
-use crate::{Api, error::ApiError, v2::parameters::stored};
+use crate::{Api, certified, error::ApiError, heights::wait_until_stored};
+
+/// [`is_circulating`] gives up when it has read this many bytes of transactions.
+const CIRCULATION_BYTES_MAX: usize = PAGE_BYTES_MAX / 16;
 
 /// A transaction of an asset: a [`Step`], with the conditions of its inputs and outputs.
 #[derive(Debug)]
@@ -81,7 +84,7 @@ impl From<AssetTransaction> for Step {
             outputs,
             asset_id: Some(asset),
             home,
-            move_id: moved.map(|it| it.id()),
+            move_id: moved.map(|record| record.id()),
             action: Action::of(&terms),
             files: terms.files.into_iter().map(Into::into).collect(),
         }
@@ -89,11 +92,11 @@ impl From<AssetTransaction> for Step {
 }
 
 /// The height of the response: the requested one, once it is stored, or that of the last block.
-pub async fn resolve_height(api: &Arc<Api>, wanted: Option<Height>) -> Result<Height, ApiError> {
-    let Some(wanted) = wanted else { return Ok(api.latest()) };
-    crate::certified::select(wanted)?;
-    stored(api, wanted).await?;
-    Ok(wanted)
+pub async fn resolve_height(api: &Arc<Api>, requested: Option<Height>) -> Result<Height, ApiError> {
+    let Some(requested) = requested else { return Ok(api.latest_height()) };
+    certified::select_height(requested)?;
+    wait_until_stored(api, requested).await?;
+    Ok(requested)
 }
 
 /// Where the asset was created or first arrived, if that was at or before `as_of`.
@@ -107,28 +110,29 @@ pub fn creation_place(
     Ok(query.transactions_along(id, &first)?.first().copied())
 }
 
-/// The asset that the transaction at `place` created, and the size of that transaction in bytes.
-pub fn created_at(
+/// The asset as the transaction at `place` created it. `body` has that transaction, if the caller has read it.
+pub fn asset_created_at(
     query: &Query,
     place: Place,
     body: Option<&Arc<[u8]>>,
-) -> Result<(Asset, usize), StoreError> {
-    let (stored, bytes) = StoredTransaction::at(query, place, body)?;
-    Ok((asset_of(query, place, stored)?, bytes.len()))
+) -> Result<Asset, StoreError> {
+    asset_from_creation(query, place, StoredTransaction::read(query, place, body)?)
 }
 
-/// The same from the parsed transaction.
-pub(super) fn asset_of(
+/// The asset that the transaction `stored`, which is at `place`, has created.
+pub(super) fn asset_from_creation(
     query: &Query,
     place: Place,
     mut stored: StoredTransaction,
 ) -> Result<Asset, StoreError> {
     let created = decision_time(query, place)?;
     let home = AssetHome::of(&stored.terms);
-    let (id, issuers, amount, metadata) = match home {
-        Some(_) => (stored.asset(), Vec::new(), 0, None),
-        None => (stored.id, stored.signers(), stored.amount(), stored.metadata.take()),
-    };
+    // A voucher begins with an arrival. Its issuers, amount and metadata are on its home ledger.
+    let is_voucher = home.is_some();
+    let id = if is_voucher { stored.asset() } else { stored.id };
+    let issuers = if is_voucher { Vec::new() } else { stored.signers() };
+    let amount = if is_voucher { 0 } else { stored.amount() };
+    let metadata = if is_voucher { None } else { stored.metadata.take() };
     let terms = std::mem::take(&mut stored.terms);
     Ok(Asset {
         id,
@@ -147,54 +151,64 @@ pub(super) fn asset_of(
     })
 }
 
-/// Whether an asset has an unspent output on this ledger. `None` if its newest transactions do not tell.
+/// Whether an asset has an unspent output on this ledger. `None` if its newest transactions do not show that.
 pub fn is_circulating(
     query: &Query,
     id: &TransactionId,
     as_of: Height,
 ) -> Result<Option<bool>, StoreError> {
-    // The last transaction tells, unless it retires or locks all that it spends.
+    // The last transaction is enough, unless it retires or locks all that it spends.
     let mut after = None;
     let mut bytes = 0;
-    while bytes < PAGE_BYTES_MAX / 16 {
+    while bytes < CIRCULATION_BYTES_MAX {
         let previous = AssetRange { to: as_of, newest_first: true, after, most: 1 };
         let Some(place) = query.transactions_along(id, &previous)?.pop() else {
             return Ok(Some(false));
         };
-        let (stored, body) = StoredTransaction::at(query, place, None)?;
+        let stored = StoredTransaction::read(query, place, None)?;
         let spenders = query.spenders(stored.references(), as_of)?;
-        let mut outputs = stored.outputs.iter().zip(spenders);
-        if outputs.any(|(it, spender)| spender.is_none() && !it.retired && it.moved_to.is_none()) {
-            return Ok(Some(true));
+        for (output, spender) in stored.outputs.iter().zip(spenders) {
+            if spender.is_none() && !output.retired && output.moved_to.is_none() {
+                return Ok(Some(true));
+            }
         }
-        (after, bytes) = (Some(place), bytes + body.len());
+        after = Some(place);
+        bytes += stored.size_bytes;
     }
     Ok(None)
 }
 
-/// Transactions of an asset, and the place of the last one if there are more.
-type SomeTransactions = (Vec<AssetTransaction>, Option<Place>);
+/// A part of the history of an asset.
+#[derive(Debug)]
+pub struct HistoryPage {
+    /// The transactions, in the requested direction.
+    pub transactions: Vec<AssetTransaction>,
+    /// The place of the last of these transactions, if the history has more.
+    pub continue_after: Option<Place>,
+}
 
-/// The transactions of an asset, fewer than `range.most`. `None` if there is no such asset.
+/// Reads a page of an asset's transactions; `None` if there is no such asset.
+///
+/// The page has at most `range.most - 1` transactions, because the last place only shows that there are more.
 pub fn read_history(
     query: &Query,
     id: &TransactionId,
     range: &AssetRange,
-) -> Result<Option<SomeTransactions>, StoreError> {
+) -> Result<Option<HistoryPage>, StoreError> {
     let as_of = range.to;
     if creation_place(query, id, as_of)?.is_none() {
         return Ok(None);
     }
     let places = query.transactions_along(id, range)?;
-    let mut reading = PageReader { query, as_of, amounts: HashMap::new(), bytes: 0 };
-    let mut items = Vec::new();
-    for (row, place) in places.iter().enumerate() {
-        if row + 1 == range.most || reading.bytes > PAGE_BYTES_MAX {
-            return Ok(Some((items, Some(places[row - 1]))));
+    let mut reader = HistoryReader::new(query, as_of);
+    let mut transactions = Vec::new();
+    for (index, place) in places.iter().enumerate() {
+        if index + 1 == range.most || reader.bytes > PAGE_BYTES_MAX {
+            return Ok(Some(HistoryPage { transactions, continue_after: Some(places[index - 1]) }));
         }
-        items.push(reading.step(*place)?);
+        transactions.push(reader.read_transaction(*place)?);
     }
-    Ok(Some((items, None)))
+    Ok(Some(HistoryPage { transactions, continue_after: None }))
 }
 
 /// The transaction at a place, with the amounts that it spends.
@@ -203,40 +217,43 @@ pub fn transaction_at(
     place: Place,
     as_of: Height,
 ) -> Result<AssetTransaction, StoreError> {
-    Ok(measured_at(query, place, as_of)?.0)
+    HistoryReader::new(query, as_of).read_transaction(place)
 }
 
-/// The same as [`transaction_at`], with the number of bytes that were read for it.
-pub(crate) fn measured_at(
+/// The result of [`transaction_at`], with the number of bytes that were read for it.
+pub(crate) fn measured_transaction_at(
     query: &Query,
     place: Place,
     as_of: Height,
-) -> Result<(AssetTransaction, usize), StoreError> {
-    let mut reading = PageReader { query, as_of, amounts: HashMap::new(), bytes: 0 };
-    Ok((reading.step(place)?, reading.bytes))
+) -> Result<Measured<AssetTransaction>, StoreError> {
+    let mut reader = HistoryReader::new(query, as_of);
+    let transaction = reader.read_transaction(place)?;
+    Ok(Measured { value: transaction, bytes: reader.bytes })
 }
 
-/// Reads the transactions of a page, and keeps the amounts of outputs that later ones spend, with their
-/// owners.
-struct PageReader<'a> {
+/// Reads the transactions of a page. It remembers their outputs, because later transactions usually spend them.
+struct HistoryReader<'a> {
     query: &'a Query,
     as_of: Height,
-    amounts: HashMap<TransactionId, Vec<(String, Owners)>>,
+    outputs: HashMap<TransactionId, Vec<OutputSummary>>,
     /// Bytes read so far.
     bytes: usize,
 }
 
-impl PageReader<'_> {
-    fn read(&mut self, place: Place) -> Result<StoredTransaction, StoreError> {
-        let (stored, bytes) = StoredTransaction::at(self.query, place, None)?;
-        self.bytes += bytes.len();
-        let amounts = stored.outputs.iter().map(|output| (output.amount.clone(), output.owners()));
-        self.amounts.insert(stored.id, amounts.collect());
-        Ok(stored)
+/// What an input shows of the output that it spends.
+#[derive(Clone)]
+struct OutputSummary {
+    amount: String,
+    owners: Owners,
+}
+
+impl<'a> HistoryReader<'a> {
+    fn new(query: &'a Query, as_of: Height) -> Self {
+        Self { query, as_of, outputs: HashMap::new(), bytes: 0 }
     }
 
-    fn step(&mut self, place: Place) -> Result<AssetTransaction, StoreError> {
-        let stored = self.read(place)?;
+    fn read_transaction(&mut self, place: Place) -> Result<AssetTransaction, StoreError> {
+        let stored = self.read_stored(place)?;
         let decided = decision_time(self.query, place)?;
         let spenders = self.query.spenders(stored.references(), self.as_of)?;
         let asset = stored.asset();
@@ -246,69 +263,71 @@ impl PageReader<'_> {
             }
             _ => None,
         };
-        let StoredTransaction {
-            id,
-            operation,
-            terms,
-            register,
-            metadata,
-            erased,
-            inputs,
-            outputs,
-            ..
-        } = stored;
-        let mut shown = Vec::with_capacity(inputs.len());
-        for input in inputs {
-            let spent = match &input.fulfills {
-                Some(output) => self.amount_of(output)?,
+
+        let mut inputs = Vec::with_capacity(stored.inputs.len());
+        for Input { owners_before, fulfills, .. } in stored.inputs {
+            let spent = match &fulfills {
+                Some(reference) => self.find_output(reference)?,
                 None => None,
             };
-            let (amount, owners) = spent.unzip();
-            let owners_before = input.owners_before;
-            let fulfills = input.fulfills;
-            let owners = owners.unwrap_or_else(|| Owners::all_of(&owners_before));
-            shown.push((StepInput { owners_before, fulfills, amount }, owners));
+            let (amount, owners) = match spent {
+                Some(OutputSummary { amount, owners }) => (Some(amount), owners),
+                None => (None, Owners::all_of(&owners_before)),
+            };
+            inputs.push((StepInput { owners_before, fulfills, amount }, owners));
         }
-        let outputs = (0..).zip(outputs).zip(spenders).map(|((output_index, output), spent_by)| {
+        let mut outputs = Vec::with_capacity(stored.outputs.len());
+        for ((output_index, output), spent_by) in (0..).zip(stored.outputs).zip(spenders) {
             let owners = output.owners();
             let Output { public_keys, amount, retired, moved_to, escrow, .. } = output;
-            (
-                StepOutput {
-                    output_index,
-                    public_keys,
-                    amount,
-                    spent_by,
-                    retired,
-                    moved_to,
-                    escrow,
-                },
-                owners,
-            )
-        });
+            let output = StepOutput {
+                output_index,
+                public_keys,
+                amount,
+                spent_by,
+                retired,
+                moved_to,
+                escrow,
+            };
+            outputs.push((output, owners));
+        }
+
         Ok(AssetTransaction {
-            id,
-            operation,
+            id: stored.id,
+            operation: stored.operation,
             asset,
             home: self.query.home_of(asset)?,
             moved,
-            terms,
-            register,
+            terms: stored.terms,
+            register: stored.register,
             decided,
-            metadata,
-            erased,
-            inputs: shown,
-            outputs: outputs.collect(),
+            metadata: stored.metadata,
+            erased: stored.erased,
+            inputs,
+            outputs,
         })
     }
 
-    fn amount_of(&mut self, output: &Reference) -> Result<Option<(String, Owners)>, StoreError> {
-        if !self.amounts.contains_key(&output.transaction_id) {
-            // The spent output belongs to an earlier transaction, which is committed.
-            if let Some(place) = self.query.committed_at(&output.transaction_id, self.as_of)? {
-                self.read(place)?;
-            }
+    /// Reads a transaction, counts its bytes and remembers its outputs.
+    fn read_stored(&mut self, place: Place) -> Result<StoredTransaction, StoreError> {
+        let stored = StoredTransaction::read(self.query, place, None)?;
+        self.bytes += stored.size_bytes;
+        let summaries = stored
+            .outputs
+            .iter()
+            .map(|output| OutputSummary { amount: output.amount.clone(), owners: output.owners() });
+        self.outputs.insert(stored.id, summaries.collect());
+        Ok(stored)
+    }
+
+    fn find_output(&mut self, reference: &Reference) -> Result<Option<OutputSummary>, StoreError> {
+        let id = &reference.transaction_id;
+        if !self.outputs.contains_key(id)
+            && let Some(place) = self.query.committed_at(id, self.as_of)?
+        {
+            self.read_stored(place)?;
         }
-        let amounts = self.amounts.get(&output.transaction_id);
-        Ok(amounts.and_then(|amounts| amounts.get(output.output_index as usize)).cloned())
+        let Some(outputs) = self.outputs.get(id) else { return Ok(None) };
+        Ok(outputs.get(reference.output_index as usize).cloned())
     }
 }

@@ -20,7 +20,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::{catalog::parsed_at, stored::StoredTransaction};
 
-/// The entries of the first movements. It ends early when it has read more than `bytes_max`.
+/// Makes the entries for the first movements. It ends early when it has read more than `bytes_max` bytes.
 pub fn complete_movements(
     query: &Query,
     movements: &[Movement],
@@ -28,18 +28,19 @@ pub fn complete_movements(
 ) -> Result<Vec<StatementEntry>, StoreError> {
     let mut entries = Vec::new();
     let mut bytes = 0;
-    let mut decimals = BTreeMap::new();
+    let mut decimals_by_asset = BTreeMap::new();
     for movement in movements {
         if bytes > bytes_max {
             break;
         }
         let place = Place { height: movement.decided.height, index: movement.decided.index };
-        let (stored, body) = StoredTransaction::at(query, place, None)?;
-        bytes += body.len();
+        let stored = StoredTransaction::read(query, place, None)?;
+        bytes += stored.size_bytes;
         let mut entry = StatementEntry::from(movement.clone());
+
         // A lock can also pay keys of this ledger, which have no part in the move.
-        let has_locked =
-            stored.terms.lock.is_some() && <[i128; 4]>::from(movement.net).iter().any(|it| *it < 0);
+        let has_lost_shares = <[i128; 4]>::from(movement.net).iter().any(|amount| *amount < 0);
+        let has_locked = stored.terms.lock.is_some() && has_lost_shares;
         if (has_locked || stored.terms.payout().is_some())
             && let Some(record) = parsed_at(query, place)?.moved()
         {
@@ -49,13 +50,17 @@ pub fn complete_movements(
                 cairn_accounts::add_counterparties(&mut entry.movement, record.receiver.keys());
             }
         }
-        entry.metadata =
-            stored.metadata.filter(|_| stored.erased.is_none()).and_then(without_terms);
-        (entry.erased, entry.authority) = (stored.erased, stored.register.authority);
-        entry.decimals = match decimals.entry(movement.asset_id) {
-            Entry::Occupied(known) => *known.get(),
-            Entry::Vacant(new) => {
-                *new.insert(rules_of(query, movement.asset_id, place.height)?.decimals)
+
+        entry.metadata = match stored.metadata {
+            Some(metadata) if stored.erased.is_none() => remove_terms(metadata),
+            _ => None,
+        };
+        entry.erased = stored.erased;
+        entry.authority = stored.register.authority;
+        entry.decimals = match decimals_by_asset.entry(movement.asset_id) {
+            Entry::Occupied(occupied) => *occupied.get(),
+            Entry::Vacant(vacant) => {
+                *vacant.insert(asset_rules(query, movement.asset_id, place.height)?.decimals)
             }
         };
         entries.push(entry);
@@ -63,31 +68,37 @@ pub fn complete_movements(
     Ok(entries)
 }
 
-/// A balance of a key, with what stops its shares at `as_of`.
-pub fn of_balance(
+/// Adds to a balance its decimal places, and the freeze and the expiry that stop its shares at `as_of`.
+pub fn complete_balance(
     query: &Query,
     owner: PublicKey,
     balance: Balance,
     as_of: Height,
 ) -> Result<BalanceEntry, StoreError> {
     let mut entry = BalanceEntry::from(balance);
-    let rules = rules_of(query, balance.asset_id, as_of)?;
+    let rules = asset_rules(query, balance.asset_id, as_of)?;
     entry.decimals = rules.decimals;
-    if !rules.grants(Power::Freeze) && rules.expires_field.is_none() {
+    let can_be_frozen = rules.grants(Power::Freeze);
+    if !can_be_frozen && rules.expires_field.is_none() {
         return Ok(entry);
     }
     let standing = query.standing(balance.asset_id, as_of)?;
-    (entry.frozen_by, entry.expires_ms) = (standing.frozen_by, standing.expires_ms);
-    if let (Some(class), None) = (standing.class, entry.frozen_by)
-        && rules.grants(Power::Freeze)
+    entry.frozen_by = standing.frozen_by;
+    entry.expires_ms = standing.expires_ms;
+    // If the asset is not frozen, its owner may be.
+    if can_be_frozen
+        && entry.frozen_by.is_none()
+        && let Some(class) = standing.class
     {
         let freezes = query.freezes(&class.name, Subject::Key(owner), as_of)?;
-        entry.frozen_by = freezes.id.filter(|_| freezes.frozen);
+        if freezes.frozen {
+            entry.frozen_by = freezes.id;
+        }
     }
     Ok(entry)
 }
 
-/// An open escrow, with what stops its claim.
+/// An open escrow, with the freeze and the expiry that stop its claim.
 #[derive(Serialize)]
 pub(crate) struct EscrowEntry {
     #[serde(flatten)]
@@ -100,23 +111,23 @@ pub(crate) struct EscrowEntry {
     expires_ms: Option<u64>,
 }
 
-/// The output of an escrow lists both parties, so the freeze of either stops it.
-pub(crate) fn of_escrow(
+/// The output of an escrow lists both parties, so a freeze of either party stops the claim.
+pub(crate) fn complete_escrow(
     query: &Query,
     escrow: OpenEscrow,
     as_of: Height,
 ) -> Result<EscrowEntry, StoreError> {
     let balance = Balance { asset_id: escrow.asset_id, home: escrow.home, amounts: [0; 4].into() };
     let BalanceEntry { decimals, mut frozen_by, expires_ms, .. } =
-        of_balance(query, escrow.sender, balance, as_of)?;
+        complete_balance(query, escrow.sender, balance, as_of)?;
     if frozen_by.is_none() {
-        frozen_by = of_balance(query, escrow.receiver, balance, as_of)?.frozen_by;
+        frozen_by = complete_balance(query, escrow.receiver, balance, as_of)?.frozen_by;
     }
     Ok(EscrowEntry { escrow, decimals, frozen_by, expires_ms })
 }
 
 /// The rules of an asset. Before protocol 4 there are none, and nothing is read.
-pub(crate) fn rules_of(
+pub(crate) fn asset_rules(
     query: &Query,
     asset: TransactionId,
     as_of: Height,
@@ -128,10 +139,13 @@ pub(crate) fn rules_of(
     }
 }
 
-/// Metadata without `$cairn`, with its values as they were written; `None` if it has no other member.
-fn without_terms(metadata: Box<RawValue>) -> Raw {
+/// Removes `$cairn` from metadata, and keeps the other values as they were written; `None` if there are no others.
+fn remove_terms(metadata: Box<RawValue>) -> Raw {
     let members = serde_json::from_str::<BTreeMap<String, Box<RawValue>>>(metadata.get());
     let Ok(mut members) = members else { return Some(metadata) };
     members.remove("$cairn");
-    to_raw_value(&members).ok().filter(|_| !members.is_empty())
+    if members.is_empty() {
+        return None;
+    }
+    to_raw_value(&members).ok()
 }

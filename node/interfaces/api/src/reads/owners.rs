@@ -15,7 +15,7 @@ pub enum Owners {
     Joint {
         /// The number of parts that have to sign.
         threshold: usize,
-        /// The parts.
+        /// The parts: keys, or further thresholds.
         subconditions: Vec<Owners>,
     },
 }
@@ -27,7 +27,7 @@ impl Owners {
         Self::Joint { threshold: keys.len(), subconditions }.simplified()
     }
 
-    /// The same owners without thresholds of a single part.
+    /// Replaces each threshold that has a single part by that part.
     pub(super) fn simplified(self) -> Self {
         let Self::Joint { threshold, subconditions } = self else { return self };
         let parts: Vec<_> = subconditions.into_iter().map(Self::simplified).collect();
@@ -37,7 +37,7 @@ impl Owners {
         }
     }
 
-    /// The same owners in a fixed order, so that "A and B" equals "B and A".
+    /// A copy with the parts in a fixed order, so that "A and B" equals "B and A".
     pub fn sorted(&self) -> Self {
         let Self::Joint { threshold, subconditions } = self else { return self.clone() };
         let mut subconditions: Vec<_> = subconditions.iter().map(Self::sorted).collect();

@@ -1,28 +1,28 @@
 //! Chooses the statements that the explorer and the command show first, so that many of one kind hide no other.
 
-/// The most classes. Each costs two searches.
+/// Maximum number of classes. Each costs two searches.
 const CLASSES_MAX: usize = 16;
 
-/// The newest statements of a class that are shown beside its oldest.
-const NEWEST: usize = 4;
+/// The number of a class's newest statements that are shown beside its oldest.
+const NEWEST_PER_CLASS: usize = 4;
 
-const CLASS: &str = r#"metadata."$cairn".class.name"#;
+const CLASS_PATH: &str = r#"metadata."$cairn".class.name"#;
 
 /// A search among the statements in force about one subject.
 #[derive(Debug)]
 pub struct Search<'a> {
-    /// The condition.
+    /// A filter in the syntax of API v2.
     pub filter: &'a str,
     /// Reverses the order of the chain.
     pub newest_first: bool,
-    /// The maximum number.
+    /// Maximum number of statements.
     pub most: usize,
 }
 
 /// Some statements in force of each class.
 #[derive(Debug)]
 pub struct Prominent<T> {
-    /// Each class with its newest statements and its oldest, in this order. Classes with few are first.
+    /// The name of each class, with its newest statements and then its oldest. Classes with few statements are first.
     pub classes: Vec<(String, Vec<T>)>,
     /// Whether there are no further classes.
     pub is_complete: bool,
@@ -41,39 +41,40 @@ impl<T> Prominent<T> {
         class_of: fn(&T) -> String,
         search: impl Fn(Search<'_>) -> Result<Option<Vec<T>>, E>,
     ) -> Result<Self, E> {
-        Self::find_by(CLASS, class_of, search)
+        Self::find_by(CLASS_PATH, class_of, search)
     }
 
-    /// The same for statements that name their class at another path, as a freeze does.
+    /// Works like [`Prominent::find`] for statements that name their class at another `path`, as a freeze does.
     pub fn find_by<E>(
         path: &str,
         class_of: fn(&T) -> String,
         search: impl Fn(Search<'_>) -> Result<Option<Vec<T>>, E>,
     ) -> Result<Self, E> {
-        let mut unseen = format!("exists {path}");
+        let mut other_classes = format!("exists {path}");
         let mut classes = Vec::new();
         let is_complete = loop {
-            let found = search(Search { filter: &unseen, newest_first: false, most: 1 })?;
-            let Some(mut found) = found else { break false };
-            let Some(oldest) = found.pop() else { break true };
+            let oldest_search = Search { filter: &other_classes, newest_first: false, most: 1 };
+            let Some(mut matches) = search(oldest_search)? else { break false };
+            let Some(oldest) = matches.pop() else { break true };
             if classes.len() == CLASSES_MAX {
                 break false;
             }
             let class = class_of(&oldest);
             let filter = format!(r#"{path} = "{class}""#);
-            let newest = search(Search { filter: &filter, newest_first: true, most: NEWEST + 1 })?;
+            let newest =
+                search(Search { filter: &filter, newest_first: true, most: NEWEST_PER_CLASS + 1 })?;
             let mut statements = newest.unwrap_or_default();
-            // The last one is the oldest, or makes room for it.
+            // The last statement is the oldest, or else the oldest replaces it.
             statements.pop();
             statements.push(oldest);
             classes.push((class, statements));
-            unseen = format!("{unseen} and not {filter}");
+            other_classes = format!("{other_classes} and not {filter}");
         };
         classes.sort_by_key(|(_, statements)| statements.len());
         Ok(Self { classes, is_complete })
     }
 
-    /// Those of all classes.
+    /// The statements of all classes.
     pub fn statements(&self) -> impl Iterator<Item = &T> {
         self.classes.iter().flat_map(|(_, statements)| statements)
     }

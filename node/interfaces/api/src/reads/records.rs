@@ -11,31 +11,41 @@ use cairn_ledger::{
 use cairn_query::{Query, StoreError, unreadable};
 
 use super::{
-    assets::{asset_of, creation_place},
+    Measured,
+    assets::{asset_from_creation, creation_place},
     stored::{StoredTransaction, decision_time},
 };
 
-/// The revision at `place`, and the size of its transaction in bytes.
+/// The revision of a record at `place`. `body` has its transaction, if the caller has read it.
 pub fn revision_at(
     query: &Query,
     place: Place,
     body: Option<&Arc<[u8]>>,
-) -> Result<(Record, usize), StoreError> {
-    let (mut stored, bytes) = StoredTransaction::at(query, place, body)?;
+) -> Result<Measured<Record>, StoreError> {
+    let mut stored = StoredTransaction::read(query, place, body)?;
+    let bytes = stored.size_bytes;
     let number =
         stored.register.revision_number().ok_or_else(|| unreadable(place, "it is no revision"))?;
     let mut record = Record::new(stored.asset(), (number, stored.id), decision_time(query, place)?);
-    let class = stored.register.revision.take().map(|it| it.class).or(stored.terms.class.take());
-    record.class_version = class.as_ref().map_or(0, |it| it.version);
-    record.class = match class {
-        Some(named) if number > 1 && named.version > 1 => {
+
+    // A later revision names its class in the term `revision`, and the creation in the term `class`.
+    let named_class = match stored.register.revision.take() {
+        Some(revision) => Some(revision.class),
+        None => stored.terms.class.take(),
+    };
+    record.class_version = named_class.as_ref().map_or(0, |class| class.version);
+    record.class = match named_class {
+        Some(class) if number > 1 && class.version > 1 => {
             class_at_creation(query, record.id, place)?
         }
-        named => named.map(|it| AssetClass { name: it.name, version: it.version }),
+        Some(class) => Some(AssetClass { name: class.name, version: class.version }),
+        None => None,
     };
-    (record.deleted, record.signers, record.erased) =
-        (stored.terms.retire.is_some(), stored.signers(), stored.erased.take());
+    record.deleted = stored.terms.retire.is_some();
     record.withdrawn = record.deleted && stored.register.authority.is_some();
+    record.signers = stored.signers();
+    record.erased = stored.erased.take();
+    // The creation has the data in its asset, and a later revision in its metadata.
     record.data = match &stored.metadata {
         Some(metadata) if number > 1 => {
             let members = serde_json::from_str::<BTreeMap<String, Raw>>(metadata.get());
@@ -43,48 +53,49 @@ pub fn revision_at(
         }
         Some(_) | None => stored.data(),
     };
-    Ok((record, bytes.len()))
+    Ok(Measured { value: record, bytes })
 }
 
-/// From protocol 5 on, a revision can name a later version. The state has the first one too, but only with the whole class.
+/// The version of its class with which a record was created. From protocol 5 on, a revision can name a later version.
 fn class_at_creation(
     query: &Query,
     record: TransactionId,
     revision: Place,
 ) -> Result<Option<AssetClass>, StoreError> {
-    match query.committed_at(&record, revision.height)?.filter(|it| it.height > query.dropped_to())
+    // The state has the first version too, but reading it there reads the whole class.
+    if let Some(creation) = query.committed_at(&record, revision.height)?
+        && creation.height > query.dropped_to()
     {
-        Some(place) => Ok(AssetClass::of(&StoredTransaction::at(query, place, None)?.0.terms)),
-        None => {
-            let class = query.class_reference(record)?;
-            Ok(class.map(|it| AssetClass { name: it.name, version: it.version }))
-        }
+        return Ok(AssetClass::of(&StoredTransaction::read(query, creation, None)?.terms));
     }
+    let class = query.class_reference(record)?;
+    Ok(class.map(|class| AssetClass { name: class.name, version: class.version }))
 }
 
-/// The asset that the transaction at `place` has created or revised, with its data at `as_of`, and the number of bytes
-/// that were read.
+/// The asset that the transaction at `place` has created or revised, with the data that it has at `as_of`.
 pub fn present_asset(
     query: &Query,
     place: Place,
     body: Option<&Arc<[u8]>>,
     as_of: Height,
-) -> Result<(Asset, usize), StoreError> {
-    let (stored, bytes) = StoredTransaction::at(query, place, body)?;
+) -> Result<Measured<Asset>, StoreError> {
+    let stored = StoredTransaction::read(query, place, body)?;
     let id = stored.asset();
-    let last = stored
-        .register
-        .revision_number()
-        .map(|_| query.last_series_entry(Series::Revisions(id), as_of));
-    let Some(last) = last.transpose()?.flatten().filter(|it| it.number > 1) else {
-        return Ok((asset_of(query, place, stored)?, bytes.len()));
+    let is_record = stored.register.revision_number().is_some();
+    let last_revision =
+        if is_record { query.last_series_entry(Series::Revisions(id), as_of)? } else { None };
+    let Some(last_revision) = last_revision.filter(|revision| revision.number > 1) else {
+        let bytes = stored.size_bytes;
+        return Ok(Measured { value: asset_from_creation(query, place, stored)?, bytes });
     };
-    let first = creation_place(query, &id, as_of)?
+
+    let first_place = creation_place(query, &id, as_of)?
         .ok_or_else(|| unreadable(place, "its record is missing"))?;
-    let (creation, created_bytes) = StoredTransaction::at(query, first, None)?;
-    let (Record { data, erased, .. }, revised_bytes) = revision_at(query, last.place, None)?;
-    Ok((
-        Asset { data, erased, ..asset_of(query, first, creation)? },
-        created_bytes.len() + revised_bytes,
-    ))
+    let creation = StoredTransaction::read(query, first_place, None)?;
+    let revision = revision_at(query, last_revision.place, None)?;
+    let bytes = creation.size_bytes + revision.bytes;
+    let mut asset = asset_from_creation(query, first_place, creation)?;
+    asset.data = revision.value.data;
+    asset.erased = revision.value.erased;
+    Ok(Measured { value: asset, bytes })
 }

@@ -1,4 +1,4 @@
-//! The state of assets: what has ended or stops them, and who wrote their data.
+//! The state of assets: their freezes, expiry, withdrawal and last revision.
 
 use std::{
     collections::{HashMap, HashSet, VecDeque},
@@ -23,17 +23,23 @@ use super::{
     stored::StoredTransaction,
 };
 
-/// Ancestors that are checked for freezes, the nearest first. Each costs a read of its CREATE.
+/// Maximum number of ancestors that are checked for freezes, the nearest first. Each costs a read of its CREATE.
 const ANCESTORS_MAX: usize = 256;
 
 /// Reads the states of the assets of one answer, which has one height. It reads each class and each ancestor once.
 #[derive(Debug, Default)]
 pub struct StateReader {
-    rules: HashMap<(String, u32), Arc<RegisterRules>>,
+    rules: HashMap<ClassKey, Arc<RegisterRules>>,
     /// `None` for an ancestor that is pruned.
     ancestors: HashMap<TransactionId, Option<Ancestor>>,
     /// Bytes of transactions that were read for ancestors.
-    bytes: usize,
+    ancestor_bytes: usize,
+}
+
+#[derive(Debug, PartialEq, Eq, Hash)]
+struct ClassKey {
+    name: String,
+    version: u32,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -43,7 +49,7 @@ struct Ancestor {
 }
 
 impl StateReader {
-    /// The state of an asset. `None` if there is nothing to say.
+    /// The state of an asset. `None` if all its fields have their defaults.
     pub fn state(
         &mut self,
         query: &Query,
@@ -54,14 +60,14 @@ impl StateReader {
             return Ok(None);
         }
         let mut state = AssetState::default();
-        self.check_ancestors(query, asset, as_of, &mut state)?;
+        self.add_frozen_ancestors(query, asset, as_of, &mut state)?;
         let rules = match (&asset.class, asset.home) {
             (_, Some(_)) => Arc::new(query.rules_of_asset(asset.id)?),
-            (Some(class), None) => self.rules(query, class)?,
+            (Some(class), None) => self.class_rules(query, class)?,
             (None, None) => Arc::default(),
         };
         state.decimals = rules.decimals;
-        state.frozen_by = freeze_of(query, asset.id, asset.class.as_ref(), as_of)?;
+        state.frozen_by = freeze_in_force(query, asset.id, asset.class.as_ref(), as_of)?;
         if rules.expires_field.is_some() {
             let figures = query.in_registry(|registry, view| registry.figures(view, asset.id))?;
             state.expires_ms = figures.expires_ms;
@@ -72,45 +78,45 @@ impl StateReader {
         if rules.records
             && let Some(last) = query.last_series_entry(Series::Revisions(asset.id), as_of)?
         {
-            let (record, _) = revision_at(query, last.place, None)?;
+            let record = revision_at(query, last.place, None)?.value;
             state.withdrawn_by = record.withdrawn.then_some(last.id);
             state.deleted = record.deleted;
             state.revision = Some(last.number);
             state.revision_id = Some(last.id);
             state.written_by = record.signers;
         }
-        Ok(Some(state).filter(|it| *it != AssetState::default()))
+        Ok((state != AssetState::default()).then_some(state))
     }
 
     /// The bytes that were read for ancestors since the last call.
-    pub(crate) fn take_bytes(&mut self) -> usize {
-        std::mem::take(&mut self.bytes)
+    pub(crate) fn take_ancestor_bytes(&mut self) -> usize {
+        std::mem::take(&mut self.ancestor_bytes)
     }
 
-    fn rules(
+    fn class_rules(
         &mut self,
         query: &Query,
         class: &AssetClass,
     ) -> Result<Arc<RegisterRules>, StoreError> {
-        let version = (class.name.clone(), class.version);
-        if let Some(known) = self.rules.get(&version) {
-            return Ok(Arc::clone(known));
+        let key = ClassKey { name: class.name.clone(), version: class.version };
+        if let Some(rules) = self.rules.get(&key) {
+            return Ok(Arc::clone(rules));
         }
         let rules = Arc::new(query.rules_of_class(&class.name, class.version)?);
-        self.rules.insert(version, Arc::clone(&rules));
+        self.rules.insert(key, Arc::clone(&rules));
         Ok(rules)
     }
 
-    fn check_ancestors(
+    fn add_frozen_ancestors(
         &mut self,
         query: &Query,
         asset: &Asset,
         as_of: Height,
         state: &mut AssetState,
     ) -> Result<(), StoreError> {
-        let mut waiting = VecDeque::from(asset.parents.clone());
+        let mut unvisited = VecDeque::from(asset.parents.clone());
         let mut seen = HashSet::new();
-        while let Some(id) = waiting.pop_front() {
+        while let Some(id) = unvisited.pop_front() {
             if !seen.insert(id) {
                 continue;
             }
@@ -118,10 +124,12 @@ impl StateReader {
                 state.parents_unchecked = true;
                 break;
             }
-            match self.ancestor(query, id, as_of)? {
+            match self.cached_ancestor(query, id, as_of)? {
                 Some(Ancestor { frozen_by, parents }) => {
-                    state.frozen_parents.extend(frozen_by.map(|it| FrozenParent::new(id, it)));
-                    waiting.extend(parents);
+                    if let Some(freeze) = frozen_by {
+                        state.frozen_parents.push(FrozenParent::new(id, freeze));
+                    }
+                    unvisited.extend(parents);
                 }
                 None => state.parents_unchecked = true,
             }
@@ -129,18 +137,19 @@ impl StateReader {
         Ok(())
     }
 
-    fn ancestor(
+    /// `None` if the ancestor is pruned.
+    fn cached_ancestor(
         &mut self,
         query: &Query,
         id: TransactionId,
         as_of: Height,
     ) -> Result<Option<Ancestor>, StoreError> {
-        if let Some(known) = self.ancestors.get(&id) {
-            return Ok(known.clone());
+        if let Some(ancestor) = self.ancestors.get(&id) {
+            return Ok(ancestor.clone());
         }
         let ancestor = match self.read_ancestor(query, id, as_of) {
             Err(StoreError::Pruned { .. }) => None,
-            read => Some(read?),
+            result => Some(result?),
         };
         self.ancestors.insert(id, ancestor.clone());
         Ok(ancestor)
@@ -155,15 +164,15 @@ impl StateReader {
         let Some(place) = creation_place(query, &id, as_of)? else {
             return Ok(Ancestor::default());
         };
-        let (stored, body) = StoredTransaction::at(query, place, None)?;
-        self.bytes += body.len();
-        let frozen_by = freeze_of(query, id, AssetClass::of(&stored.terms).as_ref(), as_of)?;
+        let stored = StoredTransaction::read(query, place, None)?;
+        self.ancestor_bytes += stored.size_bytes;
+        let frozen_by = freeze_in_force(query, id, AssetClass::of(&stored.terms).as_ref(), as_of)?;
         Ok(Ancestor { frozen_by, parents: stored.terms.parents })
     }
 }
 
-/// The freeze of an asset that is in force. It reads the class only for an asset that has one.
-pub(crate) fn freeze_of(
+/// The id of the freeze that stops an asset. It reads the asset's standing, and so its class, only if there is a freeze.
+pub(crate) fn freeze_in_force(
     query: &Query,
     asset: TransactionId,
     class: Option<&AssetClass>,
@@ -185,8 +194,9 @@ fn last_withdrawal(
 ) -> Result<Option<TransactionId>, StoreError> {
     let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
     let Some(place) = query.transactions_along(&asset, &newest)?.pop() else { return Ok(None) };
-    let (last, _) = StoredTransaction::at(query, place, None)?;
-    let is_withdrawal = last.register.authority.is_some_and(|it| it.act == Power::Withdraw);
+    let last = StoredTransaction::read(query, place, None)?;
+    let is_withdrawal =
+        last.register.authority.is_some_and(|authority| authority.act == Power::Withdraw);
     let is_gone = is_withdrawal && is_circulating(query, &asset, as_of)? == Some(false);
     Ok(is_gone.then_some(last.id))
 }

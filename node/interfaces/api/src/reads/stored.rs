@@ -14,31 +14,31 @@ use cairn_ledger::{
     terms::{Escrow, Terms},
     transaction::Operation,
 };
-use serde::{Deserialize, Deserializer, de::Error as _};
-use serde_json::value::RawValue;
-
-use super::owners::Owners;
 use cairn_query::{
     Query, StoreError,
     origin::{register_terms_in, signers_in, terms_in},
     unreadable,
 };
+use serde::{Deserialize, Deserializer, de::Error as _};
+use serde_json::value::RawValue;
+
+use super::owners::Owners;
 
 /// The parts of a committed transaction that responses contain.
 #[derive(Debug, Deserialize)]
 pub struct StoredTransaction {
-    /// Its id.
+    /// The id as it is written in the transaction.
     pub id: TransactionId,
-    /// Its operation.
-    #[serde(deserialize_with = "operation")]
+    /// The kind of transaction, such as CREATE.
+    #[serde(deserialize_with = "deserialize_operation")]
     pub operation: Operation,
-    asset: Asset,
-    /// Its metadata.
+    asset: AssetField,
+    /// The metadata as it was submitted, with the terms.
     #[serde(default)]
     pub metadata: Raw,
-    /// Its inputs.
+    /// The inputs, in their order.
     pub inputs: Vec<Input>,
-    /// Its outputs.
+    /// The outputs, by their index.
     pub outputs: Vec<Output>,
     /// The terms in its metadata.
     #[serde(skip)]
@@ -49,10 +49,13 @@ pub struct StoredTransaction {
     /// The erasure of its data, if it was read from the store.
     #[serde(skip)]
     pub erased: Option<Erased>,
+    /// The size of its JSON text.
+    #[serde(skip)]
+    pub size_bytes: usize,
 }
 
 #[derive(Debug, Deserialize)]
-struct Asset {
+struct AssetField {
     #[serde(default)]
     id: Option<TransactionId>,
     #[serde(default)]
@@ -66,7 +69,7 @@ pub struct Input {
     /// The owners of the output, or the issuers. Under a threshold not all have signed.
     pub owners_before: Vec<String>,
     /// The output that it spends; `None` if its transaction creates an asset.
-    #[serde(default, deserialize_with = "reference")]
+    #[serde(default, deserialize_with = "deserialize_reference")]
     pub fulfills: Option<Reference>,
 }
 
@@ -85,18 +88,22 @@ pub struct Output {
     /// The ledger for which its transaction locks it.
     #[serde(skip)]
     pub moved_to: Option<ChainId>,
-    /// Its escrow.
+    /// The escrow in which its transaction puts it.
     #[serde(skip)]
     pub escrow: Option<OutputEscrow>,
 }
 
-fn operation<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Operation, D::Error> {
+fn deserialize_operation<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Operation, D::Error> {
     let name = String::deserialize(deserializer)?;
     operation_named(&name).ok_or_else(|| D::Error::custom(format!("unknown operation {name}")))
 }
 
 /// BigchainDB accepts the index `-0`, which serde parses as a float.
-fn reference<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Reference>, D::Error> {
+fn deserialize_reference<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Option<Reference>, D::Error> {
     #[derive(Deserialize)]
     struct Written {
         transaction_id: TransactionId,
@@ -110,44 +117,50 @@ fn reference<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Refere
 }
 
 impl StoredTransaction {
-    /// Parses the bytes of the transaction at `place`.
-    pub fn of(bytes: &[u8], place: Place) -> Result<Self, StoreError> {
+    /// Reads the transaction at `place`, with its erasure. `body` has its bytes, if the caller has read them.
+    pub fn read(query: &Query, place: Place, body: Option<&Arc<[u8]>>) -> Result<Self, StoreError> {
+        let bytes = match body {
+            Some(bytes) => Arc::clone(bytes),
+            None => query.body_of(place)?,
+        };
+        let erased = query.erasure_of(&bytes)?;
+        Ok(Self { erased, ..Self::parse(&bytes, place)? })
+    }
+
+    /// Parses the bytes of a transaction. An error names its `place`.
+    pub fn parse(bytes: &[u8], place: Place) -> Result<Self, StoreError> {
         let mut stored: Self =
             serde_json::from_slice(bytes).map_err(|error| unreadable(place, error))?;
-        stored.read_terms();
+        stored.size_bytes = bytes.len();
+        stored.parse_terms();
         Ok(stored)
     }
 
-    fn read_terms(&mut self) {
-        // The dollar sign of the reserved name may be escaped.
-        let Some(text) = self.metadata.as_ref().filter(|it| it.get().contains(['$', '\\'])) else {
+    /// Sets the terms from the metadata, and marks the outputs that they concern.
+    fn parse_terms(&mut self) {
+        let Some(metadata) = &self.metadata else { return };
+        // Terms need the name `$cairn`, whose dollar sign may be escaped.
+        if !metadata.get().contains(['$', '\\']) {
             return;
-        };
-        let metadata = json::parse(text.get().as_bytes(), Strictness::Lenient).ok();
-        (self.terms, self.register) =
-            (terms_in(metadata.as_ref()), register_terms_in(metadata.as_ref()));
+        }
+        let metadata = json::parse(metadata.get().as_bytes(), Strictness::Lenient).ok();
+        self.terms = terms_in(metadata.as_ref());
+        self.register = register_terms_in(metadata.as_ref());
         for (index, output) in (0..).zip(&mut self.outputs) {
             output.retired = self.terms.retire == Some(index);
-            output.moved_to =
-                self.terms.lock.as_ref().filter(|it| it.output == index).map(|it| it.to);
+            if let Some(lock) = &self.terms.lock
+                && lock.output == index
+            {
+                output.moved_to = Some(lock.to);
+            }
             let escrow = self.terms.escrow.iter().find(|escrow| escrow.output == index);
-            output.escrow = escrow.map(|&Escrow { receiver, until, .. }| {
+            if let Some(&Escrow { receiver, until, .. }) = escrow {
+                // The output lists the receiver and the sender, who may be the same.
                 let mut keys = output.public_keys.iter().filter_map(|key| key.parse().ok());
                 let sender = keys.find(|key| *key != receiver).unwrap_or(receiver);
-                OutputEscrow { receiver, sender, until_ms: until }
-            });
+                output.escrow = Some(OutputEscrow { receiver, sender, until_ms: until });
+            }
         }
-    }
-
-    /// Parses the transaction at `place`. Reads it from the store unless `body` has it.
-    pub fn at(
-        query: &Query,
-        place: Place,
-        body: Option<&Arc<[u8]>>,
-    ) -> Result<(Self, Arc<[u8]>), StoreError> {
-        let bytes = body.map_or_else(|| query.body_of(place), |body| Ok(Arc::clone(body)))?;
-        let erased = query.erasure_of(&bytes)?;
-        Ok((Self { erased, ..Self::of(&bytes, place)? }, bytes))
     }
 
     /// The id of the asset that it creates, issues or transfers.
@@ -194,8 +207,10 @@ impl Output {
         struct Condition {
             details: Owners,
         }
-        let condition = serde_json::from_str::<Condition>(self.condition.get());
-        condition.map_or_else(|_| Owners::all_of(&self.public_keys), |it| it.details.simplified())
+        match serde_json::from_str::<Condition>(self.condition.get()) {
+            Ok(condition) => condition.details.simplified(),
+            Err(_) => Owners::all_of(&self.public_keys),
+        }
     }
 
     /// The number of shares.
@@ -224,14 +239,14 @@ mod tests {
             "metadata":{"k":1E3},"operation":"CREATE","version":"2.0",
             "outputs":[{"amount":"9000000000000000000","condition":{"uri":"u"},"public_keys":["a"]}]}"#;
         let place = Place { height: Height(3), index: 4 };
-        let stored = StoredTransaction::of(text, place).unwrap();
+        let stored = StoredTransaction::parse(text, place).unwrap();
         assert_eq!(stored.metadata.as_ref().unwrap().get(), r#"{"k":1E3}"#);
         assert_eq!(stored.inputs[0].fulfills.as_ref().unwrap().output_index, 0);
         assert_eq!((stored.signers().len(), stored.amount()), (0, 9_000_000_000_000_000_000));
         assert_eq!(stored.asset(), stored.id);
         let data = stored.data().unwrap();
         assert_eq!(data.get(), r#"{"n":1.50,"big":123456789012345678901234567890, "s":"\ud800"}"#);
-        let damaged = StoredTransaction::of(b"{}", place).unwrap_err().to_string();
+        let damaged = StoredTransaction::parse(b"{}", place).unwrap_err().to_string();
         assert!(damaged.contains("transaction 4 of block 3"), "{damaged}");
     }
 }

@@ -9,7 +9,7 @@ use cairn_query::{
 
 use super::{owners::Owners, stored::StoredTransaction};
 
-/// So many outputs are listed without pages. As holders of an asset they have 3 MB.
+/// Maximum number of outputs in a list without pages. This many holders of an asset take 3 MB.
 pub const OUTPUTS_MAX: usize = 20_000;
 
 /// An unspent output.
@@ -24,79 +24,105 @@ pub struct Unspent {
     pub public_keys: Vec<String>,
     /// Whose signatures it needs.
     pub owners: Owners,
-    /// Its escrow.
+    /// The escrow that holds it.
     pub escrow: Option<OutputEscrow>,
 }
 
-/// Up to `most` unspent outputs of an asset, newest first, and whether these are all.
+/// The newest unspent outputs of an asset.
+pub struct AssetOutputs {
+    /// The outputs, newest first.
+    pub outputs: Vec<Unspent>,
+    /// Whether the asset has no further unspent outputs.
+    pub is_complete: bool,
+}
+
+/// Lists up to `limit` unspent outputs of an asset.
 pub fn list_by_asset(
     query: &Query,
     asset: TransactionId,
     as_of: Height,
-    most: usize,
-) -> Result<(Vec<Unspent>, bool), StoreError> {
+    limit: usize,
+) -> Result<AssetOutputs, StoreError> {
     let UnspentPart { mut outputs, next, .. } =
-        newest(query, UnspentList::Asset(asset), as_of, most + 1)?;
-    let is_complete = outputs.len() <= most && next.is_none();
-    outputs.truncate(most);
-    Ok((described(query, outputs)?, is_complete))
+        read_newest(query, UnspentList::Asset(asset), as_of, limit + 1)?;
+    let is_complete = outputs.len() <= limit && next.is_none();
+    outputs.truncate(limit);
+    Ok(AssetOutputs { outputs: describe_outputs(query, outputs)?, is_complete })
 }
 
-/// All unspent outputs with shares that list a key, newest first. `None` if it has more than `most` outputs, or if
+/// All unspent outputs with shares that list a key, newest first. `None` if it has more than `limit` outputs, or if
 /// finding them takes too much work.
 pub fn list_by_key(
     query: &Query,
     key: &PublicKey,
     as_of: Height,
-    most: usize,
+    limit: usize,
 ) -> Result<Option<Vec<Unspent>>, StoreError> {
     let UnspentPart { mut outputs, next, .. } =
-        newest(query, UnspentList::Owner(*key), as_of, most + 1)?;
-    if outputs.len() > most || next.is_some() {
+        read_newest(query, UnspentList::Owner(*key), as_of, limit + 1)?;
+    if outputs.len() > limit || next.is_some() {
         return Ok(None);
     }
     let without_shares = query.assets_without_shares(&outputs)?;
-    outputs.retain(|it| !without_shares.contains(&it.row.asset));
-    described(query, outputs).map(Some)
+    outputs.retain(|output| !without_shares.contains(&output.row.asset));
+    describe_outputs(query, outputs).map(Some)
 }
 
-fn newest(
+fn read_newest(
     query: &Query,
     list: UnspentList,
     as_of: Height,
-    most: usize,
+    limit: usize,
 ) -> Result<UnspentPart, StoreError> {
-    query.unspent_outputs(UnspentRange { list, as_of, newest_first: true, after: None, most })
+    query.unspent_outputs(UnspentRange {
+        list,
+        as_of,
+        newest_first: true,
+        after: None,
+        most: limit,
+    })
 }
 
-/// The outputs of one transaction keep their own order.
-fn described(query: &Query, mut outputs: Vec<UnspentOutput>) -> Result<Vec<Unspent>, StoreError> {
-    outputs.chunk_by_mut(|a, b| a.place == b.place).for_each(<[_]>::reverse);
-    let describe = |output: &UnspentOutput| {
+fn describe_outputs(
+    query: &Query,
+    mut outputs: Vec<UnspentOutput>,
+) -> Result<Vec<Unspent>, StoreError> {
+    // The transactions stay newest first, but the outputs of each get the order of their indexes.
+    for of_one_transaction in outputs.chunk_by_mut(|left, right| left.place == right.place) {
+        of_one_transaction.reverse();
+    }
+    let mut described = Vec::with_capacity(outputs.len());
+    for output in &outputs {
         let public_keys: Vec<_> = output.row.owners.iter().map(ToString::to_string).collect();
-        Ok(Unspent {
+        described.push(Unspent {
             asset: output.row.asset,
             reference: output.at,
             amount: output.row.amount,
-            owners: owners_of(query, output, &public_keys)?,
+            owners: read_owners(query, output, &public_keys)?,
             public_keys,
             escrow: query.escrow_of(output)?,
-        })
-    };
-    outputs.iter().map(describe).collect()
+        });
+    }
+    Ok(described)
 }
 
-/// Only a nested condition needs its transaction.
-fn owners_of(query: &Query, output: &UnspentOutput, keys: &[String]) -> Result<Owners, StoreError> {
+/// Reads the transaction only for a nested condition, whose details the state does not have.
+fn read_owners(
+    query: &Query,
+    output: &UnspentOutput,
+    keys: &[String],
+) -> Result<Owners, StoreError> {
     if keys.len() == 1 {
         return Ok(Owners::all_of(keys));
     }
-    if let Some(owners) =
-        condition_details(&output.row).and_then(|it| serde_json::from_value(it).ok())
+    if let Some(details) = condition_details(&output.row)
+        && let Ok(owners) = serde_json::from_value::<Owners>(details)
     {
-        return Ok(Owners::simplified(owners));
+        return Ok(owners.simplified());
     }
-    let (stored, _) = StoredTransaction::at(query, output.place, None)?;
-    let written = stored.outputs.get(output.at.index as usize);
-    Ok(written.map_or_else(|| Owners::all_of(keys), |it| it.owners()))
+    let stored = StoredTransaction::read(query, output.place, None)?;
+    match stored.outputs.get(output.at.index as usize) {
+        Some(stored_output) => Ok(stored_output.owners()),
+        None => Ok(Owners::all_of(keys)),
+    }
 }

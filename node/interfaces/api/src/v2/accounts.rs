@@ -2,45 +2,41 @@
 
 use std::sync::Arc;
 
-use axum::{extract::State, http::Uri, response::Response};
-use cairn_accounts::{Listed, MovementRange};
+use axum::{Json, extract::State, http::Uri, response::Response};
+use cairn_accounts::{AccountsAt, Listed, MovementRange};
 use cairn_api_types::{
     AssetOrigin,
     accounts::{
-        AccountPage, AccountStatement, Amounts, BalanceEntry, Cutoff, Holding, OpenEscrow,
-        StatementEntry, Supply, SupplyAt,
+        AccountPage, AccountStatement, Amounts, Balance, BalanceEntry, Cutoff, Holding, Movement,
+        OpenEscrow, StatementEntry, Supply, SupplyAt,
     },
     schema,
 };
-use cairn_base::text::bare;
 use cairn_ledger::{
     class::Decimals,
     ids::{Height, PublicKey, TransactionId},
 };
-use cairn_query::{At, Query, StoreError, UnspentList};
+use cairn_query::{Query, StoreError, UnspentList};
 use serde::Serialize;
 use utoipa::IntoParams;
 
+use self::request::AccountRequest;
 use super::{
-    cursor::{Cursor, CursorScope},
-    filters::{CLASS_NAME, class_name, dates, unknown_class},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, parse_public_key},
+    parameters::{parse_id_in_path, parse_public_key},
     respond,
 };
 use crate::{
     Api, ApiState, PathSegment,
-    certified::malformed_path,
     error::ApiError,
     reads::{
-        PAGE_BYTES_MAX,
-        asset_ids::missing_asset_error,
-        assets::{creation_place, resolve_height},
-        entries,
-        units::InUnit,
+        PAGE_BYTES_MAX, asset_ids::missing_asset_error, assets::creation_place, entries,
+        units::WithDecimals,
     },
     with_height,
 };
+
+mod request;
 
 #[derive(IntoParams)]
 #[into_params(parameter_in = Query)]
@@ -88,39 +84,43 @@ pub(super) async fn balances(
     PathSegment(key): PathSegment,
     uri: Uri,
 ) -> Response {
-    let answer = async {
-        let request =
-            AccountRequest::parse(&api, &uri, &["asset_id", "class", "include", "limit", "cursor"])
-                .await?;
-        let with_holding = request.parameters.word("include", &[("holding", ())])?.is_some();
-        let owner = parse_public_key("key", &key)?;
-        let asset = request.asset(&api).await?;
-        let class = request.class(&api).await?;
-        let from = request.from.unwrap_or(0);
-        let most = request.most;
-        let listed = api.read_accounts(request.cutoff.as_of, move |accounts| {
-            let Some(asset_id) = asset else { return accounts.balances(&owner, from, most) };
-            Ok(Listed { items: vec![accounts.balance_row(&owner, asset_id)?], next: None })
-        });
-        let Listed { items, next } = listed.await?;
-        let height = request.cutoff.as_of;
-        let entries = api.read(move |query| {
-            let mut found = Vec::new();
-            for row in items {
-                if class.is_none()
-                    || query.class_reference(row.asset_id)?.map(|it| it.name) == class
-                {
-                    let entry = entries::of_balance(query, owner, row, height)?;
-                    let holding = with_holding
-                        .then(|| HoldingDetails::of(query, owner, row.asset_id, height));
-                    found.push(BalanceRow { entry, holding: holding.transpose()? });
-                }
+    respond(get_balances(&api, &key, &uri).await)
+}
+
+async fn get_balances(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let known = ["asset_id", "class", "include", "limit", "cursor"];
+    let request = AccountRequest::parse(api, uri, &known).await?;
+    let with_holding = request.parameters.has_keyword("include", "holding")?;
+    let owner = parse_public_key("key", key)?;
+    let asset = request.check_asset(api).await?;
+    let class = request.check_class(api).await?;
+    let as_of = request.cutoff.as_of;
+    let from = request.from.unwrap_or(0);
+    let limit = request.limit;
+
+    let reading = api.read_accounts(as_of, move |accounts| match asset {
+        Some(asset) => Ok(Listed { items: vec![accounts.balance_row(&owner, asset)?], next: None }),
+        None => accounts.balances(&owner, from, limit),
+    });
+    let Listed { items: balances, next } = reading.await?;
+    let completing = api.read_blocking(move |query| {
+        let mut rows = Vec::new();
+        for balance in balances {
+            if let Some(class) = &class
+                && !is_of_class(query, balance.asset_id, class)?
+            {
+                continue;
             }
-            Ok(At { height, found })
-        });
-        Ok(request.page(Listed { items: entries.await?.found, next }))
-    };
-    respond(answer.await)
+            rows.push(BalanceRow::read(query, owner, balance, as_of, with_holding)?);
+        }
+        Ok(rows)
+    });
+    let items = completing.await?;
+    Ok(request.page_response(Listed { items, next }))
+}
+
+fn is_of_class(query: &Query, asset: TransactionId, class: &str) -> Result<bool, StoreError> {
+    Ok(query.class_reference(asset)?.is_some_and(|reference| reference.name == class))
 }
 
 #[derive(Serialize)]
@@ -131,7 +131,7 @@ struct BalanceRow {
     holding: Option<HoldingDetails>,
 }
 
-/// What `include=holding` adds to a balance.
+/// The fields that `include=holding` adds to a balance.
 #[derive(Serialize)]
 struct HoldingDetails {
     asset: Option<AssetOrigin>,
@@ -139,15 +139,21 @@ struct HoldingDetails {
     outputs: Option<usize>,
 }
 
-impl HoldingDetails {
-    fn of(
+impl BalanceRow {
+    fn read(
         query: &Query,
         owner: PublicKey,
-        asset: TransactionId,
+        balance: Balance,
         as_of: Height,
+        with_holding: bool,
     ) -> Result<Self, StoreError> {
-        let outputs = query.unspent_count(UnspentList::Holding(owner, asset), as_of)?;
-        Ok(Self { asset: query.origin(&asset)?, outputs })
+        let entry = entries::complete_balance(query, owner, balance, as_of)?;
+        if !with_holding {
+            return Ok(Self { entry, holding: None });
+        }
+        let outputs = query.unspent_count(UnspentList::Holding(owner, balance.asset_id), as_of)?;
+        let asset = query.origin(&balance.asset_id)?;
+        Ok(Self { entry, holding: Some(HoldingDetails { asset, outputs }) })
     }
 }
 
@@ -187,44 +193,71 @@ pub(super) async fn statement(
     PathSegment(key): PathSegment,
     uri: Uri,
 ) -> Response {
-    let answer = async {
-        let known = ["asset_id", "opening_height", "since", "order", "limit", "cursor"];
-        let request = AccountRequest::parse(&api, &uri, &known).await?;
-        let AccountRequest { mut cutoff, from, most, .. } = request;
-        let newest_first =
-            request.parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
-        let owner = parse_public_key("key", &key)?;
-        let asset = request.asset(&api).await?;
-        let opening = request.opening_height(&api).await?;
-        // Without a block in the period, the next one can still fall before its beginning.
-        let has = |name| request.parameters.text(name).is_some();
-        if opening == cutoff.as_of && has("since") && !has("until") && !has("as_of") {
-            cutoff.is_final = false;
-        }
-        let range = MovementRange { owner, asset, opening, newest_first, from, most };
-        let indexed = api.read_accounts(cutoff.as_of, move |accounts| {
-            let balance =
-                |height| asset.map(|it| accounts.earlier(height).balance(&owner, &it)).transpose();
-            Ok((balance(opening)?, accounts.movements(&range)?, balance(cutoff.as_of)?))
-        });
-        let (before, mut movements, closing) = indexed.await?;
-        let statement = api.read(move |query| {
-            let items = entries::complete_movements(query, &movements.items, PAGE_BYTES_MAX)?;
-            movements.truncate(items.len());
-            let next_cursor = request.cursor(movements.next);
-            let found = StatementPage {
-                cutoff,
-                opening_height: opening,
-                opening: before,
-                closing,
-                items,
-                next_cursor,
-            };
-            Ok(At { height: cutoff.as_of, found })
-        });
-        Ok(with_height(cutoff.as_of, axum::Json(statement.await?.found)))
+    respond(get_account_statement(&api, &key, &uri).await)
+}
+
+async fn get_account_statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let known = ["asset_id", "opening_height", "since", "order", "limit", "cursor"];
+    let request = AccountRequest::parse(api, uri, &known).await?;
+    let newest_first = request.parameters.is_order_descending()?.unwrap_or(false);
+    let owner = parse_public_key("key", key)?;
+    let asset = request.check_asset(api).await?;
+    let opening_height = request.opening_height(api).await?;
+
+    let mut cutoff = request.cutoff;
+    let parameters = &request.parameters;
+    let is_open_ended =
+        parameters.has("since") && !parameters.has("until") && !parameters.has("as_of");
+    // Without a block in the period, the next block can still fall before its beginning.
+    if is_open_ended && opening_height == cutoff.as_of {
+        cutoff.is_final = false;
+    }
+
+    let range = MovementRange {
+        owner,
+        asset,
+        opening: opening_height,
+        newest_first,
+        from: request.from,
+        most: request.limit,
     };
-    respond(answer.await)
+    let reading = api.read_accounts(cutoff.as_of, move |accounts| {
+        IndexedStatement::read(accounts, &range, cutoff.as_of)
+    });
+    let IndexedStatement { opening, mut movements, closing } = reading.await?;
+    let completing = api.read_blocking(move |query| {
+        let items = entries::complete_movements(query, &movements.items, PAGE_BYTES_MAX)?;
+        movements.truncate(items.len());
+        let next_cursor = request.next_cursor(movements.next);
+        Ok(StatementPage { cutoff, opening_height, opening, closing, items, next_cursor })
+    });
+    let page = completing.await?;
+    Ok(with_height(cutoff.as_of, Json(page)))
+}
+
+/// The part of an account statement that the index of accounts has. Only a statement of one asset has balances.
+struct IndexedStatement {
+    opening: Option<Amounts>,
+    movements: Listed<Movement>,
+    closing: Option<Amounts>,
+}
+
+impl IndexedStatement {
+    fn read(
+        accounts: &AccountsAt,
+        range: &MovementRange,
+        as_of: Height,
+    ) -> Result<Self, StoreError> {
+        let balance_at = |height: Height| match &range.asset {
+            Some(asset) => accounts.earlier(height).balance(&range.owner, asset).map(Some),
+            None => Ok(None),
+        };
+        Ok(Self {
+            opening: balance_at(range.opening)?,
+            movements: accounts.movements(range)?,
+            closing: balance_at(as_of)?,
+        })
+    }
 }
 
 /// The open escrows of a key
@@ -243,22 +276,26 @@ pub(super) async fn escrows(
     PathSegment(key): PathSegment,
     uri: Uri,
 ) -> Response {
-    let answer = async {
-        let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
-        let party = parse_public_key("key", &key)?;
-        let from = request.from.unwrap_or(0);
-        let most = request.most;
-        let listed =
-            api.read_accounts(request.cutoff.as_of, move |it| it.escrows(&party, from, most));
-        let Listed { items, next } = listed.await?;
-        let height = request.cutoff.as_of;
-        let entries = api.read(move |query| {
-            let found = items.into_iter().map(|it| entries::of_escrow(query, it, height));
-            Ok(At { height, found: found.collect::<Result<Vec<_>, _>>()? })
-        });
-        Ok(request.page(Listed { items: entries.await?.found, next }))
-    };
-    respond(answer.await)
+    respond(get_escrows(&api, &key, &uri).await)
+}
+
+async fn get_escrows(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let request = AccountRequest::parse(api, uri, &["limit", "cursor"]).await?;
+    let party = parse_public_key("key", key)?;
+    let as_of = request.cutoff.as_of;
+    let from = request.from.unwrap_or(0);
+    let limit = request.limit;
+    let Listed { items: escrows, next } =
+        api.read_accounts(as_of, move |accounts| accounts.escrows(&party, from, limit)).await?;
+    let completing = api.read_blocking(move |query| {
+        let mut items = Vec::with_capacity(escrows.len());
+        for escrow in escrows {
+            items.push(entries::complete_escrow(query, escrow, as_of)?);
+        }
+        Ok(items)
+    });
+    let items = completing.await?;
+    Ok(request.page_response(Listed { items, next }))
 }
 
 /// The holders of an asset
@@ -278,19 +315,21 @@ pub(super) async fn holders(
     PathSegment(id): PathSegment,
     uri: Uri,
 ) -> Response {
-    let answer = async {
-        let request = AccountRequest::parse(&api, &uri, &["limit", "cursor"]).await?;
-        let asset = existing(&api, bare(&id).parse().map_err(|_| malformed_path())?).await?;
-        let from = request.from.unwrap_or(0);
-        let most = request.most;
-        let listed =
-            api.read_accounts(request.cutoff.as_of, move |it| it.holders(&asset, from, most));
-        let Listed { items, next } = listed.await?;
-        let decimals = decimals_of(&api, asset).await?;
-        let items = Vec::from_iter(items.into_iter().map(|item| InUnit { item, decimals }));
-        Ok(request.page(Listed { items, next }))
-    };
-    respond(answer.await)
+    respond(get_holders(&api, &id, &uri).await)
+}
+
+async fn get_holders(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let request = AccountRequest::parse(api, uri, &["limit", "cursor"]).await?;
+    let asset = parse_id_in_path(id)?;
+    check_asset_exists(api, asset).await?;
+    let from = request.from.unwrap_or(0);
+    let limit = request.limit;
+    let Listed { items: holdings, next } = api
+        .read_accounts(request.cutoff.as_of, move |accounts| accounts.holders(&asset, from, limit))
+        .await?;
+    let decimals = read_decimals(api, asset).await?;
+    let items = holdings.into_iter().map(|item| WithDecimals { item, decimals }).collect();
+    Ok(request.page_response(Listed { items, next }))
 }
 
 /// The supply of an asset
@@ -310,132 +349,32 @@ pub(super) async fn supply(
     PathSegment(id): PathSegment,
     uri: Uri,
 ) -> Response {
-    let answer = async {
-        let AccountRequest { cutoff, .. } = AccountRequest::parse(&api, &uri, &[]).await?;
-        let asset_id = existing(&api, bare(&id).parse().map_err(|_| malformed_path())?).await?;
-        let supply = api.read_accounts(cutoff.as_of, move |it| it.supply(&asset_id)).await?;
-        let none = Supply { asset_id, ..Supply::default() };
-        let item = SupplyAt { cutoff, supply: supply.unwrap_or(none) };
-        let decimals = decimals_of(&api, asset_id).await?;
-        Ok(with_height(cutoff.as_of, axum::Json(InUnit { item, decimals })))
-    };
-    respond(answer.await)
+    respond(get_supply(&api, &id, &uri).await)
 }
 
-/// The height and the page that a request selects.
-struct AccountRequest {
-    parameters: QueryParameters,
-    scope: CursorScope,
-    cutoff: Cutoff,
-    from: Option<u64>,
-    most: usize,
+async fn get_supply(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let cutoff = AccountRequest::parse(api, uri, &[]).await?.cutoff;
+    let asset_id = parse_id_in_path(id)?;
+    check_asset_exists(api, asset_id).await?;
+    let supply =
+        api.read_accounts(cutoff.as_of, move |accounts| accounts.supply(&asset_id)).await?;
+    let supply = supply.unwrap_or(Supply { asset_id, ..Supply::default() });
+    let decimals = read_decimals(api, asset_id).await?;
+    let item = SupplyAt { cutoff, supply };
+    Ok(with_height(cutoff.as_of, Json(WithDecimals { item, decimals })))
 }
 
-impl AccountRequest {
-    async fn parse(api: &Arc<Api>, uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
-        let known = [known, &["as_of", "until"]].concat();
-        let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
-        let most = parameters.limit()?;
-        let wanted = parameters.height("as_of")?;
-        let path = uri.path().trim_end_matches('/');
-        let scope = CursorScope::to(api.query.genesis().chain(), path, &parameters);
-        let mut from = None;
-        let mut is_final = true;
-        let height = match (Cursor::of(&parameters, &scope, wanted)?, dates(&parameters)?.1) {
-            (Some(cursor), _) => {
-                let Some((next, [flag])) = cursor.mark.split_first_chunk() else {
-                    return Err(ApiError::Cursor);
-                };
-                (from, is_final) = (Some(u64::from_be_bytes(*next)), *flag != 0);
-                resolve_height(api, Some(cursor.as_of)).await?
-            }
-            (None, Some(_)) if wanted.is_some() => {
-                return Err(invalid("until", "excludes `as_of`"));
-            }
-            (None, Some(until_ms)) => {
-                let tip = api.latest();
-                let height = last_height_until(api, until_ms, tip).await?;
-                is_final = height < tip;
-                resolve_height(api, Some(height)).await?
-            }
-            (None, None) => resolve_height(api, wanted).await?,
-        };
-        Ok(Self { parameters, scope, cutoff: Cutoff { as_of: height, is_final }, from, most })
-    }
-
-    async fn asset(&self, api: &Arc<Api>) -> Result<Option<TransactionId>, ApiError> {
-        let Some(id) = self.parameters.transaction("asset_id")? else { return Ok(None) };
-        existing(api, id).await.map(Some)
-    }
-
-    /// Fails for the name of no class, so that a typing error is not answered with an empty list.
-    async fn class(&self, api: &Arc<Api>) -> Result<Option<String>, ApiError> {
-        let Some(name) = self.parameters.read("class", CLASS_NAME, class_name)? else {
-            return Ok(None);
-        };
-        let height = api.latest();
-        let checked = api.read(move |query| {
-            let found = query.class(&name, None, height)?.ok_or_else(|| unknown_class(&name));
-            Ok(At { height, found: found.map(|_| Some(name)) })
-        });
-        checked.await?.found
-    }
-
-    async fn opening_height(&self, api: &Arc<Api>) -> Result<Height, ApiError> {
-        let end = self.cutoff.as_of;
-        match (self.parameters.height("opening_height")?, dates(&self.parameters)?.0) {
-            (Some(_), Some(_)) => Err(invalid("since", "excludes `opening_height`")),
-            (Some(height), None) if height > end => {
-                Err(invalid("opening_height", "must not be after the end of the period"))
-            }
-            (Some(height), None) => Ok(height),
-            (None, None | Some(0)) => Ok(Height(0)),
-            (None, Some(since_ms)) => last_height_until(api, since_ms - 1, end).await,
-        }
-    }
-
-    fn cursor(&self, next: Option<u64>) -> Option<String> {
-        let mark = [&next?.to_be_bytes()[..], &[self.cutoff.is_final.into()]].concat();
-        Some(Cursor { as_of: self.cutoff.as_of, mark }.text(&self.scope))
-    }
-
-    fn page<T: Serialize>(&self, Listed { items, next }: Listed<T>) -> Response {
-        let page = AccountPage { cutoff: self.cutoff, items, next_cursor: self.cursor(next) };
-        with_height(self.cutoff.as_of, axum::Json(page))
-    }
+/// Fails for an id that is no asset's, so that a typing error is not answered with zero.
+async fn check_asset_exists(api: &Api, id: TransactionId) -> Result<(), ApiError> {
+    let height = api.latest_height();
+    api.read_blocking(move |query| match creation_place(query, &id, height)? {
+        Some(_) => Ok(()),
+        None => Err(missing_asset_error(query, id, height)),
+    })
+    .await
 }
 
-/// The last block up to `height` whose time is at most `until_ms`.
-pub async fn last_height_until(
-    api: &Arc<Api>,
-    until_ms: u64,
-    height: Height,
-) -> Result<Height, ApiError> {
-    let heights = api.read(move |query| {
-        Ok(At { height, found: query.heights_between(None, Some(until_ms), height)? })
-    });
-    Ok(*heights.await?.found.end())
-}
-
-/// Fails for an id of no asset, so that a typing error is not answered with zero.
-async fn existing(api: &Arc<Api>, id: TransactionId) -> Result<TransactionId, ApiError> {
-    let height = api.latest();
-    let checked = api.read(move |query| {
-        let found = creation_place(query, &id, height)?
-            .map(|_| id)
-            .ok_or_else(|| missing_asset_error(query, id, height));
-        Ok(At { height, found })
-    });
-    checked.await?.found
-}
-
-async fn decimals_of(api: &Arc<Api>, asset: TransactionId) -> Result<Decimals, ApiError> {
-    let height = api.latest();
-    let rules =
-        api.read(move |query| Ok(At { height, found: entries::rules_of(query, asset, height)? }));
-    Ok(rules.await?.found.decimals)
-}
-
-fn invalid(name: &'static str, text: &'static str) -> ApiError {
-    ApiError::Parameter { name, text }
+async fn read_decimals(api: &Api, asset: TransactionId) -> Result<Decimals, ApiError> {
+    let height = api.latest_height();
+    api.read_blocking(move |query| Ok(entries::asset_rules(query, asset, height)?.decimals)).await
 }

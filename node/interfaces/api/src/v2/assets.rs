@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::{
+    Json,
     extract::State,
     http::{StatusCode, Uri},
     response::Response,
@@ -10,24 +11,21 @@ use axum::{
 use cairn_api_types::{
     AssetNow, Holder, LastTransaction, Page, Reference, Step, registers::AssetState, schema,
 };
-use cairn_base::text::bare;
 use cairn_ledger::{
     block::Place,
     ids::{Height, TransactionId},
 };
-use cairn_query::{AssetRange, At, Query, StoreError};
+use cairn_query::{AssetRange, Query};
 use serde::Serialize;
 
 use super::{
     cursor::{Cursor, CursorScope},
-    json,
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, parse_number},
-    respond,
+    parameters::{QueryParameters, parse_id_in_path},
+    respond, to_json,
 };
 use crate::{
     Api, ApiState, PathSegment,
-    certified::malformed_path,
     error::ApiError,
     json_text,
     reads::{
@@ -36,15 +34,15 @@ use crate::{
         records::present_asset,
         state::StateReader,
         stored::{StoredTransaction, decision_time},
-        units::in_units,
-        unspent::{self, Unspent},
+        units::add_decimals,
+        unspent::{self, AssetOutputs, Unspent},
     },
     with_height,
 };
 
-/// The answer for one asset.
+/// The response for one asset. [`AssetNow`] is released, and can get no field.
 #[derive(Serialize)]
-struct AssetAnswer {
+struct AssetResponse {
     #[serde(flatten)]
     now: AssetNow,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -68,57 +66,61 @@ struct AssetAnswer {
     responses((status = 200, description = "The asset", body = AssetNow), NotFound, CommonFailures),
 )]
 pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
-    respond(asset(&api, &id, &uri).await)
+    respond(get_asset(&api, &id, &uri).await)
 }
 
-async fn asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_asset(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["holders", "as_of"]).await?;
-    let most = api.settings.unspent_outputs_max;
-    let wanted = parameters.read("holders", "a whole number from 0 to 20000", |text| {
-        usize::try_from(parse_number(text)?).ok().filter(|it| *it <= unspent::OUTPUTS_MAX)
-    })?;
-    let holders = wanted.map_or(most, |it| most.min(it));
+    let mut holders_max = api.settings.unspent_outputs_max;
+    if let Some(requested) = parameters.number_in("holders", 0..=unspent::OUTPUTS_MAX as u64)? {
+        holders_max = holders_max.min(requested as usize);
+    }
     let as_of = resolve_height(api, parameters.height("as_of")?).await?;
-    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
-    let answer = api.read(move |query| {
-        let found =
-            now(query, &id, as_of, holders)?.ok_or_else(|| missing_asset_error(query, id, as_of));
-        Ok(At { height: as_of, found })
-    });
-    let asset = answer.await?.found?;
-    Ok(with_height(as_of, axum::Json(asset)))
+    let id = parse_id_in_path(id)?;
+    let asset = api.read_blocking(move |query| read_asset(query, id, as_of, holders_max)).await?;
+    Ok(with_height(as_of, Json(asset)))
 }
 
-/// An asset at a height, with up to `holders` unspent outputs. `None` if there is no such asset.
-fn now(
+/// Reads an asset at a height, with up to `holders_max` unspent outputs.
+fn read_asset(
     query: &Query,
-    id: &TransactionId,
+    id: TransactionId,
     as_of: Height,
-    holders: usize,
-) -> Result<Option<AssetAnswer>, StoreError> {
-    let Some(create) = creation_place(query, id, as_of)? else { return Ok(None) };
-    let (asset, _) = present_asset(query, create, None, as_of)?;
+    holders_max: usize,
+) -> Result<AssetResponse, ApiError> {
+    let Some(first_place) = creation_place(query, &id, as_of)? else {
+        return Err(missing_asset_error(query, id, as_of));
+    };
+    let asset = present_asset(query, first_place, None, as_of)?.value;
+
     let newest = AssetRange { to: as_of, newest_first: true, after: None, most: 1 };
-    let place = query.transactions_along(id, &newest)?.first().copied().unwrap_or(create);
-    let (last, _) = StoredTransaction::at(query, place, None)?;
+    let last_place =
+        query.transactions_along(&id, &newest)?.first().copied().unwrap_or(first_place);
+    let last = StoredTransaction::read(query, last_place, None)?;
     let last_transaction = LastTransaction {
         id: last.id,
         operation: last.operation.into(),
         metadata: last.metadata,
         erased: last.erased,
-        decided: decision_time(query, place)?,
+        decided: decision_time(query, last_place)?,
     };
-    let (outputs, holders_complete) = unspent::list_by_asset(query, *id, as_of, holders)?;
-    let holder = |Unspent { reference, public_keys, amount, escrow, .. }| Holder {
+
+    let AssetOutputs { outputs, is_complete } =
+        unspent::list_by_asset(query, id, as_of, holders_max)?;
+    let holders = outputs.into_iter().map(to_holder).collect();
+    let state = StateReader::default().state(query, &asset, as_of)?;
+    let now = AssetNow { asset, last_transaction, holders, holders_complete: is_complete, as_of };
+    Ok(AssetResponse { now, state })
+}
+
+fn to_holder(output: Unspent) -> Holder {
+    let Unspent { reference, public_keys, amount, escrow, .. } = output;
+    Holder {
         output: Reference { transaction_id: reference.transaction, output_index: reference.index },
         public_keys,
         amount: amount.to_string(),
         escrow,
-    };
-    let holders = outputs.into_iter().map(holder).collect();
-    let state = StateReader::default().state(query, &asset, as_of)?;
-    let now = AssetNow { asset, last_transaction, holders, holders_complete, as_of };
-    Ok(Some(AssetAnswer { now, state }))
+    }
 }
 
 /// An asset's provenance
@@ -144,53 +146,53 @@ pub(super) async fn history(
     PathSegment(id): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(steps(&api, &id, &uri).await)
+    respond(get_asset_history(&api, &id, &uri).await)
 }
 
-async fn steps(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_asset_history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
         QueryParameters::parse_and_wait(api, uri, &["order", "limit", "cursor", "as_of"]).await?;
-    let newest_first =
-        parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
-    let most = parameters.limit()?;
-    let wanted = parameters.height("as_of")?;
-    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
+    let newest_first = parameters.is_order_descending()?.unwrap_or(false);
+    let limit = parameters.limit()?;
+    let requested_height = parameters.height("as_of")?;
+    let id = parse_id_in_path(id)?;
     let path = format!("/assets/{id}/history");
-    let scope = CursorScope::to(api.query.genesis().chain(), &path, &parameters);
-    let cursor = Cursor::of(&parameters, &scope, wanted)?;
-    let to = resolve_height(api, cursor.as_ref().map(|cursor| cursor.as_of).or(wanted)).await?;
-    let after = cursor.map(|cursor| place_of(&cursor.mark)).transpose()?;
+    let scope = CursorScope::new(api.query.genesis().chain(), &path, &parameters);
+    let cursor = Cursor::from_parameters(&parameters, &scope, requested_height)?;
+    let cursor_height = cursor.as_ref().map(|cursor| cursor.as_of);
+    let as_of = resolve_height(api, cursor_height.or(requested_height)).await?;
+    let after = cursor.map(|cursor| decode_place(&cursor.token)).transpose()?;
     // One row more than requested shows whether there is another page.
-    let range = AssetRange { to, newest_first, after, most: most + 1 };
-    let answer = api.read(move |query| {
-        let found = page_of_steps(query, &id, &range, &scope)?
-            .ok_or_else(|| missing_asset_error(query, id, to));
-        Ok(At { height: to, found })
-    });
-    let text = answer.await?.found?;
-    Ok(with_height(to, json_text(StatusCode::OK, text)))
+    let range = AssetRange { to: as_of, newest_first, after, most: limit + 1 };
+    let text = api.read_blocking(move |query| read_history_page(query, id, &range, &scope)).await?;
+    Ok(with_height(as_of, json_text(StatusCode::OK, text)))
 }
 
-fn page_of_steps(
+/// Returns the page as JSON.
+fn read_history_page(
     query: &Query,
-    id: &TransactionId,
+    id: TransactionId,
     range: &AssetRange,
     scope: &CursorScope,
-) -> Result<Option<String>, StoreError> {
+) -> Result<String, ApiError> {
     let as_of = range.to;
-    let Some((items, next)) = read_history(query, id, range)? else { return Ok(None) };
-    let next_cursor = next.map(|last| Cursor { as_of, mark: mark_of(last) }.text(scope));
-    let items =
-        in_units(query, items.into_iter().map(Step::from).collect(), |it: &Step| it.asset_id)?;
-    Ok(Some(json(&Page { as_of, items, next_cursor, explain: None })))
+    let Some(history) = read_history(query, &id, range)? else {
+        return Err(missing_asset_error(query, id, as_of));
+    };
+    let next_cursor = history
+        .continue_after
+        .map(|place| Cursor { as_of, token: encode_place(place) }.encode(scope));
+    let steps: Vec<Step> = history.transactions.into_iter().map(Step::from).collect();
+    let items = add_decimals(query, steps, |step| step.asset_id)?;
+    Ok(to_json(&Page { as_of, items, next_cursor, explain: None }))
 }
 
-fn mark_of(place: Place) -> Vec<u8> {
+fn encode_place(place: Place) -> Vec<u8> {
     [&place.height.0.to_be_bytes()[..], &place.index.to_be_bytes()].concat()
 }
 
-fn place_of(mark: &[u8]) -> Result<Place, ApiError> {
-    let (height, index) = mark.split_first_chunk().ok_or(ApiError::Cursor)?;
+fn decode_place(token: &[u8]) -> Result<Place, ApiError> {
+    let (height, index) = token.split_first_chunk().ok_or(ApiError::Cursor)?;
     let index = index.try_into().map_err(|_| ApiError::Cursor)?;
     let height = u64::from_be_bytes(*height);
     let index = u32::from_be_bytes(index);

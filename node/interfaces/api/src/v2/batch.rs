@@ -221,7 +221,7 @@ fn parse_certify_checkpoint(parameters: &QueryParameters) -> Result<Option<Heigh
 fn parse_wait(parameters: &QueryParameters, api: &Api) -> Result<Wait, ApiError> {
     let keywords =
         [("accepted", Wait::Accepted), ("committed", Wait::Committed(api.settings.commit_timeout))];
-    Ok(parameters.word("wait", &keywords)?.unwrap_or(Wait::Accepted))
+    Ok(parameters.keyword("wait", &keywords)?.unwrap_or(Wait::Accepted))
 }
 
 /// Whether `Content-Type` announces one transaction on each line. Any type but that and JSON is an error.

@@ -15,39 +15,28 @@ use cairn_ledger::{
     block::{Block, Header},
     erasure::{mark_of, refused_id},
     execution::Outcome,
-    genesis::Genesis,
     ids::Height,
     json::{self, Strictness},
     recovery::is_recovery,
     transaction::claimed_id,
     vote::{VoteKind, vote_sign_bytes},
 };
+use cairn_query::Query;
 
 use super::{
-    super::{Api, ApiState, PathSegment, error::ApiError, json_text, with_height},
     cursor::{Cursor, CursorScope},
-    json,
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, parse_number, stored},
-    respond,
+    parameters::{QueryParameters, parse_number},
+    respond, to_json,
 };
-use cairn_query::{At, Query, StoreError};
-
-fn summary(header: &Header, query: &Query) -> BlockSummary {
-    BlockSummary {
-        height: header.height,
-        id: header.id(),
-        time_ms: header.time_ms,
-        proposer: validator_name(header.proposer, header.height, query),
-        transactions: header.transactions,
-        committed: header.committed,
-    }
-}
+use crate::{
+    Api, ApiState, PathSegment, error::ApiError, heights::wait_until_stored, json_text, with_height,
+};
 
 /// The name of the validator with this index among those of a block.
-pub fn validator_name(validator: u16, height: Height, query: &Query) -> String {
+pub fn validator_name(index: u16, height: Height, query: &Query) -> String {
     let set = query.validators_at(height);
-    let validator = set.validators().get(usize::from(validator));
+    let validator = set.validators().get(usize::from(index));
     validator.map_or_else(String::new, |validator| validator.name.clone())
 }
 
@@ -70,76 +59,70 @@ pub fn validator_name(validator: u16, height: Height, query: &Query) -> String {
     responses((status = 200, description = "A page", body = Page<BlockSummary>), CommonFailures),
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
-    respond(page(&api, &uri).await)
+    respond(list_blocks(&api, &uri).await)
 }
 
-async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters =
-        QueryParameters::parse_and_wait(api, uri, &["order", "before", "after", "limit", "cursor"])
-            .await?;
-    let ascending = parameters.word("order", &[("asc", true), ("desc", false)])?.unwrap_or(false);
+async fn list_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let known = ["order", "before", "after", "limit", "cursor"];
+    let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
+    let newest_first = parameters.is_order_descending()?.unwrap_or(true);
     let limit = parameters.limit()? as u64;
     let before = parameters.height("before")?;
     let after = parameters.height("after")?;
-    let scope = CursorScope::to(api.query.genesis().chain(), "/blocks", &parameters);
-    let cursor = Cursor::of(&parameters, &scope, None)?;
+    let scope = CursorScope::new(api.query.genesis().chain(), "/blocks", &parameters);
+    let cursor = Cursor::from_parameters(&parameters, &scope, None)?;
     let as_of = match &cursor {
         None => api.query.height(),
         Some(cursor) => {
-            stored(api, cursor.as_of).await?;
+            wait_until_stored(api, cursor.as_of).await?;
             cursor.as_of
         }
     };
-    // The remaining heights, both ends included.
-    let mut first = after.map_or(1, |after| after.0.saturating_add(1)).max(1);
-    let mut last = before.map_or(as_of.0, |before| before.0.saturating_sub(1)).min(as_of.0);
-    if let Some(Cursor { mark, .. }) = cursor {
-        let shown = u64::from_be_bytes(mark.try_into().map_err(|_| ApiError::Cursor)?);
-        if ascending {
-            first = first.max(shown.saturating_add(1));
+
+    // The heights of this and all later pages are `lowest..=highest`.
+    let mut lowest = after.map_or(1, |after| after.0.saturating_add(1));
+    let mut highest = before.map_or(as_of.0, |before| before.0.saturating_sub(1)).min(as_of.0);
+    if let Some(cursor) = cursor {
+        let previous_page_end = u64::from_be_bytes(cursor.fixed_token()?);
+        if newest_first {
+            highest = highest.min(previous_page_end.saturating_sub(1));
         } else {
-            last = last.min(shown.saturating_sub(1));
+            lowest = lowest.max(previous_page_end.saturating_add(1));
         }
     }
-    let left = (last + 1).saturating_sub(first);
-    // A page ends before the pruned blocks, and its cursor leads to the error.
-    let kept = last.saturating_sub(api.query.pruned_to().0).max(1);
-    let rows = left.min(limit).min(kept);
-    let heights =
-        (0..rows).map(move |row| Height(if ascending { first + row } else { last - row }));
-    let next_cursor = (left > rows).then(|| {
-        let shown = heights.clone().next_back().expect("a limit is at least 1");
-        Cursor { as_of, mark: shown.0.to_be_bytes().to_vec() }.text(&scope)
+    let remaining_count = (highest + 1).saturating_sub(lowest);
+    // A page ends before the pruned blocks. It has at least one row, so that its cursor leads to the error.
+    let unpruned_count = highest.saturating_sub(api.query.pruned_to().0).max(1);
+    let row_count = remaining_count.min(limit).min(unpruned_count);
+    let height_of_row =
+        move |row: u64| Height(if newest_first { highest - row } else { lowest + row });
+    let next_cursor = (remaining_count > row_count).then(|| {
+        let page_end = height_of_row(row_count - 1);
+        Cursor { as_of, token: page_end.0.to_be_bytes().to_vec() }.encode(&scope)
     });
-    let answer = api.read(move |query| {
-        let headers = heights.filter_map(|height| query.header(height).transpose());
-        let items = headers.map(|header| Ok(summary(&header?, query)));
-        let items = items.collect::<Result<Vec<_>, StoreError>>()?;
-        Ok(At { height: as_of, found: json(&Page { as_of, items, next_cursor, explain: None }) })
+
+    let reading = api.read_blocking(move |query| {
+        let mut items = Vec::new();
+        for row in 0..row_count {
+            if let Some(header) = query.header(height_of_row(row))? {
+                items.push(summarize(&header, query));
+            }
+        }
+        Ok(to_json(&Page { as_of, items, next_cursor, explain: None }))
     });
-    Ok(with_height(as_of, json_text(StatusCode::OK, answer.await?.found)))
+    let text = reading.await?;
+    Ok(with_height(as_of, json_text(StatusCode::OK, text)))
 }
 
-fn decided_transaction(
-    query: &Query,
-    index: u32,
-    bytes: &[u8],
-    outcome: &Outcome,
-) -> DecidedTransaction {
-    // A refused transaction may be JSON that is nested more deeply than clients can parse.
-    let is_json = match outcome {
-        Outcome::Committed => true,
-        Outcome::Refused(_) => json::parse(bytes, Strictness::Lenient).is_ok(),
-    };
-    let text = is_json.then(|| serde_json::from_slice(bytes).ok()).flatten();
-    let (status, reason) = match outcome {
-        Outcome::Committed => (TransactionStatus::Committed, None),
-        Outcome::Refused(why) => (TransactionStatus::Refused, Some(Reason::of(why))),
-    };
-    let bytes_shown = text.is_none().then(|| hex::encode(bytes));
-    let id = claimed_id(bytes).or_else(|| refused_id(bytes, outcome));
-    let erased = mark_of(bytes, outcome).map(|mark| query.explain_mark(mark));
-    DecidedTransaction { index, id, status, reason, transaction: text, bytes: bytes_shown, erased }
+fn summarize(header: &Header, query: &Query) -> BlockSummary {
+    BlockSummary {
+        height: header.height,
+        id: header.id(),
+        time_ms: header.time_ms,
+        proposer: validator_name(header.proposer, header.height, query),
+        transactions: header.transactions,
+        committed: header.committed,
+    }
 }
 
 /// A block
@@ -159,52 +142,74 @@ pub(super) async fn one(
     PathSegment(height): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(
-        block(&api, &height, &uri, |block, query| {
-            let pairs = (0..).zip(block.body.iter().zip(&block.outcomes));
-            let decided = pairs
-                .map(|(index, (bytes, outcome))| decided_transaction(query, index, bytes, outcome));
-            let header = header_fields(&block.header, query);
-            json(&WholeBlock { header, transactions: decided.collect() })
-        })
-        .await,
-    )
+    respond(respond_with_block(&api, &height, &uri, render_block).await)
 }
 
-async fn block(
+fn render_block(block: &Block, query: &Query) -> String {
+    let header = header_fields(&block.header, query);
+    let mut transactions = Vec::with_capacity(block.body.len());
+    for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
+        transactions.push(describe_transaction(query, index, bytes, outcome));
+    }
+    to_json(&WholeBlock { header, transactions })
+}
+
+/// A transaction that is no JSON is shown in hexadecimal digits.
+fn describe_transaction(
+    query: &Query,
+    index: u32,
+    bytes: &[u8],
+    outcome: &Outcome,
+) -> DecidedTransaction {
+    // A refused transaction may be JSON that is nested more deeply than clients can parse.
+    let is_json = match outcome {
+        Outcome::Committed => true,
+        Outcome::Refused(_) => json::parse(bytes, Strictness::Lenient).is_ok(),
+    };
+    let transaction = if is_json { serde_json::from_slice(bytes).ok() } else { None };
+    let hexadecimal = if transaction.is_none() { Some(hex::encode(bytes)) } else { None };
+    let (status, reason) = match outcome {
+        Outcome::Committed => (TransactionStatus::Committed, None),
+        Outcome::Refused(refusal) => (TransactionStatus::Refused, Some(Reason::of(refusal))),
+    };
+    let id = claimed_id(bytes).or_else(|| refused_id(bytes, outcome));
+    let erased = mark_of(bytes, outcome).map(|mark| query.explain_mark(mark));
+    DecidedTransaction { index, id, status, reason, transaction, bytes: hexadecimal, erased }
+}
+
+/// Responds with the JSON that `render` makes of the block at the height in the path.
+async fn respond_with_block(
     api: &Arc<Api>,
     height: &str,
     uri: &Uri,
-    show: fn(&Block, &Query) -> String,
+    render: fn(&Block, &Query) -> String,
 ) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let height = parse_number(height).map(Height).ok_or(ApiError::NotFound)?;
-    let answer = api.read(move |query| {
+    api.read_blocking(move |query| {
         let block = query.whole_block(height)?;
-        Ok(At { height: query.height(), found: block.map(|block| show(&block, query)) })
-    });
-    let answer = answer.await?;
-    let text = answer.found.ok_or_else(|| ApiError::missing("block", height, answer.height))?;
-    Ok(with_height(answer.height, json_text(StatusCode::OK, text)))
+        let as_of = query.height();
+        let block = block.ok_or_else(|| ApiError::missing("block", height, as_of))?;
+        Ok(with_height(as_of, json_text(StatusCode::OK, render(&block, query))))
+    })
+    .await
 }
 
 fn header_fields(header: &Header, query: &Query) -> HeaderFields {
-    let Header { chain, height, parent, time_ms, proposer, order_from, order_to, .. } = *header;
-    let Header { transactions, committed, outcomes_root, state_root, .. } = *header;
     HeaderFields {
         id: header.id(),
-        chain_id: chain,
-        height,
-        parent,
-        time_ms,
-        proposer: validator_name(proposer, height, query),
-        proposer_index: proposer,
-        order_from,
-        order_to,
-        transactions,
-        committed,
-        outcomes_root,
-        state_root,
+        chain_id: header.chain,
+        height: header.height,
+        parent: header.parent,
+        time_ms: header.time_ms,
+        proposer: validator_name(header.proposer, header.height, query),
+        proposer_index: header.proposer,
+        order_from: header.order_from,
+        order_to: header.order_to,
+        transactions: header.transactions,
+        committed: header.committed,
+        outcomes_root: header.outcomes_root,
+        state_root: header.state_root,
         recovery: is_recovery(header),
     }
 }
@@ -227,36 +232,39 @@ pub(super) async fn header(
     PathSegment(height): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(block(&api, &height, &uri, |block, query| json(&proven(block, query))).await)
+    respond(respond_with_block(&api, &height, &uri, render_proven_header).await)
 }
 
-fn proven(block: &Block, query: &Query) -> ProvenHeader {
+fn render_proven_header(block: &Block, query: &Query) -> String {
     let Block { header, certificate, .. } = block;
-    let genesis: &Genesis = query.genesis();
-    let round = certificate.round;
-    let id = Some(certificate.block);
-    let signed =
-        vote_sign_bytes(&genesis.chain(), VoteKind::Precommit, certificate.height, round, id);
+    let signed_bytes = vote_sign_bytes(
+        &query.genesis().chain(),
+        VoteKind::Precommit,
+        certificate.height,
+        certificate.round,
+        Some(certificate.block),
+    );
     let validators = query.validators_at(header.height);
-    let signatures = certificate.signatures.iter().filter_map(|(index, signature)| {
-        let validator = validators.validators().get(usize::from(*index))?;
-        Some(SignatureFields {
+    let mut signatures = Vec::new();
+    for (index, signature) in &certificate.signatures {
+        let Some(validator) = validators.validators().get(usize::from(*index)) else { continue };
+        // The members sign the block of a recovery with their member keys.
+        let key = if is_recovery(header) { validator.member_key } else { validator.consensus_key };
+        signatures.push(SignatureFields {
             validator: validator.name.clone(),
             index: *index,
-            consensus_key: if is_recovery(header) {
-                validator.member_key
-            } else {
-                validator.consensus_key
-            },
+            consensus_key: key,
             power: validator.power,
             signature: hex::encode(signature),
-        })
-    });
-    let certificate = CertificateFields {
-        round,
-        signed_bytes: hex::encode(signed),
-        signatures: signatures.collect(),
-    };
-    let header_bytes = hex::encode(header.encode());
-    ProvenHeader { header: header_fields(header, query), header_bytes, certificate }
+        });
+    }
+    to_json(&ProvenHeader {
+        header: header_fields(header, query),
+        header_bytes: hex::encode(header.encode()),
+        certificate: CertificateFields {
+            round: certificate.round,
+            signed_bytes: hex::encode(signed_bytes),
+            signatures,
+        },
+    })
 }

@@ -16,11 +16,12 @@ use cairn_ledger::{
 use cairn_mempool::SubmitOutcome;
 use cairn_query::Query;
 
-use super::{federation::followed, receipts::respond_with_receipt};
+use super::{erasures::ErasureServices, receipts::respond_with_receipt};
 use crate::{
     Api,
     access::{Buckets, Rate},
     error::ApiError,
+    heights::wait_for_federation,
     submission_trace::SubmissionTrace,
     submit::{check_accepts_transactions, wait_for_outcomes},
 };
@@ -72,7 +73,7 @@ pub(super) async fn certify(
 ) -> Result<Response, ApiError> {
     check_accepts_transactions(api)?;
     let Certifiable { admitted, expected_refusal } = admit(api, bytes).await?;
-    if let Some((eraser, _)) = api.erasing.get() {
+    if let Some(ErasureServices { eraser, .. }) = api.erasures.get() {
         // Ignore a timeout: a damaged block can hold the scan up for long, and the eraser also removes a copy that
         // gets into a block meanwhile.
         let _ = eraser.reaches(api.query.height(), ERASER_TIMEOUT).await;
@@ -118,7 +119,7 @@ async fn admit(api: &Arc<Api>, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError
     if let Some(behind) = api.admission.catch_up().await? {
         return Err(ApiError::NotCurrent(behind.to_string()));
     }
-    followed(api).await?;
+    wait_for_federation(api).await?;
     api.read_blocking(move |query| check(query, bytes)).await
 }
 

@@ -9,15 +9,17 @@ use axum::{
     response::Response,
 };
 use cairn_api_types::{ClassVersion, Page, Problem, UNIQUE_VALUES_MAX, UniqueAssets, UniqueValues};
-use cairn_ledger::ids::Height;
-use cairn_query::{At, Query};
+use cairn_ledger::ids::{Height, TransactionId};
+use cairn_query::{Query, StoreError};
 use cairn_search::{Label, Row, Rows, Selection};
+use serde::de::DeserializeOwned;
 
 use super::{
-    filters::{AsOf, Paging, class_name, unknown_class},
-    lists::{List, Shown, whole},
+    criteria::{parse_class_name, unknown_class},
+    filters::{AsOf, Paging},
+    lists::{List, RowItem},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, parse_number},
+    parameters::{QueryParameters, parse_u32},
     respond,
 };
 use crate::{
@@ -25,7 +27,7 @@ use crate::{
     body::require_json,
     certified::malformed_path,
     error::ApiError,
-    reads::{asset_ids::mistake, assets::resolve_height, catalog::class_at},
+    reads::{asset_ids::later_transaction_error, assets::resolve_height, catalog::class_at},
     with_height,
 };
 
@@ -44,15 +46,19 @@ const VALUES_BYTES_MAX: usize = 1024 * 1024;
     responses((status = 200, description = "A page", body = Page<ClassVersion>), CommonFailures),
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
-    let all =
+    let all_rows =
         Selection { labels: vec![Label::NewClass], ..Selection::all(Rows::Classes, Height(0)) };
-    respond(List::new(all, &[]).page(&api, &uri, item).await)
+    respond(List::new(all_rows, &[]).page(&api, &uri, read_listed_class).await)
 }
 
-fn item(query: &Query, row: &Row, as_of: Height) -> Shown<ClassVersion> {
+fn read_listed_class(
+    query: &Query,
+    row: &Row,
+    as_of: Height,
+) -> Result<RowItem<ClassVersion>, StoreError> {
     let class = class_at(query, row, as_of)?;
     let bytes = class.definition.get().len();
-    Ok(whole(class, bytes))
+    Ok(RowItem::new(class, bytes))
 }
 
 /// A class
@@ -77,42 +83,54 @@ pub(super) async fn one(
     PathSegment(name): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(version_of(&api, &name, &uri).await)
+    respond(get_class(&api, &name, &uri).await)
 }
 
-async fn version_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_class(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["version", "as_of"]).await?;
-    let version =
-        parameters.read("version", "a whole number", |it| parse_number(it)?.try_into().ok())?;
+    let version = parameters.parse_value("version", "a whole number", parse_u32)?;
     let height = resolve_height(api, parameters.height("as_of")?).await?;
-    // A name is shorter than an id.
-    let class = if let (Ok(asset), None) = (name.parse(), version) {
-        let read = move |query: &Query| {
-            let absent = || {
-                mistake(query, asset, height)
-                    .unwrap_or_else(|| ApiError::missing("class of the asset", asset, height))
-            };
-            let found = query.class_of_asset(asset, height)?.ok_or_else(absent);
-            Ok(At { height, found })
-        };
-        Some(api.read(read).await?.found?)
-    } else {
-        class_name(name).ok_or_else(malformed_path)?;
-        read_class(api, name, version, height).await?
-    };
-    let name = version.map_or_else(|| name.to_owned(), |it| format!("{name} in version {it}"));
-    Ok(with_height(height, Json(class.ok_or_else(|| ApiError::missing("class", name, height))?)))
+    // No name of a class parses as an id, because names are shorter.
+    if version.is_none()
+        && let Ok(asset) = name.parse::<TransactionId>()
+    {
+        let class =
+            api.read_blocking(move |query| read_class_of_asset(query, asset, height)).await?;
+        return Ok(with_height(height, Json(class)));
+    }
+    if parse_class_name(name).is_none() {
+        return Err(malformed_path());
+    }
+    match (read_class(api, name, version, height).await?, version) {
+        (Some(class), _) => Ok(with_height(height, Json(class))),
+        (None, None) => Err(ApiError::missing("class", name, height)),
+        (None, Some(version)) => {
+            Err(ApiError::missing("class", format!("{name} in version {version}"), height))
+        }
+    }
 }
 
+fn read_class_of_asset(
+    query: &Query,
+    asset: TransactionId,
+    as_of: Height,
+) -> Result<ClassVersion, ApiError> {
+    if let Some(class) = query.class_of_asset(asset, as_of)? {
+        return Ok(class);
+    }
+    let error = later_transaction_error(query, asset, as_of);
+    Err(error.unwrap_or_else(|| ApiError::missing("class of the asset", asset, as_of)))
+}
+
+/// Reads a version of a class, by default the current one. `None` if there is none, also for an invalid name.
 pub(super) async fn read_class(
-    api: &Arc<Api>,
+    api: &Api,
     name: &str,
     version: Option<u32>,
     height: Height,
 ) -> Result<Option<ClassVersion>, ApiError> {
-    let Some(name) = class_name(name) else { return Ok(None) };
-    let read = move |query: &Query| Ok(At { height, found: query.class(&name, version, height)? });
-    Ok(api.read(read).await?.found)
+    let Some(name) = parse_class_name(name) else { return Ok(None) };
+    api.read_blocking(move |query| Ok(query.class(&name, version, height)?)).await
 }
 
 /// The asset with a unique value
@@ -132,17 +150,22 @@ pub(super) async fn read_class(
     responses((status = 200, description = "The asset", body = UniqueAssets), CommonFailures),
 )]
 pub(super) async fn unique_value(State(api): ApiState, uri: Uri) -> Response {
-    respond(value_in_query(&api, &uri).await)
+    respond(get_unique_value(&api, &uri).await)
 }
 
-async fn value_in_query(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_unique_value(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
         QueryParameters::parse_and_wait(api, uri, &["class", "field", "value"]).await?;
-    let [class, field, value] = ["class", "field", "value"].map(|name| {
-        let missing = || ApiError::Value { name, wanted: "must be given".to_owned() };
-        parameters.text(name).map(str::to_owned).ok_or_else(missing)
-    });
-    look_up(api, UniqueValues { class: class?, field: field?, values: vec![value?] }, None).await
+    let required = |name: &'static str| match parameters.text(name) {
+        Some(text) => Ok(text.to_owned()),
+        None => Err(ApiError::Value { name, wanted: "must be given".to_owned() }),
+    };
+    let lookup = UniqueValues {
+        class: required("class")?,
+        field: required("field")?,
+        values: vec![required("value")?],
+    };
+    look_up_values(api, lookup, None).await
 }
 
 /// The assets with many unique values
@@ -165,28 +188,25 @@ async fn value_in_query(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
     ),
 )]
 pub(super) async fn unique_values(State(api): ApiState, request: Request) -> Response {
-    respond(values_in_body(&api, request).await)
+    respond(find_unique_values(&api, request).await)
 }
 
-async fn values_in_body(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
+async fn find_unique_values(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, request.uri(), &["former"]).await?;
-    let former = parameters.text("former").map(|text| {
-        let wanted = "must be a whole number from 1".to_owned();
-        let back = text.parse::<u32>().ok().filter(|it| *it > 0);
-        back.ok_or(ApiError::Value { name: "former", wanted })
-    });
-    let former = former.transpose()?;
-    let asked: UniqueValues =
-        json_body(api, request, "`class`, `field` and strings in `values`").await?;
-    if asked.values.len() > UNIQUE_VALUES_MAX {
+    let former = parameters.parse_value("former", "a whole number from 1", |text| {
+        text.parse::<u32>().ok().filter(|former| *former > 0)
+    })?;
+    let lookup: UniqueValues =
+        read_json_object(api, request, "`class`, `field` and strings in `values`").await?;
+    if lookup.values.len() > UNIQUE_VALUES_MAX {
         let wanted = format!("must be at most {UNIQUE_VALUES_MAX}: send several requests");
         return Err(ApiError::Value { name: "values", wanted });
     }
-    look_up(api, asked, former).await
+    look_up_values(api, lookup, former).await
 }
 
-/// Reads a body with unique values, which is an object with these `members`.
-pub(super) async fn json_body<T: serde::de::DeserializeOwned>(
+/// Reads a body with unique values. An error says that it must be an object with these `members`.
+pub(super) async fn read_json_object<T: DeserializeOwned>(
     api: &Arc<Api>,
     request: Request,
     members: &str,
@@ -199,27 +219,34 @@ pub(super) async fn json_body<T: serde::de::DeserializeOwned>(
 }
 
 /// A wrong class or field is an error, so that it does not look like a value that is free.
-async fn look_up(
+async fn look_up_values(
     api: &Arc<Api>,
-    asked: UniqueValues,
+    lookup: UniqueValues,
     former: Option<u32>,
 ) -> Result<Response, ApiError> {
-    let UniqueValues { class, field, values } = asked;
-    let height = api.latest();
-    let class =
-        read_class(api, &class, None, height).await?.ok_or_else(|| unknown_class(&class))?;
-    let unique = class.parse().map_err(|why| ApiError::Internal(why.to_string()))?.unique;
-    let Some(field) = [format!("{field}?"), field].into_iter().rfind(|it| unique.contains(it))
-    else {
-        let wanted = format!("must be a unique field of `{}`: [{}]", class.name, unique.join(", "));
+    let UniqueValues { class: class_name, mut field, values } = lookup;
+    let height = api.latest_height();
+    let class = read_class(api, &class_name, None, height)
+        .await?
+        .ok_or_else(|| unknown_class(&class_name))?;
+    let unique_fields =
+        class.parse().map_err(|error| ApiError::Internal(error.to_string()))?.unique;
+    // The class marks an optional field with a question mark, which the request may leave out.
+    if !unique_fields.contains(&field) {
+        field.push('?');
+    }
+    if !unique_fields.contains(&field) {
+        let wanted =
+            format!("must be a unique field of `{}`: [{}]", class.name, unique_fields.join(", "));
         return Err(ApiError::Value { name: "field", wanted });
-    };
-    let read = api.read(move |query| {
-        let found = match former {
-            Some(back) => query.former_records(&class.name, &field, &values, back, height)?,
+    }
+    let reading = api.read_blocking(move |query| {
+        let assets = match former {
+            Some(former) => query.former_records(&class.name, &field, &values, former, height)?,
             None => query.unique_assets(&class.name, &field, &values, height)?,
         };
-        Ok(At { height, found })
+        Ok(assets)
     });
-    Ok(with_height(height, Json(UniqueAssets { assets: read.await?.found, as_of: height })))
+    let assets = reading.await?;
+    Ok(with_height(height, Json(UniqueAssets { assets, as_of: height })))
 }

@@ -12,13 +12,17 @@ use cairn_query::At;
 use serde_json::json;
 
 use super::{
-    federation::followed,
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, parse_number, stored},
+    parameters::{QueryParameters, parse_number},
     receipts::parse_checkpoint,
     respond,
 };
-use crate::{Api, ApiState, error::ApiError, json_text, with_height};
+use crate::{
+    Api, ApiState,
+    error::ApiError,
+    heights::{wait_for_federation, wait_until_stored},
+    json_text, with_height,
+};
 
 /// The certified digest
 ///
@@ -33,13 +37,14 @@ use crate::{Api, ApiState, error::ApiError, json_text, with_height};
     responses((status = 200, description = "The certified digest", body = Object), NotFound, CommonFailures),
 )]
 pub(super) async fn certified(State(api): ApiState, uri: Uri) -> Response {
-    let answer = async {
-        let checkpoint = parse_checkpoint(&api, &uri).await?.unwrap_or(Height(0));
-        followed(&api).await?;
-        let At { height, found } = api.read(move |query| query.digest(checkpoint)).await?;
-        Ok(with_height(height, json_text(StatusCode::OK, found.ok_or(ApiError::NotFound)?)))
-    };
-    respond(answer.await)
+    respond(get_digest(&api, &uri).await)
+}
+
+async fn get_digest(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let checkpoint = parse_checkpoint(api, uri).await?.unwrap_or(Height(0));
+    wait_for_federation(api).await?;
+    let At { height, found: file } = api.read(move |query| query.digest(checkpoint)).await?;
+    Ok(with_height(height, json_text(StatusCode::OK, file.ok_or(ApiError::NotFound)?)))
 }
 
 /// The proof that a block lies under a digest
@@ -57,8 +62,13 @@ pub(super) async fn certified(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "The proof", body = Object), CommonFailures),
 )]
 pub(super) async fn inclusion(State(api): ApiState, uri: Uri) -> Response {
-    let nodes = |height: u64, size| digest::inclusion(height - 1, size);
-    respond(proof(&api, &uri, &["height", "size"], nodes).await)
+    let kind = ProofKind {
+        height_name: "height",
+        size_name: "size",
+        // The first block is the leaf 0.
+        subtrees: |height, size| digest::inclusion(height - 1, size),
+    };
+    respond(get_proof(&api, &uri, kind).await)
 }
 
 /// The proof that a digest extends an earlier one
@@ -76,29 +86,47 @@ pub(super) async fn inclusion(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "The proof", body = Object), CommonFailures),
 )]
 pub(super) async fn consistency(State(api): ApiState, uri: Uri) -> Response {
-    respond(proof(&api, &uri, &["from", "to"], digest::consistency).await)
+    let kind = ProofKind { height_name: "from", size_name: "to", subtrees: digest::consistency };
+    respond(get_proof(&api, &uri, kind).await)
 }
 
-/// `names` are those of a height, and of the size of a tree that has it.
-async fn proof(
-    api: &Arc<Api>,
-    uri: &Uri,
-    names @ &[lower, upper]: &'static [&'static str; 2],
-    nodes: fn(u64, u64) -> Vec<Range<u64>>,
-) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::parse_and_wait(api, uri, names).await?;
-    let required = |name, expected: &'static str, most| {
-        let read = parameters
-            .read(name, expected, |it| parse_number(it).filter(|it| (1..=most).contains(it)));
-        read?.ok_or(ApiError::Value { name, wanted: format!("must be {expected}") })
-    };
-    let size = required(upper, "a number of blocks, at least 1", u64::MAX)?;
-    let height = required(lower, "at least 1, and at most the size of the digest", size)?;
-    stored(api, Height(size)).await?;
-    let answer = api.read(move |query| {
-        Ok(At { height: query.height(), found: query.tree_path(nodes(height, size))? })
+/// A proof relates a height to the size of a tree that has it. The two kinds name these numbers differently, in the
+/// query and in the response.
+struct ProofKind {
+    height_name: &'static str,
+    size_name: &'static str,
+    /// For a height and a size, the leaves of each subtree whose hash is in the proof.
+    subtrees: fn(u64, u64) -> Vec<Range<u64>>,
+}
+
+async fn get_proof(api: &Arc<Api>, uri: &Uri, kind: ProofKind) -> Result<Response, ApiError> {
+    let ProofKind { height_name, size_name, subtrees } = kind;
+    let parameters = QueryParameters::parse_and_wait(api, uri, &[height_name, size_name]).await?;
+    let size = required_number(&parameters, size_name, u64::MAX, "a number of blocks, at least 1")?;
+    let height = required_number(
+        &parameters,
+        height_name,
+        size,
+        "at least 1, and at most the size of the digest",
+    )?;
+    wait_until_stored(api, Height(size)).await?;
+    let reading = api.read(move |query| {
+        Ok(At { height: query.height(), found: query.tree_path(subtrees(height, size))? })
     });
-    let answer = answer.await?;
-    let proof = json!({ "format": 1, lower: height, upper: size, "path": answer.found });
-    Ok(with_height(answer.height, json_text(StatusCode::OK, format!("{proof:#}\n"))))
+    let At { height: as_of, found: path } = reading.await?;
+    let proof = json!({ "format": 1, height_name: height, size_name: size, "path": path });
+    Ok(with_height(as_of, json_text(StatusCode::OK, format!("{proof:#}\n"))))
+}
+
+/// A parameter that must be a number from 1 to `max`. An error says that it must be `expected`.
+fn required_number(
+    parameters: &QueryParameters,
+    name: &'static str,
+    max: u64,
+    expected: &str,
+) -> Result<u64, ApiError> {
+    match parameters.text(name).and_then(parse_number) {
+        Some(number) if (1..=max).contains(&number) => Ok(number),
+        _ => Err(ApiError::Value { name, wanted: format!("must be {expected}") }),
+    }
 }

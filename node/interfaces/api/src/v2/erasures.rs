@@ -18,7 +18,6 @@ use cairn_api_types::{
 use cairn_base::text::bare;
 use cairn_erasure::{Confirmers, Eraser, PlanError, Selection};
 use cairn_ledger::ids::{Hash, Height, TransactionId};
-use cairn_query::At;
 
 use super::{
     cursor::{Cursor, CursorScope},
@@ -31,24 +30,35 @@ use crate::{
     reads::asset_ids::check_filters, with_height,
 };
 
+/// Maximum size of the request for a plan, in bytes.
 const PLAN_BYTES_MAX: usize = 1 << 20;
 
-/// The list of unproven marks waits only for the scan of the newest blocks, because `cairn status` asks for it.
-const UNPROVEN_WITHIN: Duration = Duration::from_millis(250);
+/// How long the list of unproven marks waits for the eraser. It is short, because `cairn status` asks for that list,
+/// and is enough for the scan of the newest blocks.
+const UNPROVEN_TIMEOUT: Duration = Duration::from_millis(250);
 
-pub(crate) type Erasing = (Arc<Eraser>, Arc<dyn Confirmers>);
+/// The services behind the routes for erasures.
+#[derive(Clone, Debug)]
+pub(crate) struct ErasureServices {
+    pub(super) eraser: Arc<Eraser>,
+    confirmers: Arc<dyn Confirmers>,
+}
 
 impl Api {
-    /// Serves the routes for erasures.
+    /// Enables the routes for erasures. Until then they answer 404.
     pub fn erase_with(&self, eraser: Arc<Eraser>, confirmers: Arc<dyn Confirmers>) {
-        let _ = self.erasing.set((eraser, confirmers));
+        let _ = self.erasures.set(ErasureServices { eraser, confirmers });
     }
 
-    /// The eraser, once it knows all erasures up to a height.
-    pub(super) async fn erasing(&self, height: Height) -> Result<Erasing, ApiError> {
-        let erasing = self.erasing.get().cloned().ok_or(ApiError::NotFound)?;
-        let caught_up = erasing.0.reaches(height, self.settings.height_timeout).await;
-        caught_up.map(|()| erasing).map_err(ApiError::StoreUnavailable)
+    /// Waits until the eraser knows all erasures up to a height.
+    async fn wait_for_eraser(&self, height: Height) -> Result<ErasureServices, ApiError> {
+        let services = self.erasures.get().cloned().ok_or(ApiError::NotFound)?;
+        services
+            .eraser
+            .reaches(height, self.settings.height_timeout)
+            .await
+            .map_err(ApiError::StoreUnavailable)?;
+        Ok(services)
     }
 }
 
@@ -69,34 +79,37 @@ impl Api {
     responses((status = 200, description = "A page", body = Page<ErasureEntry>), CommonFailures),
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
-    respond(page(&api, &uri).await)
+    respond(list_erasures(&api, &uri).await)
 }
 
-async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn list_erasures(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
         QueryParameters::parse_and_wait(api, uri, &["from", "order", "limit", "cursor"]).await?;
-    let scope = CursorScope::to(api.query.genesis().chain(), "erasures", &parameters);
-    let cursor = Cursor::of(&parameters, &scope, None)?;
-    let as_of = cursor.as_ref().map_or(api.query.height(), |it| it.as_of);
-    let after = cursor.map(|it| it.mark.try_into().map(TransactionId)).transpose();
+    let scope = CursorScope::new(api.query.genesis().chain(), "erasures", &parameters);
+    let cursor = Cursor::from_parameters(&parameters, &scope, None)?;
+    let as_of = cursor.as_ref().map_or(api.query.height(), |cursor| cursor.as_of);
+    let from = parameters.height("from")?.unwrap_or_default();
+    let newest_first = parameters.is_order_descending()?.unwrap_or(false);
     let selection = Selection {
-        heights: parameters.height("from")?.unwrap_or_default()..=as_of,
-        newest_first: parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false),
-        after: after.map_err(|_| ApiError::Cursor)?,
+        heights: from..=as_of,
+        newest_first,
+        after: cursor.map(|cursor| cursor.fixed_token().map(TransactionId)).transpose()?,
         most: parameters.limit()?,
     };
-    let (eraser, _) = api.erasing(as_of).await?;
-    let known = eraser.check_known_from(*selection.heights.start());
-    let newest_first = selection.newest_first;
-    let page = api.read(move |_| Ok(At { height: as_of, found: eraser.entries(&selection)? }));
-    let (items, has_more) = page.await?.found.ok_or(ApiError::Cursor)?;
-    let has_more = has_more || known.is_err();
-    // A list from the newest on is served as far as it is known.
+
+    let eraser = api.wait_for_eraser(as_of).await?.eraser;
+    let knows_all_erasures = eraser.check_known_from(from);
+    let (items, has_more) =
+        api.read_blocking(move |_| eraser.entries(&selection)?.ok_or(ApiError::Cursor)).await?;
+    let has_more = has_more || knows_all_erasures.is_err();
+    // A node may not know the oldest erasures. A list from the newest on is served as far as it is known.
     if !newest_first || items.is_empty() {
-        known?;
+        knows_all_erasures?;
     }
-    let last = items.last().filter(|_| has_more);
-    let next_cursor = last.map(|it| Cursor { as_of, mark: it.id.0.to_vec() }.text(&scope));
+    let next_cursor = match items.last() {
+        Some(last) if has_more => Some(Cursor { as_of, token: last.id.0.to_vec() }.encode(&scope)),
+        _ => None,
+    };
     Ok(with_height(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
 }
 
@@ -117,27 +130,32 @@ async fn page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     responses((status = 200, description = "A page", body = Page<ErasureTarget>), CommonFailures),
 )]
 pub(super) async fn unproven(State(api): ApiState, uri: Uri) -> Response {
-    respond(unproven_page(&api, &uri).await)
+    respond(list_unproven_marks(&api, &uri).await)
 }
 
-async fn unproven_page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn list_unproven_marks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["limit", "cursor"]).await?;
-    let scope = CursorScope::to(api.query.genesis().chain(), "unproven", &parameters);
-    let cursor = Cursor::of(&parameters, &scope, None)?;
-    let as_of = cursor.as_ref().map_or(api.query.height(), |it| it.as_of);
-    let after = cursor.map(|it| it.mark.try_into().map(TransactionId)).transpose();
-    let after = after.map_err(|_| ApiError::Cursor)?;
-    let most = parameters.limit()?;
-    let (eraser, _) = api.erasing.get().ok_or(ApiError::NotFound)?;
-    eraser.reaches(as_of, UNPROVEN_WITHIN).await.map_err(ApiError::StoreUnavailable)?;
+    let scope = CursorScope::new(api.query.genesis().chain(), "unproven", &parameters);
+    let cursor = Cursor::from_parameters(&parameters, &scope, None)?;
+    let as_of = cursor.as_ref().map_or(api.query.height(), |cursor| cursor.as_of);
+    let after = cursor.map(|cursor| cursor.fixed_token().map(TransactionId)).transpose()?;
+    let limit = parameters.limit()?;
+
+    let eraser = &api.erasures.get().ok_or(ApiError::NotFound)?.eraser;
+    eraser.reaches(as_of, UNPROVEN_TIMEOUT).await.map_err(ApiError::StoreUnavailable)?;
     eraser.check_marks_decided().map_err(ApiError::StoreUnavailable)?;
     let mut items = eraser.unproven_targets();
-    items.retain(|it| after.is_none_or(|after| it.transaction_id > after));
-    let has_more = items.len() > most;
-    items.truncate(most);
-    let last = items.last().filter(|_| has_more);
-    let next_cursor =
-        last.map(|it| Cursor { as_of, mark: it.transaction_id.0.to_vec() }.text(&scope));
+    if let Some(after) = after {
+        items.retain(|target| target.transaction_id > after);
+    }
+    let has_more = items.len() > limit;
+    items.truncate(limit);
+    let next_cursor = match items.last() {
+        Some(last) if has_more => {
+            Some(Cursor { as_of, token: last.transaction_id.0.to_vec() }.encode(&scope))
+        }
+        _ => None,
+    };
     Ok(with_height(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
 }
 
@@ -156,22 +174,22 @@ async fn unproven_page(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> 
     responses((status = 200, description = "The status", body = ErasureStatus), NotFound, CommonFailures),
 )]
 pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
-    respond(status(&api, &id, &uri).await)
+    respond(get_erasure(&api, &id, &uri).await)
 }
 
-async fn status(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_erasure(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["challenge"]).await?;
-    let challenge = parameters.read("challenge", "64 hexadecimal digits", |it| it.parse().ok())?;
+    let challenge =
+        parameters.parse_value("challenge", "64 hexadecimal digits", |text| text.parse().ok())?;
     let challenge = challenge.unwrap_or(Hash([0; 32]));
-    let id = bare(id).parse().map_err(|_| ApiError::NotFound)?;
+    let id: TransactionId = bare(id).parse().map_err(|_| ApiError::NotFound)?;
     let chain = api.query.genesis().chain();
     let as_of = api.query.height();
-    let (eraser, confirmers) = api.erasing(as_of).await?;
-    let erasure = api.read(move |_| Ok(At { height: as_of, found: eraser.entry(&id)? })).await?;
-    let erasure = erasure.found.ok_or(ApiError::NotFound)?;
+    let ErasureServices { eraser, confirmers } = api.wait_for_eraser(as_of).await?;
+    let erasure = api.read_blocking(move |_| eraser.entry(&id)?.ok_or(ApiError::NotFound)).await?;
     let validators =
         confirmers.ask_all(ConfirmationRequest { chain, erasure: id, challenge }).await;
-    let complete = validators.iter().all(|it| it.confirmation.is_some());
+    let complete = validators.iter().all(|validator| validator.confirmation.is_some());
     let status = ErasureStatus { erasure, chain_id: chain, challenge, complete, validators, as_of };
     Ok(with_height(as_of, Json(status)))
 }
@@ -194,26 +212,28 @@ async fn status(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiErro
     ),
 )]
 pub(super) async fn plan(State(api): ApiState, request: Request) -> Response {
-    respond(planned(&api, request).await)
+    respond(plan_erasure(&api, request).await)
 }
 
-async fn planned(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
+async fn plan_erasure(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     require_json(request.headers())?;
-    let invalid = |wanted| ApiError::Value { name: "body", wanted };
-    let asked: PlanRequest = serde_json::from_slice(&api.body(request, PLAN_BYTES_MAX).await?)
-        .map_err(|it| {
-            invalid(format!("must be the request for a plan: {:.200}", it.to_string()))
+    let plan_request: PlanRequest =
+        serde_json::from_slice(&api.body(request, PLAN_BYTES_MAX).await?).map_err(|error| {
+            let wanted = format!("must be the request for a plan: {:.200}", error.to_string());
+            ApiError::Value { name: "body", wanted }
         })?;
     let height = api.query.height();
-    let (eraser, _) = api.erasing(height).await?;
-    let assets = asked.assets.clone();
-    match api.read(move |_| Ok(At { height, found: eraser.plan(&asked, height) })).await?.found {
+    let eraser = api.wait_for_eraser(height).await?.eraser;
+    let assets = plan_request.assets.clone();
+    let planned = api.read_blocking(move |_| Ok(eraser.plan(&plan_request, height))).await?;
+    match planned {
         Ok(plan) => Ok(with_height(height, Json(plan))),
         Err(PlanError::Store(error)) => Err(error.into()),
         Err(PlanError::Request(wanted)) => {
+            // The cause may be the id of a transfer among the assets, which has a more helpful error.
             check_filters(api, "assets", assets).await?;
-            Err(invalid(wanted))
+            Err(ApiError::Value { name: "body", wanted })
         }
     }
 }

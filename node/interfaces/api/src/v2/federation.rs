@@ -1,6 +1,6 @@
 //! Routes for the validators, the status of this validator, and the list of routes.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{
     Json,
@@ -12,12 +12,13 @@ use cairn_api_types::{
     ElectionFields, Elections, Links, Status, ValidatorFields, Validators, Versions,
     observers::Observers,
 };
-use cairn_base::clock::Stopwatch;
 use cairn_ledger::{ids::Height, quorum::least_quorum};
-use cairn_query::LastChange;
 
 use super::{openapi::CommonFailures, parameters::QueryParameters, respond};
-use crate::{Api, ApiState, NodeStatus, error::ApiError, with_height};
+use crate::{
+    Api, ApiState, certified, error::ApiError, heights::wait_for_federation,
+    reads::assets::resolve_height, v1::UPSTREAM_VERSION, with_height,
+};
 
 /// Validators
 ///
@@ -31,32 +32,39 @@ use crate::{Api, ApiState, NodeStatus, error::ApiError, with_height};
     responses((status = 200, description = "The validators", body = Validators), CommonFailures),
 )]
 pub(super) async fn validators(State(api): ApiState, uri: Uri) -> Response {
-    respond(who_votes(&api, &uri).await)
+    respond(list_validators(&api, &uri).await)
 }
 
-async fn who_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn list_validators(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["height"]).await?;
-    let height = match parameters.height("height")? {
+    let requested_height = parameters.height("height")?;
+    let height = match requested_height {
         Some(height) => {
             // The validators of a block are known once the previous block is stored.
-            crate::reads::assets::resolve_height(api, Some(Height(height.0.saturating_sub(1))))
-                .await?;
+            resolve_height(api, Some(Height(height.0.saturating_sub(1)))).await?;
             height
         }
-        None => api.latest().next(),
+        None => api.latest_height().next(),
     };
-    followed(api).await?;
-    let validators = api.query.validators_at(height);
-    let total_power = validators.total_power();
-    let fields = validators.validators().iter().map(ValidatorFields::of);
-    let quorum = least_quorum(total_power);
-    let tip = api.query.history().tip();
-    let is_next = parameters.text("height").is_none() && crate::certified::pinned().is_none();
-    let elected = tip.record().members().filter(|it| is_next && !it.address.is_empty());
-    let addresses = elected.map(|it| (it.validator.name, it.address)).collect();
-    let answer =
-        Validators { height, total_power, quorum, validators: fields.collect(), addresses };
-    Ok(with_height(api.latest(), Json(answer)))
+    wait_for_federation(api).await?;
+    let set = api.query.validators_at(height);
+    let total_power = set.total_power();
+    let mut response = Validators {
+        height,
+        total_power,
+        quorum: least_quorum(total_power),
+        validators: set.validators().iter().map(ValidatorFields::of).collect(),
+        addresses: BTreeMap::new(),
+    };
+    // The history has only the present addresses, so they belong to no other height.
+    let is_about_next_block = requested_height.is_none() && certified::pinned_height().is_none();
+    if is_about_next_block {
+        let tip = api.query.history().tip();
+        let with_address = tip.record().members().filter(|member| !member.address.is_empty());
+        response.addresses =
+            with_address.map(|member| (member.validator.name, member.address)).collect();
+    }
+    Ok(with_height(api.latest_height(), Json(response)))
 }
 
 /// Elections
@@ -71,12 +79,12 @@ async fn who_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     responses((status = 200, description = "The open elections", body = Elections), CommonFailures),
 )]
 pub(super) async fn elections(State(api): ApiState, uri: Uri) -> Response {
-    respond(open_elections(&api, &uri).await)
+    respond(list_elections(&api, &uri).await)
 }
 
-async fn open_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn list_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
-    let height = followed(api).await?;
+    let height = wait_for_federation(api).await?;
     let tip = api.query.history().tip();
     let elections = tip.record().elections().iter().map(|election| ElectionFields {
         id: election.id,
@@ -86,12 +94,12 @@ async fn open_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
         votes: election.votes,
     });
     let total_power = tip.set().total_power();
-    let answer = Elections {
+    let response = Elections {
         total_power,
         quorum: least_quorum(total_power),
         elections: elections.collect(),
     };
-    Ok(with_height(height, Json(answer)))
+    Ok(with_height(height, Json(response)))
 }
 
 /// Observers
@@ -105,29 +113,15 @@ async fn open_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
     responses((status = 200, description = "The admissions", body = Observers), CommonFailures),
 )]
 pub(super) async fn observers(State(api): ApiState, uri: Uri) -> Response {
-    respond(admitted_observers(&api, &uri).await)
+    respond(list_observers(&api, &uri).await)
 }
 
-async fn admitted_observers(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn list_observers(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
-    let height = followed(api).await?;
+    let height = wait_for_federation(api).await?;
     let tip = api.query.history().tip();
     let height = height.max(tip.changed());
     Ok(with_height(height, Json(Observers::of(tip.record(), height))))
-}
-
-/// Waits until the history of the federation has the last stored block, and returns its height. After a block
-/// that changes the validators, that takes until their epoch begins.
-pub(super) async fn followed(api: &Arc<Api>) -> Result<Height, ApiError> {
-    let LastChange { height, changed } = api.query.last_change();
-    let waited = Stopwatch::start();
-    while api.query.history().tip().changed() < changed {
-        if waited.elapsed() > api.settings.height_timeout {
-            return Err(ApiError::StoreUnavailable("the validators are changing".to_owned()));
-        }
-        tokio::time::sleep(Duration::from_millis(10)).await;
-    }
-    Ok(height)
 }
 
 /// Status
@@ -142,76 +136,71 @@ pub(super) async fn followed(api: &Arc<Api>) -> Result<Height, ApiError> {
     responses((status = 200, description = "The status", body = Status), CommonFailures),
 )]
 pub(super) async fn status(State(api): ApiState, uri: Uri) -> Response {
-    respond(standing(&api, &uri).await)
+    respond(get_status(&api, &uri).await)
 }
 
-async fn standing(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_status(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["current"]).await?;
     if parameters.boolean("current")? == Some(true)
         && let Some(behind) = api.admission.catch_up().await?
     {
         return Err(ApiError::NotCurrent(format!("the others may have more blocks, and {behind}")));
     }
-    let current = api.status.borrow().clone();
-    let NodeStatus { validator, round, voting, not_voting_because, ready, .. } = current;
-    let NodeStatus { not_ready_because, peers, order, version, best_peer, .. } = current;
-    let NodeStatus { quorum, no_quorum_because, quorum_margin, voting_validators, .. } = current;
-    let NodeStatus { leads, lag_known, clock_offset_ms, reads_only_because, .. } = current;
-    // The status is updated periodically, but a response must have the current height.
-    let tip = api.query.tip();
-    let genesis = api.query.genesis();
+    let mut node = api.status.borrow().clone();
     // The error of a sink can name hosts, roles and files of its operator.
-    let mut sinks = current.sinks;
-    for error in sinks.iter_mut().filter_map(|sink| sink.error.as_mut()) {
+    for error in node.sinks.iter_mut().filter_map(|sink| sink.error.as_mut()) {
         "the cause is in the log, and in /status of the admin port".clone_into(error);
     }
-    let answer = Status {
+    // The node's status is updated periodically, but a response must have the current height.
+    let tip = api.query.tip();
+    let genesis = api.query.genesis();
+    let status = Status {
         chain_id: genesis.chain().to_string(),
         chain: genesis.name().to_owned(),
         protocol: api.query.history().protocol(),
-        recoveries: current.recoveries,
-        joining: current.joining,
-        no_election_because: current.no_election_because,
-        observers_problem: current.observers_problem,
-        ledger_links: current.ledger_links,
-        links_problem: current.links_problem,
-        signer_problem: current.signer_problem,
-        sinks,
-        validator,
+        recoveries: node.recoveries,
+        joining: node.joining,
+        no_election_because: node.no_election_because,
+        observers_problem: node.observers_problem,
+        ledger_links: node.ledger_links,
+        links_problem: node.links_problem,
+        signer_problem: node.signer_problem,
+        sinks: node.sinks,
+        validator: node.validator,
         height: tip.height,
         block_id: tip.block.to_string(),
         time_ms: tip.time_ms,
-        peers,
-        lag: best_peer.saturating_sub(tip.height.0),
-        lag_known,
-        ready,
-        not_ready_because,
-        reads_only_because,
-        voting,
-        not_voting_because,
-        quorum,
-        no_quorum_because,
-        quorum_margin,
-        voting_validators,
-        leads,
-        no_leader_because: current.no_leader_because,
-        passed_over_proposers: current.passed_over_proposers,
-        deposed_leaders: current.deposed_leaders,
-        round,
-        order,
-        clock_offset_ms,
+        peers: node.peers,
+        lag: node.best_peer.saturating_sub(tip.height.0),
+        lag_known: node.lag_known,
+        ready: node.ready,
+        not_ready_because: node.not_ready_because,
+        reads_only_because: node.reads_only_because,
+        voting: node.voting,
+        not_voting_because: node.not_voting_because,
+        quorum: node.quorum,
+        no_quorum_because: node.no_quorum_because,
+        quorum_margin: node.quorum_margin,
+        voting_validators: node.voting_validators,
+        leads: node.leads,
+        no_leader_because: node.no_leader_because,
+        passed_over_proposers: node.passed_over_proposers,
+        deposed_leaders: node.deposed_leaders,
+        round: node.round,
+        order: node.order,
+        clock_offset_ms: node.clock_offset_ms,
         search_height: api.search.read_height().unwrap_or(Height(0)),
         search_off: api.search.off().cloned(),
         pending: api.mempool.pending_count(),
-        observer: current.observer,
-        pruning: current.pruning,
+        observer: node.observer,
+        pruning: node.pruning,
         versions: Versions {
-            cairn: version,
+            cairn: node.version,
             api: vec!["1".to_owned(), "2".to_owned()],
-            bigchaindb: super::super::v1::UPSTREAM_VERSION.to_owned(),
+            bigchaindb: UPSTREAM_VERSION.to_owned(),
         },
     };
-    Ok(with_height(tip.height, Json(answer)))
+    Ok(with_height(tip.height, Json(status)))
 }
 
 /// Routes

@@ -1,6 +1,6 @@
 //! The route from which sinks read certified blocks.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use axum::{
     extract::State,
@@ -9,23 +9,25 @@ use axum::{
 };
 use cairn_api_types::feed::{FeedPage, PAGE_BLOCKS_MAX};
 use cairn_ledger::ids::Height;
-use cairn_query::At;
+use cairn_query::{At, Query, StoreError};
 
 use super::{
-    super::{Api, ApiState, error::ApiError, server::ServerShutdown, with_height},
     openapi::CommonFailures,
-    parameters::{QueryParameters, parse_number},
+    parameters::{HEIGHT_MAX, QueryParameters},
     respond,
 };
+use crate::{Api, ApiState, error::ApiError, server::ServerShutdown, with_height};
 
+/// The longest wait for a block that a client may request.
 const WAIT_MS_MAX: u64 = 30_000;
 
-/// The blocks of a page.
+/// The parameter `blocks`: which blocks a page has.
 #[derive(Clone, Copy)]
-enum Wanted {
+enum BlockSelection {
     All,
-    Changes,
-    Nothing,
+    /// Only the blocks that changed the federation.
+    FederationChanges,
+    None,
 }
 
 /// Certified blocks in bulk
@@ -46,39 +48,50 @@ enum Wanted {
     responses((status = 200, description = "A page", content_type = "application/octet-stream"), CommonFailures),
 )]
 pub(super) async fn get(State(api): ApiState, shutdown: ServerShutdown, uri: Uri) -> Response {
-    respond(page(&api, &shutdown, &uri).await)
+    respond(get_feed(&api, &shutdown, &uri).await)
 }
 
-async fn page(api: &Arc<Api>, shutdown: &ServerShutdown, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_feed(
+    api: &Arc<Api>,
+    shutdown: &ServerShutdown,
+    uri: &Uri,
+) -> Result<Response, ApiError> {
     let known = ["from", "to", "wait_ms", "blocks"];
     let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
-    let within = |name, least: u64, most: u64| {
-        let wanted = format!("a whole number from {least} to {most}");
-        parameters
-            .read(name, &wanted, |text| parse_number(text).filter(|it| (least..=most).contains(it)))
-    };
-    let from = Height(within("from", 1, i64::MAX.cast_unsigned())?.unwrap_or(1));
-    let wait = Duration::from_millis(within("wait_ms", 0, WAIT_MS_MAX)?.unwrap_or(0));
-    let words = [("all", Wanted::All), ("changes", Wanted::Changes), ("none", Wanted::Nothing)];
+    let from = Height(parameters.number_in("from", 1..=HEIGHT_MAX)?.unwrap_or(1));
+    let wait_ms = parameters.number_in("wait_ms", 0..=WAIT_MS_MAX)?.unwrap_or(0);
     let to = parameters.height("to")?;
-    let wanted = parameters.word("blocks", &words)?;
+    let keywords = [
+        ("all", BlockSelection::All),
+        ("changes", BlockSelection::FederationChanges),
+        ("none", BlockSelection::None),
+    ];
+    let selection = parameters.keyword("blocks", &keywords)?.unwrap_or(BlockSelection::All);
     tokio::select! {
-        _ = api.query.reaches(from, wait.min(api.settings.access.settings().request_timeout / 2)) => {}
+        _ = api.query.reaches(from, api.long_poll_timeout(wait_ms)) => {}
         () = shutdown.started() => {}
     }
-    let answer = api.read(move |query| {
-        let height = query.height();
-        let last = to.map_or(height, |to| to.min(height));
-        let heights = match wanted.unwrap_or(Wanted::All) {
-            Wanted::Nothing => Vec::new(),
-            Wanted::Changes => query.federation_changes(from, last)?,
-            Wanted::All => (from.0..=last.0).take(PAGE_BLOCKS_MAX).map(Height).collect(),
-        };
-        let head = (last > Height(0)).then(|| query.block_to_copy(last)).transpose()?;
-        let blocks = heights.into_iter().map(|height| query.block_to_copy(height));
-        let found = FeedPage::encode(head.as_deref(), blocks, query.genesis().validators().len())?;
-        Ok(At { height, found })
-    });
-    let At { height, found } = answer.await?;
-    Ok(with_height(height, ([(header::CONTENT_TYPE, "application/octet-stream")], found)))
+    let At { height, found: page } =
+        api.read(move |query| read_page(query, from, to, selection)).await?;
+    Ok(with_height(height, ([(header::CONTENT_TYPE, "application/octet-stream")], page)))
+}
+
+/// Encodes a page as if the chain ended at `to`.
+fn read_page(
+    query: &Query,
+    from: Height,
+    to: Option<Height>,
+    selection: BlockSelection,
+) -> Result<At<Vec<u8>>, StoreError> {
+    let tip = query.height();
+    let last = to.map_or(tip, |to| to.min(tip));
+    let heights = match selection {
+        BlockSelection::None => Vec::new(),
+        BlockSelection::FederationChanges => query.federation_changes(from, last)?,
+        BlockSelection::All => (from.0..=last.0).take(PAGE_BLOCKS_MAX).map(Height).collect(),
+    };
+    let last_block = if last > Height(0) { Some(query.block_to_copy(last)?) } else { None };
+    let blocks = heights.into_iter().map(|height| query.block_to_copy(height));
+    let page = FeedPage::encode(last_block.as_deref(), blocks, query.genesis().validators().len())?;
+    Ok(At { height: tip, found: page })
 }

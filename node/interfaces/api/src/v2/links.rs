@@ -20,18 +20,20 @@ use cairn_query::{At, StoreError};
 use utoipa::IntoResponses;
 
 use super::{
-    federation::followed,
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, body::require_json, error::ApiError, server::ServerShutdown,
-    submit::check_accepts_transactions, with_height,
+    Api, ApiState, PathSegment, body::require_json, error::ApiError, heights::wait_for_federation,
+    reads::asset_ids::check_filters, server::ServerShutdown, submit::check_accepts_transactions,
+    with_height,
 };
 
+/// Maximum size of a JSON body in bytes.
 const JSON_BYTES_MAX: usize = 4 << 20;
 
+/// The longest wait that a long poll may request.
 pub(super) const WAIT_MS_MAX: u64 = 30_000;
 
 /// Failures because of a body.
@@ -47,7 +49,7 @@ enum BodyFailures {
 }
 
 impl Api {
-    /// Serves the routes for links and moves.
+    /// Enables the routes for links and moves. Until then they answer 404.
     pub fn link_with(&self, linker: Arc<Linker>) {
         let _ = self.linker.set(linker);
     }
@@ -65,8 +67,8 @@ impl Api {
         self.read(move |query| Ok(At { found: read(&linker)?, height: query.height() })).await
     }
 
-    /// A long poll must end before its request does.
-    pub(super) fn poll_time(&self, wait_ms: u64) -> Duration {
+    /// Shortens the wait of a long poll, so that it ends before its request times out.
+    pub(super) fn long_poll_timeout(&self, wait_ms: u64) -> Duration {
         Duration::from_millis(wait_ms).min(self.settings.access.settings().request_timeout / 2)
     }
 }
@@ -82,12 +84,14 @@ impl Api {
     responses((status = 200, description = "The links", body = LedgerLinks), CommonFailures),
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
-    let answer = async {
-        QueryParameters::parse_and_wait(&api, &uri, &[]).await?;
-        let as_of = followed(&api).await?;
-        Ok(with_height(as_of, Json(api.read_links(move |it| it.links(as_of)).await?.found)))
-    };
-    respond(answer.await)
+    respond(list_links(&api, &uri).await)
+}
+
+async fn list_links(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    QueryParameters::parse_and_wait(api, uri, &[]).await?;
+    let as_of = wait_for_federation(api).await?;
+    let links = api.read_links(move |linker| linker.links(as_of)).await?.found;
+    Ok(with_height(as_of, Json(links)))
 }
 
 /// A link
@@ -109,23 +113,27 @@ pub(super) async fn one(
     PathSegment(name): PathSegment,
     uri: Uri,
 ) -> Response {
-    let answer = async {
-        let asset = QueryParameters::parse_and_wait(&api, &uri, &["asset_id"])
-            .await?
-            .transaction("asset_id")?;
-        crate::reads::asset_ids::check_filters(&api, "asset_id", Vec::from_iter(asset)).await?;
-        Ok(with_height(api.query.height(), Json(named(&api, &name, asset).await?)))
-    };
-    respond(answer.await)
+    respond(get_link(&api, &name, &uri).await)
 }
 
-pub(super) async fn named(
+async fn get_link(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let parameters = QueryParameters::parse_and_wait(api, uri, &["asset_id"]).await?;
+    let asset = parameters.transaction_id("asset_id")?;
+    check_filters(api, "asset_id", Vec::from_iter(asset)).await?;
+    let height = api.query.height();
+    let link = find_link(api, name, asset).await?;
+    Ok(with_height(height, Json(link)))
+}
+
+/// Finds a link by its name or by the id of the other chain. With an `asset`, the link has that asset's tallies.
+pub(super) async fn find_link(
     api: &Arc<Api>,
     name: &str,
     asset: Option<TransactionId>,
 ) -> Result<LedgerLink, ApiError> {
     let name = bare(name).to_ascii_lowercase();
-    api.read_links(move |it| it.link(&name, asset)).await?.found.ok_or(ApiError::NotFound)
+    let link = api.read_links(move |linker| linker.link(&name, asset)).await?.found;
+    link.ok_or(ApiError::NotFound)
 }
 
 /// The votes for a link
@@ -140,14 +148,15 @@ pub(super) async fn named(
     responses((status = 200, description = "The votes", body = LinkVotes), BodyFailures, CommonFailures),
 )]
 pub(super) async fn votes(State(api): ApiState, request: Request) -> Response {
-    let answer = async {
-        let link =
-            Link::parse(&json_body(&api, request).await?).map_err(|it| must_be("a link", &it))?;
-        followed(&api).await?;
-        let votes = api.read_links(move |it| it.votes(&link)).await?.found;
-        Ok(with_height(votes.as_of, Json(votes)))
-    };
-    respond(answer.await)
+    respond(get_link_votes(&api, request).await)
+}
+
+async fn get_link_votes(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
+    let link = Link::parse(&read_json_bytes(api, request).await?)
+        .map_err(|error| invalid_body("a link", &error))?;
+    wait_for_federation(api).await?;
+    let votes = api.read_links(move |linker| linker.votes(&link)).await?.found;
+    Ok(with_height(votes.as_of, Json(votes)))
 }
 
 /// Proofs for another ledger
@@ -169,40 +178,49 @@ pub(super) async fn notices(
     request: Request,
 ) -> Response {
     tokio::select! {
-        answer = page(&api, request) => respond(answer),
+        result = get_notices(&api, request) => respond(result),
         () = shutdown.started() => ApiError::Stopping.to_v2_response(),
     }
 }
 
-async fn page(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    let invalid = |why: &dyn ToString| must_be("a request for notices", &why.to_string());
-    let asked: NoticeRequest =
-        serde_json::from_slice(&json_body(api, request).await?).map_err(|it| invalid(&it))?;
-    if asked.about.len().max(asked.moves.len()) > NoticeRequest::MOVES_MAX {
-        return Err(invalid(&format!(
-            "`about` and `moves` have at most {} items",
-            NoticeRequest::MOVES_MAX
-        )));
-    }
-    if !has_valid_numbers(&asked) {
-        return Err(invalid(&"heights and times are below 2^63, and versions below 2^31"));
-    }
-    followed(api).await?;
-    let wait = api.poll_time(asked.wait_ms.min(WAIT_MS_MAX));
-    let page = api.linker()?.notices(asked, wait).await?.encode();
+async fn get_notices(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
+    let notice_request = parse_notice_request(&read_json_bytes(api, request).await?)
+        .map_err(|reason| invalid_body("a request for notices", &reason))?;
+    wait_for_federation(api).await?;
+    let wait = api.long_poll_timeout(notice_request.wait_ms.min(WAIT_MS_MAX));
+    let page = api.linker()?.notices(notice_request, wait).await?.encode();
     Ok(with_height(
         api.query.height(),
         ([(header::CONTENT_TYPE, "application/octet-stream")], page),
     ))
 }
 
-/// The integers of OpenAPI have a sign.
-fn has_valid_numbers(asked: &NoticeRequest) -> bool {
-    let from = asked.from.unwrap_or_default();
-    let age_ms = asked.open_for_ms.unwrap_or_default();
-    let long = [asked.height.0, asked.open_from.0, from.0, age_ms, asked.wait_ms];
-    let mut short = asked.classes.iter().flat_map(|it| it.versions.values().chain([&it.policy]));
-    long.iter().all(|it| i64::try_from(*it).is_ok()) && short.all(|it| i32::try_from(*it).is_ok())
+fn parse_notice_request(body: &[u8]) -> Result<NoticeRequest, String> {
+    let request: NoticeRequest = serde_json::from_slice(body).map_err(|error| error.to_string())?;
+    if request.about.len().max(request.moves.len()) > NoticeRequest::MOVES_MAX {
+        return Err(format!("`about` and `moves` have at most {} items", NoticeRequest::MOVES_MAX));
+    }
+    if !fits_signed_integers(&request) {
+        return Err("heights and times are below 2^63, and versions below 2^31".to_owned());
+    }
+    Ok(request)
+}
+
+/// Whether all numbers fit into the integers of OpenAPI, which have a sign.
+fn fits_signed_integers(request: &NoticeRequest) -> bool {
+    let heights_and_times = [
+        request.height.0,
+        request.open_from.0,
+        request.from.unwrap_or_default().0,
+        request.open_for_ms.unwrap_or_default(),
+        request.wait_ms,
+    ];
+    let mut versions = request
+        .classes
+        .iter()
+        .flat_map(|classes| classes.versions.values().chain([&classes.policy]));
+    heights_and_times.iter().all(|number| i64::try_from(*number).is_ok())
+        && versions.all(|version| i32::try_from(*version).is_ok())
 }
 
 /// Deliver proofs of another ledger
@@ -223,34 +241,42 @@ pub(super) async fn deliver(
     PathSegment(name): PathSegment,
     request: Request,
 ) -> Response {
-    respond(carried(&api, &name, request).await)
+    respond(deliver_notices(&api, &name, request).await)
 }
 
-async fn carried(api: &Arc<Api>, name: &str, request: Request) -> Result<Response, ApiError> {
+async fn deliver_notices(
+    api: &Arc<Api>,
+    name: &str,
+    request: Request,
+) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     // The body counts against the limit of all bodies until the answer.
     let (head, body) = request.into_parts();
-    let mut received = api.bodies.read(&head, body, NoticePage::BYTES_MAX).await?;
-    let chain = named(api, name, None).await?.link.chain;
+    let mut body = api.bodies.read(&head, body, NoticePage::BYTES_MAX).await?;
+    let chain = find_link(api, name, None).await?.link.chain;
     check_accepts_transactions(api)?;
-    if let Some(why) = api.status.borrow().no_quorum_because.clone() {
-        return Err(ApiError::NotCurrent(why));
+    if let Some(reason) = api.status.borrow().no_quorum_because.clone() {
+        return Err(ApiError::NotCurrent(reason));
     }
-    match api.linker()?.carry(chain, std::mem::take(&mut received.bytes)).await {
+    match api.linker()?.carry(chain, std::mem::take(&mut body.bytes)).await {
         Ok(carried) => Ok(with_height(api.query.height(), Json(carried))),
-        Err(CarryError::Page(why)) => Err(must_be("a page of notices of the linked ledger", &why)),
+        Err(CarryError::Page(reason)) => {
+            Err(invalid_body("a page of notices of the linked ledger", &reason))
+        }
         Err(error @ CarryError::Invalid(_)) => Err(ApiError::NotCurrent(error.to_string())),
         Err(CarryError::Busy(busy)) => Err(ApiError::Busy(busy)),
         Err(CarryError::Store(error)) => Err(error.into()),
     }
 }
 
-async fn json_body(api: &Arc<Api>, request: Request) -> Result<Vec<u8>, ApiError> {
+/// Reads the JSON body of a request whose route has no parameters.
+async fn read_json_bytes(api: &Arc<Api>, request: Request) -> Result<Vec<u8>, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     require_json(request.headers())?;
     api.body(request, JSON_BYTES_MAX).await
 }
 
-fn must_be(what: &str, why: &impl ToString) -> ApiError {
-    ApiError::Value { name: "body", wanted: format!("must be {what}: {:.300}", why.to_string()) }
+fn invalid_body(expected: &str, reason: &impl ToString) -> ApiError {
+    let wanted = format!("must be {expected}: {:.300}", reason.to_string());
+    ApiError::Value { name: "body", wanted }
 }

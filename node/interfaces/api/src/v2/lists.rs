@@ -1,10 +1,10 @@
 //! Answers a request for a list of the search index: with a page, or with the number of its rows.
 //!
-//! A [`Selection`] says which *rows* the index is to find. A row is only a position in the chain: the route's `show`
-//! reads the *item* that the response has for it. The index is built in the background, so it may lack the newest
-//! blocks; `List::search` chooses a height that it can answer for.
+//! A [`Selection`] says which *rows* the index is to find. A row is only a position in the chain: the route reads the
+//! *item* that the response has for it. The index is built in the background, so it may lack the newest blocks;
+//! [`wait_for_height`] chooses a height that it can answer for.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use axum::{
     Json,
@@ -13,95 +13,119 @@ use axum::{
 };
 use cairn_api_types::{Count, Explain, Page};
 use cairn_ledger::ids::Height;
-use cairn_query::{Query, StoreError};
+use cairn_query::{At, Query, StoreError};
 use cairn_search::{Explanation, PageToken, Row, Selection};
 use serde::Serialize;
 
 use super::{
-    accounts::last_height_until,
+    criteria::Criteria,
     cursor::{Cursor, CursorScope},
-    filters::{Criteria, PAGING},
-    json,
-    parameters::{QueryParameters, searchable, stored},
+    filters::PAGING,
+    parameters::QueryParameters,
+    to_json,
 };
-use crate::{Api, certified, error::ApiError, json_text, reads::PAGE_BYTES_MAX, with_height};
+use crate::{
+    Api, certified,
+    error::ApiError,
+    heights::{
+        last_height_until, newest_searchable_height, wait_until_searchable, wait_until_stored,
+    },
+    json_text,
+    reads::PAGE_BYTES_MAX,
+    with_height,
+};
 
 /// The rows of a route.
 pub(super) struct List {
     /// Selects all rows of the route. Its height is a placeholder, which the search replaces.
-    pub(super) all: Selection,
+    pub(super) all_rows: Selection,
     /// The names of the query parameters that may narrow the selection, in the sets of [`super::filters`].
     pub(super) filters: &'static [&'static [&'static str]],
-    /// Narrows the selection further, by what the state has at the selection's height.
+    /// Narrows the selection further, by the state at its height.
     pub(super) narrow: fn(&Query, &mut Selection) -> Result<(), StoreError>,
 }
 
-/// The bytes that an item counts towards the limit of a page. The first item of a transaction counts `read`, and each
-/// further item of it `shown`.
-pub(super) struct Size {
-    /// The size of the item's whole transaction.
-    pub(super) read: usize,
-    /// The size of the item's texts in the response.
-    pub(super) shown: usize,
+/// The item for a row, and what it counts towards [`PAGE_BYTES_MAX`].
+pub(super) struct RowItem<T> {
+    /// `None` if the row is left out.
+    pub(super) item: Option<T>,
+    /// The bytes that were read. They count for the first row of a transaction.
+    pub(super) read_bytes: usize,
+    /// The size of the item's texts. It counts for each further row of the same transaction.
+    pub(super) text_bytes: usize,
 }
 
-/// The result of reading a row: its item, or `None` if the row is left out, and its size.
-pub(super) type Shown<T> = Result<(Option<T>, Size), StoreError>;
+impl<T> RowItem<T> {
+    /// An item that counts with the same size, whether or not it is the first of its transaction.
+    pub(super) fn new(item: T, bytes: usize) -> Self {
+        Self { item: Some(item), read_bytes: bytes, text_bytes: bytes }
+    }
+}
 
-/// The [`Shown`] of an item that is the only one of its transaction, and so counts all its `bytes`.
-pub(super) fn whole<T>(item: T, bytes: usize) -> (Option<T>, Size) {
-    (Some(item), Size { read: bytes, shown: bytes })
+/// The blocks that a search can read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Coverage {
+    /// Only the blocks that the index has.
+    Indexed,
+    /// Also a few later blocks, which are read from the store.
+    IndexedAndNewest,
 }
 
 impl List {
-    pub(super) fn new(all: Selection, filters: &'static [&'static [&'static str]]) -> Self {
-        Self { all, filters, narrow: |_, _| Ok(()) }
+    pub(super) fn new(all_rows: Selection, filters: &'static [&'static [&'static str]]) -> Self {
+        Self { all_rows, filters, narrow: |_, _| Ok(()) }
     }
 
-    /// Responds with a page. `show` reads the item for a row of the index, as it was at a height.
+    /// Responds with a page. `read_item` reads the item for a row, as it was at a height.
     pub(super) async fn page<T: Serialize + 'static>(
         self,
         api: &Arc<Api>,
         uri: &Uri,
-        show: impl FnMut(&Query, &Row, Height) -> Shown<T> + Send + 'static,
+        read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError> + Send + 'static,
     ) -> Result<Response, ApiError> {
-        self.finished_page(api, uri, show, |_: &Query, items: Vec<T>| Ok(items)).await
+        self.page_with_completion(api, uri, read_item, |_: &Query, items: Vec<T>| Ok(items)).await
     }
 
-    /// Like [`Self::page`], but `finish` then adds to the items what is cheaper to read for all of them together.
-    pub(super) async fn finished_page<T: 'static, U: Serialize + 'static>(
+    /// Responds with a page, to whose items `complete` adds the fields that are cheaper to read for all together.
+    pub(super) async fn page_with_completion<T: 'static, U: Serialize + 'static>(
         self,
         api: &Arc<Api>,
         uri: &Uri,
-        show: impl FnMut(&Query, &Row, Height) -> Shown<T> + Send + 'static,
-        finish: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError> + Send + 'static,
+        read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError> + Send + 'static,
+        complete: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError> + Send + 'static,
     ) -> Result<Response, ApiError> {
-        let parameters = self.parameters(uri, PAGING)?;
-        let requested_height = parameters.height("as_of")?;
+        let parameters = self.parse_parameters(uri, PAGING)?;
+        let mut requested_height = parameters.height("as_of")?;
         let path = uri.path().trim_end_matches('/');
-        let scope = CursorScope::to(api.query.genesis().chain(), path, &parameters);
-        let cursor = Cursor::of(&parameters, &scope, requested_height)?;
+        let scope = CursorScope::new(api.query.genesis().chain(), path, &parameters);
+        let mut after = None;
+        if let Some(cursor) = Cursor::from_parameters(&parameters, &scope, requested_height)? {
+            requested_height = Some(cursor.as_of);
+            after = Some(PageToken(cursor.token));
+        }
         let explain = parameters.boolean("explain")?.unwrap_or(false);
-        let (as_of, after) = cursor.map(|cursor| (cursor.as_of, PageToken(cursor.mark))).unzip();
-        let read = move |api: &Api, selection: Selection| {
-            PageReader { api, scope, explain }.page(Selection { after, ..selection }, show, finish)
+        let read_page = move |api: &Api, selection: Selection| {
+            let reader = PageReader { api, scope, explain };
+            reader.read(Selection { after, ..selection }, read_item, complete)
         };
-        let (as_of, text) = self
-            .search(api, &parameters, as_of.or(requested_height), Reach::NewestBlocks, read)
+        let At { height, found: text } = self
+            .search(api, &parameters, requested_height, Coverage::IndexedAndNewest, read_page)
             .await?;
-        Ok(with_height(as_of, json_text(StatusCode::OK, text)))
+        Ok(with_height(height, json_text(StatusCode::OK, text)))
     }
 
+    /// Responds with the number of rows.
     pub(super) async fn count(self, api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-        let parameters = self.parameters(uri, &[])?;
-        let read = |api: &Api, selection: Selection| Ok(api.search.count(&selection)?);
-        let (as_of, count) =
-            self.search(api, &parameters, parameters.height("as_of")?, Reach::Index, read).await?;
-        Ok(with_height(as_of, Json(Count { count, as_of })))
+        let parameters = self.parse_parameters(uri, &[])?;
+        let requested_height = parameters.height("as_of")?;
+        let count_rows = |api: &Api, selection: Selection| Ok(api.search.count(&selection)?);
+        let At { height, found: count } =
+            self.search(api, &parameters, requested_height, Coverage::Indexed, count_rows).await?;
+        Ok(with_height(height, Json(Count { count, as_of: height })))
     }
 
-    /// The parameters of a request, which may have `others` beside the filters.
-    pub(super) fn parameters(
+    /// Parses a query that may have the list's filters, `as_of` and `others`.
+    pub(super) fn parse_parameters(
         &self,
         uri: &Uri,
         others: &[&str],
@@ -109,50 +133,31 @@ impl List {
         QueryParameters::parse(uri, &[&self.filters.concat(), others, &["as_of"]].concat())
     }
 
-    /// Chooses the height of the response, and waits until it can be read. Then calls `read` on a thread that may
-    /// block. The height is `as_of` if there is one, and otherwise the newest that can be searched.
+    /// Waits for the height of the response, then calls `read` with the selection on a thread that may block.
     async fn search<T: Send + 'static>(
         self,
         api: &Arc<Api>,
         parameters: &QueryParameters,
-        as_of: Option<Height>,
-        reach: Reach,
+        requested_height: Option<Height>,
+        coverage: Coverage,
         read: impl FnOnce(&Api, Selection) -> Result<T, ApiError> + Send + 'static,
-    ) -> Result<(Height, T), ApiError> {
-        let criteria = Criteria::of(parameters, self.all)?;
+    ) -> Result<At<T>, ApiError> {
+        let criteria = Criteria::parse(parameters, self.all_rows)?;
         let needs_index = criteria.selection.needs_index();
-        // Without `as_of`, the parameter `until` also chooses the height: rows have the state of that time.
-        let state_ms = criteria.until_ms.filter(|_| as_of.is_none());
-        // A certified read is answered at one height on all validators, and must not select a later one.
-        let as_of = as_of.or_else(certified::pinned);
-        as_of.map_or(Ok(()), certified::select)?;
-        let min_height = as_of.max(parameters.min_height()?);
-        if needs_index {
-            api.require_search()?;
-        }
-        if let Some(min_height) = min_height {
-            stored(api, min_height).await?;
-        }
-        let mut height = as_of.unwrap_or_else(|| api.query.height());
-        // If the search cannot read `height` yet, it waits for the index. Without `as_of` it then takes the height that
-        // the index has reached.
-        if needs_index && !(reach == Reach::NewestBlocks && can_select_at(api, height).await) {
-            if let Some(min_height) = min_height {
-                searchable(api, min_height).await?;
-            }
-            if as_of.is_none() {
-                height = newest_searchable_height(api).await?;
-            }
-        }
-        if let Some(until_ms) = state_ms {
+        let mut height =
+            wait_for_height(api, parameters, requested_height, needs_index, coverage).await?;
+        // Without a requested height, the parameter `until` also chooses the height: rows have the state of that time.
+        if requested_height.is_none()
+            && let Some(until_ms) = criteria.period.until_ms
+        {
             height = last_height_until(api, until_ms, height).await?;
-            certified::select(height)?;
+            certified::select_height(height)?;
         }
-        let as_of = height;
+
         let api = Arc::clone(api);
         let narrow = self.narrow;
-        let found = tokio::task::spawn_blocking(move || {
-            let mut selection = criteria.at(&api.query, as_of)?;
+        let searching = tokio::task::spawn_blocking(move || {
+            let mut selection = criteria.resolve(&api.query, height)?;
             narrow(&api.query, &mut selection)?;
             // A path such as `asset.data.colour` for `asset.colour` is an error with advice, so that the mistake does
             // not look like an empty list.
@@ -161,47 +166,61 @@ impl List {
             }
             read(&api, selection)
         });
-        Ok((
-            as_of,
-            found.await.map_err(|_| ApiError::Internal("a search was given up".to_owned()))??,
-        ))
+        match searching.await {
+            Ok(result) => Ok(At { height, found: result? }),
+            Err(_) => Err(ApiError::Internal("a search was given up".to_owned())),
+        }
     }
 }
 
-/// The blocks that a search can read.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Reach {
-    /// Only those that the index has.
-    Index,
-    /// Also a few later ones.
-    NewestBlocks,
+/// Chooses the height of a search, and waits until the store has it. If the search `needs_index`, it also waits for
+/// the index.
+async fn wait_for_height(
+    api: &Arc<Api>,
+    parameters: &QueryParameters,
+    requested_height: Option<Height>,
+    needs_index: bool,
+    coverage: Coverage,
+) -> Result<Height, ApiError> {
+    // A certified read is answered at one height on all validators, and must not select a later one.
+    let fixed_height = requested_height.or_else(certified::pinned_height);
+    if let Some(fixed_height) = fixed_height {
+        certified::select_height(fixed_height)?;
+    }
+    let min_height = fixed_height.max(parameters.min_height()?);
+    if needs_index {
+        api.require_search()?;
+    }
+    if let Some(min_height) = min_height {
+        wait_until_stored(api, min_height).await?;
+    }
+    let height = fixed_height.unwrap_or_else(|| api.query.height());
+    if !needs_index {
+        return Ok(height);
+    }
+    if coverage == Coverage::IndexedAndNewest && can_select_at(api, height).await {
+        return Ok(height);
+    }
+
+    // The search cannot read `height` yet, so it waits for the index. Without a fixed height it then takes the height
+    // that the index has reached.
+    if let Some(min_height) = min_height {
+        wait_until_searchable(api, min_height).await?;
+    }
+    match fixed_height {
+        Some(fixed_height) => Ok(fixed_height),
+        None => newest_searchable_height(api).await,
+    }
 }
 
-/// Whether a page at `height` can be read without waiting for the index. If the task that finds this out fails, the
-/// answer is no, and the caller waits.
+/// Whether the index has this height, or lacks only so few blocks that a search can read them from the store. If the
+/// task that finds this out fails, the answer is no, and the caller waits.
 async fn can_select_at(api: &Arc<Api>, height: Height) -> bool {
     if api.search.height().is_ok_and(|indexed| indexed >= height) {
         return true;
     }
     let api = Arc::clone(api);
     tokio::task::spawn_blocking(move || api.search.can_select_at(height)).await.unwrap_or(false)
-}
-
-/// A query waits for the index only if it is at most this many blocks behind, and for at most this
-/// long.
-const CATCH_UP_BLOCKS_MAX: u64 = 64;
-const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
-
-/// The height for queries without `as_of`: the ledger's, so that clients find what they just
-/// committed, unless the index is far behind.
-pub async fn newest_searchable_height(api: &Arc<Api>) -> Result<Height, ApiError> {
-    api.require_search()?;
-    let tip = api.query.height();
-    let is_near = |read: Height| tip.0.saturating_sub(read.0) <= CATCH_UP_BLOCKS_MAX;
-    if api.search.read_height().is_none_or(is_near) {
-        api.search.reaches(tip, CATCH_UP_TIMEOUT).await;
-    }
-    Ok(api.search.height()?)
 }
 
 /// Reads the items of a page.
@@ -212,39 +231,43 @@ struct PageReader<'a> {
 }
 
 impl PageReader<'_> {
-    fn page<T, U: Serialize>(
+    /// Returns the page as JSON. It ends early when its items exceed [`PAGE_BYTES_MAX`].
+    fn read<T, U: Serialize>(
         &self,
         mut selection: Selection,
-        mut show: impl FnMut(&Query, &Row, Height) -> Shown<T>,
-        finish: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError>,
+        mut read_item: impl FnMut(&Query, &Row, Height) -> Result<RowItem<T>, StoreError>,
+        complete: impl FnOnce(&Query, Vec<T>) -> Result<Vec<U>, StoreError>,
     ) -> Result<String, ApiError> {
+        let as_of = selection.as_of;
         let mut page = self.api.search.select(&selection)?.found;
         let mut items = Vec::with_capacity(page.rows.len());
         let mut bytes = 0;
-        let mut last = None;
-        let mut rows = 0;
+        let mut rows_read = 0;
+        let mut previous_place = None;
         for row in &page.rows {
             if bytes > PAGE_BYTES_MAX {
                 break;
             }
-            let (item, size) = show(&self.api.query, row, selection.as_of)?;
-            // The outputs of one transaction follow each other, and the transaction is read only for the first.
-            let is_same_transaction = last.replace(row.place) == Some(row.place);
-            bytes += if is_same_transaction { size.shown } else { size.read };
+            let RowItem { item, read_bytes, text_bytes } = read_item(&self.api.query, row, as_of)?;
+            // The outputs of one transaction are beside each other, and it is read only for the first.
+            let is_same_transaction = previous_place == Some(row.place);
+            bytes += if is_same_transaction { text_bytes } else { read_bytes };
+            previous_place = Some(row.place);
             items.extend(item);
-            rows += 1;
+            rows_read += 1;
         }
-        if rows < page.rows.len() {
+        if rows_read < page.rows.len() {
             // The page has reached its size before its last row. Only the index can make the token for the next page,
             // so the search is repeated with the number of rows that fit.
-            selection.most = rows;
+            selection.most = rows_read;
             page = self.api.search.select(&selection)?.found;
         }
-        let as_of = selection.as_of;
-        let next = page.next.map(|PageToken(mark)| Cursor { as_of, mark }.text(&self.scope));
+
+        let next_cursor =
+            page.next.map(|PageToken(token)| Cursor { as_of, token }.encode(&self.scope));
         let Explanation { index, steps, examined } = page.explanation;
         let explain = self.explain.then(|| Explain { index: index.to_owned(), steps, examined });
-        let items = finish(&self.api.query, items)?;
-        Ok(json(&Page { as_of, items, next_cursor: next, explain }))
+        let items = complete(&self.api.query, items)?;
+        Ok(to_json(&Page { as_of, items, next_cursor, explain }))
     }
 }

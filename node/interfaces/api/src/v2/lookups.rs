@@ -11,11 +11,17 @@ use cairn_api_types::{
     Problem, Report,
     lookup::{LOOKUP_MAX, Lookup, LookupResult},
 };
-use cairn_ledger::{idempotency::IdempotencyKey, ids::TransactionId};
-use cairn_query::At;
+use cairn_ledger::{
+    idempotency::IdempotencyKey,
+    ids::{Height, TransactionId},
+};
+use cairn_query::{Query, StoreError};
 
 use super::{openapi::CommonFailures, parameters::QueryParameters, respond};
 use crate::{Api, ApiState, body::require_json, error::ApiError, with_height};
+
+/// Maximum size of a body in bytes.
+const BODY_BYTES_MAX: usize = 1024 * 1024;
 
 /// Look up many transactions
 ///
@@ -34,37 +40,59 @@ use crate::{Api, ApiState, body::require_json, error::ApiError, with_height};
     ),
 )]
 pub(super) async fn many(State(api): ApiState, request: Request) -> Response {
-    respond(look_up(&api, request).await)
+    respond(look_up_transactions(&api, request).await)
 }
 
-async fn look_up(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
+async fn look_up_transactions(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     require_json(request.headers())?;
-    let asked =
-        serde_json::from_slice::<Lookup>(&api.body(request, 1 << 20).await?).map_err(|why| {
-            let wanted = format!("must have `ids` or `idempotency_keys`: {:.200}", why.to_string());
-            ApiError::Value { name: "body", wanted }
-        })?;
-    let asked = Some(asked).filter(|it| it.ids.len().max(it.idempotency_keys.len()) <= LOOKUP_MAX);
-    let wanted = format!("must have at most {LOOKUP_MAX} `ids`, and as many `idempotency_keys`");
-    let asked = asked.ok_or(ApiError::Value { name: "body", wanted })?;
-    let as_of = api.latest();
-    let read = api.read(move |query| {
-        let report = |id: TransactionId| {
-            // A pruned or damaged block does not change that the transaction is committed.
-            let erased = |at| query.body_of(at).and_then(|it| query.erasure_of(&it)).ok().flatten();
-            let found = |at| Report { erased: erased(at), ..Report::committed(id, at, as_of) };
-            query.committed_at(&id, as_of).map(|it| it.map(found))
+    let lookup = parse_lookup(&api.body(request, BODY_BYTES_MAX).await?)?;
+    let as_of = api.latest_height();
+    let result = api.read_blocking(move |query| Ok(look_up(query, &lookup, as_of)?)).await?;
+    Ok(with_height(as_of, Json(result)))
+}
+
+fn parse_lookup(body: &[u8]) -> Result<Lookup, ApiError> {
+    let lookup: Lookup = serde_json::from_slice(body).map_err(|error| {
+        let wanted = format!("must have `ids` or `idempotency_keys`: {:.200}", error.to_string());
+        ApiError::Value { name: "body", wanted }
+    })?;
+    if lookup.ids.len() > LOOKUP_MAX || lookup.idempotency_keys.len() > LOOKUP_MAX {
+        let wanted =
+            format!("must have at most {LOOKUP_MAX} `ids`, and as many `idempotency_keys`");
+        return Err(ApiError::Value { name: "body", wanted });
+    }
+    Ok(lookup)
+}
+
+fn look_up(query: &Query, lookup: &Lookup, as_of: Height) -> Result<LookupResult, StoreError> {
+    let mut reports_by_id = Vec::with_capacity(lookup.ids.len());
+    for id in &lookup.ids {
+        reports_by_id.push(report_if_committed(query, *id, as_of)?);
+    }
+    // The state has a row for each used key. The transaction that has used the key counts as the row's spender.
+    let rows = lookup
+        .idempotency_keys
+        .iter()
+        .map(|key| IdempotencyKey { payer: key.payer, hash: key.key }.row());
+    let mut reports_by_key = Vec::with_capacity(lookup.idempotency_keys.len());
+    for spender in query.spenders(rows.collect(), as_of)? {
+        let report = match spender {
+            Some(id) => report_if_committed(query, id, as_of)?,
+            None => None,
         };
-        let ids = asked.ids.iter().copied().map(report).collect::<Result<_, _>>()?;
-        let rows = asked
-            .idempotency_keys
-            .iter()
-            .map(|it| IdempotencyKey { payer: it.payer, hash: it.key }.row());
-        let users = query.spenders(rows.collect(), as_of)?.into_iter();
-        let idempotency_keys =
-            users.map(|id| id.map_or(Ok(None), report)).collect::<Result<_, _>>()?;
-        Ok(At { height: as_of, found: LookupResult { ids, idempotency_keys, as_of } })
-    });
-    Ok(with_height(as_of, Json(read.await?.found)))
+        reports_by_key.push(report);
+    }
+    Ok(LookupResult { ids: reports_by_id, idempotency_keys: reports_by_key, as_of })
+}
+
+fn report_if_committed(
+    query: &Query,
+    id: TransactionId,
+    as_of: Height,
+) -> Result<Option<Report>, StoreError> {
+    let Some(place) = query.committed_at(&id, as_of)? else { return Ok(None) };
+    // Ignore errors: a pruned or damaged block does not change that the transaction is committed.
+    let erased = query.body_of(place).and_then(|bytes| query.erasure_of(&bytes)).unwrap_or(None);
+    Ok(Some(Report { erased, ..Report::committed(id, place, as_of) }))
 }

@@ -5,16 +5,19 @@ use std::sync::Arc;
 use axum::{Json, extract::State, http::Uri, response::Response};
 use cairn_api_types::{MotionVotes, address::parse_key};
 use cairn_base::text::bare;
-use cairn_ledger::{class::is_name, limits::CONDITION_KEYS_MAX, motion::Motion};
-use cairn_query::At;
+use cairn_ledger::{
+    ids::{ChainId, PublicKey},
+    limits::CONDITION_KEYS_MAX,
+    motion::Motion,
+};
 
 use super::{
-    federation::followed,
+    criteria::parse_class_name,
     openapi::{CommonFailures, NotFound},
     parameters::QueryParameters,
     respond,
 };
-use crate::{Api, ApiState, error::ApiError, with_height};
+use crate::{Api, ApiState, error::ApiError, heights::wait_for_federation, with_height};
 
 /// The votes for a motion
 ///
@@ -36,57 +39,96 @@ use crate::{Api, ApiState, error::ApiError, with_height};
     responses((status = 200, description = "The votes", body = MotionVotes), NotFound, CommonFailures),
 )]
 pub(super) async fn votes(State(api): ApiState, uri: Uri) -> Response {
-    respond(count_votes(&api, &uri).await)
+    respond(get_motion_votes(&api, &uri).await)
 }
 
-async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let names = ["close_class", "freeze_link", "replace_authority", "keys", "threshold"];
-    let parameters = QueryParameters::parse_and_wait(api, uri, &names).await?;
-    let name = |text: &str| Some(bare(text).to_ascii_lowercase()).filter(|it| is_name(it));
-    let class = parameters.read("close_class", "the name of a class", name)?;
-    let chain = parameters.read("freeze_link", "the id of a chain", |it| bare(it).parse().ok())?;
-    let replaced = parameters.read("replace_authority", "the name of a class", name)?;
-    let replacement = replaced.clone().map(|it| replacement(it, &parameters)).transpose()?;
-    if [class.is_some(), chain.is_some(), replaced.is_some()].into_iter().filter(|it| *it).count()
-        != 1
-    {
-        return Err(ApiError::Parameter {
-            name: "close_class",
-            text: "give either this or freeze_link or replace_authority",
-        });
-    }
-    let stray = ["keys", "threshold"].into_iter().find(|name| parameters.text(name).is_some());
-    if let Some(name) = stray.filter(|_| replaced.is_none()) {
-        return Err(ApiError::Parameter { name, text: "belongs to replace_authority" });
-    }
+async fn get_motion_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let known = ["close_class", "freeze_link", "replace_authority", "keys", "threshold"];
+    let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
+    let requested = parse_motion(&parameters)?;
     let height = api.query.height();
-    followed(api).await?;
-    let read = api.read(move |query| {
-        let motion = match (class.or(replaced), chain) {
-            (Some(name), _) => {
-                let found = query.class(&name, None, height)?;
-                found.map(|_| replacement.unwrap_or(Motion::CloseClass { name }))
+    wait_for_federation(api).await?;
+    let counting = api.read_blocking(move |query| {
+        let motion = match requested {
+            RequestedMotion::OnClass { class, motion } => {
+                query.class(&class, None, height)?.ok_or(ApiError::NotFound)?;
+                motion
             }
-            (None, Some(chain)) => query.freeze_motion(chain)?,
-            (None, None) => None,
+            RequestedMotion::FreezeLink(chain) => {
+                query.freeze_motion(chain)?.ok_or(ApiError::NotFound)?
+            }
         };
-        Ok(At { height, found: motion.map(|it| query.motion_votes(it, height)).transpose()? })
+        Ok(query.motion_votes(motion, height)?)
     });
-    Ok(with_height(height, Json(read.await?.found.ok_or(ApiError::NotFound)?)))
+    let votes = counting.await?;
+    Ok(with_height(height, Json(votes)))
 }
 
-fn replacement(class: String, parameters: &QueryParameters) -> Result<Motion, ApiError> {
-    let keys = parameters.read("keys", "public keys with commas between them", |text| {
-        let keys: Option<Vec<_>> = text.split(',').map(|it| parse_key(bare(it)).ok()).collect();
-        keys.filter(|it| it.len() <= CONDITION_KEYS_MAX)
+/// The motion that a query describes.
+enum RequestedMotion {
+    /// A motion about a class, which must exist.
+    OnClass { class: String, motion: Motion },
+    /// The motion to freeze the link to this chain. It depends on the link's version.
+    FreezeLink(ChainId),
+}
+
+fn parse_motion(parameters: &QueryParameters) -> Result<RequestedMotion, ApiError> {
+    let closed_class =
+        parameters.parse_value("close_class", "the name of a class", parse_class_name)?;
+    let frozen_link = parameters.parse_value("freeze_link", "the id of a chain", |text| {
+        bare(text).parse::<ChainId>().ok()
     })?;
-    let missing =
-        ApiError::Parameter { name: "keys", text: "must be given with replace_authority" };
-    let keys = keys.ok_or(missing)?;
+    let replacement = match parameters.parse_value(
+        "replace_authority",
+        "the name of a class",
+        parse_class_name,
+    )? {
+        Some(class) => Some(parse_replacement(class, parameters)?),
+        None => None,
+    };
+    let requested = match (closed_class, frozen_link, replacement) {
+        (Some(class), None, None) => {
+            let motion = Motion::CloseClass { name: class.clone() };
+            RequestedMotion::OnClass { class, motion }
+        }
+        (None, Some(chain), None) => RequestedMotion::FreezeLink(chain),
+        (None, None, Some(replacement)) => return Ok(replacement),
+        _ => {
+            let text = "give either this or freeze_link or replace_authority";
+            return Err(ApiError::Parameter { name: "close_class", text });
+        }
+    };
+    for name in ["keys", "threshold"] {
+        if parameters.has(name) {
+            return Err(ApiError::Parameter { name, text: "belongs to replace_authority" });
+        }
+    }
+    Ok(requested)
+}
+
+/// Parses the motion to replace the authority of a class.
+fn parse_replacement(
+    class: String,
+    parameters: &QueryParameters,
+) -> Result<RequestedMotion, ApiError> {
+    let Some(keys) =
+        parameters.parse_value("keys", "public keys with commas between them", parse_keys)?
+    else {
+        return Err(ApiError::Parameter {
+            name: "keys",
+            text: "must be given with replace_authority",
+        });
+    };
     let threshold =
-        parameters.read("threshold", "a number from 1 to that of the keys", |text| {
-            text.parse().ok().filter(|it| (1..=keys.len()).contains(it))
+        parameters.parse_value("threshold", "a number from 1 to that of the keys", |text| {
+            text.parse::<usize>().ok().filter(|threshold| (1..=keys.len()).contains(threshold))
         })?;
     let threshold = threshold.unwrap_or(keys.len());
-    Ok(Motion::replace_authority(class, keys, threshold))
+    let motion = Motion::replace_authority(class.clone(), keys, threshold);
+    Ok(RequestedMotion::OnClass { class, motion })
+}
+
+fn parse_keys(text: &str) -> Option<Vec<PublicKey>> {
+    let keys: Option<Vec<_>> = text.split(',').map(|key| parse_key(bare(key)).ok()).collect();
+    keys.filter(|keys| keys.len() <= CONDITION_KEYS_MAX)
 }

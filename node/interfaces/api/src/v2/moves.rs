@@ -8,21 +8,21 @@ use cairn_api_types::{
     links::{MoveReport, MoveStage},
     schema,
 };
-use cairn_base::{clock::Stopwatch, text::bare};
+use cairn_base::clock::Stopwatch;
 use cairn_ledger::ids::Hash;
-use cairn_query::At;
 
 use super::{
+    criteria::parse_hash,
     cursor::{Cursor, CursorScope},
-    links::{WAIT_MS_MAX, named},
+    links::{WAIT_MS_MAX, find_link},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, parse_number},
+    parameters::QueryParameters,
     respond,
 };
 use crate::{
     Api, ApiState, PathSegment,
     error::ApiError,
-    reads::units::{InUnit, in_units},
+    reads::units::{WithDecimals, add_decimals},
     server::ServerShutdown,
     with_height,
 };
@@ -44,26 +44,32 @@ use crate::{
     responses((status = 200, description = "A page", body = Page<MoveReport>), NotFound, CommonFailures),
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
-    respond(open_moves(&api, &uri).await)
+    respond(list_moves(&api, &uri).await)
 }
 
-async fn open_moves(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn list_moves(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
         QueryParameters::parse_and_wait(api, uri, &["link", "limit", "cursor"]).await?;
-    let scope = CursorScope::to(api.query.genesis().chain(), "moves", &parameters);
+    let scope = CursorScope::new(api.query.genesis().chain(), "moves", &parameters);
     let limit = parameters.limit()?;
-    let after = Cursor::of(&parameters, &scope, None)?.map(|it| it.mark.try_into().map(Hash));
-    let after = after.transpose().map_err(|_| ApiError::Cursor)?;
-    let to = match parameters.text("link") {
-        Some(name) => Some(named(api, name, None).await?.link.chain),
+    let after = match Cursor::from_parameters(&parameters, &scope, None)? {
+        Some(cursor) => Some(Hash(cursor.fixed_token()?)),
+        None => None,
+    };
+    let destination = match parameters.text("link") {
+        Some(name) => Some(find_link(api, name, None).await?.link.chain),
         None => None,
     };
     let as_of = api.query.height();
-    let mut items = api.linker()?.open_moves(to, after, limit + 1).await?;
-    let last = (items.len() > limit).then(|| items[limit - 1].id);
-    items.truncate(limit);
-    let next_cursor = last.map(|id| Cursor { as_of, mark: id.0.to_vec() }.text(&scope));
-    let items = with_decimals(api, items).await?;
+    // One move more than requested shows whether there is another page.
+    let mut moves = api.linker()?.open_moves(destination, after, limit + 1).await?;
+    let has_more = moves.len() > limit;
+    moves.truncate(limit);
+    let next_cursor = match moves.last() {
+        Some(last) if has_more => Some(Cursor { as_of, token: last.id.0.to_vec() }.encode(&scope)),
+        _ => None,
+    };
+    let items = add_move_decimals(api, moves).await?;
     Ok(with_height(as_of, Json(Page { as_of, items, next_cursor, explain: None })))
 }
 
@@ -88,42 +94,48 @@ pub(super) async fn one(
     uri: Uri,
 ) -> Response {
     tokio::select! {
-        answer = report(&api, &id, &uri) => respond(answer),
+        result = get_move(&api, &id, &uri) => respond(result),
         () = shutdown.started() => ApiError::Stopping.to_v2_response(),
     }
 }
 
-async fn report(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+/// Reads the move again after each block, until it has ended or the wait is over.
+async fn get_move(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["wait_ms"]).await?;
-    let wanted = format!("a whole number from 0 to {WAIT_MS_MAX}");
-    let wait_ms = parameters
-        .read("wait_ms", &wanted, |it| parse_number(it).filter(|it| *it <= WAIT_MS_MAX))?;
-    let wait = api.poll_time(wait_ms.unwrap_or(0));
-    let since = Stopwatch::start();
-    let mut id: Hash = bare(id).to_ascii_lowercase().parse().map_err(|_| ApiError::NotFound)?;
-    loop {
-        let next = api.query.height().next();
-        let found = api.read_links(move |it| it.report(id)).await?.found;
-        id = found.as_ref().map_or(id, |it| it.id);
-        let has_ended = found.as_ref().is_some_and(|it| it.state != MoveStage::Locked);
-        let left = wait.saturating_sub(since.elapsed());
-        if has_ended || left.is_zero() {
-            let found = with_decimals(api, Vec::from_iter(found)).await?.pop();
-            return found.map(|it| with_height(it.item.as_of, Json(it))).ok_or(ApiError::NotFound);
+    let wait_ms = parameters.number_in("wait_ms", 0..=WAIT_MS_MAX)?.unwrap_or(0);
+    let wait = api.long_poll_timeout(wait_ms);
+    let stopwatch = Stopwatch::start();
+    let mut id = parse_hash(id).ok_or(ApiError::NotFound)?;
+    let report = loop {
+        let next_height = api.query.height().next();
+        let report = api.read_links(move |linker| linker.report(id)).await?.found;
+        let mut has_ended = false;
+        if let Some(report) = &report {
+            // The path may have the id of a transaction of the move. Later reads use the id of the move itself.
+            id = report.id;
+            has_ended = report.state != MoveStage::Locked;
         }
-        api.query.reaches(next, left).await;
-    }
+        let remaining = wait.saturating_sub(stopwatch.elapsed());
+        if has_ended || remaining.is_zero() {
+            break report;
+        }
+        api.query.reaches(next_height, remaining).await;
+    };
+    let report =
+        add_move_decimals(api, Vec::from_iter(report)).await?.pop().ok_or(ApiError::NotFound)?;
+    Ok(with_height(report.item.as_of, Json(report)))
 }
 
-/// The moves with the decimal places that their assets have on this ledger.
-async fn with_decimals(
-    api: &Arc<Api>,
+/// Adds to the moves the decimal places that their assets have on this ledger.
+async fn add_move_decimals(
+    api: &Api,
     moves: Vec<MoveReport>,
-) -> Result<Vec<InUnit<MoveReport>>, ApiError> {
-    let read = api.read(move |query| {
+) -> Result<Vec<WithDecimals<MoveReport>>, ApiError> {
+    api.read_blocking(move |query| {
         let chain = query.genesis().chain();
-        let found = in_units(query, moves, |it| Some(it.record.as_ref()?.asset_on(chain)))?;
-        Ok(At { height: query.height(), found })
-    });
-    Ok(read.await?.found)
+        let asset_of =
+            |report: &MoveReport| report.record.as_ref().map(|record| record.asset_on(chain));
+        Ok(add_decimals(query, moves, asset_of)?)
+    })
+    .await
 }

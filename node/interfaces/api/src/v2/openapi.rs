@@ -18,10 +18,11 @@ use serde_json::{Value, json};
 use utoipa::{IntoResponses, OpenApi};
 
 use super::{
-    accounts, assets, batch, blocks, classes, digests, erasures, federation, idempotency, motions,
-    parameters::QueryParameters, policy, receipts, related, select, stream, transactions,
+    accounts, assets, batch, blocks, classes, digests, erasures, federation, feed, idempotency,
+    links, lookups, motions, moves, parameters::QueryParameters, policy, receipts, records,
+    related, select, standing, stream, transactions,
 };
-use crate::{ApiState, PathSegment, error::ApiError};
+use crate::{ApiState, PathSegment, certified, error::ApiError, json_text};
 
 /// It does not exist.
 #[derive(IntoResponses)]
@@ -53,7 +54,7 @@ pub(super) enum CommonFailures {
 }
 
 /// The routes that read the search index.
-const SEARCHES: [&str; 11] = [
+const SEARCH_ROUTES: [&str; 11] = [
     "assets",
     "assets/count",
     "classes",
@@ -98,14 +99,14 @@ const SEARCHES: [&str; 11] = [
         select::assets,
         assets::one,
         assets::history,
-        super::standing::of_asset,
-        super::standing::freezes,
-        super::records::list,
-        super::records::count,
-        super::records::one,
-        super::records::revisions,
-        super::records::all_revisions,
-        super::records::claims,
+        standing::of_asset,
+        standing::freezes,
+        records::list,
+        records::count,
+        records::one,
+        records::revisions,
+        records::all_revisions,
+        records::claims,
         select::outputs,
         select::count_assets,
         select::transactions,
@@ -117,7 +118,7 @@ const SEARCHES: [&str; 11] = [
         classes::one,
         classes::unique_value,
         classes::unique_values,
-        super::lookups::many,
+        lookups::many,
         policy::in_force,
         policy::votes,
         policy::proposals,
@@ -131,13 +132,13 @@ const SEARCHES: [&str; 11] = [
         erasures::unproven,
         erasures::one,
         erasures::plan,
-        super::links::list,
-        super::links::one,
-        super::links::votes,
-        super::links::notices,
-        super::links::deliver,
-        super::moves::list,
-        super::moves::one,
+        links::list,
+        links::one,
+        links::votes,
+        links::notices,
+        links::deliver,
+        moves::list,
+        moves::one,
         blocks::list,
         blocks::one,
         blocks::header,
@@ -151,7 +152,7 @@ const SEARCHES: [&str; 11] = [
         digests::certified,
         digests::inclusion,
         digests::consistency,
-        super::feed::get,
+        feed::get,
         stream::get,
         openapi,
     ),
@@ -160,64 +161,19 @@ const SEARCHES: [&str; 11] = [
 struct Document;
 
 /// The OpenAPI document.
-pub(crate) fn document() -> Value {
+fn document() -> Value {
     let mut document = serde_json::to_value(Document::openapi()).expect("it has text keys only");
-    let height = json!({
-        "description": "The height at which the response is valid",
-        "schema": {"type": "integer", "format": "int64", "minimum": 0},
-    });
-    let seconds = json!({
-        "description": "Seconds to wait before a retry; only if a retry can succeed",
-        "schema": {"type": "integer", "minimum": 1},
-    });
-    let min_height = json!({
-        "name": "min_height",
-        "in": "query",
-        "required": false,
-        "description": "Wait shortly until this height is stored here, otherwise respond with 503. \
-                        Use the height of your last write to read it.",
-        "schema": {"type": "integer", "format": "int64", "minimum": 0},
-    });
-    let refusals = json!({
-        "401": "A valid key or token is required",
-        "403": "The key or token does not have the required right",
-        "408": "The request timed out",
-    });
-    let paths = document["paths"].as_object_mut().into_iter().flatten();
-    for (_, path) in paths {
+    for path in document["paths"].as_object_mut().into_iter().flat_map(|paths| paths.values_mut()) {
         for (method, operation) in path.as_object_mut().into_iter().flatten() {
-            // Access control is configured for each validator, so every route may return these.
-            for (status, description) in refusals.as_object().into_iter().flatten() {
-                let responses = &mut operation["responses"];
-                if responses[status].is_null() {
-                    responses[status] = problem(description);
-                }
-            }
-            operation["responses"]["431"] =
-                problem(&json!("The head of the request is too large (`HEAD_TOO_LARGE`)"));
-            operation["security"] = json!([{}, {"bearer": []}]);
-            let parameters = &mut operation["parameters"];
-            if parameters.is_null() {
-                *parameters = json!([]);
-            }
-            if method == "get" {
-                parameters.as_array_mut().expect("it is a list").push(min_height.clone());
-            }
-            let responses = operation["responses"].as_object_mut();
-            for (status, response) in responses.into_iter().flatten() {
-                response["headers"]["Cairn-Height"] = height.clone();
-                if ["429", "503"].contains(&status.as_str()) {
-                    response["headers"]["Retry-After"] = seconds.clone();
-                }
-            }
+            add_common_parts(method, operation);
         }
     }
-    for list in SEARCHES {
-        let responses = &mut document["paths"][format!("/api/v2/{list}")]["get"]["responses"];
+    for route in SEARCH_ROUTES {
+        let responses = &mut document["paths"][format!("/api/v2/{route}")]["get"]["responses"];
         responses["501"] = responses["500"].clone();
         responses["501"]["description"] = "This node keeps no search index".into();
     }
-    crate::certified::describe(&mut document);
+    certified::add_to_openapi(&mut document);
     document["components"]["securitySchemes"]["bearer"] = json!({
         "type": "http",
         "scheme": "bearer",
@@ -225,13 +181,61 @@ pub(crate) fn document() -> Value {
     });
     document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"] =
         codes::all().iter().map(|code| code.name).collect();
-    describe_additions(&mut document["components"]["schemas"]);
+    describe_added_fields(&mut document["components"]["schemas"]);
     adapt_to_generators(&mut document);
     document
 }
 
-/// Adds the members that answers have beside the fields of released types.
-fn describe_additions(schemas: &mut Value) {
+/// Adds the failures, the parameters and the headers that every operation has.
+fn add_common_parts(method: &str, operation: &mut Value) {
+    // Access control is configured for each validator, so every route may return these.
+    let access_failures = [
+        ("401", "A valid key or token is required"),
+        ("403", "The key or token does not have the required right"),
+        ("408", "The request timed out"),
+    ];
+    for (status, description) in access_failures {
+        let responses = &mut operation["responses"];
+        if responses[status].is_null() {
+            responses[status] = problem_response(description);
+        }
+    }
+    operation["responses"]["431"] =
+        problem_response("The head of the request is too large (`HEAD_TOO_LARGE`)");
+    operation["security"] = json!([{}, {"bearer": []}]);
+
+    let parameters = &mut operation["parameters"];
+    if parameters.is_null() {
+        *parameters = json!([]);
+    }
+    if method == "get" {
+        let min_height = json!({
+            "name": "min_height",
+            "in": "query",
+            "required": false,
+            "description": "Wait shortly until this height is stored here, otherwise respond with 503. \
+                            Use the height of your last write to read it.",
+            "schema": {"type": "integer", "format": "int64", "minimum": 0},
+        });
+        parameters.as_array_mut().expect("it is a list").push(min_height);
+    }
+
+    for (status, response) in operation["responses"].as_object_mut().into_iter().flatten() {
+        response["headers"]["Cairn-Height"] = json!({
+            "description": "The height at which the response is valid",
+            "schema": {"type": "integer", "format": "int64", "minimum": 0},
+        });
+        if status == "429" || status == "503" {
+            response["headers"]["Retry-After"] = json!({
+                "description": "Seconds to wait before a retry; only if a retry can succeed",
+                "schema": {"type": "integer", "minimum": 1},
+            });
+        }
+    }
+}
+
+/// Describes the fields that responses add to released types, which can get no further fields themselves.
+fn describe_added_fields(schemas: &mut Value) {
     let state = schemas["AssetState"]["properties"].clone();
     let mut frozen_by = state["frozen_by"].clone();
     frozen_by["description"] = "The freeze of the asset or of a party that stops the claim".into();
@@ -246,33 +250,45 @@ fn describe_additions(schemas: &mut Value) {
         ("Step", "decimals", state["decimals"].clone()),
         ("Supply", "decimals", state["decimals"].clone()),
     ];
-    for (name, member, description) in additions {
+    for (name, field, description) in additions {
         let schema = &mut schemas[name];
         // A page has its own copy of the schema of its items.
         let original = schema.clone();
-        let last = schema["allOf"].as_array().map(|it| it.len() - 1);
-        let object = match last {
-            Some(last) => &mut schema["allOf"][last],
+        let last_part = schema["allOf"].as_array().map(|parts| parts.len() - 1);
+        let object = match last_part {
+            Some(index) => &mut schema["allOf"][index],
             None => schema,
         };
-        object["properties"][member] = description;
+        object["properties"][field] = description;
         let extended = schemas[name].clone();
-        for page in schemas.as_object_mut().into_iter().flat_map(|it| it.values_mut()) {
-            replace(page, &original, &extended);
+        for page in schemas.as_object_mut().into_iter().flat_map(|schemas| schemas.values_mut()) {
+            replace_all(page, &original, &extended);
         }
     }
 }
 
-fn replace(value: &mut Value, former: &Value, new: &Value) {
+/// Replaces each occurrence of `old` in a value, at any depth.
+fn replace_all(value: &mut Value, old: &Value, new: &Value) {
+    if *value == *old {
+        value.clone_from(new);
+        return;
+    }
     match value {
-        _ if *value == *former => value.clone_from(new),
-        Value::Array(items) => items.iter_mut().for_each(|it| replace(it, former, new)),
-        Value::Object(members) => members.values_mut().for_each(|it| replace(it, former, new)),
+        Value::Array(items) => {
+            for item in items {
+                replace_all(item, old, new);
+            }
+        }
+        Value::Object(members) => {
+            for member in members.values_mut() {
+                replace_all(member, old, new);
+            }
+        }
         _ => {}
     }
 }
 
-/// Says the same in forms from which openapi-generator makes clients that work.
+/// Rewrites some schemas into equivalent forms, from which openapi-generator makes clients that work.
 fn adapt_to_generators(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
     // Generators ignore `if`, and so take the signed bytes. For `oneOf` they would demand a model.
@@ -307,7 +323,7 @@ fn constant_name(schema: &str, value: &str) -> String {
     format!("{name}_{value}").to_ascii_uppercase()
 }
 
-fn problem(description: &Value) -> Value {
+fn problem_response(description: &str) -> Value {
     let schema = json!({"schema": {"$ref": "#/components/schemas/Problem"}});
     json!({"description": description, "content": {"application/problem+json": schema}})
 }
@@ -330,27 +346,27 @@ pub(crate) fn document_text() -> String {
 pub(super) async fn openapi(State(api): ApiState, uri: Uri) -> Response {
     static TEXT: LazyLock<String> = LazyLock::new(document_text);
     match QueryParameters::parse_and_wait(&api, &uri, &[]).await {
-        Ok(_) => super::super::json_text(StatusCode::OK, TEXT.as_str()),
+        Ok(_) => json_text(StatusCode::OK, TEXT.as_str()),
         Err(failure) => failure.to_v2_response(),
     }
 }
 
 /// The page loads only files from this server.
-const POLICY: &str = "default-src 'self'; img-src 'self' data:; style-src 'self' 'unsafe-inline'; \
+const CONTENT_SECURITY_POLICY: &str = "default-src 'self'; img-src 'self' data:; style-src 'self' 'unsafe-inline'; \
                       object-src 'none'; base-uri 'none'; frame-ancestors 'none'";
 
 /// Redirects to the path with a trailing slash, because the page's files have relative URLs.
-pub(super) async fn to_page() -> Response {
+pub(super) async fn redirect_to_page() -> Response {
     (StatusCode::PERMANENT_REDIRECT, [(header::LOCATION, "docs/")]).into_response()
 }
 
 /// The interactive page.
 pub(super) async fn page() -> Response {
-    file("index.html")
+    serve_file("index.html")
 }
 
-/// The files of the page.
-pub(super) async fn part(PathSegment(path): PathSegment) -> Response {
+/// The scripts and styles of the page, and its copy of the document.
+pub(super) async fn page_file(PathSegment(path): PathSegment) -> Response {
     // The page's copy of the document names the server relative to itself, which also holds below a path prefix.
     static DOCUMENT: LazyLock<String> = LazyLock::new(|| {
         let mut document = document();
@@ -359,12 +375,12 @@ pub(super) async fn part(PathSegment(path): PathSegment) -> Response {
     });
     match path.as_str() {
         "" => ApiError::NotFound.to_v2_response(),
-        "openapi.json" => super::super::json_text(StatusCode::OK, DOCUMENT.as_str()),
-        path => file(path),
+        "openapi.json" => json_text(StatusCode::OK, DOCUMENT.as_str()),
+        path => serve_file(path),
     }
 }
 
-fn file(path: &str) -> Response {
+fn serve_file(path: &str) -> Response {
     static CONFIG: LazyLock<Arc<utoipa_swagger_ui::Config<'static>>> = LazyLock::new(|| {
         let config = utoipa_swagger_ui::Config::new(["./openapi.json"]);
         Arc::new(config.validator_url("none").display_request_duration(true))
@@ -376,7 +392,7 @@ fn file(path: &str) -> Response {
     };
     let headers = [
         (header::CONTENT_TYPE, file.content_type.as_str()),
-        (header::CONTENT_SECURITY_POLICY, POLICY),
+        (header::CONTENT_SECURITY_POLICY, CONTENT_SECURITY_POLICY),
         (HeaderName::from_static("x-content-type-options"), "nosniff"),
         (header::CACHE_CONTROL, "max-age=3600"),
     ];

@@ -1,60 +1,61 @@
 //! Reads the outputs of a page from their transactions.
 
-use std::collections::{HashMap, hash_map::Entry};
+use std::collections::HashMap;
 
 use cairn_api_types::{AssetHome, AssetOrigin, DecisionTime, Output, Reference};
 use cairn_ledger::{block::Place, ids::TransactionId};
 use cairn_query::{Query, StoreError, unreadable};
 use cairn_search::Row;
 
-use super::lists::{Shown, Size};
+use super::lists::RowItem;
 use crate::reads::stored::{StoredTransaction, decision_time};
 
-/// Reads the outputs of one page. It keeps the last transaction, because the outputs of a transaction follow each other
-/// in a page, and it reads each asset once.
+/// Reads the outputs of one page. It reads each transaction and each asset only once.
 pub(super) struct OutputReader {
     /// Whether the outputs get the origin of their asset.
     with_asset: bool,
-    last: Option<ReadTransaction>,
-    assets: HashMap<TransactionId, ReadAsset>,
+    /// The transaction of the previous output. One is enough, because the outputs of a transaction are beside each
+    /// other in a page.
+    previous: Option<CachedTransaction>,
+    assets: HashMap<TransactionId, AssetFields>,
 }
 
-struct ReadTransaction {
+struct CachedTransaction {
     place: Place,
     stored: StoredTransaction,
-    bytes: usize,
     created: DecisionTime,
 }
 
+/// The fields of an output that depend only on its asset.
 #[derive(Clone)]
-struct ReadAsset {
+struct AssetFields {
     home: Option<AssetHome>,
     origin: Option<AssetOrigin>,
 }
 
 impl OutputReader {
     pub(super) fn new(with_asset: bool) -> Self {
-        Self { with_asset, last: None, assets: HashMap::new() }
+        Self { with_asset, previous: None, assets: HashMap::new() }
     }
 
-    pub(super) fn show(&mut self, query: &Query, row: &Row) -> Shown<Output> {
-        let transaction = match self.last.take().filter(|last| last.place == row.place) {
-            Some(known) => known,
-            None => {
-                let (stored, bytes) = StoredTransaction::at(query, row.place, row.body.as_ref())?;
-                let created = decision_time(query, row.place)?;
-                ReadTransaction { place: row.place, stored, bytes: bytes.len(), created }
-            }
+    pub(super) fn read(&mut self, query: &Query, row: &Row) -> Result<RowItem<Output>, StoreError> {
+        let transaction = match self.previous.take() {
+            Some(previous) if previous.place == row.place => previous,
+            _ => CachedTransaction {
+                place: row.place,
+                stored: StoredTransaction::read(query, row.place, row.body.as_ref())?,
+                created: decision_time(query, row.place)?,
+            },
         };
         let asset_id = transaction.stored.asset();
-        let ReadAsset { home, origin } = self.asset(query, asset_id)?;
-        let ReadTransaction { stored, bytes, created, .. } = self.last.insert(transaction);
+        let AssetFields { home, origin } = self.read_asset_fields(query, asset_id)?;
+        let CachedTransaction { stored, created, .. } = self.previous.insert(transaction);
         // Every row of a list of outputs has an index.
         let output_index = row.output.unwrap_or_default();
-        let output = stored.outputs.get(output_index as usize);
-        let output = output
-            .ok_or_else(|| unreadable(row.place, format!("it has no output {output_index}")))?;
-        let shown = Output {
+        let Some(output) = stored.outputs.get(output_index as usize) else {
+            return Err(unreadable(row.place, format!("it has no output {output_index}")));
+        };
+        let item = Output {
             output: Reference { transaction_id: row.transaction, output_index },
             asset_id,
             home,
@@ -71,18 +72,22 @@ impl OutputReader {
             pruned: false,
             erased: stored.erased.clone(),
         };
-        let text_bytes = shown.metadata.as_ref().map_or(0, |metadata| metadata.get().len())
-            + shown.condition.get().len();
-        Ok((Some(shown), Size { read: *bytes, shown: text_bytes }))
+        let metadata_bytes = item.metadata.as_ref().map_or(0, |metadata| metadata.get().len());
+        let text_bytes = metadata_bytes + item.condition.get().len();
+        Ok(RowItem { item: Some(item), read_bytes: stored.size_bytes, text_bytes })
     }
 
-    fn asset(&mut self, query: &Query, id: TransactionId) -> Result<ReadAsset, StoreError> {
-        Ok(match self.assets.entry(id) {
-            Entry::Occupied(known) => known.get().clone(),
-            Entry::Vacant(entry) => {
-                let origin = if self.with_asset { query.origin(&id)? } else { None };
-                entry.insert(ReadAsset { home: query.home_of(id)?, origin }).clone()
-            }
-        })
+    fn read_asset_fields(
+        &mut self,
+        query: &Query,
+        id: TransactionId,
+    ) -> Result<AssetFields, StoreError> {
+        if let Some(fields) = self.assets.get(&id) {
+            return Ok(fields.clone());
+        }
+        let origin = if self.with_asset { query.origin(&id)? } else { None };
+        let fields = AssetFields { home: query.home_of(id)?, origin };
+        self.assets.insert(id, fields.clone());
+        Ok(fields)
     }
 }

@@ -3,7 +3,7 @@
 //! Unknown parameters, duplicates and invalid values are rejected with the valid ones, so that a
 //! typing error cannot change the meaning of a query.
 
-use std::sync::Arc;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use axum::http::Uri;
 use cairn_api_types::{
@@ -13,17 +13,17 @@ use cairn_api_types::{
 use cairn_base::text::bare;
 use cairn_ledger::ids::{Height, PublicKey, TransactionId};
 
-use crate::{Api, certified::malformed_path, error::ApiError};
+use crate::{Api, certified::malformed_path, error::ApiError, heights::wait_until_stored};
 
 /// Maximum number of rows in a page.
-pub(super) const LIMIT_MAX: usize = 1000;
+const LIMIT_MAX: usize = 1000;
 
 /// Default number of rows in a page.
-pub(super) const LIMIT_DEFAULT: usize = 100;
+const LIMIT_DEFAULT: usize = 100;
 
 /// Maximum height in a query: the largest value of a signed 64-bit integer, which other languages
 /// have.
-const HEIGHT_MAX: u64 = i64::MAX.cast_unsigned();
+pub(super) const HEIGHT_MAX: u64 = i64::MAX.cast_unsigned();
 
 /// Maximum bytes of a client's text in an error.
 const ECHO_BYTES_MAX: usize = 100;
@@ -32,25 +32,25 @@ const ECHO_BYTES_MAX: usize = 100;
 const MIN_HEIGHT: &str = "min_height";
 
 /// Parameters that do not belong to the identity of a list, because they only select a part of it.
-const PAGING: &[&str] = &["limit", "cursor", "explain", "as_of", MIN_HEIGHT];
+const NOT_IN_LIST_IDENTITY: &[&str] = &["limit", "cursor", "explain", "as_of", MIN_HEIGHT];
 
-/// The parameters of a request, each at most once.
+/// The names and values of a request's parameters. Each name occurs once.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QueryParameters(Vec<(String, String)>);
 
 impl QueryParameters {
-    /// Parses the parameters. `known` and `min_height` are allowed.
+    /// Parses the query of a request. It may have the parameters `known` and `min_height`.
     pub fn parse(uri: &Uri, known: &[&str]) -> Result<Self, ApiError> {
         let mut pairs: Vec<(String, String)> = Vec::new();
         let query = uri.query().unwrap_or_default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let name = decode(name)?;
-            let value = decode(value)?;
+            let name = percent_decode(name)?;
+            let value = percent_decode(value)?;
             if name != MIN_HEIGHT && !known.contains(&name.as_str()) {
-                return Err(unknown(name, known));
+                return Err(unknown_parameter(&name, known));
             }
-            if pairs.iter().any(|(before, _)| *before == name) {
+            if pairs.iter().any(|(earlier_name, _)| *earlier_name == name) {
                 let wanted = format!("{name} must not be repeated");
                 return Err(ApiError::Value { name: "query", wanted });
             }
@@ -59,133 +59,150 @@ impl QueryParameters {
         Ok(Self(pairs))
     }
 
-    /// Parses the parameters, then waits shortly for the requested `min_height`.
+    /// Parses the query, then waits shortly until the block `min_height` is stored.
     pub async fn parse_and_wait(
         api: &Arc<Api>,
         uri: &Uri,
         known: &[&str],
     ) -> Result<Self, ApiError> {
         let parameters = Self::parse(uri, known)?;
-        if let Some(wanted) = parameters.min_height()? {
-            stored(api, wanted).await?;
+        if let Some(min_height) = parameters.min_height()? {
+            wait_until_stored(api, min_height).await?;
         }
         Ok(parameters)
+    }
+
+    /// The decoded value of a parameter; `None` if the query does not have it.
+    pub fn text(&self, name: &str) -> Option<&str> {
+        self.0.iter().find(|(own_name, _)| own_name == name).map(|(_, value)| value.as_str())
+    }
+
+    /// A parameter that is `true` or `false`.
+    pub fn boolean(&self, name: &'static str) -> Result<Option<bool>, ApiError> {
+        self.keyword(name, &[("true", true), ("false", false)])
+    }
+
+    /// A parameter that is the height of a block.
+    pub fn height(&self, name: &'static str) -> Result<Option<Height>, ApiError> {
+        self.parse_value(name, "a height (a whole number)", parse_height)
+    }
+
+    pub(super) fn has(&self, name: &str) -> bool {
+        self.text(name).is_some()
+    }
+
+    /// Parses a parameter if the query has it. If `parse` fails, the error says that the value must be `expected`.
+    pub(super) fn parse_value<T>(
+        &self,
+        name: &'static str,
+        expected: &str,
+        parse: impl FnOnce(&str) -> Option<T>,
+    ) -> Result<Option<T>, ApiError> {
+        let Some(text) = self.text(name) else { return Ok(None) };
+        match parse(text) {
+            Some(value) => Ok(Some(value)),
+            None => Err(ApiError::Value { name, wanted: format!("must be {expected}") }),
+        }
+    }
+
+    /// A parameter that is one of some keywords. Returns the value that stands beside the keyword.
+    pub(super) fn keyword<T: Copy>(
+        &self,
+        name: &'static str,
+        keywords: &[(&str, T)],
+    ) -> Result<Option<T>, ApiError> {
+        let Some(text) = self.text(name) else { return Ok(None) };
+        for (keyword, value) in keywords {
+            // The case is ignored, because Python writes `True`.
+            if keyword.eq_ignore_ascii_case(text) {
+                return Ok(Some(*value));
+            }
+        }
+        let quoted: Vec<_> = keywords.iter().map(|(keyword, _)| format!("`{keyword}`")).collect();
+        Err(ApiError::Value { name, wanted: format!("must be {}", quoted.join(" or ")) })
+    }
+
+    /// Whether the query has a parameter whose only valid value is `keyword`.
+    pub(super) fn has_keyword(&self, name: &'static str, keyword: &str) -> Result<bool, ApiError> {
+        Ok(self.keyword(name, &[(keyword, ())])?.is_some())
+    }
+
+    /// A parameter that is a whole number in the `allowed` range.
+    pub(super) fn number_in(
+        &self,
+        name: &'static str,
+        allowed: RangeInclusive<u64>,
+    ) -> Result<Option<u64>, ApiError> {
+        let Some(text) = self.text(name) else { return Ok(None) };
+        match parse_number(text) {
+            Some(number) if allowed.contains(&number) => Ok(Some(number)),
+            _ => {
+                let wanted =
+                    format!("must be a whole number from {} to {}", allowed.start(), allowed.end());
+                Err(ApiError::Value { name, wanted })
+            }
+        }
     }
 
     pub(super) fn min_height(&self) -> Result<Option<Height>, ApiError> {
         self.height(MIN_HEIGHT)
     }
 
-    /// The value of a parameter.
-    pub fn text(&self, name: &str) -> Option<&str> {
-        self.0.iter().find(|(given, _)| given == name).map(|(_, value)| value.as_str())
-    }
-
-    pub(super) fn read<T>(
-        &self,
-        name: &'static str,
-        wanted: &str,
-        read: impl FnOnce(&str) -> Option<T>,
-    ) -> Result<Option<T>, ApiError> {
-        let Some(text) = self.text(name) else { return Ok(None) };
-        let wrong = || ApiError::Value { name, wanted: format!("must be {wanted}") };
-        read(text).map(Some).ok_or_else(wrong)
-    }
-
-    /// A value from a fixed list.
-    pub(super) fn word<T: Copy>(
-        &self,
-        name: &'static str,
-        words: &[(&str, T)],
-    ) -> Result<Option<T>, ApiError> {
-        let wanted: Vec<_> = words.iter().map(|(word, _)| format!("`{word}`")).collect();
-        // Python writes `True`.
-        let is = |word: &str, text: &str| word.eq_ignore_ascii_case(text);
-        let find = |text: &str| words.iter().find(|(word, _)| is(word, text)).map(|(_, it)| *it);
-        self.read(name, &wanted.join(" or "), find)
-    }
-
-    /// A parameter that is `true` or `false`.
-    pub fn boolean(&self, name: &'static str) -> Result<Option<bool>, ApiError> {
-        self.word(name, &[("true", true), ("false", false)])
-    }
-
+    /// The maximum number of rows in a page.
     pub(super) fn limit(&self) -> Result<usize, ApiError> {
-        let wanted = format!("a whole number from 1 to {LIMIT_MAX}");
-        let fits = |text: &str| parse_number(text).and_then(|n| usize::try_from(n).ok());
-        let limit = self.read("limit", &wanted, |text| {
-            fits(text).filter(|limit| (1..=LIMIT_MAX).contains(limit))
-        });
-        Ok(limit?.unwrap_or(LIMIT_DEFAULT))
+        let limit = self.number_in("limit", 1..=LIMIT_MAX as u64)?;
+        Ok(limit.map_or(LIMIT_DEFAULT, |limit| limit as usize))
     }
 
-    /// A parameter that is a height.
-    pub fn height(&self, name: &'static str) -> Result<Option<Height>, ApiError> {
-        self.read(name, "a height (a whole number)", height)
+    /// The parameter `order`; `None` if the query leaves the order to the route.
+    pub(super) fn is_order_descending(&self) -> Result<Option<bool>, ApiError> {
+        self.keyword("order", &[("asc", false), ("desc", true)])
     }
 
-    pub(super) fn transaction(
+    pub(super) fn transaction_id(
         &self,
         name: &'static str,
     ) -> Result<Option<TransactionId>, ApiError> {
-        self.read(name, "an id (64 hexadecimal digits)", |text| bare(text).parse().ok())
+        self.parse_value(name, "an id (64 hexadecimal digits)", |text| bare(text).parse().ok())
     }
 
-    pub(super) fn key(&self, name: &'static str) -> Result<Option<PublicKey>, ApiError> {
+    pub(super) fn public_key(&self, name: &'static str) -> Result<Option<PublicKey>, ApiError> {
         self.text(name).map(|text| parse_public_key(name, text)).transpose()
     }
 
-    /// The parameters that identify a list: the same for all its pages.
-    pub(super) fn identity(&self) -> Vec<(&str, &str)> {
-        let pairs = self.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
-        let mut pairs: Vec<_> = pairs.filter(|(name, _)| !PAGING.contains(name)).collect();
-        // A list goes on without it at a validator of an earlier version.
-        pairs.retain(|pair| *pair != ("include", "circulation"));
+    /// The names and values that identify a list, in a fixed order. They are the same for all its pages.
+    pub(super) fn list_identity(&self) -> Vec<(&str, &str)> {
+        let mut pairs = Vec::new();
+        for (name, value) in &self.0 {
+            // A client may continue the list without this parameter at a validator of an earlier version.
+            let is_circulation = name == "include" && value == "circulation";
+            if !is_circulation && !NOT_IN_LIST_IDENTITY.contains(&name.as_str()) {
+                pairs.push((name.as_str(), value.as_str()));
+            }
+        }
         pairs.sort_unstable();
         pairs
     }
 }
 
-/// Waits shortly until a height is stored here.
-pub(crate) async fn stored(api: &Arc<Api>, wanted: Height) -> Result<(), ApiError> {
-    if api.query.reaches(wanted, api.settings.height_timeout).await {
-        return Ok(());
-    }
-    Err(ApiError::HeightNotReached { wanted, reached: api.query.height() })
+/// The failure for a parameter that is not among the `known` ones.
+pub(super) fn unknown_parameter(name: &str, known: &[&str]) -> ApiError {
+    let quoted: Vec<_> =
+        known.iter().chain(&[MIN_HEIGHT]).map(|known| format!("`{known}`")).collect();
+    let echo = &name[..name.floor_char_boundary(ECHO_BYTES_MAX)];
+    ApiError::UnknownParameter { name: echo.to_owned(), known: quoted.join(", ") }
 }
 
-/// Waits shortly until searches are complete up to a height.
-pub(super) async fn searchable(api: &Arc<Api>, wanted: Height) -> Result<(), ApiError> {
-    api.require_search()?;
-    if api.search.reaches(wanted, api.settings.height_timeout).await {
-        return Ok(());
-    }
-    let reached = api.search.height()?;
-    Err(api.search.stalled_because().map_or(
-        ApiError::HeightNotReached { wanted, reached },
-        |why| {
-            ApiError::StoreUnavailable(format!("its search index stays at block {reached}: {why}"))
-        },
-    ))
-}
-
-pub(super) fn unknown(name: String, known: &[&str]) -> ApiError {
-    let known: Vec<_> = known.iter().chain(&[MIN_HEIGHT]).map(|name| format!("`{name}`")).collect();
-    let end = name.floor_char_boundary(ECHO_BYTES_MAX);
-    ApiError::UnknownParameter { name: name[..end].to_owned(), known: known.join(", ") }
-}
-
-/// Parses a public key or an address.
+/// Parses the value of the parameter `name` as a public key or an address.
 pub fn parse_public_key(name: &'static str, text: &str) -> Result<PublicKey, ApiError> {
-    parse_key(bare(text)).map_err(|why| {
-        let wanted = match why {
-            AddressError::NoKey => {
-                "must be a public key (32 bytes in base58) or an address".to_owned()
-            }
-            mistyped => mistyped.to_string(),
-        };
-        ApiError::Value { name, wanted }
-    })
+    let wanted = match parse_key(bare(text)) {
+        Ok(key) => return Ok(key),
+        Err(AddressError::NoKey) => {
+            "must be a public key (32 bytes in base58) or an address".to_owned()
+        }
+        Err(mistyped) => mistyped.to_string(),
+    };
+    Err(ApiError::Value { name, wanted })
 }
 
 /// Parses the id of a transaction or an asset in a path. A malformed id is not found.
@@ -210,47 +227,58 @@ pub fn parse_moment(
     let wanted = match Moment::parse(bare(text), zone.unwrap_or(Zone::UTC)) {
         Ok(moment) if moment.is_day || moment.zone.or(zone).is_some() => return Ok(moment),
         Ok(_) => "a time of day needs a zone: add Z, %2B01:00 or [Europe/Paris]".to_owned(),
-        Err(why @ TimeError::NoTime) => format!("{why}; in a URL, + is written %2B"),
-        Err(why) => why.to_string(),
+        Err(error @ TimeError::NoTime) => format!("{error}; in a URL, + is written %2B"),
+        Err(error) => error.to_string(),
     };
     Err(ApiError::Value { name, wanted })
 }
 
-/// Parses a height.
-pub(crate) fn height(text: &str) -> Option<Height> {
+/// Parses a height of at most [`HEIGHT_MAX`].
+pub(crate) fn parse_height(text: &str) -> Option<Height> {
     parse_number(text).filter(|height| *height <= HEIGHT_MAX).map(Height)
 }
 
-/// Parses digits only.
+/// Parses a number that consists of digits only. `str::parse` would also take a plus sign.
 pub fn parse_number(text: &str) -> Option<u64> {
-    let digits = text.bytes().all(|byte| byte.is_ascii_digit());
-    text.parse().ok().filter(|_| digits)
+    if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    text.parse().ok()
+}
+
+/// Parses a number that consists of digits only, and fits into 32 bits.
+pub(super) fn parse_u32(text: &str) -> Option<u32> {
+    u32::try_from(parse_number(text)?).ok()
 }
 
 /// Decodes form encoding (WHATWG URL §5.1). Invalid encodings are rejected, because programs differ
 /// in how they repair them.
-pub(crate) fn decode(text: &str) -> Result<String, ApiError> {
-    let wrong = || {
+pub(crate) fn percent_decode(text: &str) -> Result<String, ApiError> {
+    let invalid = || {
         let wanted = "must be percent-encoded UTF-8 without NUL".to_owned();
         ApiError::Value { name: "query", wanted }
     };
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.bytes();
-    while let Some(byte) = rest.next() {
-        bytes.push(match byte {
-            b'+' => b' ',
+    let mut decoded = Vec::with_capacity(text.len());
+    let mut encoded = text.bytes();
+    while let Some(byte) = encoded.next() {
+        match byte {
+            b'+' => decoded.push(b' '),
             b'%' => {
-                let mut digit = || rest.next().and_then(|digit| char::from(digit).to_digit(16));
-                let pair = digit().zip(digit()).map(|(high, low)| high << 4 | low);
-                pair.and_then(|byte| u8::try_from(byte).ok()).ok_or_else(wrong)?
+                let high = encoded.next().and_then(hex_digit).ok_or_else(invalid)?;
+                let low = encoded.next().and_then(hex_digit).ok_or_else(invalid)?;
+                decoded.push((high << 4) | low);
             }
-            other => other,
-        });
+            other => decoded.push(other),
+        }
     }
-    if bytes.contains(&0) {
-        return Err(wrong());
+    if decoded.contains(&0) {
+        return Err(invalid());
     }
-    String::from_utf8(bytes).map_err(|_| wrong())
+    String::from_utf8(decoded).map_err(|_| invalid())
+}
+
+fn hex_digit(byte: u8) -> Option<u8> {
+    u8::try_from(char::from(byte).to_digit(16)?).ok()
 }
 
 #[cfg(test)]

@@ -10,18 +10,20 @@ use cairn_ledger::{
     limits::DECLARATION_BYTES_MAX,
     policy::Policy,
 };
-use cairn_query::{At, Query, StoreError};
+use cairn_query::{Query, StoreError};
 use cairn_search::{Label, Row, Rows, Selection};
 
 use super::{
-    federation::followed,
     filters::{AsOf, Paging},
-    lists::{List, Shown, Size},
+    lists::{List, RowItem},
     openapi::CommonFailures,
-    parameters::{QueryParameters, parse_number},
+    parameters::{QueryParameters, parse_u32},
     respond,
 };
-use crate::{Api, ApiState, error::ApiError, reads::catalog::proposal_at, with_height};
+use crate::{
+    Api, ApiState, error::ApiError, heights::wait_for_federation, reads::catalog::proposal_at,
+    with_height,
+};
 
 /// The policy in force
 ///
@@ -34,14 +36,13 @@ use crate::{Api, ApiState, error::ApiError, reads::catalog::proposal_at, with_he
     responses((status = 200, description = "The policy", body = PolicyInForce), CommonFailures),
 )]
 pub(super) async fn in_force(State(api): ApiState, uri: Uri) -> Response {
-    respond(read_policy(&api, &uri).await)
+    respond(get_policy(&api, &uri).await)
 }
 
-async fn read_policy(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_policy(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
-    let read =
-        api.read(|query| query.policy().map(|found| At { height: found.as_of, found })).await?;
-    Ok(with_height(read.height, Json(read.found)))
+    let policy = api.read_blocking(|query| Ok(query.policy()?)).await?;
+    Ok(with_height(policy.as_of, Json(policy)))
 }
 
 /// The votes for a policy
@@ -60,32 +61,33 @@ async fn read_policy(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     responses((status = 200, description = "The votes", body = PolicyVotes), CommonFailures),
 )]
 pub(super) async fn votes(State(api): ApiState, uri: Uri) -> Response {
-    respond(count_votes(&api, &uri).await)
+    respond(get_policy_votes(&api, &uri).await)
 }
 
-async fn count_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters =
-        QueryParameters::parse_and_wait(api, uri, &["number", "classes_only", "class_makers"])
-            .await?;
-    let named =
-        parameters.read("number", "a whole number", |it| parse_number(it)?.try_into().ok())?;
+async fn get_policy_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let known = ["number", "classes_only", "class_makers"];
+    let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
+    let requested_number = parameters.parse_value("number", "a whole number", parse_u32)?;
     let classes_only = parameters.boolean("classes_only")?.unwrap_or(false);
-    let class_makers = parameters.read(
+    let class_makers = parameters.parse_value(
         "class_makers",
         "public keys or addresses with commas between them",
-        keys,
+        parse_keys,
     )?;
     let height = api.query.height();
-    followed(api).await?;
-    let read = api.read(move |query| {
-        let number = named.map_or_else(|| query.next_policy_number(height), Ok)?;
-        let found = query.policy_votes(&Policy { number, classes_only, class_makers }, height)?;
-        Ok(At { height, found })
+    wait_for_federation(api).await?;
+    let counting = api.read_blocking(move |query| {
+        let number = match requested_number {
+            Some(number) => number,
+            None => query.next_policy_number(height)?,
+        };
+        Ok(query.policy_votes(&Policy { number, classes_only, class_makers }, height)?)
     });
-    Ok(with_height(height, Json(read.await?.found)))
+    let votes = counting.await?;
+    Ok(with_height(height, Json(votes)))
 }
 
-fn keys(text: &str) -> Option<Vec<PublicKey>> {
+fn parse_keys(text: &str) -> Option<Vec<PublicKey>> {
     text.split_terminator(',').map(|key| parse_key(bare(key)).ok()).collect()
 }
 
@@ -102,15 +104,25 @@ fn keys(text: &str) -> Option<Vec<PublicKey>> {
 )]
 pub(super) async fn proposals(State(api): ApiState, uri: Uri) -> Response {
     let labels = vec![Label::Kind(AssetKind::PolicyVote)];
-    let all = Selection { labels, ..Selection::all(Rows::Assets, Height(0)) };
-    respond(List { all, filters: &[], narrow: only_open }.page(&api, &uri, proposal).await)
+    let all_rows = Selection { labels, ..Selection::all(Rows::Assets, Height(0)) };
+    let list = List { all_rows, filters: &[], narrow: narrow_to_next_policy };
+    respond(list.page(&api, &uri, read_proposal).await)
 }
 
-fn only_open(query: &Query, selection: &mut Selection) -> Result<(), StoreError> {
+fn narrow_to_next_policy(query: &Query, selection: &mut Selection) -> Result<(), StoreError> {
     selection.labels.push(Label::Vote(query.next_policy_number(selection.as_of)?));
     Ok(())
 }
 
-fn proposal(query: &Query, row: &Row, as_of: Height) -> Shown<PolicyVotes> {
-    Ok((proposal_at(query, row, as_of)?, Size { read: DECLARATION_BYTES_MAX, shown: 0 }))
+fn read_proposal(
+    query: &Query,
+    row: &Row,
+    as_of: Height,
+) -> Result<RowItem<PolicyVotes>, StoreError> {
+    // The size of the vote is not known here, so it counts with its maximum.
+    Ok(RowItem {
+        item: proposal_at(query, row, as_of)?,
+        read_bytes: DECLARATION_BYTES_MAX,
+        text_bytes: 0,
+    })
 }

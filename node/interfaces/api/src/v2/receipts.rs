@@ -23,12 +23,17 @@ use cairn_query::{At, Query};
 use cairn_verifier::{FILE_BYTES_MAX, Outcome, Proven, Trust, VerifyError};
 
 use super::{
-    federation::followed,
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, parse_number, stored},
+    parameters::{QueryParameters, parse_number, parse_u32},
     respond,
 };
-use crate::{Api, ApiState, body::require_json, error::ApiError, json_text, with_height};
+use crate::{
+    Api, ApiState,
+    body::require_json,
+    error::ApiError,
+    heights::{wait_for_federation, wait_until_stored},
+    json_text, with_height,
+};
 
 /// The receipt of a place in a block
 ///
@@ -57,7 +62,7 @@ pub(super) async fn at_place(
 
 fn parse_place(height: &str, index: &str) -> Option<Place> {
     let height = Height(parse_number(height)?);
-    let index = u32::try_from(parse_number(index)?).ok()?;
+    let index = parse_u32(index)?;
     Some(Place { height, index })
 }
 
@@ -111,8 +116,8 @@ pub(super) async fn trust(State(api): ApiState, uri: Uri) -> Response {
 
 async fn get_trust(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let checkpoint = parse_checkpoint(api, uri).await?;
-    stored(api, checkpoint.unwrap_or(Height(0))).await?;
-    let height = followed(api).await?;
+    wait_until_stored(api, checkpoint.unwrap_or(Height(0))).await?;
+    let height = wait_for_federation(api).await?;
     let trust = api
         .read_blocking(move |query| match checkpoint {
             Some(checkpoint) => query.trust_with_checkpoint(checkpoint)?.ok_or(ApiError::NotFound),
@@ -161,7 +166,7 @@ async fn verify_receipt(api: &Arc<Api>, request: Request) -> Result<Response, Ap
     if !body.bytes.trim_ascii_start().starts_with(b"{") {
         return Err(ApiError::ReceiptSyntax("a receipt is a JSON object".to_owned()));
     }
-    followed(api).await?;
+    wait_for_federation(api).await?;
     let verdict = api
         .read_blocking(move |query| {
             let verdict = make_verdict(query, &body.bytes)?;

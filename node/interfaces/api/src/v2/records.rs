@@ -1,6 +1,6 @@
 //! Routes for records: their present state, their revisions, and the claims of their unique values.
 
-use std::sync::Arc;
+use std::{ops::RangeInclusive, sync::Arc};
 
 use axum::{
     Json,
@@ -13,32 +13,31 @@ use cairn_api_types::{
     registers::{Claims, Record, WantedValues},
     schema,
 };
-use cairn_base::text::bare;
 use cairn_ledger::{
     class::UniqueField,
     ids::{Height, TransactionId},
     json::{self, Strictness},
     register::Series,
 };
-use cairn_query::{At, Query, StoreError};
+use cairn_query::{Query, StoreError};
 use cairn_search::{Row, Rows, Selection};
 
 use super::{
-    classes::{json_body, read_class},
+    classes::{read_class, read_json_object},
+    criteria::{Period, unknown_class},
     cursor::{Cursor, CursorScope},
-    filters::{AsOf, BY_CONTENT, BY_PERIOD, ByContent, ByPeriod, Paging, dates, unknown_class},
-    lists::{List, Shown, whole},
+    filters::{AsOf, BY_CONTENT, BY_PERIOD, ByContent, ByPeriod, Paging},
+    lists::{List, RowItem},
     openapi::{CommonFailures, NotFound},
-    parameters::{QueryParameters, parse_number},
+    parameters::{QueryParameters, parse_id_in_path, parse_u32},
     respond,
 };
 use crate::{
     Api, ApiState, PathSegment,
-    certified::malformed_path,
     error::ApiError,
     reads::{
-        PAGE_BYTES_MAX, asset_ids::mistake, assets::resolve_height, records::revision_at,
-        state::freeze_of,
+        Measured, PAGE_BYTES_MAX, asset_ids::later_transaction_error, assets::resolve_height,
+        records::revision_at, state::freeze_in_force,
     },
     with_height,
 };
@@ -56,7 +55,7 @@ use crate::{
     responses((status = 200, description = "A page", body = Page<Record>), CommonFailures),
 )]
 pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
-    respond(list_of(Rows::Records).page(&api, &uri, present_item).await)
+    respond(list_of_rows(Rows::Records).page(&api, &uri, read_present_record).await)
 }
 
 /// Count records
@@ -71,7 +70,7 @@ pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "The number", body = Count), CommonFailures),
 )]
 pub(super) async fn count(State(api): ApiState, uri: Uri) -> Response {
-    respond(list_of(Rows::Records).count(&api, &uri).await)
+    respond(list_of_rows(Rows::Records).count(&api, &uri).await)
 }
 
 /// Find revisions
@@ -86,22 +85,31 @@ pub(super) async fn count(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "A page", body = Page<Record>), CommonFailures),
 )]
 pub(super) async fn all_revisions(State(api): ApiState, uri: Uri) -> Response {
-    respond(list_of(Rows::Revisions).page(&api, &uri, item).await)
+    respond(list_of_rows(Rows::Revisions).page(&api, &uri, read_listed_revision).await)
 }
 
-fn list_of(rows: Rows) -> List {
+fn list_of_rows(rows: Rows) -> List {
     List::new(Selection::all(rows, Height(0)), &[BY_CONTENT, BY_PERIOD])
 }
 
-fn item(query: &Query, row: &Row, _: Height) -> Shown<Record> {
-    let (record, bytes) = revision_at(query, row.place, row.body.as_ref())?;
-    Ok(whole(record, bytes))
+fn read_listed_revision(
+    query: &Query,
+    row: &Row,
+    _: Height,
+) -> Result<RowItem<Record>, StoreError> {
+    let revision = revision_at(query, row.place, row.body.as_ref())?;
+    Ok(RowItem::new(revision.value, revision.bytes))
 }
 
-fn present_item(query: &Query, row: &Row, as_of: Height) -> Shown<Record> {
-    let (mut record, bytes) = revision_at(query, row.place, row.body.as_ref())?;
-    record.frozen_by = freeze_of(query, record.id, record.class.as_ref(), as_of)?;
-    Ok(whole(record, bytes))
+/// Reads the last revision of a record, with the freeze that is in force.
+fn read_present_record(
+    query: &Query,
+    row: &Row,
+    as_of: Height,
+) -> Result<RowItem<Record>, StoreError> {
+    let Measured { value: mut record, bytes } = revision_at(query, row.place, row.body.as_ref())?;
+    record.frozen_by = freeze_in_force(query, record.id, record.class.as_ref(), as_of)?;
+    Ok(RowItem::new(record, bytes))
 }
 
 /// A record
@@ -120,36 +128,52 @@ fn present_item(query: &Query, row: &Row, as_of: Height) -> Shown<Record> {
     responses((status = 200, description = "The revision", body = Record), NotFound, CommonFailures),
 )]
 pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment, uri: Uri) -> Response {
-    respond(record(&api, &id, &uri).await)
+    respond(get_record(&api, &id, &uri).await)
 }
 
-async fn record(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_record(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["revision", "as_of"]).await?;
-    let from_one = |text: &str| parse_number(text)?.try_into().ok().filter(|it| *it > 0);
-    let wanted: Option<u32> = parameters.read("revision", "a whole number from 1", from_one)?;
+    let revision = parameters.parse_value("revision", "a whole number from 1", |text| {
+        parse_u32(text).filter(|number| *number > 0)
+    })?;
     let height = resolve_height(api, parameters.height("as_of")?).await?;
-    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
-    let read = api.read(move |query| {
-        let series = Series::Revisions(id);
-        let entry = wanted.map_or_else(
-            || query.last_series_entry(series, height),
-            |it| query.series_entry(series, it, height),
-        )?;
-        let Some(entry) = entry else {
-            return Ok(At { height, found: Err(no_record(query, id, wanted, height)) });
-        };
-        let (mut record, _) = revision_at(query, entry.place, None)?;
-        if wanted.is_none() {
-            record.frozen_by = freeze_of(query, id, record.class.as_ref(), height)?;
-        }
-        Ok(At { height, found: Ok(record) })
-    });
-    Ok(with_height(height, Json(read.await?.found?)))
+    let id = parse_id_in_path(id)?;
+    let record = api.read_blocking(move |query| read_record(query, id, revision, height)).await?;
+    Ok(with_height(height, Json(record)))
 }
 
-fn no_record(query: &Query, id: TransactionId, revision: Option<u32>, as_of: Height) -> ApiError {
-    let name = revision.map_or_else(|| id.to_string(), |it| format!("{id} in revision {it}"));
-    mistake(query, id, as_of).unwrap_or_else(|| ApiError::missing("record", name, as_of))
+/// Reads a revision of a record. Without a number it reads the last one, with the freeze that is in force.
+fn read_record(
+    query: &Query,
+    id: TransactionId,
+    revision: Option<u32>,
+    as_of: Height,
+) -> Result<Record, ApiError> {
+    let entry = match revision {
+        Some(number) => query.series_entry(Series::Revisions(id), number, as_of)?,
+        None => query.last_series_entry(Series::Revisions(id), as_of)?,
+    };
+    let entry = entry.ok_or_else(|| missing_record_error(query, id, revision, as_of))?;
+    let mut record = revision_at(query, entry.place, None)?.value;
+    if revision.is_none() {
+        record.frozen_by = freeze_in_force(query, id, record.class.as_ref(), as_of)?;
+    }
+    Ok(record)
+}
+
+fn missing_record_error(
+    query: &Query,
+    id: TransactionId,
+    revision: Option<u32>,
+    as_of: Height,
+) -> ApiError {
+    if let Some(error) = later_transaction_error(query, id, as_of) {
+        return error;
+    }
+    match revision {
+        Some(number) => ApiError::missing("record", format!("{id} in revision {number}"), as_of),
+        None => ApiError::missing("record", id, as_of),
+    }
 }
 
 /// The revisions of a record
@@ -175,84 +199,101 @@ pub(super) async fn revisions(
     PathSegment(id): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(history(&api, &id, &uri).await)
+    respond(get_record_revisions(&api, &id, &uri).await)
 }
 
-async fn history(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = QueryParameters::parse_and_wait(
-        api,
-        uri,
-        &["since", "until", "order", "limit", "cursor", "as_of"],
-    )
-    .await?;
-    let newest_first =
-        parameters.word("order", &[("asc", false), ("desc", true)])?.unwrap_or(false);
-    let most = parameters.limit()?;
-    let (since_ms, until_ms) = dates(&parameters)?;
-    let wanted = parameters.height("as_of")?;
-    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
-    let scope = CursorScope::to(
-        api.query.genesis().chain(),
-        &format!("/records/{id}/revisions"),
-        &parameters,
-    );
-    let cursor = Cursor::of(&parameters, &scope, wanted)?;
-    let height = resolve_height(api, cursor.as_ref().map(|it| it.as_of).or(wanted)).await?;
-    let next = cursor
-        .map(|it| it.mark.try_into().map(u32::from_be_bytes).map_err(|_| ApiError::Cursor))
-        .transpose()?;
-    let read = api.read(move |query| {
-        let count_at = |height| {
-            Ok::<_, StoreError>(
-                query.last_series_entry(Series::Revisions(id), height)?.map_or(0, |it| it.number),
-            )
-        };
-        let count = count_at(height)?;
-        if count == 0 {
-            return Ok(At { height, found: Err(no_record(query, id, None, height)) });
-        }
-        let heights = query.heights_between(since_ms, until_ms, height)?;
-        let first = match heights.start().0 - 1 {
-            0 => 1,
-            before => count_at(Height(before))? + 1,
-        };
-        let last = if *heights.end() == height { count } else { count_at(*heights.end())? };
-        let mut numbers = match next {
-            Some(next) if newest_first => first..=last.min(next),
-            Some(next) => first.max(next)..=last,
-            None => first..=last,
-        };
-        let numbers =
-            std::iter::from_fn(|| if newest_first { numbers.next_back() } else { numbers.next() });
-        let (items, next) = page_of(query, (id, height), numbers, most)?;
-        let next_cursor =
-            next.map(|it| Cursor { as_of: height, mark: it.to_be_bytes().into() }.text(&scope));
-        Ok(At { height, found: Ok(Page { as_of: height, items, next_cursor, explain: None }) })
-    });
-    Ok(with_height(height, Json(read.await?.found?)))
+async fn get_record_revisions(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+    let known = ["since", "until", "order", "limit", "cursor", "as_of"];
+    let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
+    let newest_first = parameters.is_order_descending()?.unwrap_or(false);
+    let limit = parameters.limit()?;
+    let period = Period::parse(&parameters)?;
+    let requested_height = parameters.height("as_of")?;
+    let id = parse_id_in_path(id)?;
+    let path = format!("/records/{id}/revisions");
+    let scope = CursorScope::new(api.query.genesis().chain(), &path, &parameters);
+    let cursor = Cursor::from_parameters(&parameters, &scope, requested_height)?;
+    let cursor_height = cursor.as_ref().map(|cursor| cursor.as_of);
+    let as_of = resolve_height(api, cursor_height.or(requested_height)).await?;
+    let start = match cursor {
+        Some(cursor) => Some(u32::from_be_bytes(cursor.fixed_token()?)),
+        None => None,
+    };
+    let request = RevisionsRequest { record: id, as_of, period, newest_first, start, limit, scope };
+    let page = api.read_blocking(move |query| request.read_page(query)).await?;
+    Ok(with_height(as_of, Json(page)))
 }
 
-/// The first revisions with these numbers, and the number with which the next page begins.
-fn page_of(
-    query: &Query,
-    (record, as_of): (TransactionId, Height),
-    numbers: impl Iterator<Item = u32>,
-    most: usize,
-) -> Result<(Vec<Record>, Option<u32>), StoreError> {
-    let mut items = Vec::new();
-    let mut bytes = 0;
-    for number in numbers {
-        if items.len() == most || bytes > PAGE_BYTES_MAX {
-            return Ok((items, Some(number)));
+/// Selects a page of the revisions of one record.
+struct RevisionsRequest {
+    record: TransactionId,
+    as_of: Height,
+    period: Period,
+    newest_first: bool,
+    /// The number of the page's first revision; `None` for the first page.
+    start: Option<u32>,
+    limit: usize,
+    scope: CursorScope,
+}
+
+impl RevisionsRequest {
+    fn read_page(&self, query: &Query) -> Result<Page<Record>, ApiError> {
+        let as_of = self.as_of;
+        let mut numbers = self.remaining_numbers(query)?;
+        let mut items = Vec::new();
+        let mut bytes = 0;
+        let mut next_cursor = None;
+        loop {
+            let next_number = if self.newest_first { numbers.next_back() } else { numbers.next() };
+            let Some(number) = next_number else { break };
+            if items.len() == self.limit || bytes > PAGE_BYTES_MAX {
+                let cursor = Cursor { as_of, token: number.to_be_bytes().to_vec() };
+                next_cursor = Some(cursor.encode(&self.scope));
+                break;
+            }
+            let Some(entry) = query.series_entry(Series::Revisions(self.record), number, as_of)?
+            else {
+                break;
+            };
+            let revision = revision_at(query, entry.place, None)?;
+            items.push(revision.value);
+            bytes += revision.bytes;
         }
-        let Some(entry) = query.series_entry(Series::Revisions(record), number, as_of)? else {
-            break;
-        };
-        let (item, size) = revision_at(query, entry.place, None)?;
-        items.push(item);
-        bytes += size;
+        Ok(Page { as_of, items, next_cursor, explain: None })
     }
-    Ok((items, None))
+
+    /// The numbers of the revisions in the period that no earlier page has had.
+    fn remaining_numbers(&self, query: &Query) -> Result<RangeInclusive<u32>, ApiError> {
+        let count = self.count_revisions(query, self.as_of)?;
+        if count == 0 {
+            return Err(missing_record_error(query, self.record, None, self.as_of));
+        }
+        let heights =
+            query.heights_between(self.period.since_ms, self.period.until_ms, self.as_of)?;
+        let height_before = Height(heights.start().0 - 1);
+        let last_height = *heights.end();
+        let first = if height_before == Height(0) {
+            1
+        } else {
+            self.count_revisions(query, height_before)? + 1
+        };
+        let last = if last_height == self.as_of {
+            count
+        } else {
+            self.count_revisions(query, last_height)?
+        };
+        Ok(match self.start {
+            Some(start) if self.newest_first => first..=last.min(start),
+            Some(start) => first.max(start)..=last,
+            None => first..=last,
+        })
+    }
+
+    /// The number of revisions that the record has after a block.
+    fn count_revisions(&self, query: &Query, height: Height) -> Result<u32, StoreError> {
+        let last = query.last_series_entry(Series::Revisions(self.record), height)?;
+        Ok(last.map_or(0, |entry| entry.number))
+    }
 }
 
 /// The claims for a record's unique values
@@ -272,35 +313,41 @@ fn page_of(
     ),
 )]
 pub(super) async fn claims(State(api): ApiState, request: Request) -> Response {
-    respond(next_claims(&api, request).await)
+    respond(find_claims(&api, request).await)
 }
 
-async fn next_claims(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
+async fn find_claims(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
-    let WantedValues { class, record, data } =
-        json_body(api, request, "`class`, `data` and perhaps `record`").await?;
-    let height = api.latest();
-    let found =
-        read_class(api, &class, None, height).await?.ok_or_else(|| unknown_class(&class))?;
-    let (class, rules) = found
-        .parse()
-        .and_then(|it| Ok((it, found.register_rules()?)))
-        .map_err(|why| ApiError::Internal(why.to_string()))?;
-    let invalid = |why: String| ApiError::Value { name: "data", wanted: why };
+    let WantedValues { class: class_name, record, data } =
+        read_json_object(api, request, "`class`, `data` and perhaps `record`").await?;
+    let height = api.latest_height();
+    let version = read_class(api, &class_name, None, height)
+        .await?
+        .ok_or_else(|| unknown_class(&class_name))?;
+    let class = version.parse().map_err(|error| ApiError::Internal(error.to_string()))?;
+    let rules = version.register_rules().map_err(|error| ApiError::Internal(error.to_string()))?;
     let data = json::parse(data.get().as_bytes(), Strictness::Strict)
-        .map_err(|it| invalid(it.to_string()))?;
-    let key = |name: &String| {
+        .map_err(|error| ApiError::Value { name: "data", wanted: error.to_string() })?;
+
+    // The registry's key for the value of each unique field; `None` if the data has no value there.
+    let mut keys = Vec::with_capacity(class.unique.len());
+    for name in &class.unique {
         let field = UniqueField::new(name, rules.compare);
-        Ok(field.form(&data).map_err(ApiError::Refused)?.map(|form| field.key(&class.name, &form)))
-    };
-    let keys = class.unique.iter().map(key).collect::<Result<Vec<_>, ApiError>>()?;
-    let read = api.read(move |query| {
-        let mut found = Claims::default();
-        let number =
-            |key: Option<_>| key.map_or(Ok(0), |key| query.next_claim(key, record, height));
-        (found.claims, found.as_of) =
-            (keys.into_iter().map(number).collect::<Result<_, _>>()?, height);
-        Ok(At { height, found })
+        let form = field.form(&data).map_err(ApiError::Refused)?;
+        keys.push(form.map(|form| field.key(&class.name, &form)));
+    }
+    let reading = api.read_blocking(move |query| {
+        let mut claims = Claims::default();
+        for key in keys {
+            let number = match key {
+                Some(key) => query.next_claim(key, record, height)?,
+                None => 0,
+            };
+            claims.claims.push(number);
+        }
+        claims.as_of = height;
+        Ok(claims)
     });
-    Ok(with_height(height, Json(read.await?.found)))
+    let claims = reading.await?;
+    Ok(with_height(height, Json(claims)))
 }

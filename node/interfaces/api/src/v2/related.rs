@@ -4,21 +4,19 @@ use std::sync::Arc;
 
 use axum::{Json, extract::State, http::Uri, response::Response};
 use cairn_api_types::{Page, Report, Step, schema};
-use cairn_base::text::bare;
-use cairn_ledger::{ids::TransactionId, registry::body_key};
-use cairn_query::At;
+use cairn_ledger::registry::body_key;
 
 use super::{
-    filters,
+    criteria::parse_hash,
     openapi::{CommonFailures, NotFound},
-    parameters::QueryParameters,
+    parameters::{QueryParameters, parse_id_in_path},
     respond,
 };
 use crate::{
     Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
-    reads::{assets::transaction_at, catalog::group_of, units::in_units},
+    reads::{assets::transaction_at, catalog::group_of, units::add_decimals},
     with_height,
 };
 
@@ -39,23 +37,23 @@ pub(super) async fn body(
     PathSegment(hash): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(with_body(&api, &hash, &uri).await)
+    respond(get_body(&api, &hash, &uri).await)
 }
 
-async fn with_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
-    let key = body_key(filters::hash(hash).ok_or_else(malformed_path)?);
-    let height = api.latest();
-    let read = api.read(move |query| {
-        let Some(id) = query.entry(key, height)? else { return Ok(At { height, found: None }) };
+    let key = body_key(parse_hash(hash).ok_or_else(malformed_path)?);
+    let height = api.latest_height();
+    let reading = api.read_blocking(move |query| {
+        let Some(id) = query.entry(key, height)? else { return Ok(None) };
         let place = query.committed_at(&id, height)?;
-        Ok(At { height, found: place.map(|place| Report::committed(id, place, height)) })
+        Ok(place.map(|place| Report::committed(id, place, height)))
     });
-    Ok(match read.await?.found {
-        Some(report) => with_height(height, Json(report)),
-        // A later height in the header would claim the absence from blocks that were not read.
-        None => with_height(height, ApiError::NotFound.to_v2_response()),
-    })
+    match reading.await? {
+        Some(report) => Ok(with_height(height, Json(report))),
+        // The 404 gets this height, because a later one would claim the absence from blocks that were not read.
+        None => Ok(with_height(height, ApiError::NotFound.to_v2_response())),
+    }
 }
 
 /// A transaction's group
@@ -75,22 +73,23 @@ pub(super) async fn group(
     PathSegment(id): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(members(&api, &id, &uri).await)
+    respond(get_group(&api, &id, &uri).await)
 }
 
-async fn members(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_group(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
-    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
-    let height = api.latest();
-    let read = api.read(move |query| {
+    let id = parse_id_in_path(id)?;
+    let height = api.latest_height();
+    let reading = api.read_blocking(move |query| {
         let Some(place) = query.committed_at(&id, height)? else {
-            return Ok(At { height, found: None });
+            return Err(ApiError::missing("committed transaction", id, height));
         };
-        let step = |place| transaction_at(query, place, height).map(Step::from);
-        let steps: Result<Vec<_>, _> = group_of(query, place)?.into_iter().map(step).collect();
-        Ok(At { height, found: Some(in_units(query, steps?, |it: &Step| it.asset_id)?) })
+        let mut steps: Vec<Step> = Vec::new();
+        for member_place in group_of(query, place)? {
+            steps.push(Step::from(transaction_at(query, member_place, height)?));
+        }
+        Ok(add_decimals(query, steps, |step| step.asset_id)?)
     });
-    let items =
-        read.await?.found.ok_or_else(|| ApiError::missing("committed transaction", id, height))?;
+    let items = reading.await?;
     Ok(with_height(height, Json(Page { as_of: height, items, next_cursor: None, explain: None })))
 }

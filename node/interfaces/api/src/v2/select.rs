@@ -4,10 +4,12 @@
 //! item of the response for each row of the search index. The selections here have the height 0 as a placeholder, which
 //! `List` replaces by the height of the request.
 
+use std::sync::Arc;
+
 use axum::{extract::State, http::Uri, response::Response};
 use cairn_api_types::{Asset, Attestation, Count, Output, Page, Step, registers::AssetState};
 use cairn_ledger::ids::Height;
-use cairn_query::Query;
+use cairn_query::{Query, StoreError};
 use cairn_search::{Row, Rows, Selection};
 use serde::Serialize;
 
@@ -16,19 +18,21 @@ use super::{
         AsOf, BY_CONTENT, BY_KIND, BY_OUTPUT, BY_PERIOD, BY_STATEMENT, BY_TRANSACTION, ByContent,
         ByKind, ByOutput, ByPeriod, ByStatement, ByTransaction, PAGING, Paging,
     },
-    lists::{List, Shown, whole},
+    lists::{List, RowItem},
     openapi::CommonFailures,
     output_reader::OutputReader,
-    respond,
+    respond, state_outputs,
 };
 use crate::{
-    ApiState,
+    Api, ApiState, certified,
+    error::ApiError,
     reads::{
-        assets::{is_circulating, measured_at},
+        Measured,
+        assets::{is_circulating, measured_transaction_at},
         catalog,
         records::present_asset,
         state::StateReader,
-        units::{in_units, may_add_members},
+        units::{add_decimals, may_add_fields},
     },
 };
 
@@ -51,18 +55,19 @@ use crate::{
     responses((status = 200, description = "A page", body = Page<Asset>), CommonFailures),
 )]
 pub(super) async fn assets(State(api): ApiState, uri: Uri) -> Response {
-    let list = List {
-        filters: &[BY_CONTENT, BY_KIND, BY_PERIOD, BY_TRANSACTION, &["include"]],
-        ..list_with_common_filters(Rows::Assets)
-    };
-    let answer = async {
-        let included = list.parameters(&uri, PAGING)?.word("include", &[("circulation", ())])?;
-        let mut reader =
-            AssetReader { with_circulation: included.is_some(), states: StateReader::default() };
-        list.page(&api, &uri, move |query: &Query, row: &Row, as_of| reader.show(query, row, as_of))
-            .await
-    };
-    respond(answer.await)
+    respond(find_assets(&api, &uri).await)
+}
+
+async fn find_assets(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let list = List::new(
+        Selection::all(Rows::Assets, Height(0)),
+        &[BY_CONTENT, BY_KIND, BY_PERIOD, BY_TRANSACTION, &["include"]],
+    );
+    let with_circulation =
+        list.parse_parameters(uri, PAGING)?.has_keyword("include", "circulation")?;
+    let mut reader = AssetReader { with_circulation, states: StateReader::default() };
+    let read_item = move |query: &Query, row: &Row, as_of: Height| reader.read(query, row, as_of);
+    list.page(api, uri, read_item).await
 }
 
 /// Count assets
@@ -93,9 +98,13 @@ pub(super) async fn count_assets(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "A page", body = Page<Step>), CommonFailures),
 )]
 pub(super) async fn transactions(State(api): ApiState, uri: Uri) -> Response {
-    let finish = |query: &Query, steps: Vec<Step>| in_units(query, steps, |step| step.asset_id);
-    let list = list_with_common_filters(Rows::Transactions);
-    respond(list.finished_page(&api, &uri, step_at, finish).await)
+    let complete =
+        |query: &Query, steps: Vec<Step>| add_decimals(query, steps, |step| step.asset_id);
+    respond(
+        list_with_common_filters(Rows::Transactions)
+            .page_with_completion(&api, &uri, read_step, complete)
+            .await,
+    )
 }
 
 /// Count transactions
@@ -126,9 +135,9 @@ pub(super) async fn count_transactions(State(api): ApiState, uri: Uri) -> Respon
     responses((status = 200, description = "A page", body = Page<Attestation>), CommonFailures),
 )]
 pub(super) async fn statements(State(api): ApiState, uri: Uri) -> Response {
-    let all = catalog::statements(Vec::new(), Height(0));
-    let list = List::new(all, &[BY_STATEMENT, BY_CONTENT, BY_PERIOD, BY_TRANSACTION]);
-    respond(list.page(&api, &uri, statement_at).await)
+    let all_rows = catalog::statements(Vec::new(), Height(0));
+    let list = List::new(all_rows, &[BY_STATEMENT, BY_CONTENT, BY_PERIOD, BY_TRANSACTION]);
+    respond(list.page(&api, &uri, read_statement).await)
 }
 
 /// Find outputs
@@ -145,25 +154,25 @@ pub(super) async fn statements(State(api): ApiState, uri: Uri) -> Response {
     responses((status = 200, description = "A page", body = Page<Output>), CommonFailures),
 )]
 pub async fn outputs(State(api): ApiState, uri: Uri) -> Response {
+    respond(find_outputs(&api, &uri).await)
+}
+
+async fn find_outputs(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     let list =
         List::new(Selection::all(Rows::Outputs, Height(0)), &[BY_OUTPUT, BY_CONTENT, BY_KIND]);
-    let answer = async {
-        let parameters = list.parameters(&uri, PAGING)?;
-        let with_asset = parameters.word("include", &[("asset", ())])?.is_some();
-        // Some lists of unspent outputs come from the state, and need neither the index nor the blocks.
-        if let Some(page) = super::state_outputs::page(&api, &uri, &parameters).await? {
-            return Ok(page);
-        }
-        let mut reader = OutputReader::new(with_asset);
-        let show = move |query: &Query, row: &Row, _| reader.show(query, row);
-        // Whether the outputs get `decimals`, the number of decimal places of their asset.
-        let has_unit = with_asset || may_add_members(&api, crate::certified::pinned().is_some());
-        let finish = move |query: &Query, outputs: Vec<Output>| {
-            in_units(query, outputs, |output| has_unit.then_some(output.asset_id))
-        };
-        list.finished_page(&api, &uri, show, finish).await
+    let parameters = list.parse_parameters(uri, PAGING)?;
+    let with_asset = parameters.has_keyword("include", "asset")?;
+    // Some lists of unspent outputs come from the state, and need neither the index nor the blocks.
+    if let Some(response) = state_outputs::try_list_from_state(api, uri, &parameters).await? {
+        return Ok(response);
+    }
+    let mut reader = OutputReader::new(with_asset);
+    let read_item = move |query: &Query, row: &Row, _: Height| reader.read(query, row);
+    let with_decimals = with_asset || may_add_fields(api, certified::pinned_height().is_some());
+    let complete = move |query: &Query, outputs: Vec<Output>| {
+        add_decimals(query, outputs, |output| with_decimals.then_some(output.asset_id))
     };
-    respond(answer.await)
+    list.page_with_completion(api, uri, read_item, complete).await
 }
 
 fn list_with_common_filters(rows: Rows) -> List {
@@ -188,22 +197,32 @@ struct AssetReader {
 }
 
 impl AssetReader {
-    fn show(&mut self, query: &Query, row: &Row, as_of: Height) -> Shown<ListedAsset> {
-        let (asset, bytes) = present_asset(query, row.place, row.body.as_ref(), as_of)?;
+    fn read(
+        &mut self,
+        query: &Query,
+        row: &Row,
+        as_of: Height,
+    ) -> Result<RowItem<ListedAsset>, StoreError> {
+        let Measured { value: asset, bytes } =
+            present_asset(query, row.place, row.body.as_ref(), as_of)?;
         let state = self.states.state(query, &asset, as_of)?;
-        let in_circulation =
-            self.with_circulation.then(|| is_circulating(query, &asset.id, as_of)).transpose()?;
-        Ok(whole(ListedAsset { asset, state, in_circulation }, bytes + self.states.take_bytes()))
+        let in_circulation = if self.with_circulation {
+            Some(is_circulating(query, &asset.id, as_of)?)
+        } else {
+            None
+        };
+        let bytes = bytes + self.states.take_ancestor_bytes();
+        Ok(RowItem::new(ListedAsset { asset, state, in_circulation }, bytes))
     }
 }
 
-fn step_at(query: &Query, row: &Row, as_of: Height) -> Shown<Step> {
-    let (transaction, bytes) = measured_at(query, row.place, as_of)?;
-    Ok(whole(transaction.into(), bytes))
+fn read_step(query: &Query, row: &Row, as_of: Height) -> Result<RowItem<Step>, StoreError> {
+    let transaction = measured_transaction_at(query, row.place, as_of)?;
+    Ok(RowItem::new(Step::from(transaction.value), transaction.bytes))
 }
 
-fn statement_at(query: &Query, row: &Row, _: Height) -> Shown<Attestation> {
+fn read_statement(query: &Query, row: &Row, _: Height) -> Result<RowItem<Attestation>, StoreError> {
     let statement = catalog::statement_at(query, row)?;
     let bytes = statement.data.as_ref().map_or(0, |data| data.get().len());
-    Ok(whole(statement, bytes))
+    Ok(RowItem::new(statement, bytes))
 }

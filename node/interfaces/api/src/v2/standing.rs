@@ -7,21 +7,20 @@ use cairn_api_types::{
     registers::{Freezes, Standing},
     schema,
 };
-use cairn_base::text::bare;
-use cairn_ledger::{ids::TransactionId, terms::Subject};
-use cairn_query::At;
+use cairn_ledger::terms::Subject;
 
 use super::{
-    filters::{AsOf, class_name},
+    criteria::parse_class_name,
+    filters::AsOf,
     openapi::{CommonFailures, NotFound},
-    parameters::QueryParameters,
+    parameters::{QueryParameters, parse_id_in_path},
     respond,
 };
 use crate::{
     Api, ApiState, PathSegment,
     certified::malformed_path,
     error::ApiError,
-    reads::{asset_ids::mistake, assets::resolve_height},
+    reads::{asset_ids::later_transaction_error, assets::resolve_height},
     with_height,
 };
 
@@ -42,26 +41,28 @@ pub(super) async fn of_asset(
     PathSegment(id): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(standing(&api, &id, &uri).await)
+    respond(get_standing(&api, &id, &uri).await)
 }
 
-async fn standing(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_standing(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters = QueryParameters::parse_and_wait(api, uri, &["as_of"]).await?;
     let height = resolve_height(api, parameters.height("as_of")?).await?;
-    let id: TransactionId = bare(id).parse().map_err(|_| malformed_path())?;
-    let read = api.read(move |query| {
-        let found = if query.is_known(id, height)? {
-            Ok(query.standing(id, height)?)
-        } else {
-            Err(ApiError::missing("asset", id, height))
-        };
+    let id = parse_id_in_path(id)?;
+    let reading = api.read_blocking(move |query| {
+        if !query.is_known(id, height)? {
+            return Err(ApiError::missing("asset", id, height));
+        }
+        let standing = query.standing(id, height)?;
         // The id of a transfer would look like an asset that nothing stops.
-        let checked = |it: Standing| {
-            it.class.is_none().then(|| mistake(query, id, height)).flatten().map_or(Ok(it), Err)
-        };
-        Ok(At { height, found: found.and_then(checked) })
+        if standing.class.is_none()
+            && let Some(error) = later_transaction_error(query, id, height)
+        {
+            return Err(error);
+        }
+        Ok(standing)
     });
-    Ok(with_height(height, Json(read.await?.found?)))
+    let standing = reading.await?;
+    Ok(with_height(height, Json(standing)))
 }
 
 /// The freezes of a key or an asset
@@ -85,31 +86,29 @@ pub(super) async fn freezes(
     PathSegment(name): PathSegment,
     uri: Uri,
 ) -> Response {
-    respond(freezes_of(&api, &name, &uri).await)
+    respond(get_freezes(&api, &name, &uri).await)
 }
 
-async fn freezes_of(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
+async fn get_freezes(api: &Arc<Api>, name: &str, uri: &Uri) -> Result<Response, ApiError> {
     let parameters =
         QueryParameters::parse_and_wait(api, uri, &["public_key", "asset_id", "as_of"]).await?;
-    let subject = match (parameters.key("public_key")?, parameters.transaction("asset_id")?) {
-        (Some(key), None) => Subject::Key(key),
-        (None, Some(asset)) => Subject::Asset(asset),
-        _ => {
-            return Err(ApiError::Parameter {
-                name: "public_key",
-                text: "must be given, or else `asset_id`, and not both",
-            });
-        }
-    };
+    let subject =
+        match (parameters.public_key("public_key")?, parameters.transaction_id("asset_id")?) {
+            (Some(key), None) => Subject::Key(key),
+            (None, Some(asset)) => Subject::Asset(asset),
+            _ => {
+                let text = "must be given, or else `asset_id`, and not both";
+                return Err(ApiError::Parameter { name: "public_key", text });
+            }
+        };
     let height = resolve_height(api, parameters.height("as_of")?).await?;
-    let name = class_name(name).ok_or_else(malformed_path)?;
-    let read = api.read(move |query| {
-        let found =
-            query.class(&name, None, height)?.map(|_| query.freezes(&name, subject, height));
-        Ok(At {
-            height,
-            found: found.transpose()?.ok_or_else(|| ApiError::missing("class", name, height)),
-        })
+    let name = parse_class_name(name).ok_or_else(malformed_path)?;
+    let reading = api.read_blocking(move |query| {
+        if query.class(&name, None, height)?.is_none() {
+            return Err(ApiError::missing("class", name, height));
+        }
+        Ok(query.freezes(&name, subject, height)?)
     });
-    Ok(with_height(height, Json(read.await?.found?)))
+    let freezes = reading.await?;
+    Ok(with_height(height, Json(freezes)))
 }

@@ -17,166 +17,203 @@ use cairn_ledger::{
     planted,
 };
 use cairn_query::{
-    At, OutputPlace, Query, StoreError, UnspentList, UnspentOutput, UnspentRange,
+    OutputPlace, Query, StoreError, UnspentList, UnspentOutput, UnspentRange,
     pruned::condition_details,
 };
 use cairn_search::{Label, PageToken, Row, Rows, Selection, SortBy};
 
 use super::{
+    criteria::Criteria,
     cursor::{Cursor, CursorScope},
-    filters::Criteria,
+    lists::RowItem,
     output_reader::OutputReader,
-    parameters::{QueryParameters, stored},
+    parameters::QueryParameters,
 };
 use crate::{
     Api, certified,
     error::ApiError,
+    heights::wait_until_stored,
     reads::{
         PAGE_BYTES_MAX, asset_ids,
-        units::{InUnit, in_units, may_add_members},
+        units::{WithDecimals, add_decimals, may_add_fields},
     },
     with_height,
 };
 
-/// A page ends early when it has left out so many statements and declarations.
+/// A page ends early when it has left out this many statements and declarations.
 const LEFT_OUT_MAX: usize = 100_000;
 
-/// Responds with a page from the state. `None` leaves the request to the search index: it does not have `source=state`,
-/// and either no block is dropped, the read is certified, or the state cannot answer its filters.
-pub(super) async fn page(
+/// Responds with a page of outputs from the state. Returns `None` if the search index must answer instead: the query
+/// has no `source=state`, and either no block is dropped, the read is certified, or the state cannot answer its filters.
+pub(super) async fn try_list_from_state(
     api: &Arc<Api>,
     uri: &Uri,
     parameters: &QueryParameters,
 ) -> Result<Option<Response>, ApiError> {
-    let is_only_state = parameters.word("source", &[("state", ())])?.is_some()
-        && !planted!(CertifiedOutputsNeedBlocks);
-    let pinned = certified::pinned();
-    if !is_only_state && (api.query.dropped_to() == Height(0) || pinned.is_some()) {
+    let is_only_state =
+        parameters.has_keyword("source", "state")? && !planted!(CertifiedOutputsNeedBlocks);
+    let pinned_height = certified::pinned_height();
+    if !is_only_state && (api.query.dropped_to() == Height(0) || pinned_height.is_some()) {
         return Ok(None);
     }
-    let selection = Criteria::of(parameters, Selection::all(Rows::Outputs, Height(0)))?.selection;
-    // The state lists outputs by owner. It lists them by asset alone only if blocks are pruned: the editor of a record
-    // finds its output that way. A node that reads dropped blocks from a backup gives the whole rows instead.
-    let has_owner = selection.owner.is_some();
-    let is_listable = has_owner || (!is_only_state && api.query.pruned_to() > Height(0));
-    // The state has neither the data of transactions nor earlier heights, so it answers no other filter or order.
-    let is_plain = is_listable
-        && matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
-        && matches!(selection, Selection { filter: None, sort: SortBy::Chain, .. })
-        && ["as_of", "include"].iter().all(|name| parameters.text(name).is_none());
-    let Some(list) = selection.unspent_list().filter(|_| is_plain) else {
-        let text =
-            "`state` needs `public_key` and `spent=false`, and selects further only by `asset_id`";
-        return if is_only_state {
-            Err(ApiError::Parameter { name: "source", text })
-        } else {
-            Ok(None)
-        };
+    let selection =
+        Criteria::parse(parameters, Selection::all(Rows::Outputs, Height(0)))?.selection;
+    let Some(list) = find_unspent_list(api, parameters, &selection, is_only_state) else {
+        if is_only_state {
+            let text = "`state` needs `public_key` and `spent=false`, and selects further only by `asset_id`";
+            return Err(ApiError::Parameter { name: "source", text });
+        }
+        return Ok(None);
     };
+
     let chain = api.query.genesis().chain();
-    let scope = CursorScope::to(chain, uri.path().trim_end_matches('/'), parameters);
-    let start = match Cursor::of(parameters, &scope, None) {
-        Ok(cursor) => cursor.map(Start::After),
+    let scope = CursorScope::new(chain, uri.path().trim_end_matches('/'), parameters);
+    let start = match Cursor::from_parameters(parameters, &scope, None) {
+        Ok(cursor) => cursor.map(PageStart::After),
         // Earlier releases made their cursors with another scope. A cursor of neither scope fails below.
         Err(_) => {
-            let earlier = CursorScope::to(chain, "outputs of the state", parameters);
-            Cursor::of(parameters, &earlier, None)?.map(Start::At)
+            let legacy_scope = CursorScope::new(chain, "outputs of the state", parameters);
+            Cursor::from_parameters(parameters, &legacy_scope, None)?.map(PageStart::LegacyAt)
         }
     };
-    let first_height =
-        start.as_ref().map(|(Start::After(cursor) | Start::At(cursor))| cursor.as_of);
-    if let Some(least) = first_height.max(parameters.min_height()?) {
-        stored(api, least).await?;
+    let cursor_height = start.as_ref().map(PageStart::height);
+    if let Some(min_height) = cursor_height.max(parameters.min_height()?) {
+        wait_until_stored(api, min_height).await?;
     }
-    first_height.map_or(Ok(()), certified::select)?;
-    // Only a node with the block can tell that an id is that of a transfer.
+    if let Some(cursor_height) = cursor_height {
+        certified::select_height(cursor_height)?;
+    }
+    // Only a node with the block can tell that an id is that of a transfer, so `source=state` skips this check.
     if !is_only_state {
         asset_ids::check_filters(api, "asset_id", Vec::from_iter(selection.asset)).await?;
     }
-    let range = UnspentRange {
-        list,
-        as_of: first_height.or(pinned).unwrap_or_else(|| api.query.height()),
-        newest_first: selection.descending,
-        after: None,
-        most: selection.most,
+
+    let reader = StatePageReader {
+        range: UnspentRange {
+            list,
+            as_of: cursor_height.or(pinned_height).unwrap_or_else(|| api.query.height()),
+            newest_first: selection.descending,
+            after: None,
+            most: selection.most,
+        },
+        start,
+        scope,
+        lists_all_kinds: selection.labels.is_empty() && !is_only_state,
+        is_only_state,
+        with_decimals: may_add_fields(api, is_only_state),
     };
-    let has_all_kinds = selection.labels.is_empty() && !is_only_state;
-    let has_unit = may_add_members(api, is_only_state);
-    let list = StateList { range, start, scope, has_all_kinds, is_only_state, has_unit };
-    let read = api.read(move |query| Ok(At { height: range.as_of, found: list.page(query) }));
-    let page = read.await?.found?;
+    let page = api.read_blocking(move |query| reader.read_page(query)).await?;
     Ok(Some(with_height(page.as_of, Json(page))))
 }
 
-/// Where a later page begins.
-enum Start {
-    /// A cursor of the usual list.
-    After(Cursor),
-    /// A cursor of a release that had no lists of unspent outputs. It names the first output of the page.
-    At(Cursor),
+/// The list of the state that has exactly the selected outputs, if there is one and it is to be used.
+fn find_unspent_list(
+    api: &Api,
+    parameters: &QueryParameters,
+    selection: &Selection,
+    is_only_state: bool,
+) -> Option<UnspentList> {
+    // The state lists outputs by owner. It lists them by asset alone only if blocks are pruned: the editor of a record
+    // finds its output that way. A node that reads dropped blocks from a backup gives the whole rows instead.
+    let may_list_by_asset = !is_only_state && api.query.pruned_to() > Height(0);
+    if selection.owner.is_none() && !may_list_by_asset {
+        return None;
+    }
+    // The state has neither the data of transactions nor earlier heights, so it answers no other filter or order.
+    let needs_blocks = !matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
+        || selection.filter.is_some()
+        || selection.sort != SortBy::Chain
+        || parameters.has("as_of")
+        || parameters.has("include");
+    if needs_blocks {
+        return None;
+    }
+    selection.unspent_list()
 }
 
-impl Start {
-    /// The position after which the page begins. For a cursor that names the first output, that is the position just
-    /// before this output in the order of the list. No output needs to be there.
-    fn after(&self, query: &Query, newest_first: bool) -> Result<OutputPlace, ApiError> {
+/// Where a later page begins.
+enum PageStart {
+    /// A cursor in the format of the search index. It names the last output of the previous page.
+    After(Cursor),
+    /// A cursor of a release that had no lists of unspent outputs. It names the first output of the page.
+    LegacyAt(Cursor),
+}
+
+impl PageStart {
+    fn height(&self) -> Height {
+        match self {
+            Self::After(cursor) | Self::LegacyAt(cursor) => cursor.as_of,
+        }
+    }
+
+    /// The place after which the page begins, in the direction of the list.
+    fn preceding_place(&self, query: &Query, newest_first: bool) -> Result<OutputPlace, ApiError> {
         let cursor = match self {
-            Self::After(cursor) => return Ok(PageToken(cursor.mark.clone()).output_place()?),
-            Self::At(cursor) => cursor,
+            Self::After(cursor) => return Ok(PageToken(cursor.token.clone()).output_place()?),
+            Self::LegacyAt(cursor) => cursor,
         };
-        let mut mark = Reader::new("cursor", &cursor.mark);
-        let (Ok(id), Ok(index)) = (mark.array(), mark.u32()) else { return Err(ApiError::Cursor) };
-        let transaction =
-            query.committed_at(&TransactionId(id), cursor.as_of)?.ok_or(ApiError::Cursor)?;
-        let last_of =
-            |height, index| OutputPlace { transaction: Place { height, index }, index: u32::MAX };
-        Ok(match (index, transaction) {
-            _ if newest_first => OutputPlace { transaction, index: index.saturating_add(1) },
-            (1.., _) => OutputPlace { transaction, index: index - 1 },
-            (0, Place { height, index: 0 }) => last_of(Height(height.0 - 1), u32::MAX),
-            (0, Place { height, index }) => last_of(height, index - 1),
-        })
+        let mut token = Reader::new("cursor", &cursor.token);
+        let id = TransactionId(token.array().map_err(|_| ApiError::Cursor)?);
+        let index = token.u32().map_err(|_| ApiError::Cursor)?;
+        let transaction = query.committed_at(&id, cursor.as_of)?.ok_or(ApiError::Cursor)?;
+        if newest_first {
+            return Ok(OutputPlace { transaction, index: index.saturating_add(1) });
+        }
+        if index > 0 {
+            return Ok(OutputPlace { transaction, index: index - 1 });
+        }
+        // The place need not exist, so the largest index stands for the end of a block or a transaction.
+        let previous_transaction = match transaction.index {
+            0 => Place { height: Height(transaction.height.0 - 1), index: u32::MAX },
+            index => Place { height: transaction.height, index: index - 1 },
+        };
+        Ok(OutputPlace { transaction: previous_transaction, index: u32::MAX })
     }
 }
 
-struct StateList {
+/// Reads one page of unspent outputs.
+struct StatePageReader {
     range: UnspentRange,
-    start: Option<Start>,
+    start: Option<PageStart>,
     scope: CursorScope,
     /// Whether statements and declarations are listed too.
-    has_all_kinds: bool,
+    lists_all_kinds: bool,
+    /// Whether the query has `source=state`.
     is_only_state: bool,
-    /// Whether outputs have `decimals`.
-    has_unit: bool,
+    with_decimals: bool,
 }
 
-impl StateList {
-    fn page(self, query: &Query) -> Result<Page<InUnit<Output>>, ApiError> {
-        let UnspentRange { as_of, newest_first, most, .. } = self.range;
-        let mut after =
-            self.start.as_ref().map(|start| start.after(query, newest_first)).transpose()?;
+impl StatePageReader {
+    /// The state returns its outputs in parts. This reads parts until the page is full, the list ends, or the page has
+    /// cost too much work.
+    fn read_page(&self, query: &Query) -> Result<Page<WithDecimals<Output>>, ApiError> {
+        let UnspentRange { as_of, newest_first, most: limit, .. } = self.range;
+        let mut after = match &self.start {
+            Some(start) => Some(start.preceding_place(query, newest_first)?),
+            None => None,
+        };
         let mut reader = OutputReader::new(false);
-        let mut items = Vec::new();
+        let mut items: Vec<Output> = Vec::new();
         let mut bytes = 0;
         let mut left_out = 0;
         let mut passed = 0;
-        // `end` is the position after which the next page begins, or `None` on the last page.
-        let end = 'parts: loop {
+        let next_page_after = 'parts: loop {
             // One output more shows whether there is another page.
-            let part = query.unspent_part(&UnspentRange { after, most: most + 1, ..self.range })?;
+            let part =
+                query.unspent_part(&UnspentRange { after, most: limit + 1, ..self.range })?;
             let without_shares = query.assets_without_shares(&part.outputs)?;
             for output in &part.outputs {
                 let has_shares = !without_shares.contains(&output.row.asset);
-                let is_full = items.len() == most || bytes > PAGE_BYTES_MAX;
-                let is_listed = has_shares || self.has_all_kinds;
-                if (is_listed && is_full) || left_out == LEFT_OUT_MAX {
+                let is_listed = has_shares || self.lists_all_kinds;
+                let is_page_full = items.len() == limit || bytes > PAGE_BYTES_MAX;
+                if (is_listed && is_page_full) || left_out == LEFT_OUT_MAX {
                     break 'parts after;
                 }
                 after = Some(OutputPlace { transaction: output.place, index: output.at.index });
                 if is_listed {
-                    let (item, size) = self.item(query, &mut reader, output, has_shares)?;
-                    items.extend(item);
-                    bytes += size;
+                    let row_item = self.read_item(query, &mut reader, output, has_shares)?;
+                    items.extend(row_item.item);
+                    bytes += row_item.text_bytes;
                 } else {
                     left_out += 1;
                 }
@@ -187,45 +224,48 @@ impl StateList {
             }
             after = part.next;
         };
+
         let items =
-            in_units(query, items, |output: &Output| self.has_unit.then_some(output.asset_id))?;
-        let cursor = |end| Cursor { as_of, mark: PageToken::after_output(end).0 }.text(&self.scope);
-        Ok(Page { as_of, items, next_cursor: end.map(cursor), explain: None })
+            add_decimals(query, items, |output| self.with_decimals.then_some(output.asset_id))?;
+        let next_cursor = next_page_after.map(|place| {
+            let PageToken(token) = PageToken::after_output(place);
+            Cursor { as_of, token }.encode(&self.scope)
+        });
+        Ok(Page { as_of, items, next_cursor, explain: None })
     }
 
-    /// An output, and the size of its texts.
-    fn item(
+    /// Reads an output from its transaction, or from the state alone if its block may be dropped.
+    fn read_item(
         &self,
         query: &Query,
         reader: &mut OutputReader,
         output: &UnspentOutput,
         has_shares: bool,
-    ) -> Result<(Option<Output>, usize), StoreError> {
-        let UnspentOutput { place, at, row } = output;
-        // An output of a dropped block comes from the state, with two exceptions. A statement needs its metadata,
-        // without which it would look like shares. And the details of a nested condition are only in the block.
-        let may_lack_block = || has_shares && place.height <= query.dropped_to();
-        let from_state = || Ok((Some(query.pruned_output(output)?), 0));
-        if self.is_only_state || (may_lack_block() && condition_details(row).is_some()) {
-            return from_state();
+    ) -> Result<RowItem<Output>, StoreError> {
+        let read_from_state = || query.pruned_output(output).map(|item| RowItem::new(item, 0));
+        // A statement always needs its block: without its metadata, it would look like shares.
+        let may_lack_block = || has_shares && output.place.height <= query.dropped_to();
+        // The state has the details of a condition unless it is nested.
+        if self.is_only_state || (may_lack_block() && condition_details(&output.row).is_some()) {
+            return read_from_state();
         }
         let row = Row {
-            place: *place,
-            transaction: at.transaction,
-            output: Some(at.index),
+            place: output.place,
+            transaction: output.at.transaction,
+            output: Some(output.at.index),
             spent_by: None,
             body: None,
         };
         // If the block cannot be read, a wallet can go on with the row from the state. The editor of a record, who
         // lists by asset, needs the output's condition: it gets the error, and tries the next node.
-        let is_optional = !matches!(self.range.list, UnspentList::Asset(_));
-        match reader.show(query, &row) {
+        let needs_condition = matches!(self.range.list, UnspentList::Asset(_));
+        match reader.read(query, &row) {
             Err(StoreError::Pruned { .. } | StoreError::Unreachable(_))
-                if is_optional && may_lack_block() =>
+                if !needs_condition && may_lack_block() =>
             {
-                from_state()
+                read_from_state()
             }
-            shown => shown.map(|(item, size)| (item, size.shown)),
+            result => result,
         }
     }
 }

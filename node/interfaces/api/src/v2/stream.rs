@@ -16,23 +16,25 @@ use bytes::Bytes;
 use cairn_api_types::{EventKind, Problem, WholeTransactionEvent, operation_named};
 use cairn_base::text::bare;
 use cairn_ledger::{ids::Height, transaction::Operation};
-use futures_util::stream;
-
-use super::{
-    super::{
-        Api, ApiState,
-        error::ApiError,
-        reads::asset_ids,
-        stream_stop::StreamStop,
-        websocket::{self, MessageFormat},
-    },
-    filters::{CLASS_NAME, class_name},
-    openapi::CommonFailures,
-    parameters, respond,
-};
 use cairn_query::streams::{
     Details, DisconnectReason, EventId, EventStream, Filter, StreamKind, StreamPosition,
     StreamUpdate, events,
+};
+use futures_util::stream;
+
+use super::{
+    criteria::{CLASS_NAME, parse_class_name},
+    openapi::CommonFailures,
+    parameters::{parse_height, parse_public_key, unknown_parameter},
+    respond,
+};
+use crate::{
+    Api, ApiState,
+    error::ApiError,
+    heights::wait_until_stored,
+    reads::asset_ids,
+    stream_stop::StreamStop,
+    websocket::{self, MessageFormat},
 };
 
 const LOG_TARGET: &str = "cairn_node::api::v2::stream";
@@ -41,12 +43,12 @@ const LOG_TARGET: &str = "cairn_node::api::v2::stream";
 const VALUES_MAX: usize = 64;
 
 /// The parameter that replaces the header `Last-Event-ID`.
-const LAST_EVENT: &str = "lastEventId";
+const LAST_EVENT_ID: &str = "lastEventId";
 
 /// Parameters of a query, besides `min_height`.
 const PARAMETERS: &[&str] = &[
     "from",
-    LAST_EVENT,
+    LAST_EVENT_ID,
     "asset_id",
     "operation",
     "public_key",
@@ -115,55 +117,62 @@ pub(super) async fn get(
     stop: StreamStop,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Response {
-    respond(follow(&api, &uri, &headers, stop, upgrade).await)
+    respond(open_stream(&api, &uri, &headers, stop, upgrade).await)
 }
 
-async fn follow(
+async fn open_stream(
     api: &Arc<Api>,
     uri: &Uri,
     headers: &HeaderMap,
     stop: StreamStop,
     upgrade: Result<WebSocketUpgrade, WebSocketUpgradeRejection>,
 ) -> Result<Response, ApiError> {
-    let StreamQuery { mut next, filter, min_height } = parse_query(uri)?;
+    let StreamQuery { mut start, filter, min_height } = parse_query(uri)?;
     if let Some(height) = min_height {
-        parameters::stored(api, height).await?;
+        wait_until_stored(api, height).await?;
     }
     // Clients that reconnect send the header with their last position, and the URL with their first
     // one.
-    if let Some(last) = headers.get("last-event-id") {
-        next = Some(behind("Last-Event-ID", last.to_str().ok())?);
+    if let Some(last_event) = headers.get("last-event-id") {
+        start =
+            Some(position_after_event("Last-Event-ID", last_event.to_str().unwrap_or_default())?);
     }
     asset_ids::check_filters(api, "asset_id", filter.assets.clone()).await?;
-    api.streams.check_kept(next, &filter)?;
-    let full = || ApiError::TooManyStreams(api.streams.limits().streams);
+    api.streams.check_kept(start, &filter)?;
+    let too_many_streams = || ApiError::TooManyStreams(api.streams.limits().streams);
     let wants_upgrade = headers
         .get(header::UPGRADE)
         .is_some_and(|protocol| protocol.as_bytes().eq_ignore_ascii_case(b"websocket"));
     if wants_upgrade {
         let upgrade = upgrade.map_err(|_| ApiError::NoUpgrade)?;
-        let event_stream =
-            api.streams.follow(StreamKind::WebSocket, next, filter).ok_or_else(full)?;
+        let event_stream = api
+            .streams
+            .follow(StreamKind::WebSocket, start, filter)
+            .ok_or_else(too_many_streams)?;
         return Ok(websocket::serve_stream(upgrade, event_stream, MessageFormat::V2, stop));
     }
-    let event_stream = api.streams.follow(StreamKind::Sse, next, filter).ok_or_else(full)?;
-    Ok(server_sent(event_stream, stop))
+    let event_stream =
+        api.streams.follow(StreamKind::Sse, start, filter).ok_or_else(too_many_streams)?;
+    Ok(server_sent_events(event_stream, stop))
 }
 
-fn behind(name: &'static str, last: Option<&str>) -> Result<StreamPosition, ApiError> {
-    let id: Option<EventId> = last.and_then(|text| text.parse().ok());
-    let wanted = "must be an event id, such as 1042 or 1042:7".to_owned();
-    id.map(StreamPosition::after).ok_or(ApiError::Value { name, wanted })
+/// Parses the id of the client's last event, which is the value of the header or parameter `name`.
+fn position_after_event(name: &'static str, text: &str) -> Result<StreamPosition, ApiError> {
+    match text.parse::<EventId>() {
+        Ok(id) => Ok(StreamPosition::after(id)),
+        Err(_) => Err(invalid(name, "must be an event id, such as 1042 or 1042:7")),
+    }
 }
 
 /// The parameters of a stream.
 struct StreamQuery {
-    next: Option<StreamPosition>,
+    /// `None` for a stream that has only new events.
+    start: Option<StreamPosition>,
     filter: Filter,
     min_height: Option<Height>,
 }
 
-/// Parses the query.
+/// A stream does not use `QueryParameters`, because most of its parameters may be repeated.
 fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
     let pairs: Result<Query<Vec<(String, String)>>, _> = Query::try_from_uri(uri);
     let Query(pairs) = pairs.map_err(|_| invalid("query", "it cannot be decoded"))?;
@@ -172,62 +181,61 @@ fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
         return Err(ApiError::Value { name: "query", wanted });
     }
     let mut filter = Filter::default();
-    let mut last_event = None;
-    let mut next = None;
+    let mut from = None;
+    let mut after_last_event = None;
     let mut kinds = Vec::new();
     let mut min_height = None;
-    for (at, (name, text)) in pairs.iter().enumerate() {
-        let once = ["from", "refused", "min_height"].contains(&name.as_str());
-        if once && pairs[..at].iter().any(|(before, _)| before == name) {
+    for (index, (name, text)) in pairs.iter().enumerate() {
+        let must_be_unique = ["from", "refused", "min_height"].contains(&name.as_str());
+        if must_be_unique && pairs[..index].iter().any(|(earlier_name, _)| earlier_name == name) {
             return Err(invalid("query", &format!("{name} must not be repeated")));
         }
         match name.as_str() {
-            "from" => next = Some(from(text)?),
+            "from" => from = Some(parse_from(text)?),
             // Replacements for `EventSource` cannot set the header. They add the parameter anew each
             // time they reconnect, so the last one counts.
-            LAST_EVENT if text.is_empty() => {}
-            LAST_EVENT => last_event = Some(behind(LAST_EVENT, Some(text))?),
+            LAST_EVENT_ID if text.is_empty() => {}
+            LAST_EVENT_ID => after_last_event = Some(position_after_event(LAST_EVENT_ID, text)?),
             "asset_id" => {
-                let hash = bare(text).parse().ok();
-                filter.assets.push(
-                    hash.ok_or_else(|| invalid("asset_id", "must be 64 hexadecimal digits"))?,
-                );
+                let id = bare(text)
+                    .parse()
+                    .map_err(|_| invalid("asset_id", "must be 64 hexadecimal digits"))?;
+                filter.assets.push(id);
             }
-            "operation" => {
-                let known = operation_named(&text.to_ascii_uppercase());
-                filter.operations.push(known.ok_or_else(unknown_operation)?);
-            }
-            "public_key" => filter.owners.push(parameters::parse_public_key("public_key", text)?),
-            "issuer" => filter.issuers.push(parameters::parse_public_key("issuer", text)?),
+            "operation" => filter.operations.push(parse_operation(text)?),
+            "public_key" => filter.owners.push(parse_public_key("public_key", text)?),
+            "issuer" => filter.issuers.push(parse_public_key("issuer", text)?),
             "class" => {
-                let wrong = || invalid("class", &format!("must be {CLASS_NAME}"));
-                filter.classes.push(class_name(text).ok_or_else(wrong)?);
+                let Some(class) = parse_class_name(text) else {
+                    return Err(invalid("class", &format!("must be {CLASS_NAME}")));
+                };
+                filter.classes.push(class);
             }
-            "include" => include(text, &mut filter.details)?,
-            "events" => kinds.push(kind(text)?),
+            "include" => add_details(text, &mut filter.details)?,
+            "events" => kinds.push(parse_event_kind(text)?),
             "refused" => {
-                let said = text.to_ascii_lowercase().parse().ok();
-                filter.refused = said.ok_or_else(|| invalid("refused", "must be true or false"))?;
+                let refused = text.to_ascii_lowercase().parse::<bool>();
+                filter.refused =
+                    refused.map_err(|_| invalid("refused", "must be true or false"))?;
             }
             "min_height" => {
-                let height = parameters::height(text);
-                min_height =
-                    Some(height.ok_or_else(|| {
-                        invalid("min_height", "must be a height (a whole number)")
-                    })?);
+                let Some(height) = parse_height(text) else {
+                    return Err(invalid("min_height", "must be a height (a whole number)"));
+                };
+                min_height = Some(height);
             }
-            _ => return Err(parameters::unknown(name.clone(), PARAMETERS)),
+            _ => return Err(unknown_parameter(name, PARAMETERS)),
         }
     }
     if !kinds.is_empty() {
         filter.transactions = kinds.contains(&EventKind::Transaction);
         filter.blocks = kinds.contains(&EventKind::Block);
     }
-    Ok(StreamQuery { next: last_event.or(next), filter, min_height })
+    Ok(StreamQuery { start: after_last_event.or(from), filter, min_height })
 }
 
 /// A height is the first block to send. The id of an event is the last one that the client has.
-fn from(text: &str) -> Result<StreamPosition, ApiError> {
+fn parse_from(text: &str) -> Result<StreamPosition, ApiError> {
     let id: EventId = text
         .parse()
         .map_err(|_| invalid("from", "must be a height or an event id, such as 1042 or 1042:7"))?;
@@ -237,7 +245,8 @@ fn from(text: &str) -> Result<StreamPosition, ApiError> {
     })
 }
 
-fn include(fields: &str, details: &mut Details) -> Result<(), ApiError> {
+/// Adds the fields that a value of the parameter `include` lists.
+fn add_details(fields: &str, details: &mut Details) -> Result<(), ApiError> {
     for field in fields.split(',') {
         match field {
             "asset" => details.asset = true,
@@ -248,7 +257,7 @@ fn include(fields: &str, details: &mut Details) -> Result<(), ApiError> {
     Ok(())
 }
 
-fn kind(text: &str) -> Result<EventKind, ApiError> {
+fn parse_event_kind(text: &str) -> Result<EventKind, ApiError> {
     match text {
         "transaction" => Ok(EventKind::Transaction),
         "block" => Ok(EventKind::Block),
@@ -256,9 +265,12 @@ fn kind(text: &str) -> Result<EventKind, ApiError> {
     }
 }
 
-fn unknown_operation() -> ApiError {
+fn parse_operation(text: &str) -> Result<Operation, ApiError> {
+    if let Some(operation) = operation_named(&text.to_ascii_uppercase()) {
+        return Ok(operation);
+    }
     let [others @ .., last] = Operation::ALL.map(Operation::name);
-    invalid("operation", &format!("must be {} or {last}", others.join(", ")))
+    Err(invalid("operation", &format!("must be {} or {last}", others.join(", "))))
 }
 
 fn invalid(name: &'static str, wanted: &str) -> ApiError {
@@ -266,7 +278,7 @@ fn invalid(name: &'static str, wanted: &str) -> ApiError {
 }
 
 /// A response whose body is the stream. Its parts are made when the client reads them.
-fn server_sent(event_stream: EventStream, stop: StreamStop) -> Response {
+fn server_sent_events(event_stream: EventStream, stop: StreamStop) -> Response {
     let body = EventBody { event_stream, stop, has_begun: false };
     let body = Body::from_stream(stream::unfold(Some(body), next_chunk));
     let headers = [
@@ -286,17 +298,18 @@ struct EventBody {
 
 type BodyChunk = Result<Bytes, Infallible>;
 
-/// The next part of the body. The body ends with its [`StreamStop`], or with a comment that says why a
+/// Returns the next part of the body, and the state for the call after it; that state is `None` after the last
+/// part. The body ends with its [`StreamStop`], or with a comment that says why a
 /// block cannot be read.
 async fn next_chunk(body: Option<EventBody>) -> Option<(BodyChunk, Option<EventBody>)> {
     let mut body = body?;
     if !body.has_begun {
-        // Sent first, so that a client that is disconnected before its first event continues at its
-        // position.
+        // The position is sent first, so that a client that is disconnected before its first event
+        // continues there.
         body.has_begun = true;
         let retry = format!("retry: {RETRY_MS}\n");
-        let at = events::progress_lines(body.event_stream.last_passed());
-        return Some((Ok([retry.as_bytes(), &at].concat().into()), Some(body)));
+        let position = events::progress_lines(body.event_stream.last_passed());
+        return Some((Ok([retry.as_bytes(), &position].concat().into()), Some(body)));
     }
     let EventBody { event_stream, stop, .. } = &mut body;
     let update = tokio::select! {
@@ -306,12 +319,14 @@ async fn next_chunk(body: Option<EventBody>) -> Option<(BodyChunk, Option<EventB
     };
     match update {
         Ok(StreamUpdate::Events(portion)) => Some((Ok(portion.lines()), Some(body))),
-        Ok(StreamUpdate::Progress(at)) => Some((Ok(events::progress_lines(at)), Some(body))),
+        Ok(StreamUpdate::Progress(position)) => {
+            Some((Ok(events::progress_lines(position)), Some(body)))
+        }
         Err(error) => {
             tracing::warn!(target: LOG_TARGET, %error, "a stream ended");
             body.event_stream.end(DisconnectReason::ReadError);
-            let why = ApiError::from(error).to_string().replace(['\r', '\n'], " ");
-            Some((Ok(format!(": error: {why}\n\n").into()), None))
+            let reason = ApiError::from(error).to_string().replace(['\r', '\n'], " ");
+            Some((Ok(format!(": error: {reason}\n\n").into()), None))
         }
     }
 }

@@ -115,7 +115,7 @@ async fn report_refused(
 pub async fn read_status(api: &Arc<Api>, id: TransactionId) -> Result<KnownStatus, ApiError> {
     // In a certified read all validators must give the same answer for one height. So it reports only commits:
     // validators differ in what is pending, and a later commit hides a refusal.
-    if let Some(height) = certified::pinned() {
+    if let Some(height) = certified::pinned_height() {
         let place = api.read_blocking(move |query| Ok(query.committed_at(&id, height)?)).await?;
         let decision = At { height, found: place.map(Decision::Committed) };
         return Ok(KnownStatus { is_pending: false, decision });

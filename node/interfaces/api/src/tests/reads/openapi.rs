@@ -63,7 +63,7 @@ async fn the_document_has_the_routes_that_are_served() {
     assert_eq!(document["openapi"], "3.1.0");
     let operations = operations(&document);
     let described: BTreeSet<String> =
-        crate::v2::described().into_iter().map(|(path, _)| path.to_owned()).collect();
+        crate::v2::documented_routes().into_iter().map(|(path, _)| path.to_owned()).collect();
     let documented: BTreeSet<String> = operations.keys().map(|(path, _)| path.clone()).collect();
     assert_eq!(documented, described);
     for path in documented {
@@ -192,7 +192,7 @@ async fn the_page_to_try_it_at_loads_nothing_from_elsewhere() {
 #[test]
 fn the_page_about_the_api_names_the_routes_that_are_there_and_no_others() {
     let page = include_str!("../../../../../../docs/reference/api-v2.md");
-    let served: Vec<_> = v2::described().into_iter().map(|(path, _)| path).collect();
+    let served: Vec<_> = v2::documented_routes().into_iter().map(|(path, _)| path).collect();
     for path in &served {
         let named = ["GET", "POST"].map(|method| page.contains(&format!("`{method} {path}`")));
         assert!(named.contains(&true), "docs/reference/api-v2.md does not name {path}");
