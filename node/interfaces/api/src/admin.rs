@@ -12,22 +12,22 @@ use axum::{
 };
 use cairn_api_types::NodeIdentity;
 use cairn_ledger::{genesis::Genesis, ids::PublicKey, protocol::Protocol};
+use cairn_mempool::Mempool;
+use cairn_query::Query;
+use cairn_telemetry::metrics::{Format, Metrics, value_of};
 use tokio::sync::watch;
 
-use super::{
+use crate::{
     NodeStatus,
     blocks::blocks,
     json_text,
     recovery::{self, Recovery},
 };
-use cairn_mempool::Mempool;
-use cairn_query::Query;
-use cairn_telemetry::metrics::{Format, Metrics, value_of};
 
 /// The identity of a validator: its entry in a genesis, without the voting power.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Identity {
-    /// Its name.
+    /// The name under which the genesis lists it.
     pub validator: String,
     /// The public key of its votes.
     pub consensus_key: PublicKey,
@@ -38,13 +38,13 @@ pub struct Identity {
 /// The parts of a validator that the admin port reports on.
 #[derive(Debug)]
 pub struct Admin {
-    /// The validator's identity.
+    /// The name and the keys that `/identity` reports.
     pub identity: Identity,
     /// The chain's genesis; `None` until the chain is founded.
     pub genesis: Option<Arc<Genesis>>,
-    /// The validator's status.
+    /// The status that the validator has published last.
     pub status: watch::Receiver<NodeStatus>,
-    /// The validator's metrics.
+    /// The metrics that `/metrics` exports.
     pub metrics: Arc<Metrics>,
     /// The mempool; `None` until it accepts transactions.
     pub mempool: Option<Arc<Mempool>>,
@@ -54,7 +54,7 @@ pub struct Admin {
     pub recovery: Option<Arc<dyn Recovery>>,
 }
 
-type Shared = State<Arc<Admin>>;
+type AdminState = State<Arc<Admin>>;
 
 impl Admin {
     /// The routes of the admin port.
@@ -67,7 +67,7 @@ impl Admin {
             .route("/identity", get(identity))
             .route("/genesis", get(genesis))
             .route("/blocks", get(blocks))
-            .route("/recovery", get(recovery::part).post(recovery::document).put(recovery::apply))
+            .route("/recovery", get(recovery::status).post(recovery::document).put(recovery::apply))
             .route("/recovery/approval", post(recovery::approve))
             .with_state(Arc::new(self))
     }
@@ -78,29 +78,29 @@ async fn live() -> &'static str {
     "ok\n"
 }
 
-async fn ready(State(admin): Shared) -> Response {
+async fn ready(State(admin): AdminState) -> Response {
     let status = admin.status.borrow();
     if status.ready {
         // A validator that does not vote or takes no transactions still serves reads, so it stays
         // ready. Only the text mentions it.
         let mut text = "ok\n".to_owned();
-        if let Some(why) = &status.not_voting_because {
-            text.push_str(&format!("does not vote: {why}\n"));
+        if let Some(reason) = &status.not_voting_because {
+            text.push_str(&format!("does not vote: {reason}\n"));
         }
-        if let Some(why) = &status.reads_only_because {
-            text.push_str(&format!("takes no transactions: {why}\n"));
+        if let Some(reason) = &status.reads_only_because {
+            text.push_str(&format!("takes no transactions: {reason}\n"));
         }
         if !status.lag_known {
             text.push_str("may be behind: too few validators are within reach\n");
         }
         return text.into_response();
     }
-    let why = status.not_ready_because.as_deref().unwrap_or("still starting");
+    let reason = status.not_ready_because.as_deref().unwrap_or("still starting");
     let retry = [(header::RETRY_AFTER, "1")];
-    (StatusCode::SERVICE_UNAVAILABLE, retry, format!("{why}\n")).into_response()
+    (StatusCode::SERVICE_UNAVAILABLE, retry, format!("{reason}\n")).into_response()
 }
 
-async fn metrics(State(admin): Shared, headers: HeaderMap) -> Response {
+async fn metrics(State(admin): AdminState, headers: HeaderMap) -> Response {
     let Admin { metrics, mempool, .. } = &*admin;
     if let Some(mempool) = mempool {
         metrics.pending_transactions.set(value_of(mempool.pending_count()));
@@ -115,7 +115,7 @@ async fn metrics(State(admin): Shared, headers: HeaderMap) -> Response {
     ([(header::CONTENT_TYPE, format.content_type())], metrics.page(format)).into_response()
 }
 
-async fn status(State(admin): Shared) -> Response {
+async fn status(State(admin): AdminState) -> Response {
     Json(&*admin.status.borrow()).into_response()
 }
 
@@ -128,12 +128,13 @@ struct IdentityResponse {
     newest_protocol: u16,
 }
 
-async fn identity(State(admin): Shared) -> Response {
+async fn identity(State(admin): AdminState) -> Response {
     let Identity { validator, consensus_key, member_key } = &admin.identity;
-    let current = admin.recovery.as_ref().and_then(|recovery| recovery.consensus_key());
+    // A recovery may have replaced the consensus key since the start.
+    let current_key = admin.recovery.as_ref().and_then(|recovery| recovery.consensus_key());
     let identity = NodeIdentity {
         validator: validator.clone(),
-        consensus_key: current.unwrap_or(*consensus_key),
+        consensus_key: current_key.unwrap_or(*consensus_key),
         member_key: *member_key,
         chain_id: admin.genesis.as_ref().map(|genesis| genesis.chain()),
         version: env!("CARGO_PKG_VERSION").to_owned(),
@@ -141,7 +142,7 @@ async fn identity(State(admin): Shared) -> Response {
     Json(IdentityResponse { identity, newest_protocol: Protocol::NEWEST.number() }).into_response()
 }
 
-async fn genesis(State(admin): Shared) -> Response {
+async fn genesis(State(admin): AdminState) -> Response {
     match &admin.genesis {
         Some(genesis) => json_text(StatusCode::OK, genesis.to_json()),
         None => (StatusCode::NOT_FOUND, "this validator waits for its genesis\n").into_response(),

@@ -17,9 +17,9 @@ use cairn_ledger::{
 };
 use serde::de::DeserializeOwned;
 
-use super::admin::Admin;
+use crate::admin::Admin;
 
-/// What recovers the chain of a running validator. Each error is a sentence.
+/// Recovers the chain of a running validator. Each error is a sentence.
 #[async_trait::async_trait]
 pub trait Recovery: std::fmt::Debug + Send + Sync {
     /// The consensus key on this validator's volume, which a recovery may have replaced.
@@ -34,70 +34,76 @@ pub trait Recovery: std::fmt::Debug + Send + Sync {
     /// Promises to cast no vote at the height of a document, and adds the member's approval.
     ///
     /// # Errors
-    /// Why not. The validator has approved nothing then.
+    /// Why the document cannot be approved. The validator has approved nothing then.
     fn approve(&self, request: ApprovalRequest) -> Result<Document, String>;
     /// Gets the certificate of an approved document, and stores its block. Returns its height.
     ///
     /// # Errors
-    /// Why not.
+    /// Why the block is not stored.
     async fn apply(&self, document: &Document) -> Result<Height, String>;
 }
 
-type Shared = State<Arc<Admin>>;
+type AdminState = State<Arc<Admin>>;
 
-/// A status, and a line that says why.
+/// A failure as axum sends it: a status, and a line of text.
 type Rejection = (StatusCode, String);
 
-fn recovery_of(admin: &Admin) -> Result<&dyn Recovery, Rejection> {
+fn require_recovery(admin: &Admin) -> Result<&dyn Recovery, Rejection> {
     admin
         .recovery
         .as_deref()
         .ok_or((StatusCode::NOT_FOUND, "this validator has no chain yet\n".to_owned()))
 }
 
-fn refused(why: String) -> Rejection {
-    (StatusCode::CONFLICT, why + "\n")
+fn conflict(reason: String) -> Rejection {
+    (StatusCode::CONFLICT, reason + "\n")
 }
 
-fn parse<T: DeserializeOwned>(body: &[u8], what: &str) -> Result<T, Rejection> {
-    let wrong = |error| (StatusCode::BAD_REQUEST, format!("the body is no {what}: {error}\n"));
-    serde_json::from_slice(body).map_err(wrong)
+/// An error says that the body is no `expected`.
+fn parse_body<T: DeserializeOwned>(body: &[u8], expected: &str) -> Result<T, Rejection> {
+    serde_json::from_slice(body)
+        .map_err(|error| (StatusCode::BAD_REQUEST, format!("the body is no {expected}: {error}\n")))
 }
 
-pub(super) async fn part(State(admin): Shared) -> Result<Response, Rejection> {
-    let registration = recovery_of(&admin)?.registration();
-    let part = RecoveryStatus {
+/// `GET /recovery`: this validator's height, and the registration of its key.
+pub(super) async fn status(State(admin): AdminState) -> Result<Response, Rejection> {
+    let registration = require_recovery(&admin)?.registration();
+    let status = RecoveryStatus {
         validator: admin.identity.validator.clone(),
         height: admin.query.as_ref().map_or(Height(0), |query| query.height()),
         quorum: admin.status.borrow().quorum,
         registration: registration.and_then(|bytes| serde_json::from_slice(&bytes).ok()),
     };
-    Ok(Json(part).into_response())
+    Ok(Json(status).into_response())
 }
 
+/// `POST /recovery`: makes a document.
 pub(super) async fn document(
-    State(admin): Shared,
+    State(admin): AdminState,
     body: Bytes,
 ) -> Result<Json<Document>, Rejection> {
-    // Earlier callers send the registrations of all validators, which this one collects itself.
+    // Earlier releases of the command send a list of registrations. It is ignored, because this validator collects
+    // them itself.
     let request = if body.trim_ascii_start().starts_with(b"[") {
         RecoveryRequest::default()
     } else {
-        parse(&body, "request for a recovery")?
+        parse_body(&body, "request for a recovery")?
     };
-    recovery_of(&admin)?.document(request).await.map(Json).map_err(refused)
+    require_recovery(&admin)?.document(request).await.map(Json).map_err(conflict)
 }
 
+/// `POST /recovery/approval`: adds this member's approval to a document.
 pub(super) async fn approve(
-    State(admin): Shared,
+    State(admin): AdminState,
     body: Bytes,
 ) -> Result<Json<Document>, Rejection> {
-    let request = parse(&body, "request for an approval")?;
-    recovery_of(&admin)?.approve(request).map(Json).map_err(refused)
+    let request = parse_body(&body, "request for an approval")?;
+    require_recovery(&admin)?.approve(request).map(Json).map_err(conflict)
 }
 
-pub(super) async fn apply(State(admin): Shared, body: Bytes) -> Result<Response, Rejection> {
-    let document = parse(&body, "recovery document")?;
-    let height = recovery_of(&admin)?.apply(&document).await.map_err(refused)?;
+/// `PUT /recovery`: completes the recovery of an approved document.
+pub(super) async fn apply(State(admin): AdminState, body: Bytes) -> Result<Response, Rejection> {
+    let document = parse_body(&body, "recovery document")?;
+    let height = require_recovery(&admin)?.apply(&document).await.map_err(conflict)?;
     Ok(Json(Recovered { height }).into_response())
 }

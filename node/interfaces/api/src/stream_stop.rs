@@ -1,4 +1,4 @@
-//! Decides when the server ends the streams of its clients, who then continue at another one.
+//! Decides when the server ends the streams of its clients, who then continue at another node.
 
 use std::{convert::Infallible, sync::Arc};
 
@@ -18,12 +18,13 @@ impl StreamStop {
         tokio::select! {
             biased;
             () = self.shutdown.started() => "this validator is stopping",
-            () = self.observer_is_stale() => "this observer is not current",
+            () = self.wait_until_observer_is_stale() => "this observer is not current",
         }
     }
 
-    /// The stream of an observer that is cut off would look like that of an idle chain.
-    async fn observer_is_stale(&self) {
+    /// An observer that is cut off must end its streams, because they would look like those of an idle chain. At a
+    /// validator this never returns.
+    async fn wait_until_observer_is_stale(&self) {
         let mut status = self.api.status.clone();
         while status.borrow().observer.is_some() {
             let is_ready = status.borrow_and_update().ready;

@@ -50,13 +50,13 @@ pub struct World {
     pub federation: Arc<Federation>,
     /// The log. It turns every batch into a block before the append returns.
     pub order: Arc<ScriptedLog>,
-    /// The store.
+    /// Has the blocks that the log has decided.
     pub store: Arc<MemoryStore>,
     /// Sets the validator's status.
     pub status: watch::Sender<NodeStatus>,
     /// The other validators.
     pub others: Arc<Others>,
-    /// The API.
+    /// The API under test.
     pub api: Arc<Api>,
     /// The routes of its port.
     pub router: Router,
@@ -101,7 +101,7 @@ impl World {
         let status = watch::Sender::new(NodeStatus::default());
         let search = Arc::new(Search::without_index(Arc::clone(&store) as Arc<dyn Store>));
         let accounts = Accounts::open(AccountsSettings::default(), store.clone(), metrics.clone());
-        let status_read = status.subscribe();
+        let status_receiver = status.subscribe();
         let others = Arc::new(Others(Mutex::new(Some(Height(0)))));
         let api = Api::open(ApiParts {
             query,
@@ -110,7 +110,7 @@ impl World {
             mempool,
             metrics,
             traces,
-            status: status_read,
+            status: status_receiver,
             quorum_height: Arc::clone(&others) as Arc<dyn QuorumHeight>,
             highest_stored_height: Height(0),
             pages,
@@ -120,10 +120,20 @@ impl World {
         Self { federation, order, store, status, others, api, router }
     }
 
-    /// Sends a request with a `Content-Type`, unless `kind` is empty.
-    pub async fn send(&self, method: &str, path: &str, kind: &str, body: impl Into<Body>) -> Reply {
+    /// Sends a request with a `Content-Type`, unless `content_type` is empty.
+    pub async fn send(
+        &self,
+        method: &str,
+        path: &str,
+        content_type: &str,
+        body: impl Into<Body>,
+    ) -> Reply {
         let request = Request::builder().method(method).uri(path);
-        let request = if kind.is_empty() { request } else { request.header("content-type", kind) };
+        let request = if content_type.is_empty() {
+            request
+        } else {
+            request.header("content-type", content_type)
+        };
         ask(&self.router, request.body(body.into()).unwrap()).await
     }
 
@@ -158,7 +168,7 @@ fn decide(
 ) -> Position {
     let block = federation.commit(store, &batch.transactions);
     let id = |bytes: &Arc<[u8]>| {
-        transaction::parse(Arc::clone(bytes), Strictness::Strict).ok().map(|t| t.id())
+        transaction::parse(Arc::clone(bytes), Strictness::Strict).ok().map(|parsed| parsed.id())
     };
     let ids: Vec<Option<TransactionId>> = batch.transactions.iter().map(id).collect();
     mempool.apply_block(&block, &ids, &DecisionTimes::default());
@@ -167,11 +177,11 @@ fn decide(
 
 /// A response.
 pub struct Reply {
-    /// Its status.
+    /// The HTTP status.
     pub status: StatusCode,
-    /// Its headers.
+    /// All headers. [`Reply::header`] reads one as text.
     pub headers: HeaderMap,
-    /// Its body.
+    /// The whole body, which must be UTF-8.
     pub text: String,
 }
 

@@ -34,7 +34,7 @@ mod links;
 mod parameters;
 mod raw_json;
 mod reads;
-pub(super) mod streams;
+mod streams;
 mod texts;
 mod transactions;
 

@@ -11,14 +11,14 @@ use axum::{
     response::Response,
 };
 use bytes::Bytes;
+use cairn_query::streams::{
+    DisconnectReason, EventStream, Portion, StreamLimits, StreamUpdate, events,
+};
 use futures_util::SinkExt as _;
 use tokio::time::{Instant, Sleep, sleep, timeout};
 use tungstenite::error::CapacityError;
 
-use super::stream_stop::StreamStop;
-use cairn_query::streams::{
-    DisconnectReason, EventStream, Portion, StreamLimits, StreamUpdate, events,
-};
+use crate::stream_stop::StreamStop;
 
 const LOG_TARGET: &str = "cairn_node::api::websocket";
 
@@ -57,16 +57,16 @@ pub(super) fn serve_stream(
     format: MessageFormat,
     stop: StreamStop,
 ) -> Response {
-    let bounded = upgrade
+    let limited = upgrade
         .read_buffer_size(MESSAGE_BYTES_MAX)
         .write_buffer_size(WRITE_BUFFER_BYTES)
         .max_message_size(MESSAGE_BYTES_MAX)
         .max_frame_size(MESSAGE_BYTES_MAX);
-    bounded.on_upgrade(move |socket| async move {
+    limited.on_upgrade(move |socket| async move {
         let limits = event_stream.limits();
-        StreamConnection { socket, format, limits, idle: IdleTimer::new(limits.silence) }
-            .run(event_stream, stop)
-            .await;
+        let idle = IdleTimer::new(limits.silence);
+        let connection = StreamConnection { socket, format, limits, idle };
+        connection.run(event_stream, stop).await;
     })
 }
 
@@ -106,18 +106,18 @@ impl StreamConnection {
                 drop(event_stream);
                 let _ = timeout(CLOSE_TIMEOUT, self.socket.close()).await;
             }
-            StreamEnd::Stopping(why) => self.close(close_code::AWAY, why).await,
+            StreamEnd::Stopping(reason) => self.close(close_code::AWAY, reason).await,
             StreamEnd::ProtocolError => {
-                let why = "only messages that conform to RFC 6455 are accepted";
-                self.close(close_code::PROTOCOL, why).await;
+                let reason = "only messages that conform to RFC 6455 are accepted";
+                self.close(close_code::PROTOCOL, reason).await;
             }
             StreamEnd::TooLong => {
-                let why = "only messages of at most 4096 bytes are accepted";
-                self.close(close_code::SIZE, why).await;
+                let reason = "only messages of at most 4096 bytes are accepted";
+                self.close(close_code::SIZE, reason).await;
             }
-            StreamEnd::ByServer(why) => {
-                event_stream.end(why);
-                let (code, text) = match why {
+            StreamEnd::ByServer(reason) => {
+                event_stream.end(reason);
+                let (code, text) = match reason {
                     DisconnectReason::Slow => {
                         (close_code::POLICY, "too slow: what was sent was not read")
                     }
@@ -138,15 +138,15 @@ impl StreamConnection {
         stop: &StreamStop,
     ) -> StreamEnd {
         if self.format == MessageFormat::V2 {
-            let here = events::progress_json(event_stream.last_passed());
-            if let Err(end) = self.send(vec![here]).await {
+            let position = events::progress_json(event_stream.last_passed());
+            if let Err(end) = self.send(vec![position]).await {
                 return end;
             }
         }
         loop {
             let result = tokio::select! {
                 biased;
-                why = stop.reason() => Err(StreamEnd::Stopping(why)),
+                reason = stop.reason() => Err(StreamEnd::Stopping(reason)),
                 message = self.socket.recv() => match message {
                     Some(Ok(Message::Close(_))) | None => Err(StreamEnd::Disconnected),
                     Some(Ok(_)) => {
@@ -156,9 +156,9 @@ impl StreamConnection {
                     Some(Err(error)) if is_too_long(&error) => Err(StreamEnd::TooLong),
                     Some(Err(_)) => Err(StreamEnd::ProtocolError),
                 },
-                () = self.idle.expired() => self.ping().await,
-                next_update = event_stream.next_update() => match next_update {
-                    Ok(next_update) => self.send_update(next_update, event_stream).await,
+                () = self.idle.wait_until_expired() => self.ping().await,
+                update = event_stream.next_update() => match update {
+                    Ok(update) => self.send_update(update, event_stream).await,
                     Err(error) => {
                         tracing::warn!(target: LOG_TARGET, %error, "a stream ended");
                         Err(StreamEnd::ByServer(DisconnectReason::ReadError))
@@ -173,36 +173,37 @@ impl StreamConnection {
 
     async fn send_update(
         &mut self,
-        next_update: StreamUpdate,
+        update: StreamUpdate,
         event_stream: &EventStream,
     ) -> Result<(), StreamEnd> {
-        match (next_update, self.format) {
+        match (update, self.format) {
             (StreamUpdate::Events(_), MessageFormat::V1)
                 if event_stream.blocks_behind() > self.limits.behind =>
             {
                 Err(StreamEnd::ByServer(DisconnectReason::Behind))
             }
             (StreamUpdate::Events(portion), format) => self.send(format.messages(&portion)).await,
-            (StreamUpdate::Progress(at), MessageFormat::V2) => {
-                self.send(vec![events::progress_json(at)]).await
+            (StreamUpdate::Progress(position), MessageFormat::V2) => {
+                self.send(vec![events::progress_json(position)]).await
             }
             (StreamUpdate::Progress(_), MessageFormat::V1) => Ok(()),
         }
     }
 
+    /// Pings a silent client, or ends the stream if the client has not answered the previous ping.
     async fn ping(&mut self) -> Result<(), StreamEnd> {
-        if self.idle.pinged {
+        if self.idle.awaits_pong {
             return Err(StreamEnd::ByServer(DisconnectReason::Silent));
         }
         self.idle.start_ping();
-        self.with_timeout(async |socket: &mut WebSocket| {
+        self.write_with_timeout(async |socket: &mut WebSocket| {
             socket.send(Message::Ping(Bytes::new())).await
         })
         .await
     }
 
     async fn send(&mut self, messages: Vec<Bytes>) -> Result<(), StreamEnd> {
-        self.with_timeout(async |socket: &mut WebSocket| {
+        self.write_with_timeout(async |socket: &mut WebSocket| {
             for message in messages {
                 let text = Utf8Bytes::try_from(message).map_err(axum::Error::new)?;
                 socket.feed(Message::Text(text)).await?;
@@ -212,8 +213,7 @@ impl StreamConnection {
         .await
     }
 
-    /// Writes to the socket, with a time limit.
-    async fn with_timeout(
+    async fn write_with_timeout(
         &mut self,
         write: impl AsyncFnOnce(&mut WebSocket) -> Result<(), axum::Error>,
     ) -> Result<(), StreamEnd> {
@@ -225,40 +225,40 @@ impl StreamConnection {
     }
 
     /// Sends a close frame with the reason, and waits shortly for the client's.
-    async fn close(&mut self, code: u16, why: &'static str) {
-        let frame = CloseFrame { code, reason: Utf8Bytes::from_static(why) };
-        let both = async {
+    async fn close(&mut self, code: u16, reason: &'static str) {
+        let frame = CloseFrame { code, reason: Utf8Bytes::from_static(reason) };
+        let handshake = async {
             self.socket.send(Message::Close(Some(frame))).await?;
             while let Some(Ok(_)) = self.socket.recv().await {}
             Ok::<(), axum::Error>(())
         };
-        let _ = timeout(CLOSE_TIMEOUT, both).await;
+        let _ = timeout(CLOSE_TIMEOUT, handshake).await;
     }
 }
 
 /// Measures how long a client has sent nothing.
 struct IdleTimer {
-    most: Duration,
-    pinged: bool,
+    silence_max: Duration,
+    awaits_pong: bool,
     timer: Pin<Box<Sleep>>,
 }
 
 impl IdleTimer {
-    fn new(most: Duration) -> Self {
-        Self { most, pinged: false, timer: Box::pin(sleep(most)) }
+    fn new(silence_max: Duration) -> Self {
+        Self { silence_max, awaits_pong: false, timer: Box::pin(sleep(silence_max)) }
     }
 
     fn reset(&mut self) {
-        self.pinged = false;
-        self.timer.as_mut().reset(Instant::now() + self.most);
+        self.awaits_pong = false;
+        self.timer.as_mut().reset(Instant::now() + self.silence_max);
     }
 
     fn start_ping(&mut self) {
         self.reset();
-        self.pinged = true;
+        self.awaits_pong = true;
     }
 
-    async fn expired(&mut self) {
+    async fn wait_until_expired(&mut self) {
         self.timer.as_mut().await;
     }
 }

@@ -5,14 +5,13 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 const LOG_TARGET: &str = "cairn_node::api::server::descriptors";
 
 /// File descriptors for segments, the index, the mesh and the log.
-const RESERVE: usize = 1024;
+const RESERVED_DESCRIPTORS: usize = 1024;
 
-/// Raises the limit for this process as far as allowed. Returns how many of `asked` connections
-/// fit.
-pub fn raise_limit(asked: usize) -> usize {
+/// Raises the limit for this process as far as allowed. Returns how many of the `wanted_connections` fit.
+pub fn raise_limit(wanted_connections: usize) -> usize {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     let raised = highest_soft_limit(current, maximum);
-    let have = match setrlimit(Resource::Nofile, Rlimit { current: raised, maximum }) {
+    let limit = match setrlimit(Resource::Nofile, Rlimit { current: raised, maximum }) {
         Ok(()) => raised,
         Err(error) => {
             tracing::debug!(
@@ -21,18 +20,19 @@ pub fn raise_limit(asked: usize) -> usize {
             current
         }
     };
-    let have = have.map_or(usize::MAX, |have| usize::try_from(have).unwrap_or(usize::MAX));
-    let fit = fitting(asked, have);
-    if fit < asked {
+    let descriptors =
+        limit.map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
+    let connections = possible_connections(wanted_connections, descriptors);
+    if connections < wanted_connections {
         tracing::warn!(
             target: LOG_TARGET,
-            descriptors = have,
-            connections = fit,
-            asked,
+            descriptors,
+            connections,
+            asked = wanted_connections,
             "too few file descriptors for all connections: `ulimit -Hn` says how many there may be"
         );
     }
-    fit
+    connections
 }
 
 /// `None` means no limit. macOS reports that as the hard limit, but may refuse a soft limit above its `OPEN_MAX`.
@@ -41,9 +41,10 @@ fn highest_soft_limit(soft: Option<u64>, hard: Option<u64>) -> Option<u64> {
     hard.or(soft.map(|soft| soft.max(OPEN_MAX)))
 }
 
-/// With a low limit, a quarter is reserved for the rest of the process.
-fn fitting(asked: usize, have: usize) -> usize {
-    asked.min(have - RESERVE.min(have / 4)).max(1)
+fn possible_connections(wanted_connections: usize, descriptors: usize) -> usize {
+    // With a low limit, only a quarter is reserved for the rest of the process.
+    let reserved = RESERVED_DESCRIPTORS.min(descriptors / 4);
+    wanted_connections.min(descriptors - reserved).max(1)
 }
 
 #[cfg(test)]
@@ -61,7 +62,7 @@ mod tests {
             (    10,      0,          1, "none: accepting says so itself"),
         ];
         for (asked, have, fit, why) in table {
-            assert_eq!(fitting(asked, have), fit, "{why}");
+            assert_eq!(possible_connections(asked, have), fit, "{why}");
         }
     }
 

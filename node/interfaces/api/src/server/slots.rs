@@ -5,43 +5,41 @@
 
 use std::{collections::BTreeMap, pin::pin, sync::Arc};
 
+use cairn_telemetry::metrics::Metrics;
 use parking_lot::Mutex;
 use tokio::sync::Notify;
-
-use cairn_telemetry::metrics::Metrics;
 
 /// The connection slots of the ports that share them.
 #[derive(Debug)]
 pub struct ConnectionSlots {
-    most: usize,
-    state: Mutex<State>,
+    connections_max: usize,
+    state: Mutex<SlotsState>,
     freed: Notify,
     metrics: Arc<Metrics>,
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct SlotsState {
     taken: usize,
-    /// Incremented whenever a connection becomes idle.
-    turns: u64,
-    /// Idle connections, the longest idle first.
+    /// How often a connection has become idle. It numbers the keys of `idle`.
+    idle_periods: u64,
+    /// The eviction signal of each idle connection, the longest idle first.
     idle: BTreeMap<u64, Arc<Notify>>,
-    /// A new connection waits because none was idle when it arrived.
-    wanted: bool,
+    /// Whether a new connection waits, because no connection was idle when it arrived.
+    has_waiter: bool,
 }
 
 impl ConnectionSlots {
-    /// Creates `most` free slots.
-    pub fn new(most: usize, metrics: Arc<Metrics>) -> Arc<Self> {
-        Arc::new(Self { most, state: Mutex::default(), freed: Notify::new(), metrics })
+    /// Creates `connections_max` free slots.
+    pub fn new(connections_max: usize, metrics: Arc<Metrics>) -> Arc<Self> {
+        Arc::new(Self { connections_max, state: Mutex::default(), freed: Notify::new(), metrics })
     }
 
     /// Takes a slot. Closes the longest idle connection if there is none free.
     pub(super) async fn take(self: &Arc<Self>) -> Arc<ConnectionSlot> {
         loop {
-            // Registered before the check, so that no notification is lost, and anew for each
-            // check: an old notification would cause a needless check, which closes another
-            // connection.
+            // The wait is registered before the check, so that no notification is lost. It is registered anew for
+            // each check: an old notification would cause a needless check, which closes another connection.
             let mut freed = pin!(self.freed.notified());
             freed.as_mut().enable();
             if let Some(slot) = self.try_take() {
@@ -51,24 +49,25 @@ impl ConnectionSlots {
         }
     }
 
+    /// If no slot is free, it evicts a connection, or asks for the eviction of the next one that becomes idle.
     fn try_take(self: &Arc<Self>) -> Option<Arc<ConnectionSlot>> {
         let mut state = self.state.lock();
-        if state.taken < self.most {
+        if state.taken < self.connections_max {
             state.taken += 1;
             drop(state);
             self.metrics.http_connections.inc();
             return Some(ConnectionSlot::new(Arc::clone(self)));
         }
         match state.idle.pop_first() {
-            Some((_, leave)) => self.evict(&leave),
-            None => state.wanted = true,
+            Some((_, eviction_signal)) => self.evict(&eviction_signal),
+            None => state.has_waiter = true,
         }
         None
     }
 
-    fn evict(&self, leave: &Notify) {
+    fn evict(&self, eviction_signal: &Notify) {
         self.metrics.http_connections_evicted.inc();
-        leave.notify_one();
+        eviction_signal.notify_one();
     }
 }
 
@@ -77,56 +76,59 @@ impl ConnectionSlots {
 #[derive(Debug)]
 pub(super) struct ConnectionSlot {
     slots: Arc<ConnectionSlots>,
-    use_of: Mutex<Use>,
-    leave: Arc<Notify>,
+    activity: Mutex<Activity>,
+    eviction_signal: Arc<Notify>,
 }
 
 #[derive(Debug, Default)]
-struct Use {
+struct Activity {
+    /// The requests in progress.
     requests: usize,
-    /// The number of its idle period; `None` while it is busy.
-    turn: Option<u64>,
+    /// The connection's key in [`SlotsState::idle`]; `None` while it is busy.
+    idle_period: Option<u64>,
 }
 
 impl ConnectionSlot {
     fn new(slots: Arc<ConnectionSlots>) -> Arc<Self> {
-        let slot = Self { slots, use_of: Mutex::default(), leave: Arc::default() };
+        let slot = Self { slots, activity: Mutex::default(), eviction_signal: Arc::default() };
         // A connection is idle until its first request.
-        slot.idle(&mut slot.use_of.lock());
+        slot.become_idle(&mut slot.activity.lock());
         Arc::new(slot)
     }
 
     /// Returns when the connection must be closed for another one.
     pub(super) async fn eviction(&self) {
-        self.leave.notified().await;
+        self.eviction_signal.notified().await;
     }
 
     /// Whether a request is in progress.
     pub(super) fn is_busy(&self) -> bool {
-        self.use_of.lock().requests > 0
+        self.activity.lock().requests > 0
     }
 
     /// Marks the connection as busy until the result is dropped.
-    pub(super) fn begin(self: &Arc<Self>) -> ActiveRequest {
-        let mut used = self.use_of.lock();
-        used.requests += 1;
-        if let Some(turn) = used.turn.take() {
-            self.slots.state.lock().idle.remove(&turn);
+    pub(super) fn begin_request(self: &Arc<Self>) -> ActiveRequest {
+        let mut activity = self.activity.lock();
+        activity.requests += 1;
+        if let Some(idle_period) = activity.idle_period.take() {
+            self.slots.state.lock().idle.remove(&idle_period);
         }
-        drop(used);
+        drop(activity);
         ActiveRequest(Arc::clone(self))
     }
 
-    fn idle(&self, used: &mut Use) {
+    /// Lists the connection as idle, or evicts it at once if a new connection waits.
+    fn become_idle(&self, activity: &mut Activity) {
         let mut state = self.slots.state.lock();
-        if std::mem::take(&mut state.wanted) {
-            self.slots.evict(&self.leave);
+        if state.has_waiter {
+            state.has_waiter = false;
+            self.slots.evict(&self.eviction_signal);
             return;
         }
-        state.turns += 1;
-        let turn = state.turns;
-        state.idle.insert(turn, Arc::clone(&self.leave));
-        used.turn = Some(turn);
+        state.idle_periods += 1;
+        let idle_period = state.idle_periods;
+        state.idle.insert(idle_period, Arc::clone(&self.eviction_signal));
+        activity.idle_period = Some(idle_period);
     }
 }
 
@@ -134,8 +136,8 @@ impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut state = self.slots.state.lock();
         state.taken -= 1;
-        if let Some(turn) = self.use_of.get_mut().turn {
-            state.idle.remove(&turn);
+        if let Some(idle_period) = self.activity.get_mut().idle_period {
+            state.idle.remove(&idle_period);
         }
         drop(state);
         self.slots.metrics.http_connections.dec();
@@ -148,18 +150,18 @@ impl Drop for ConnectionSlot {
 pub(super) struct ActiveRequest(Arc<ConnectionSlot>);
 
 impl ActiveRequest {
-    /// Marks the connection as busy for the rest of its life.
+    /// Marks the connection as busy for the rest of its life, by counting a request that never ends.
     pub(super) fn keep_busy(self) {
-        self.0.use_of.lock().requests += 1;
+        self.0.activity.lock().requests += 1;
     }
 }
 
 impl Drop for ActiveRequest {
     fn drop(&mut self) {
-        let mut used = self.0.use_of.lock();
-        used.requests -= 1;
-        if used.requests == 0 {
-            self.0.idle(&mut used);
+        let mut activity = self.0.activity.lock();
+        activity.requests -= 1;
+        if activity.requests == 0 {
+            self.0.become_idle(&mut activity);
         }
     }
 }
@@ -193,14 +195,14 @@ mod tests {
     fn the_longest_idle_connection_is_closed_and_busy_ones_are_kept() {
         let slots = ConnectionSlots::new(3, Arc::new(Metrics::new()));
         let [first, second, third] = [(); 3].map(|()| now_or_never(slots.take()).unwrap());
-        let busy = first.begin();
+        let busy = first.begin_request();
         // The second connection had a request since, so the third has been idle for longer.
-        drop(second.begin());
+        drop(second.begin_request());
         assert!(now_or_never(slots.take()).is_none());
         assert!(!asked(&first) && !asked(&second) && asked(&third));
         drop(third);
         let fourth = now_or_never(slots.take()).unwrap();
-        let others = [second.begin(), fourth.begin()];
+        let others = [second.begin_request(), fourth.begin_request()];
         assert!(now_or_never(slots.take()).is_none(), "all are busy");
         drop(busy);
         assert!(asked(&first), "a connection that becomes idle while another one waits is closed");
@@ -224,11 +226,11 @@ mod tests {
         let slots = ConnectionSlots::new(2, Arc::new(Metrics::new()));
         for _ in 0..10 {
             let slot = now_or_never(slots.take()).unwrap();
-            drop(slot.begin());
+            drop(slot.begin_request());
             assert!(!slot.is_busy());
         }
         let state = slots.state.lock();
-        assert_eq!((state.taken, state.idle.len(), state.wanted), (0, 0, false));
+        assert_eq!((state.taken, state.idle.len(), state.has_waiter), (0, 0, false));
         assert_eq!(slots.metrics.http_connections.get(), 0);
     }
 }

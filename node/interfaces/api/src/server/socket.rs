@@ -1,5 +1,7 @@
-//! Reads and writes one connection, with or without TLS. Limits how long the client may take for the
-//! head of a request and block writes, and lets it read the last response before the connection ends.
+//! Reads and writes one connection, with or without TLS.
+//!
+//! It limits how long a client may take for the head of a request, and how long it may block a write. It also lets the
+//! client read the last response before the connection ends.
 
 use std::{
     io,
@@ -20,26 +22,26 @@ use tokio_rustls::server::TlsStream;
 use super::{ServerLimits, heads, slots::ConnectionSlot};
 
 /// How long a client may send after the last response.
-const END_TIMEOUT: Duration = Duration::from_secs(5);
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The transport of a connection.
-pub(super) enum Wire {
+pub(super) enum Transport {
     Plain(TcpStream),
     Tls(Box<TlsStream<TcpStream>>),
 }
 
-impl Wire {
+impl Transport {
     /// Ends the connection after its last response. Closing it while the client sends would reset it,
     /// and the client could lose the response; so what the client still sends is read and discarded.
-    pub(super) async fn end(self) {
+    pub(super) async fn close_gracefully(self) {
         let _ = match self {
-            Self::Plain(stream) => timeout(END_TIMEOUT, discard(stream)).await,
-            Self::Tls(stream) => timeout(END_TIMEOUT, discard(stream)).await,
+            Self::Plain(stream) => timeout(CLOSE_TIMEOUT, discard_input(stream)).await,
+            Self::Tls(stream) => timeout(CLOSE_TIMEOUT, discard_input(stream)).await,
         };
     }
 }
 
-async fn discard(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
+async fn discard_input(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
     let mut discarded = vec![0; 8 * 1024];
     let _ = stream.shutdown().await;
     while let Ok(1..) = stream.read(&mut discarded).await {}
@@ -47,110 +49,124 @@ async fn discard(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
 
 /// A connection with its slot. Upgraded connections, such as WebSockets, keep both.
 pub(super) struct Socket {
-    /// `None` only while it is dropped.
-    wire: Option<Wire>,
+    /// `None` only while the socket is dropped.
+    transport: Option<Transport>,
     limits: ServerLimits,
     /// Runs from the first byte of a request's head to the first byte of the response.
-    head: Option<Pin<Box<Sleep>>>,
+    head_timer: Option<Pin<Box<Sleep>>>,
     /// Runs while a write waits for the client to read.
-    waiting: Option<Pin<Box<Sleep>>>,
-    /// The rest of an answer to an invalid head.
-    answer: Vec<u8>,
-    /// Whether the client has ended the connection.
-    ended: bool,
-    /// Takes the transport if the server ends the connection before the client does.
-    unread: Option<oneshot::Sender<Wire>>,
+    write_timer: Option<Pin<Box<Sleep>>>,
+    /// The unwritten rest of a response that replaces hyper's: see [`heads`].
+    replacement: Vec<u8>,
+    is_closed_by_client: bool,
+    /// Gets the transport when the socket is dropped before the client has closed the connection.
+    transport_sender: Option<oneshot::Sender<Transport>>,
     slot: Arc<ConnectionSlot>,
 }
 
 impl Socket {
     pub(super) fn new(
-        wire: Wire,
+        transport: Transport,
         limits: ServerLimits,
         slot: Arc<ConnectionSlot>,
-        unread: oneshot::Sender<Wire>,
+        transport_sender: oneshot::Sender<Transport>,
     ) -> Self {
-        let head = None;
-        let waiting = None;
-        let answer = Vec::new();
-        let unread = Some(unread);
-        Self { wire: Some(wire), limits, head, waiting, answer, ended: false, unread, slot }
-    }
-
-    fn wire(&mut self) -> &mut Wire {
-        self.wire.as_mut().expect("it is taken only on drop")
-    }
-
-    /// Fails a read when the head of a request takes too long.
-    fn limit_head(&mut self, cx: &mut Context<'_>, received: bool) -> Poll<io::Result<()>> {
-        if self.slot.is_busy() {
-            self.head = None;
-        } else if received {
-            let limit = self.limits.head_timeout;
-            self.head.get_or_insert_with(|| Box::pin(sleep(limit)));
-        } else if let Some(head) = &mut self.head {
-            ready!(head.as_mut().poll(cx));
-            let error =
-                io::Error::new(io::ErrorKind::TimedOut, "the head of a request is too slow");
-            return Poll::Ready(Err(error));
+        Self {
+            transport: Some(transport),
+            limits,
+            head_timer: None,
+            write_timer: None,
+            replacement: Vec::new(),
+            is_closed_by_client: false,
+            transport_sender: Some(transport_sender),
+            slot,
         }
-        Poll::Pending
     }
 
-    /// Fails a write that has waited for too long.
-    fn bounded<T>(
+    fn transport(&mut self) -> &mut Transport {
+        self.transport.as_mut().expect("it is taken only on drop")
+    }
+
+    /// Starts the timer at the first bytes of a head. Bytes that arrive during a request belong to its body.
+    fn on_bytes_received(&mut self) {
+        if self.slot.is_busy() {
+            self.head_timer = None;
+        } else if self.head_timer.is_none() {
+            self.head_timer = Some(Box::pin(sleep(self.limits.head_timeout)));
+        }
+    }
+
+    /// Fails a pending read when the head of a request takes too long.
+    fn poll_head_timeout(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        if self.slot.is_busy() {
+            self.head_timer = None;
+        }
+        let Some(timer) = &mut self.head_timer else { return Poll::Pending };
+        ready!(timer.as_mut().poll(cx));
+        Poll::Ready(Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            "the head of a request is too slow",
+        )))
+    }
+
+    /// Passes on the result of a write, but fails one that has been pending for too long.
+    fn limit_write<T>(
         &mut self,
         cx: &mut Context<'_>,
         written: Poll<io::Result<T>>,
     ) -> Poll<io::Result<T>> {
         if written.is_ready() {
-            self.waiting = None;
+            self.write_timer = None;
             return written;
         }
         let timeout = self.limits.write_timeout;
-        let waiting = self.waiting.get_or_insert_with(|| Box::pin(sleep(timeout)));
-        ready!(waiting.as_mut().poll(cx));
+        let timer = self.write_timer.get_or_insert_with(|| Box::pin(sleep(timeout)));
+        ready!(timer.as_mut().poll(cx));
         Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the other side does not read")))
     }
 
     fn write_bytes(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        self.head = None;
-        let written = match self.wire() {
-            Wire::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),
-            Wire::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
+        self.head_timer = None;
+        let written = match self.transport() {
+            Transport::Plain(stream) => Pin::new(stream).poll_write(cx, bytes),
+            Transport::Tls(stream) => Pin::new(stream).poll_write(cx, bytes),
         };
-        self.bounded(cx, written)
+        self.limit_write(cx, written)
     }
 
-    /// Writes the rest of an answer to an invalid head.
-    fn write_answer(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        while !self.answer.is_empty() {
-            let answer = std::mem::take(&mut self.answer);
-            let written = self.write_bytes(cx, &answer);
-            self.answer = answer;
-            match ready!(written)? {
-                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                written => drop(self.answer.drain(..written)),
+    /// Writes the rest of a replacement response, if there is one.
+    fn write_replacement(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+        while !self.replacement.is_empty() {
+            // The bytes leave `self` for the call, because `write_bytes` borrows all of it.
+            let replacement = std::mem::take(&mut self.replacement);
+            let result = self.write_bytes(cx, &replacement);
+            self.replacement = replacement;
+            let written = ready!(result)?;
+            if written == 0 {
+                return Poll::Ready(Err(io::ErrorKind::WriteZero.into()));
             }
+            self.replacement.drain(..written);
         }
         Poll::Ready(Ok(()))
     }
 
-    /// Replaces hyper's answer to an invalid head, which has no body, by one that names the cause.
-    fn replaces(&mut self, bytes: &[u8]) -> bool {
-        let answer = heads::replacement_response(bytes, &self.limits);
-        let replaces = answer.is_some();
-        self.answer.extend(answer.into_iter().flatten());
-        replaces
+    /// If the bytes are hyper's response to an invalid head, it queues a replacement and returns true.
+    fn try_replace(&mut self, bytes: &[u8]) -> bool {
+        let Some(response) = heads::replacement_response(bytes, &self.limits) else { return false };
+        self.replacement.extend(response);
+        true
     }
 }
 
 impl Drop for Socket {
     fn drop(&mut self) {
-        if let (false, Some(unread), Some(wire)) =
-            (self.ended, self.unread.take(), self.wire.take())
+        let sender = self.transport_sender.take();
+        let transport = self.transport.take();
+        if !self.is_closed_by_client
+            && let Some(sender) = sender
+            && let Some(transport) = transport
         {
-            let _ = unread.send(wire);
+            let _ = sender.send(transport);
         }
     }
 }
@@ -161,23 +177,19 @@ impl AsyncRead for Socket {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        let before = buffer.filled().len();
-        let read = match self.wire() {
-            Wire::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Wire::Tls(stream) => Pin::new(stream).poll_read(cx, buffer),
+        let filled_before = buffer.filled().len();
+        let result = match self.transport() {
+            Transport::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
+            Transport::Tls(stream) => Pin::new(stream).poll_read(cx, buffer),
         };
-        let received = buffer.filled().len() > before;
-        match read {
-            Poll::Pending => self.limit_head(cx, false),
-            Poll::Ready(Ok(())) if received => {
-                let _ = self.limit_head(cx, true);
-                read
-            }
-            Poll::Ready(_) => {
-                self.ended = buffer.remaining() > 0;
-                read
-            }
+        let Poll::Ready(result) = result else { return self.poll_head_timeout(cx) };
+        if result.is_ok() && buffer.filled().len() > filled_before {
+            self.on_bytes_received();
+        } else {
+            // A read without bytes means the end of the input, unless the buffer had no room.
+            self.is_closed_by_client = buffer.remaining() > 0;
         }
+        Poll::Ready(result)
     }
 }
 
@@ -187,8 +199,8 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        ready!(self.write_answer(cx))?;
-        if self.replaces(bytes) {
+        ready!(self.write_replacement(cx))?;
+        if self.try_replace(bytes) {
             return Poll::Ready(Ok(bytes.len()));
         }
         self.write_bytes(cx, bytes)
@@ -199,43 +211,43 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         slices: &[io::IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        ready!(self.write_answer(cx))?;
+        ready!(self.write_replacement(cx))?;
         if let [bytes] = slices
-            && self.replaces(bytes)
+            && self.try_replace(bytes)
         {
             return Poll::Ready(Ok(bytes.len()));
         }
-        self.head = None;
-        let written = match self.wire() {
-            Wire::Plain(stream) => Pin::new(stream).poll_write_vectored(cx, slices),
-            Wire::Tls(stream) => Pin::new(stream).poll_write_vectored(cx, slices),
+        self.head_timer = None;
+        let written = match self.transport() {
+            Transport::Plain(stream) => Pin::new(stream).poll_write_vectored(cx, slices),
+            Transport::Tls(stream) => Pin::new(stream).poll_write_vectored(cx, slices),
         };
-        self.bounded(cx, written)
+        self.limit_write(cx, written)
     }
 
     fn is_write_vectored(&self) -> bool {
-        match &self.wire {
-            Some(Wire::Plain(stream)) => stream.is_write_vectored(),
-            Some(Wire::Tls(stream)) => stream.is_write_vectored(),
+        match &self.transport {
+            Some(Transport::Plain(stream)) => stream.is_write_vectored(),
+            Some(Transport::Tls(stream)) => stream.is_write_vectored(),
             None => false,
         }
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.write_answer(cx))?;
-        let flushed = match self.wire() {
-            Wire::Plain(stream) => Pin::new(stream).poll_flush(cx),
-            Wire::Tls(stream) => Pin::new(stream).poll_flush(cx),
+        ready!(self.write_replacement(cx))?;
+        let flushed = match self.transport() {
+            Transport::Plain(stream) => Pin::new(stream).poll_flush(cx),
+            Transport::Tls(stream) => Pin::new(stream).poll_flush(cx),
         };
-        self.bounded(cx, flushed)
+        self.limit_write(cx, flushed)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        ready!(self.write_answer(cx))?;
-        let shut = match self.wire() {
-            Wire::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
-            Wire::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
+        ready!(self.write_replacement(cx))?;
+        let shut_down = match self.transport() {
+            Transport::Plain(stream) => Pin::new(stream).poll_shutdown(cx),
+            Transport::Tls(stream) => Pin::new(stream).poll_shutdown(cx),
         };
-        self.bounded(cx, shut)
+        self.limit_write(cx, shut_down)
     }
 }

@@ -407,6 +407,6 @@ async fn silent_connections_use_little_memory() {
     let stop = watch::channel(false).1;
     let shutdown = ServerShutdown(None);
     let handler = ConnectionHandler { peer, slot, serving, stop, shutdown };
-    let waiting = size_of_val(&handler.take(stream, Router::new()));
+    let waiting = size_of_val(&handler.run(stream, Router::new()));
     assert!(waiting <= 2048, "{waiting} bytes for each connection that says nothing");
 }

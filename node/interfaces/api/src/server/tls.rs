@@ -27,7 +27,7 @@ use crate::files::{FileWatcher, set_rejected};
 const LOG_TARGET: &str = "cairn_node::api::server::tls";
 
 /// A certificate that expires sooner than this is logged as a warning.
-const SOON_S: i64 = 14 * 24 * 60 * 60;
+const EXPIRY_WARNING_S: i64 = 14 * 24 * 60 * 60;
 
 /// PEM files of a certificate and its key.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,7 +38,7 @@ pub struct TlsFiles {
     pub key: PathBuf,
 }
 
-/// The end of a certificate that needs attention.
+/// The expiry of a certificate that needs attention.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
     /// It has expired.
@@ -51,9 +51,9 @@ pub enum Expiry {
 /// files.
 pub struct Tls {
     files: TlsFiles,
-    shown: Arc<Shown>,
-    /// When the certificate expires, in Unix time in seconds.
-    ends: AtomicI64,
+    resolver: Arc<CertificateResolver>,
+    /// When the certificate expires, in Unix time.
+    not_after_s: AtomicI64,
     config: Arc<ServerConfig>,
     metrics: Arc<Metrics>,
 }
@@ -73,22 +73,27 @@ impl Tls {
     pub fn open(files: TlsFiles, metrics: Arc<Metrics>) -> Result<Arc<Self>, String> {
         let watcher = FileWatcher::new(vec![files.certificates.clone(), files.key.clone()]);
         let provider = Arc::new(ring::default_provider());
-        let (certified, ends) = load(&files, &provider)?;
-        let shown = Arc::new(Shown(RwLock::new(Arc::new(certified))));
+        let LoadedCertificate { certified, not_after_s } = load(&files, &provider)?;
+        let resolver = Arc::new(CertificateResolver(RwLock::new(Arc::new(certified))));
         let mut config = ServerConfig::builder_with_provider(provider)
             .with_protocol_versions(&[&TLS12, &TLS13])
             .expect("ring speaks both")
             .with_no_client_auth()
-            .with_cert_resolver(Arc::clone(&shown) as Arc<dyn ResolvesServerCert>);
+            .with_cert_resolver(Arc::clone(&resolver) as Arc<dyn ResolvesServerCert>);
         config.alpn_protocols = vec![b"http/1.1".to_vec()];
-        let tls =
-            Arc::new(Self { files, shown, ends: ends.into(), config: Arc::new(config), metrics });
-        tls.tell(ends);
+        let tls = Arc::new(Self {
+            files,
+            resolver,
+            not_after_s: not_after_s.into(),
+            config: Arc::new(config),
+            metrics,
+        });
+        tls.record_expiry(not_after_s);
         watcher.spawn(&tls, Self::reload);
         Ok(tls)
     }
 
-    /// The files that it reads.
+    /// The paths of the certificate and its key.
     pub fn files(&self) -> &TlsFiles {
         &self.files
     }
@@ -96,10 +101,10 @@ impl Tls {
     /// Whether the certificate has expired, or will soon.
     pub fn expiry(&self) -> Option<Expiry> {
         let now = i64::try_from(clock::unix_ms() / 1000).unwrap_or(i64::MAX);
-        match self.ends.load(Ordering::Relaxed).saturating_sub(now) {
+        match self.not_after_s.load(Ordering::Relaxed).saturating_sub(now) {
             ..=0 => Some(Expiry::Passed),
-            left @ 1..SOON_S => Some(Expiry::InDays(left / (24 * 60 * 60))),
-            SOON_S.. => None,
+            remaining_s @ 1..EXPIRY_WARNING_S => Some(Expiry::InDays(remaining_s / (24 * 60 * 60))),
+            EXPIRY_WARNING_S.. => None,
         }
     }
 
@@ -114,21 +119,22 @@ impl Tls {
         let loaded = load(&self.files, self.config.crypto_provider());
         set_rejected(&self.files.certificates, loaded.as_ref().err().cloned());
         match loaded {
-            Ok((certified, ends)) => {
-                *self.shown.0.write() = Arc::new(certified);
+            Ok(LoadedCertificate { certified, not_after_s }) => {
+                *self.resolver.0.write() = Arc::new(certified);
                 tracing::info!(
                     target: LOG_TARGET, file = %self.files.certificates.display(),
                     "the certificate was replaced"
                 );
-                self.tell(ends);
+                self.record_expiry(not_after_s);
             }
             Err(why) => tracing::warn!(target: LOG_TARGET, why, "the certificate stays as it was"),
         }
     }
 
-    fn tell(&self, ends: i64) {
-        self.metrics.tls_certificate_expiry.set(ends);
-        self.ends.store(ends, Ordering::Relaxed);
+    /// Stores the expiry of a new certificate, and warns if it is near.
+    fn record_expiry(&self, not_after_s: i64) {
+        self.metrics.tls_certificate_expiry.set(not_after_s);
+        self.not_after_s.store(not_after_s, Ordering::Relaxed);
         let file = self.files.certificates.display();
         match self.expiry() {
             Some(Expiry::Passed) => tracing::warn!(
@@ -143,36 +149,42 @@ impl Tls {
 }
 
 /// The certificate for new handshakes.
-struct Shown(RwLock<Arc<CertifiedKey>>);
+struct CertificateResolver(RwLock<Arc<CertifiedKey>>);
 
-impl fmt::Debug for Shown {
+impl fmt::Debug for CertificateResolver {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("Shown")
+        f.write_str("CertificateResolver")
     }
 }
 
-impl ResolvesServerCert for Shown {
+impl ResolvesServerCert for CertificateResolver {
     fn resolve(&self, _: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         Some(Arc::clone(&self.0.read()))
     }
 }
 
-/// Reads certificate and key, checks that they match, and returns when the certificate expires.
-fn load(files: &TlsFiles, provider: &CryptoProvider) -> Result<(CertifiedKey, i64), String> {
+struct LoadedCertificate {
+    certified: CertifiedKey,
+    /// When the certificate expires, in Unix time.
+    not_after_s: i64,
+}
+
+/// Reads certificate and key, and checks that they match.
+fn load(files: &TlsFiles, provider: &CryptoProvider) -> Result<LoadedCertificate, String> {
     let TlsFiles { certificates, key } = files;
-    let unreadable = |file: &PathBuf, why: &dyn fmt::Display| format!("{}: {why}", file.display());
+    let file_error = |file: &PathBuf, why: &dyn fmt::Display| format!("{}: {why}", file.display());
     let chain: Result<Vec<_>, _> = CertificateDer::pem_file_iter(certificates)
-        .map_err(|why| unreadable(certificates, &why))?
+        .map_err(|why| file_error(certificates, &why))?
         .collect();
-    let chain = chain.map_err(|why| unreadable(certificates, &why))?;
+    let chain = chain.map_err(|why| file_error(certificates, &why))?;
     let Some(first) = chain.first() else {
-        return Err(unreadable(certificates, &"contains no certificate in PEM format"));
+        return Err(file_error(certificates, &"contains no certificate in PEM format"));
     };
-    let ends = certificate::not_after(first)
-        .ok_or_else(|| unreadable(certificates, &"the first certificate cannot be read"))?;
-    let private = PrivateKeyDer::from_pem_file(key).map_err(|why| unreadable(key, &why))?;
-    let certified = CertifiedKey::from_der(chain, private, provider).map_err(|why| {
+    let not_after_s = certificate::not_after(first)
+        .ok_or_else(|| file_error(certificates, &"the first certificate cannot be read"))?;
+    let private_key = PrivateKeyDer::from_pem_file(key).map_err(|why| file_error(key, &why))?;
+    let certified = CertifiedKey::from_der(chain, private_key, provider).map_err(|why| {
         format!("{} and {} do not fit: {why}", certificates.display(), key.display())
     })?;
-    Ok((certified, ends))
+    Ok(LoadedCertificate { certified, not_after_s })
 }

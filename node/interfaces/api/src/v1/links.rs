@@ -20,10 +20,8 @@ use axum::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    super::{ApiSettings, ApiState},
-    UPSTREAM_VERSION,
-};
+use super::UPSTREAM_VERSION;
+use crate::{ApiSettings, ApiState};
 
 /// Path of the stream.
 const STREAM_PATH: &str = "/api/v1/streams/valid_transactions";
@@ -39,8 +37,8 @@ const HOST_BYTES_MAX: usize = 253;
 
 /// `GET /`.
 pub async fn root(State(api): ApiState, request: Request) -> Response {
-    document(json!({
-        "api": {"v1": links("/api/v1/", &streams(&api.settings, &request))},
+    uncached_json(json!({
+        "api": {"v1": route_links("/api/v1/", &streams_url(&api.settings, &request))},
         "docs": format!("https://docs.bigchaindb.com/projects/server/en/v{UPSTREAM_VERSION}/"),
         "software": "BigchainDB",
         "version": UPSTREAM_VERSION,
@@ -49,10 +47,10 @@ pub async fn root(State(api): ApiState, request: Request) -> Response {
 
 /// `GET /api/v1`.
 pub(super) async fn index(State(api): ApiState, request: Request) -> Response {
-    document(links("/", &streams(&api.settings, &request)))
+    uncached_json(route_links("/", &streams_url(&api.settings, &request)))
 }
 
-fn links(prefix: &str, streams: &str) -> Value {
+fn route_links(prefix: &str, streams: &str) -> Value {
     let docs = "https://docs.bigchaindb.com/projects/server/en/v";
     json!({
         "assets": format!("{prefix}assets/"),
@@ -66,7 +64,7 @@ fn links(prefix: &str, streams: &str) -> Value {
     })
 }
 
-fn document(body: Value) -> Response {
+fn uncached_json(body: Value) -> Response {
     let mut response = Json(body).into_response();
     // A cache must not return the URL of one client to another.
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
@@ -74,77 +72,98 @@ fn document(body: Value) -> Response {
 }
 
 /// The URL of the stream for this request.
-fn streams(settings: &ApiSettings, request: &Request) -> String {
+fn streams_url(settings: &ApiSettings, request: &Request) -> String {
     if let Some(advertised) = &settings.advertised_streams_url {
         return advertised.clone();
     }
-    let asked = asked_host(request.uri(), request.headers()).unwrap_or(NO_HOST);
-    let scheme = |secure| if secure { "wss" } else { "ws" };
-    match Proxied::of(request.headers()) {
-        Some(Proxied { host, secure }) => {
-            format!("{}://{}{STREAM_PATH}", scheme(secure), host.unwrap_or(asked))
+    let requested = requested_host(request.uri(), request.headers()).unwrap_or(NO_HOST);
+    let scheme = |is_secure| if is_secure { "wss" } else { "ws" };
+    match ProxyHeaders::parse(request.headers()) {
+        Some(ProxyHeaders { host, is_secure }) => {
+            format!("{}://{}{STREAM_PATH}", scheme(is_secure), host.unwrap_or(requested))
         }
         None => {
-            let there = Authority { port: Some(settings.streams_port), ..asked };
-            format!("{}://{there}{STREAM_PATH}", scheme(settings.tls))
+            let streams_authority = Authority { port: Some(settings.streams_port), ..requested };
+            format!("{}://{streams_authority}{STREAM_PATH}", scheme(settings.tls))
         }
     }
 }
 
 /// The scheme, host and port by which the client reaches the API.
 pub fn origin(settings: &ApiSettings, request: &Request) -> String {
-    let direct = Proxied { host: None, secure: settings.tls };
-    let Proxied { host, secure } = Proxied::of(request.headers()).unwrap_or(direct);
-    let host = host.or_else(|| asked_host(request.uri(), request.headers())).unwrap_or(NO_HOST);
-    format!("{}://{host}", if secure { "https" } else { "http" })
+    let requested = requested_host(request.uri(), request.headers()).unwrap_or(NO_HOST);
+    let scheme = |is_secure| if is_secure { "https" } else { "http" };
+    match ProxyHeaders::parse(request.headers()) {
+        Some(ProxyHeaders { host, is_secure }) => {
+            format!("{}://{}", scheme(is_secure), host.unwrap_or(requested))
+        }
+        None => format!("{}://{requested}", scheme(settings.tls)),
+    }
 }
 
 /// The host of the request. The one in an absolute request target takes precedence (RFC 9112
 /// §3.2.2).
-fn asked_host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Option<Authority<'a>> {
-    let named = uri.authority().map(|authority| authority.as_str());
-    Authority::parse(named.or_else(|| text(headers, &header::HOST))?)
+fn requested_host<'a>(uri: &'a Uri, headers: &'a HeaderMap) -> Option<Authority<'a>> {
+    let target_authority = uri.authority().map(|authority| authority.as_str());
+    Authority::parse(target_authority.or_else(|| header_text(headers, &header::HOST))?)
 }
 
 /// What proxies report about the original request.
-struct Proxied<'a> {
+struct ProxyHeaders<'a> {
     host: Option<Authority<'a>>,
-    secure: bool,
+    is_secure: bool,
 }
 
-impl<'a> Proxied<'a> {
+impl<'a> ProxyHeaders<'a> {
     /// `None` if no proxy sent valid values.
-    fn of(headers: &'a HeaderMap) -> Option<Self> {
-        let said = |name: &str| text(headers, &header::FORWARDED).and_then(|all| pair(all, name));
-        // RFC 7239 takes precedence over the older, informal headers. Each header lists values in
-        // the order of the proxies, so the first is the client's.
-        let host = said("host").or_else(|| text(headers, &FORWARDED_HOST).map(first));
-        let scheme = said("proto").or_else(|| text(headers, &FORWARDED_PROTO).map(first));
-        let host = host.and_then(Authority::parse);
-        let secure = scheme.and_then(|scheme| match scheme.to_ascii_lowercase().as_str() {
-            "https" | "wss" => Some(true),
-            "http" | "ws" => Some(false),
-            _ => None,
-        });
-        let anything = host.is_some() || secure.is_some();
-        anything.then(|| Self { host, secure: secure.unwrap_or(false) })
+    fn parse(headers: &'a HeaderMap) -> Option<Self> {
+        let host = proxy_value(headers, "host", &FORWARDED_HOST).and_then(Authority::parse);
+        let is_secure = proxy_value(headers, "proto", &FORWARDED_PROTO).and_then(is_secure_scheme);
+        if host.is_none() && is_secure.is_none() {
+            return None;
+        }
+        Some(Self { host, is_secure: is_secure.unwrap_or(false) })
     }
 }
 
-fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
-    headers.get(name).and_then(|value| value.to_str().ok())
+/// The value `name` of the header `Forwarded` (RFC 7239), or else that of the older, informal header.
+fn proxy_value<'a>(
+    headers: &'a HeaderMap,
+    name: &str,
+    informal_header: &HeaderName,
+) -> Option<&'a str> {
+    if let Some(forwarded) = header_text(headers, &header::FORWARDED)
+        && let Some(value) = forwarded_value(forwarded, name)
+    {
+        return Some(value);
+    }
+    header_text(headers, informal_header).map(first_element)
 }
 
-fn first(list: &str) -> &str {
+/// `None` for an unknown scheme.
+fn is_secure_scheme(scheme: &str) -> Option<bool> {
+    match scheme.to_ascii_lowercase().as_str() {
+        "https" | "wss" => Some(true),
+        "http" | "ws" => Some(false),
+        _ => None,
+    }
+}
+
+fn header_text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a str> {
+    headers.get(name)?.to_str().ok()
+}
+
+/// Each header lists its values in the order of the proxies, so the first describes the client's request.
+fn first_element(list: &str) -> &str {
     list.split(',').next().unwrap_or_default().trim()
 }
 
 /// The value with this name in the first element of a `Forwarded` header.
-fn pair<'a>(forwarded: &'a str, name: &str) -> Option<&'a str> {
+fn forwarded_value<'a>(forwarded: &'a str, name: &str) -> Option<&'a str> {
     // Quoted values may contain commas, but not in valid hosts and schemes.
-    let pairs = first(forwarded).split(';').filter_map(|pair| pair.split_once('='));
-    let mut found = pairs.filter(|(key, _)| key.trim().eq_ignore_ascii_case(name));
-    found.next().map(|(_, value)| value.trim().trim_matches('"'))
+    let mut pairs = first_element(forwarded).split(';').filter_map(|pair| pair.split_once('='));
+    let (_, value) = pairs.find(|(key, _)| key.trim().eq_ignore_ascii_case(name))?;
+    Some(value.trim().trim_matches('"'))
 }
 
 /// A valid host, and its port if there is one.
@@ -157,29 +176,35 @@ struct Authority<'a> {
 impl<'a> Authority<'a> {
     fn parse(text: &'a str) -> Option<Self> {
         // The brackets of an IPv6 address contain colons that do not begin a port.
-        let end = text.rfind(']').map_or(0, |bracket| bracket + 1);
-        let (host, port) = match text[end..].find(':') {
-            Some(colon) => (&text[..end + colon], Some(text[end + colon + 1..].parse().ok()?)),
-            None => (text, None),
-        };
-        let inner = host.strip_prefix('[').and_then(|host| host.strip_suffix(']'));
-        let is_host =
-            inner.map_or_else(|| is_name(host), |inner| inner.parse::<Ipv6Addr>().is_ok());
-        (is_host && port != Some(0)).then_some(Self { host, port })
+        let after_brackets = text.rfind(']').map_or(0, |bracket| bracket + 1);
+        let mut authority = Self { host: text, port: None };
+        if let Some(offset) = text[after_brackets..].find(':') {
+            let colon = after_brackets + offset;
+            authority.host = &text[..colon];
+            authority.port = Some(text[colon + 1..].parse().ok()?);
+        }
+        let is_valid = is_host(authority.host) && authority.port != Some(0);
+        is_valid.then_some(authority)
     }
 }
 
 impl fmt::Display for Authority<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.host)?;
-        self.port.map_or(Ok(()), |port| write!(f, ":{port}"))
+        if let Some(port) = self.port {
+            write!(f, ":{port}")?;
+        }
+        Ok(())
     }
 }
 
-/// Letters, digits, `-`, `_` and dots: names in DNS, names of containers, and IPv4 addresses.
-fn is_name(host: &str) -> bool {
-    let fits = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
-    (1..=HOST_BYTES_MAX).contains(&host.len()) && host.bytes().all(fits)
+fn is_host(host: &str) -> bool {
+    if let Some(address) = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')) {
+        return address.parse::<Ipv6Addr>().is_ok();
+    }
+    // These bytes cover names in DNS, names of containers, and IPv4 addresses.
+    let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
+    (1..=HOST_BYTES_MAX).contains(&host.len()) && host.bytes().all(is_allowed)
 }
 
 #[cfg(test)]
@@ -194,7 +219,7 @@ mod tests {
             builder.header(*name, *value)
         };
         let request = headers.iter().fold(builder, add).body(Body::empty()).unwrap();
-        streams(settings, &request).replace(STREAM_PATH, "/…")
+        streams_url(settings, &request).replace(STREAM_PATH, "/…")
     }
 
     #[test]
@@ -241,7 +266,10 @@ mod tests {
             ..ApiSettings::default()
         };
         assert_eq!(reported(&chosen, "/", &[("x-forwarded-host", "a.example")]), advertised);
-        let secure = ApiSettings { tls: true, ..ApiSettings::default() };
-        assert_eq!(reported(&secure, "/", &[("host", "a.example:9984")]), "wss://a.example:9985/…");
+        let with_tls = ApiSettings { tls: true, ..ApiSettings::default() };
+        assert_eq!(
+            reported(&with_tls, "/", &[("host", "a.example:9984")]),
+            "wss://a.example:9985/…"
+        );
     }
 }

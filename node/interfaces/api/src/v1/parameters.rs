@@ -8,7 +8,7 @@ use cairn_ledger::{
     transaction::Operation,
 };
 
-use super::super::error::ApiError;
+use crate::error::ApiError;
 
 const REQUIRED: &str =
     "Missing required parameter in the JSON body or the post body or the query string";
@@ -24,32 +24,35 @@ pub(super) enum Mode {
     Commit,
 }
 
-/// The parameters of a query.
-pub(super) struct Parameters(Vec<(String, String)>);
+/// The names and values of a query's parameters. A name may occur several times.
+pub(super) struct V1Parameters(Vec<(String, String)>);
 
-impl Parameters {
-    pub(super) fn of(uri: &Uri) -> Self {
-        // A query that cannot be decoded counts as empty; required parameters are then missing.
-        Self(Query::try_from_uri(uri).map_or_else(|_| Vec::new(), |Query(pairs)| pairs))
+impl V1Parameters {
+    pub(super) fn parse(uri: &Uri) -> Self {
+        match Query::try_from_uri(uri) {
+            Ok(Query(pairs)) => Self(pairs),
+            // A query that cannot be decoded counts as empty; required parameters are then missing.
+            Err(_) => Self(Vec::new()),
+        }
     }
 
-    fn get<T>(
+    /// Parses all values of a parameter and returns the first, as BigchainDB does. Any invalid value is an error with
+    /// this `message`.
+    fn parse_value<T>(
         &self,
         name: &'static str,
-        wanted: &'static str,
-        read: impl Fn(&str) -> Option<T>,
+        message: &'static str,
+        parse: impl Fn(&str) -> Option<T>,
     ) -> Result<Option<T>, ApiError> {
         let mut first = None;
-        for text in self.all(name) {
-            let value = read(text).ok_or(ApiError::Parameter { name, text: wanted })?;
+        for text in self.values(name) {
+            let value = parse(text).ok_or(ApiError::Parameter { name, text: message })?;
             first.get_or_insert(value);
         }
         Ok(first)
     }
 
-    /// All values of a parameter. BigchainDB uses the first, but rejects the request if any is
-    /// invalid.
-    fn all(&self, name: &str) -> impl Iterator<Item = &str> {
+    fn values(&self, name: &str) -> impl Iterator<Item = &str> {
         self.0.iter().filter(move |(key, _)| key == name).map(|(_, text)| text.as_str())
     }
 
@@ -58,7 +61,7 @@ impl Parameters {
     }
 
     pub(super) fn boolean(&self, name: &'static str) -> Result<Option<bool>, ApiError> {
-        self.get(
+        self.parse_value(
             name,
             r#"Boolean value must be "true" or "false" (lowercase)"#,
             // The message asks for lower case, but any case is accepted: the Python driver sends
@@ -72,20 +75,20 @@ impl Parameters {
     }
 
     pub(super) fn hash(&self, name: &'static str) -> Result<Option<TransactionId>, ApiError> {
-        self.get(name, "Invalid hash", |text| text.parse().ok())
+        self.parse_value(name, "Invalid hash", |text| text.parse().ok())
     }
 
     pub(super) fn text(&self, name: &'static str) -> Result<Option<String>, ApiError> {
-        self.get(name, REQUIRED, |text| Some(text.to_owned()))
+        self.parse_value(name, REQUIRED, |text| Some(text.to_owned()))
     }
 
     /// An integer in the syntax of Python's `int`. Values that are too large are replaced by the
     /// maximum.
     pub(super) fn integer(&self, name: &'static str) -> Result<Option<i64>, ApiError> {
         let mut first = None;
-        for text in self.all(name) {
-            let value = python_int(text).ok_or_else(|| {
-                let shown = python_repr(cut(text, ECHO_BYTES_MAX));
+        for text in self.values(name) {
+            let value = parse_python_int(text).ok_or_else(|| {
+                let shown = python_repr(truncate(text, ECHO_BYTES_MAX));
                 let wanted = format!("invalid literal for int() with base 10: {shown}");
                 ApiError::Value { name, wanted }
             })?;
@@ -96,7 +99,7 @@ impl Parameters {
 
     pub(super) fn operation(&self) -> Result<Option<Operation>, ApiError> {
         let wanted = r#"Operation must be "CREATE" or "TRANSFER""#;
-        self.get("operation", wanted, |text| match text.to_uppercase().as_str() {
+        self.parse_value("operation", wanted, |text| match text.to_uppercase().as_str() {
             "CREATE" => Some(Operation::Create),
             "TRANSFER" => Some(Operation::Transfer),
             _ => None,
@@ -105,19 +108,22 @@ impl Parameters {
 
     /// An address, or a key that matches BigchainDB's expression. The inner value is `None` if it is not a valid
     /// public key, which therefore owns nothing.
-    pub(super) fn key(&self, name: &'static str) -> Result<Option<Option<PublicKey>>, ApiError> {
-        self.get(name, "Invalid base58 ed25519 key", |text| {
+    pub(super) fn public_key(
+        &self,
+        name: &'static str,
+    ) -> Result<Option<Option<PublicKey>>, ApiError> {
+        self.parse_value(name, "Invalid base58 ed25519 key", |text| {
             let is_base58 = |c: char| c.is_ascii_alphanumeric() && !"Il0O".contains(c);
-            let looks_right = (43..=44).contains(&text.len()) && text.chars().all(is_base58);
-            let is_address = text.len() > 44;
+            let matches_expression = (43..=44).contains(&text.len()) && text.chars().all(is_base58);
             let key = parse_key(text).ok();
-            (looks_right || is_address && key.is_some()).then_some(key)
+            let is_address = text.len() > 44 && key.is_some();
+            (matches_expression || is_address).then_some(key)
         })
     }
 
     pub(super) fn mode(&self) -> Result<Mode, ApiError> {
         let wanted = r#"Mode must be "async", "sync" or "commit""#;
-        let mode = self.get("mode", wanted, |text| match text {
+        let mode = self.parse_value("mode", wanted, |text| match text {
             "async" => Some(Mode::Async),
             "sync" => Some(Mode::Sync),
             "commit" => Some(Mode::Commit),
@@ -127,7 +133,7 @@ impl Parameters {
     }
 
     /// Rejects parameters that the route does not have.
-    pub(super) fn only(&self, known: &[&str]) -> Result<(), ApiError> {
+    pub(super) fn reject_unknown(&self, known: &[&str]) -> Result<(), ApiError> {
         let mut unknown: Vec<&str> = Vec::new();
         let mut bytes = 0;
         for (name, _) in &self.0 {
@@ -141,36 +147,38 @@ impl Parameters {
         if unknown.is_empty() {
             return Ok(());
         }
-        Err(ApiError::UnknownArguments(cut(&unknown.join(", "), ECHO_BYTES_MAX).to_owned()))
+        Err(ApiError::UnknownArguments(truncate(&unknown.join(", "), ECHO_BYTES_MAX).to_owned()))
     }
 }
 
-/// An id in lower case. BigchainDB compares texts, so an id with capitals does not exist.
-pub(super) fn exact_id(text: &str) -> Option<TransactionId> {
-    text.parse().ok().filter(|_| !text.bytes().any(|byte| byte.is_ascii_uppercase()))
+/// Parses an id in lower case. BigchainDB compares texts, so an id with capitals does not exist.
+pub(super) fn parse_exact_id(text: &str) -> Option<TransactionId> {
+    if text.bytes().any(|byte| byte.is_ascii_uppercase()) {
+        return None;
+    }
+    text.parse().ok()
 }
 
-/// At most `most` bytes of the text.
-fn cut(text: &str, most: usize) -> &str {
-    let end = (0..=most.min(text.len())).rev().find(|at| text.is_char_boundary(*at));
-    &text[..end.unwrap_or(0)]
+/// The whole characters among the first `bytes_max` bytes.
+fn truncate(text: &str, bytes_max: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes_max)]
 }
 
 /// Parses spaces, a sign, and digits with single underscores between them.
-fn python_int(text: &str) -> Option<i64> {
+fn parse_python_int(text: &str) -> Option<i64> {
     let text = text.trim();
-    let (negative, digits) = match text.strip_prefix('-') {
-        Some(digits) => (true, digits),
-        None => (false, text.strip_prefix('+').unwrap_or(text)),
-    };
-    let groups = digits.split('_');
-    let sound = |group: &str| !group.is_empty() && group.bytes().all(|byte| byte.is_ascii_digit());
-    groups.clone().all(sound).then(|| {
-        let digits = groups.flat_map(str::bytes).map(|digit| i64::from(digit - b'0'));
-        let size =
-            digits.fold(0_i64, |value, digit| value.saturating_mul(10).saturating_add(digit));
-        if negative { -size } else { size }
-    })
+    let is_negative = text.starts_with('-');
+    let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
+    let mut magnitude = 0_i64;
+    for group in digits.split('_') {
+        if group.is_empty() {
+            return None;
+        }
+        for digit in group.chars() {
+            magnitude = magnitude.saturating_mul(10).saturating_add(i64::from(digit.to_digit(10)?));
+        }
+    }
+    Some(if is_negative { -magnitude } else { magnitude })
 }
 
 /// A text in quotes, as Python's `repr` formats it.

@@ -6,41 +6,42 @@
 
 /// The value of a key in an object.
 pub(super) fn field<'a>(object: &'a [u8], name: &str) -> Option<&'a [u8]> {
-    let mut at = expect(object, skip_space(object, 0), b'{')?;
+    let mut offset = expect_byte(object, skip_space(object, 0), b'{')?;
     loop {
-        let key = skip_space(object, at);
-        let key_end = string_end(object, key)?;
+        let key_start = skip_space(object, offset);
+        let key_end = string_end(object, key_start)?;
         let colon = skip_space(object, key_end);
-        let value = skip_space(object, expect(object, colon, b':')?);
-        let value_end = value_end(object, value)?;
+        let value_start = skip_space(object, expect_byte(object, colon, b':')?);
+        let value_end = value_end(object, value_start)?;
         // The key may contain escapes.
-        let spelled: String = serde_json::from_slice(&object[key..key_end]).ok()?;
-        if spelled == name {
-            return Some(&object[value..value_end]);
+        let key: String = serde_json::from_slice(&object[key_start..key_end]).ok()?;
+        if key == name {
+            return Some(&object[value_start..value_end]);
         }
-        at = expect(object, skip_space(object, value_end), b',')?;
+        offset = expect_byte(object, skip_space(object, value_end), b',')?;
     }
 }
 
-fn skip_space(bytes: &[u8], mut at: usize) -> usize {
-    while matches!(bytes.get(at), Some(b' ' | b'\t' | b'\r' | b'\n')) {
-        at += 1;
+fn skip_space(bytes: &[u8], mut offset: usize) -> usize {
+    while matches!(bytes.get(offset), Some(b' ' | b'\t' | b'\r' | b'\n')) {
+        offset += 1;
     }
-    at
+    offset
 }
 
-fn expect(bytes: &[u8], at: usize, wanted: u8) -> Option<usize> {
-    (bytes.get(at) == Some(&wanted)).then_some(at + 1)
+/// Returns the offset after the `wanted` byte, which must be at `offset`.
+fn expect_byte(bytes: &[u8], offset: usize, wanted: u8) -> Option<usize> {
+    (bytes.get(offset) == Some(&wanted)).then_some(offset + 1)
 }
 
-/// The end of the string that begins at `at`.
-fn string_end(bytes: &[u8], at: usize) -> Option<usize> {
-    let mut at = expect(bytes, at, b'"')?;
+/// The end of the string that begins at `start`.
+fn string_end(bytes: &[u8], start: usize) -> Option<usize> {
+    let mut offset = expect_byte(bytes, start, b'"')?;
     loop {
-        match bytes.get(at)? {
-            b'"' => return Some(at + 1),
-            b'\\' => at += 2,
-            _ => at += 1,
+        match bytes.get(offset)? {
+            b'"' => return Some(offset + 1),
+            b'\\' => offset += 2,
+            _ => offset += 1,
         }
     }
 }
@@ -48,27 +49,27 @@ fn string_end(bytes: &[u8], at: usize) -> Option<usize> {
 /// The end of the value that begins at `start`.
 fn value_end(bytes: &[u8], start: usize) -> Option<usize> {
     let mut depth = 0_usize;
-    let mut at = start;
+    let mut offset = start;
     loop {
-        match bytes.get(at)? {
-            b'"' => at = string_end(bytes, at)?,
+        match bytes.get(offset)? {
+            b'"' => offset = string_end(bytes, offset)?,
             b'{' | b'[' => {
                 depth += 1;
-                at += 1;
+                offset += 1;
             }
             b'}' | b']' if depth > 0 => {
                 depth -= 1;
-                at += 1;
+                offset += 1;
             }
             // A number or a literal ends before the next delimiter.
-            b',' | b'}' | b']' | b' ' | b'\t' | b'\r' | b'\n' if depth == 0 => return Some(at),
+            b',' | b'}' | b']' | b' ' | b'\t' | b'\r' | b'\n' if depth == 0 => return Some(offset),
             _ => {
-                at += 1;
+                offset += 1;
                 continue;
             }
         }
         if depth == 0 {
-            return Some(at);
+            return Some(offset);
         }
     }
 }

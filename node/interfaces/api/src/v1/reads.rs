@@ -15,42 +15,45 @@ use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::{
-    parameters::{Parameters, exact_id},
+    parameters::{V1Parameters, parse_exact_id},
     respond,
     transactions::json_array,
 };
-use crate::{Api, ApiState, PathSegment, error::ApiError, json_text, with_height};
+use crate::{
+    Api, ApiState, PathSegment, error::ApiError, json_text, v2::parameters::parse_number,
+    with_height,
+};
 
 /// `GET /api/v1/outputs?public_key&spent`.
 pub(super) async fn outputs(State(api): ApiState, uri: Uri) -> Response {
-    respond(outputs_of(&api, &uri).await)
+    respond(list_outputs(&api, &uri).await)
 }
 
-async fn outputs_of(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = Parameters::of(uri);
-    let owner = Parameters::required("public_key", parameters.key("public_key")?)?;
+async fn list_outputs(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let parameters = V1Parameters::parse(uri);
+    let owner = V1Parameters::required("public_key", parameters.public_key("public_key")?)?;
     let spent = match parameters.boolean("spent")? {
         None => Spent::Either,
         Some(true) => Spent::Yes,
         Some(false) => Spent::No,
     };
-    parameters.only(&["public_key", "spent"])?;
-    let answer = match owner {
+    parameters.reject_unknown(&["public_key", "spent"])?;
+    let At { height, found: outputs } = match owner {
         Some(owner) => api.read(move |query| query.outputs_of(&owner, spent)).await?,
         None => At { height: api.query.height(), found: Vec::new() },
     };
-    // A part of the list would be taken for the balance of the key.
-    let most = api.query.list_max();
-    if answer.found.len() > most {
+    // A partial list is an error, because a client would take its sum for the balance of the key.
+    let list_max = api.query.list_max();
+    if outputs.len() > list_max {
         return Err(ApiError::TooMuch(format!(
-            "the key has more than {most} such outputs: ask with spent=false, or read /api/v2/outputs by pages"
+            "the key has more than {list_max} such outputs: ask with spent=false, or read /api/v2/outputs by pages"
         )));
     }
-    let rows = answer.found.iter().map(|output| OutputFields {
+    let rows = outputs.iter().map(|output| OutputFields {
         output_index: output.index,
         transaction_id: output.transaction,
     });
-    Ok(with_height(answer.height, Json(rows.collect::<Vec<_>>())))
+    Ok(with_height(height, Json(rows.collect::<Vec<_>>())))
 }
 
 #[derive(Serialize)]
@@ -61,41 +64,41 @@ struct OutputFields {
 
 /// `GET /api/v1/blocks/{height}`.
 pub(super) async fn block(State(api): ApiState, PathSegment(height): PathSegment) -> Response {
-    respond(block_at(&api, &height).await)
+    respond(get_block(&api, &height).await)
 }
 
-async fn block_at(api: &Arc<Api>, height: &str) -> Result<Response, ApiError> {
+async fn get_block(api: &Arc<Api>, height: &str) -> Result<Response, ApiError> {
     // BigchainDB's router matches digits only.
-    let digits = height.bytes().all(|byte| byte.is_ascii_digit());
-    let height = height.parse().ok().filter(|_| digits).map(Height).ok_or(ApiError::NotFound)?;
-    let answer = api.read(move |query| query.block(height)).await?;
-    // BigchainDB stores no blocks without transactions, and returns this for every height up to the
-    // last, including that of the genesis.
-    let transactions = match answer.found {
+    let height = parse_number(height).map(Height).ok_or(ApiError::NotFound)?;
+    let At { height: as_of, found: block } = api.read(move |query| query.block(height)).await?;
+    let transactions = match block {
+        Some(transactions) => transactions,
+        // BigchainDB stores no blocks without transactions, and returns an empty one for every height up to the
+        // last, including that of the genesis.
         None if height == Height(0) => Vec::new(),
-        found => found.ok_or(ApiError::NotFound)?,
+        None => return Err(ApiError::NotFound),
     };
     let mut text = format!("{{\"height\":{height},\"transactions\":").into_bytes();
     text.extend_from_slice(&json_array(&transactions));
     text.push(b'}');
-    Ok(with_height(answer.height, json_text(StatusCode::OK, text)))
+    Ok(with_height(as_of, json_text(StatusCode::OK, text)))
 }
 
 /// `GET /api/v1/blocks?transaction_id`.
 pub(super) async fn blocks(State(api): ApiState, uri: Uri) -> Response {
-    respond(blocks_with(&api, &uri).await)
+    respond(find_blocks(&api, &uri).await)
 }
 
-async fn blocks_with(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = Parameters::of(uri);
-    let id = Parameters::required("transaction_id", parameters.text("transaction_id")?)?;
-    parameters.only(&["transaction_id"])?;
+async fn find_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
+    let parameters = V1Parameters::parse(uri);
+    let id = V1Parameters::required("transaction_id", parameters.text("transaction_id")?)?;
+    parameters.reject_unknown(&["transaction_id"])?;
     // BigchainDB compares texts, so an invalid hash is in no block.
-    let answer = match exact_id(&id) {
+    let At { height, found: block_height } = match parse_exact_id(&id) {
         Some(id) => api.read(move |query| query.block_of(&id)).await?,
         None => At { height: api.query.height(), found: None },
     };
-    Ok(with_height(answer.height, Json(Vec::from_iter(answer.found))))
+    Ok(with_height(height, Json(Vec::from_iter(block_height))))
 }
 
 /// `GET /api/v1/validators`.

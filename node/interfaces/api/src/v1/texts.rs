@@ -10,16 +10,12 @@ use axum::{
     http::{HeaderName, HeaderValue, StatusCode, Uri},
     response::Response,
 };
-
-use super::{
-    super::{Api, ApiState, error::ApiError, json_text, with_height},
-    parameters::Parameters,
-    raw_json::field,
-    respond,
-};
-use cairn_ledger::register::DOCUMENT;
-use cairn_query::{At, ROWS_BYTES_MAX, ROWS_MAX};
+use cairn_ledger::{block::Place, register::DOCUMENT};
+use cairn_query::{At, Query, ROWS_BYTES_MAX, ROWS_MAX, StoreError};
 use cairn_search::Collection;
+
+use super::{parameters::V1Parameters, raw_json::field, respond};
+use crate::{Api, ApiState, error::ApiError, json_text, with_height};
 
 /// How long a search waits until the index has all stored blocks, so that a client finds the asset
 /// that it just committed. BigchainDB updates its index in the commit.
@@ -43,8 +39,8 @@ async fn search_words(
     uri: &Uri,
     collection: Collection,
 ) -> Result<Response, ApiError> {
-    let parameters = Parameters::of(uri);
-    let words = Parameters::required("search", parameters.text("search")?)?;
+    let parameters = V1Parameters::parse(uri);
+    let words = V1Parameters::required("search", parameters.text("search")?)?;
     let limit = parameters.integer("limit")?;
     if words.is_empty() {
         return Err(ApiError::SearchEmpty);
@@ -52,54 +48,80 @@ async fn search_words(
     // To BigchainDB a missing limit is 0, which means no limit, and MongoDB treats -5 as 5.
     let rows_max = match limit {
         None | Some(0) => ROWS_MAX,
-        Some(limit) => usize::try_from(limit.unsigned_abs()).map_or(ROWS_MAX, |n| n.min(ROWS_MAX)),
+        Some(limit) => usize::try_from(limit.unsigned_abs()).unwrap_or(ROWS_MAX).min(ROWS_MAX),
     };
     api.require_search()?;
     // If the index is still behind after the wait, the search runs anyway. The response names the index's height.
     api.search.reaches(api.query.height(), INDEX_TIMEOUT).await;
     let search = Arc::clone(&api.search);
-    let answer = api.read(move |query| {
-        let At { height, found } = search.text(collection, &words, rows_max)?;
-        let mut text = vec![b'['];
-        let mut is_complete = found.is_complete;
-        for place in found.places {
-            if text.len() >= ROWS_BYTES_MAX {
-                is_complete = false;
-                break;
-            }
-            if let Some(row) = collection_document(collection, &query.body_of(place)?) {
-                if text.len() > 1 {
-                    text.push(b',');
-                }
-                text.extend_from_slice(&row);
-            }
-        }
-        text.push(b']');
-        Ok(At { height, found: (text, is_complete) })
+    let searching = api.read(move |query| {
+        let At { height, found: matches } = search.text(collection, &words, rows_max)?;
+        let mut documents = read_documents(query, collection, &matches.places)?;
+        documents.is_complete &= matches.is_complete;
+        Ok(At { height, found: documents })
     });
-    let At { height, found: (text, is_complete) } = answer.await?;
-    let mut response = with_height(height, json_text(StatusCode::OK, text));
-    if !is_complete {
+    let At { height, found: documents } = searching.await?;
+    let mut response = with_height(height, json_text(StatusCode::OK, documents.json));
+    if !documents.is_complete {
         response.headers_mut().insert(INCOMPLETE, HeaderValue::from_static("true"));
     }
     Ok(response)
 }
 
-/// The document in BigchainDB's collection for a transaction; `None` if it cannot be parsed.
+/// The result of a search.
+struct Documents {
+    /// An array of documents.
+    json: Vec<u8>,
+    is_complete: bool,
+}
+
+/// Reads the documents of the transactions at these places, up to [`ROWS_BYTES_MAX`].
+fn read_documents(
+    query: &Query,
+    collection: Collection,
+    places: &[Place],
+) -> Result<Documents, StoreError> {
+    let mut json = vec![b'['];
+    let mut is_complete = true;
+    for place in places {
+        if json.len() >= ROWS_BYTES_MAX {
+            is_complete = false;
+            break;
+        }
+        if let Some(document) = collection_document(collection, &query.body_of(*place)?) {
+            if json.len() > 1 {
+                json.push(b',');
+            }
+            json.extend_from_slice(&document);
+        }
+    }
+    json.push(b']');
+    Ok(Documents { json, is_complete })
+}
+
+/// The document in BigchainDB's collection for a transaction; `None` if the transaction cannot be parsed.
 fn collection_document(collection: Collection, transaction: &[u8]) -> Option<Vec<u8>> {
     let asset = field(transaction, "asset")?;
-    let own_id = field(transaction, "id")?;
-    let (name, value, id) = match (collection, field(asset, "id")) {
-        (Collection::Assets, None) => ("data", field(asset, "data")?, own_id),
+    let transaction_id = field(transaction, "id")?;
+    match (collection, field(asset, "id")) {
+        (Collection::Assets, None) => {
+            Some(join_document("data", field(asset, "data")?, transaction_id))
+        }
         // A TRANSFER is found among the assets only as the last revision of a record. The record's data is then the
         // document in its metadata, which is gone once the revision is erased.
-        (Collection::Assets, Some(record)) => {
-            let document =
+        (Collection::Assets, Some(record_id)) => {
+            let data =
                 field(transaction, "metadata").and_then(|metadata| field(metadata, DOCUMENT));
-            ("data", document.unwrap_or(b"null"), record)
+            Some(join_document("data", data.unwrap_or(b"null"), record_id))
         }
-        (Collection::Metadata, _) => ("metadata", field(transaction, "metadata")?, own_id),
-    };
-    let name = format!("{{\"{name}\":");
-    Some([name.as_bytes(), value, b",\"id\":", id, b"}"].concat())
+        (Collection::Metadata, _) => {
+            Some(join_document("metadata", field(transaction, "metadata")?, transaction_id))
+        }
+    }
+}
+
+/// Writes `{"NAME":VALUE,"id":ID}`. `value` and `id` are JSON already.
+fn join_document(name: &str, value: &[u8], id: &[u8]) -> Vec<u8> {
+    let parts: [&[u8]; 7] = [b"{\"", name.as_bytes(), b"\":", value, b",\"id\":", id, b"}"];
+    parts.concat()
 }

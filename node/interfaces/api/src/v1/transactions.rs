@@ -17,7 +17,7 @@ use cairn_telemetry::traces::TraceStage;
 
 use super::{
     awaited::AlreadyAwaited,
-    parameters::{Mode, Parameters, exact_id},
+    parameters::{Mode, V1Parameters, parse_exact_id},
     respond,
 };
 use crate::{
@@ -50,7 +50,7 @@ async fn submit_body(
     request: Request,
     submission: &SubmissionTrace,
 ) -> Result<Response, ApiError> {
-    let mode = Parameters::of(request.uri()).mode()?;
+    let mode = V1Parameters::parse(request.uri()).mode()?;
     let (head, body) = request.into_parts();
     charge_transactions(&head.extensions, 1)?;
     let body = api.bodies.read(&head, body, BODY_BYTES_MAX).await?;
@@ -116,7 +116,7 @@ pub(super) async fn one(State(api): ApiState, PathSegment(id): PathSegment) -> R
 
 async fn get_transaction(api: &Arc<Api>, id: &str) -> Result<Response, ApiError> {
     // An invalid hash is the id of no transaction.
-    let id = exact_id(id).ok_or(ApiError::NotFound)?;
+    let id = parse_exact_id(id).ok_or(ApiError::NotFound)?;
     let At { height, found: bytes } = api.read(move |query| query.transaction(&id)).await?;
     let bytes = bytes.ok_or(ApiError::NotFound)?;
     Ok(with_height(height, json_text(StatusCode::OK, bytes.to_vec())))
@@ -128,9 +128,9 @@ pub(super) async fn list(State(api): ApiState, uri: Uri) -> Response {
 }
 
 async fn list_transactions(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
-    let parameters = Parameters::of(uri);
+    let parameters = V1Parameters::parse(uri);
     let operation = parameters.operation()?;
-    let asset = Parameters::required("asset_id", parameters.hash("asset_id")?)?;
+    let asset = V1Parameters::required("asset_id", parameters.hash("asset_id")?)?;
     let only_last = parameters.boolean("last_tx")?.unwrap_or(false);
     let At { height, found: transactions } =
         api.read(move |query| query.transactions_of(&asset, operation, only_last)).await?;
