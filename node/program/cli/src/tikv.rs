@@ -183,7 +183,9 @@ pub(super) fn run(command: Command) -> Result<Printed, Failure> {
 
 /// Refuses the store that belongs to the data directory of a node, even if that node is stopped.
 fn spare_store_of(node: &Config, ranges: &[KeyRange]) -> Result<(), Failure> {
-    if !TikvStore::is_in(&node.data) && !Embedded::is_in(&node.data) {
+    let has_store = TikvStore::is_in(&node.data).map_err(store_failure)?
+        || Embedded::is_in(&node.data).map_err(store_failure)?;
+    if !has_store {
         let why = format!("{} has no readable store, so nothing was deleted", node.data.display());
         return Err(Failure::general(why).advise(
             "name the node's data directory with --data-dir, or give --pd in place of --config",

@@ -32,7 +32,7 @@ use parking_lot::Mutex;
 
 use crate::{
     Findings, Problem, StoreError, StoreReader,
-    files::{io_error, replace},
+    files::{exists, io_error, replace},
 };
 
 pub(crate) const FILE: &str = "block-tree";
@@ -349,7 +349,7 @@ impl BlockTree {
 
     /// Checks the whole file, if there is one, and repairs it from the store's blocks as far as they go.
     pub fn scrub(&self, store: &dyn StoreReader, findings: &Findings) -> Result<(), StoreError> {
-        if !self.path.exists() || self.check(0..self.page_count()? * PAGE_BLOCKS)? {
+        if !exists(&self.path)? || self.check(0..self.page_count()? * PAGE_BLOCKS)? {
             return Ok(());
         }
         findings.add(Problem::DamagedBlockTree, &self.path, "a checksum is wrong");

@@ -73,7 +73,7 @@ impl StoreKind {
 /// Opens and deletes the stores of one data directory. Each call may be repeated after an error.
 pub trait Backends: Send + Sync + 'static {
     /// Whether the directory has files of a store.
-    fn exists(&self, kind: StoreKind) -> bool;
+    fn exists(&self, kind: StoreKind) -> Result<bool, StoreError>;
 
     /// Opens a store, or creates an empty one.
     fn open(&self, kind: StoreKind) -> Result<Arc<dyn Store>, StoreError>;

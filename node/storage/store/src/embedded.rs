@@ -49,7 +49,7 @@ use self::{block_files::BlockFiles, opening::Opened, scrub::Scrub};
 use crate::{
     BackupBlocks, DamageCounts, DamagedBlocks, Findings, IdRange, Maintenance, SnapshotPart,
     Snapshots, Store, StoreError, StoreStatus, StoreWriter,
-    files::{Directory, damaged_path},
+    files::{Directory, damaged_path, exists},
     index::{Indexer, Limits, StoredBlocks},
     next_block::NextBlock,
     pool,
@@ -154,8 +154,16 @@ impl Embedded {
     }
 
     /// Whether a directory has files of such a store.
-    pub fn is_in(directory: &Path) -> bool {
-        FILES.iter().any(|name| directory.join(name).exists())
+    ///
+    /// # Errors
+    /// When the system cannot tell.
+    pub fn is_in(directory: &Path) -> Result<bool, StoreError> {
+        for name in FILES {
+            if exists(&directory.join(name))? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
     }
 
     /// Whether an error of the store in a directory is about its index.

@@ -75,6 +75,16 @@ pub(super) fn damaged_path<'a>(error: &'a StoreError, directory: &'a Path) -> &'
     }
 }
 
+/// Whether a file or directory exists. Unlike [`Path::exists`], it fails when the system cannot tell, because callers
+/// create, replace or delete files that they take for missing.
+pub(super) fn exists(path: &Path) -> Result<bool, StoreError> {
+    match path.try_exists() {
+        // A file is in the place of a parent directory.
+        Err(error) if error.kind() == io::ErrorKind::NotADirectory => Ok(false),
+        answer => answer.map_err(io_error("looking at", path)),
+    }
+}
+
 /// Syncs a directory, which makes the names of its files durable.
 pub(super) fn sync_directory(path: &Path) -> Result<(), StoreError> {
     cairn_base::files::sync_directory(path).map_err(io_error("syncing", path))
@@ -214,7 +224,11 @@ impl Directory {
 
     /// Removes files and directories durably, in this order.
     pub(super) fn remove(&self, names: &[&str]) -> Result<(), StoreError> {
-        for path in names.iter().map(|name| self.join(name)).filter(|path| path.exists()) {
+        for name in names {
+            let path = self.join(name);
+            if !exists(&path)? {
+                continue;
+            }
             let removed =
                 if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) };
             removed.map_err(io_error("removing", &path))?;
@@ -292,5 +306,27 @@ impl Directory {
         }
         self.write_label(chain)?;
         Ok(Some(path))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use cairn_testing::Scratch;
+
+    use super::*;
+
+    #[test]
+    fn a_file_that_cannot_be_looked_at_is_neither_missing_nor_removed() {
+        let scratch = Scratch::in_memory();
+        let directory = Directory::lock(&scratch.0).unwrap();
+        // A link to itself makes `stat` fail, also for root.
+        symlink("loop", directory.join("loop")).unwrap();
+        assert!(matches!(exists(&directory.join("loop")), Err(StoreError::Io { .. })));
+        assert!(matches!(directory.remove(&["loop"]), Err(StoreError::Io { .. })));
+        assert!(exists(&directory.join("lock")).unwrap());
+        assert!(!exists(&directory.join("lock/below")).unwrap());
+        directory.remove(&["missing"]).unwrap();
     }
 }

@@ -69,7 +69,7 @@ pub(crate) use self::{
 };
 use crate::{
     Findings, Problem, StoreError,
-    files::{corrupt, io_error, read_error},
+    files::{corrupt, exists, io_error, read_error},
 };
 
 /// The name of the file with the rows.
@@ -134,13 +134,13 @@ impl Index {
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let why = match Self::read(directory) {
-            _ if directory.damage_note().exists() => "it could not be read".to_owned(),
+            _ if exists(&directory.damage_note())? => "it could not be read".to_owned(),
             Ok(index) if index.height() >= pruned_to => return Ok(index),
             Ok(_) => "it is too old".to_owned(),
-            Err(_) if !directory.path.exists() && pruned_to == Height(0) => {
+            Err(_) if !exists(&directory.path)? && pruned_to == Height(0) => {
                 return Self::create(directory);
             }
-            Err(_) if !directory.path.exists() => "it does not exist".to_owned(),
+            Err(_) if !exists(&directory.path)? => "it does not exist".to_owned(),
             Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
             Err(error) => return Err(error),
         };

@@ -64,7 +64,7 @@ use self::{
 use super::{
     BlockWithChanges, DamageCounts, Findings, IdRange, Maintenance, SnapshotPart, Snapshots, Store,
     StoreError, StoreReader, StoreStatus, StoreWriter,
-    files::Directory,
+    files::{Directory, exists},
     index::{Indexer, Limits, read_from_index},
     next_block::NextBlock,
     threads::Workers,
@@ -171,8 +171,11 @@ impl TikvStore {
     }
 
     /// Whether a directory has the files of such a store.
-    pub fn is_in(directory: &Path) -> bool {
-        directory.join(SECRET_FILE).exists()
+    ///
+    /// # Errors
+    /// When the system cannot tell.
+    pub fn is_in(directory: &Path) -> Result<bool, StoreError> {
+        exists(&directory.join(SECRET_FILE))
     }
 
     /// Where the store of a directory has its keys, below the chain's prefix. `None` if it has no such store.
@@ -180,7 +183,7 @@ impl TikvStore {
     /// # Errors
     /// When the store's secret cannot be read.
     pub fn path_in_tikv(directory: &Path, validator: &str) -> Result<Option<String>, StoreError> {
-        if !Self::is_in(directory) {
+        if !Self::is_in(directory)? {
             return Ok(None);
         }
         let secret = Secret::read(&directory.join(SECRET_FILE))?;
@@ -209,7 +212,7 @@ impl TikvStore {
     ) -> Result<(), StoreError> {
         let Some(path) = Self::path_in_tikv(directory, validator)? else { return Ok(()) };
         // Without an index, the first start may have ended before it wrote a key.
-        if !directory.join(INDEX_DIRECTORY).exists() {
+        if !exists(&directory.join(INDEX_DIRECTORY))? {
             return Ok(());
         }
         let keys = TikvKeys::new(space.subspace(&path));

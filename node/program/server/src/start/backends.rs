@@ -79,7 +79,7 @@ pub fn discard_store_in(
     directory: &Path,
     genesis: &Arc<Genesis>,
 ) -> Result<(), Failure> {
-    if !TikvStore::is_in(directory) {
+    if !TikvStore::is_in(directory).map_err(store_failure)? {
         return Ok(());
     }
     let location = StoreLocation::new(config, directory, genesis, Arc::default())?;
@@ -111,7 +111,7 @@ impl StoreLocation {
         let record = ChangeRecord::read(path, config.store).map_err(store_failure)?;
         let uses_tikv = config.order == OrderKind::Tikv
             || [config.store, record.active].contains(&StoreKind::Tikv)
-            || TikvStore::is_in(path);
+            || TikvStore::is_in(path).map_err(store_failure)?;
         let tikv = match &config.tikv {
             Some(section) if uses_tikv => Some(Tikv::open(section, genesis.chain(), &metrics)?),
             _ => None,
@@ -235,7 +235,7 @@ impl LockedStores {
 }
 
 impl Backends for LockedStores {
-    fn exists(&self, kind: StoreKind) -> bool {
+    fn exists(&self, kind: StoreKind) -> Result<bool, StoreError> {
         match kind {
             StoreKind::Embedded => Embedded::is_in(&self.location.path),
             StoreKind::Tikv => TikvStore::is_in(&self.location.path),
@@ -261,7 +261,7 @@ impl Backends for LockedStores {
         if kind == StoreKind::Embedded {
             return Embedded::delete(&self.directory);
         }
-        let has_keys = self.exists(kind);
+        let has_keys = self.exists(kind)?;
         let space = match tikv {
             _ if !has_keys => None,
             Some(tikv) => Some(tikv.claim_once()?),

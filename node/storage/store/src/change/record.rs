@@ -1,15 +1,18 @@
 //! The file `store-change.json`. It exists while a data directory has two stores, and names the active one.
 
-use std::{
-    fs,
-    io::{self, Write},
-    path::Path,
-};
+use std::{fs, io::Write, path::Path};
 
 use cairn_base::files::sync_directory;
 use serde::{Deserialize, Serialize};
 
-use crate::{StoreError, change::StoreKind, embedded::Embedded, replace, tikv::TikvStore};
+use crate::{
+    StoreError,
+    change::StoreKind,
+    embedded::Embedded,
+    files::{exists, io_error},
+    replace,
+    tikv::TikvStore,
+};
 
 const FILE: &str = "store-change.json";
 
@@ -36,11 +39,11 @@ impl ChangeRecord {
     /// Reads the file. Without it, the only store in the directory is active, or else the configured one.
     ///
     /// # Errors
-    /// When the file is unreadable or damaged.
+    /// When the file is unreadable or damaged, or the system cannot tell which files exist.
     pub fn read(directory: &Path, configured: StoreKind) -> Result<Self, StoreError> {
         let file = directory.join(FILE);
-        if !file.exists() {
-            let active = match (Embedded::is_in(directory), TikvStore::is_in(directory)) {
+        if !exists(&file)? {
+            let active = match (Embedded::is_in(directory)?, TikvStore::is_in(directory)?) {
                 (true, false) => StoreKind::Embedded,
                 (false, true) => StoreKind::Tikv,
                 // The directory is new, or has files of both stores.
@@ -49,8 +52,8 @@ impl ChangeRecord {
             return Ok(Self::only(active));
         }
         // The last process may have ended between the rename and this sync.
-        sync_directory(directory).map_err(io_failure("reading", &file))?;
-        let bytes = fs::read(&file).map_err(io_failure("reading", &file))?;
+        sync_directory(directory).map_err(io_error("reading", &file))?;
+        let bytes = fs::read(&file).map_err(io_error("reading", &file))?;
         serde_json::from_slice(&bytes).map_err(|error| {
             let example = r#"{"active":"embedded","other":"obsolete"}"#;
             let what = format!("{error}; write {example} into it, with the store that the node used last: the other one is then deleted");
@@ -67,13 +70,30 @@ impl ChangeRecord {
         let file = directory.join(FILE);
         if self.other == OtherStore::Absent {
             // If a crash brings the file back, the deletion is repeated.
-            return fs::remove_file(&file).map_err(io_failure("removing", &file));
+            return fs::remove_file(&file).map_err(io_error("removing", &file));
         }
         let line = serde_json::to_string(&self).expect("a record is JSON") + "\n";
         replace(&file, |file| file.write_all(line.as_bytes()))
     }
 }
 
-fn io_failure(doing: &'static str, file: &Path) -> impl FnOnce(io::Error) -> StoreError {
-    move |source| StoreError::Io { doing, path: file.display().to_string(), source }
+#[cfg(test)]
+mod tests {
+    use std::os::unix::fs::symlink;
+
+    use cairn_testing::Scratch;
+
+    use super::*;
+
+    #[test]
+    fn no_store_is_chosen_while_a_file_cannot_be_looked_at() {
+        for name in [FILE, "blocks", "tikv.secret"] {
+            let scratch = Scratch::in_memory();
+            fs::create_dir_all(&scratch.0).unwrap();
+            // A link to itself makes `stat` fail, also for root.
+            symlink(name, scratch.0.join(name)).unwrap();
+            let record = ChangeRecord::read(&scratch.0, StoreKind::Embedded);
+            assert!(matches!(record, Err(StoreError::Io { .. })), "{name}");
+        }
+    }
 }

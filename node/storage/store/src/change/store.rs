@@ -37,8 +37,9 @@ impl ChangingStore {
         write(&*self.active())
     }
 
+    /// A store whose files cannot be looked at counts as present.
     fn has_other_store(&self) -> bool {
-        self.plan.backends.exists(self.record().active.other())
+        self.plan.backends.exists(self.record().active.other()).unwrap_or(true)
     }
 }
 

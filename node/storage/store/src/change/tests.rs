@@ -21,8 +21,8 @@ const NEW: StoreKind = StoreKind::Embedded;
 struct Folders(PathBuf, Arc<Genesis>);
 
 impl Backends for Folders {
-    fn exists(&self, kind: StoreKind) -> bool {
-        self.0.join(kind.to_string()).exists()
+    fn exists(&self, kind: StoreKind) -> Result<bool, StoreError> {
+        crate::files::exists(&self.0.join(kind.to_string()))
     }
 
     fn open(&self, kind: StoreKind) -> Result<Arc<dyn Store>, StoreError> {
@@ -61,7 +61,8 @@ impl Node {
         let directory = self.folders.0.clone();
         let backends = Box::new(self.folders.clone());
         let record =
-            ChangeRecord::read(&directory, if backends.exists(NEW) { NEW } else { OLD }).unwrap();
+            ChangeRecord::read(&directory, if backends.exists(NEW).unwrap() { NEW } else { OLD })
+                .unwrap();
         let active = backends.open(record.active).unwrap();
         ChangingStore::new(
             active,
@@ -88,7 +89,7 @@ impl Node {
         while store.record() != ChangeRecord::only(store.plan.wanted) {
             store.step().unwrap();
         }
-        assert!(!self.folders.exists(store.plan.wanted.other()));
+        assert!(!self.folders.exists(store.plan.wanted.other()).unwrap());
         self.commit(store);
         let owned = |store: &dyn Store| store.outputs_of(&key(2).public(), Spent::No, 99).unwrap();
         assert_eq!(

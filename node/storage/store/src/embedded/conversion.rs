@@ -16,7 +16,7 @@ use super::{
 };
 use crate::{
     StoreError,
-    files::{corrupt, read_error, remove_if_there, remove_tree},
+    files::{corrupt, exists, read_error, remove_if_there, remove_tree},
     index::{
         Progress,
         conversion::{EmbeddedTree, catch_panics, is_earlier_index, saved_state::SavedState},
@@ -34,8 +34,8 @@ const MOVED: &str = "moved";
 pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), StoreError> {
     let index_directory = &opening.index_directory;
     let has_only_earlier_state =
-        || !index_directory.path.exists() && index_directory.path.with_file_name(SNAPSHOT).exists();
-    if is_earlier_index(index_directory) || has_only_earlier_state() {
+        !exists(&index_directory.path)? && exists(&index_directory.path.with_file_name(SNAPSHOT))?;
+    if is_earlier_index(index_directory)? || has_only_earlier_state {
         tracing::info!(target: "cairn_node::store::embedded", "converts the store of an earlier version, which cannot open it afterwards");
         match catch_panics(index_directory, || convert_files(opening, pruned_to)) {
             Ok(()) => {}
@@ -50,13 +50,13 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
             Err(StoreError::Corrupt { .. }) => {}
             Err(error) => return Err(error),
         }
-        if is_earlier_index(index_directory) {
+        if is_earlier_index(index_directory)? {
             index_directory.remove()?;
         }
     }
     // A pruned store whose index is missing keeps the other earlier files: the operator may put the earlier index back,
     // and its conversion needs them.
-    if *pruned_to == Height(0) || index_directory.path.exists() {
+    if *pruned_to == Height(0) || exists(&index_directory.path)? {
         remove_earlier_files(opening)
     } else {
         Ok(())

@@ -10,7 +10,7 @@ use std::{
 use super::{Embedded, conversion::SNAPSHOT, opening::INDEX};
 use crate::{
     Directory, StoreError,
-    files::{io_error, remove_tree},
+    files::{exists, io_error, remove_tree},
     tikv::TikvStore,
 };
 
@@ -33,7 +33,9 @@ impl TemporaryCopy {
     /// # Errors
     /// [`StoreError::InUse`], or when a file cannot be copied.
     pub fn create(data: &Path) -> Result<Option<Self>, StoreError> {
-        if !Directory::has_earlier_format(data) || !Embedded::is_in(data) || TikvStore::is_in(data)
+        if !Directory::has_earlier_format(data)
+            || !Embedded::is_in(data)?
+            || TikvStore::is_in(data)?
         {
             return Ok(None);
         }
@@ -42,7 +44,7 @@ impl TemporaryCopy {
         fs::create_dir(&copy.path).map_err(io_error("making", &copy.path))?;
         for name in ["store.json", "blocks", INDEX, "index.damaged", SNAPSHOT] {
             let from = data.join(name);
-            if from.exists() {
+            if exists(&from)? {
                 copy_or_link(&from, &copy.path.join(name)).map_err(io_error("copying", &from))?;
             }
         }

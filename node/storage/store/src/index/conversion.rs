@@ -18,14 +18,18 @@ use fjall::{Database, Keyspace, KeyspaceCreateOptions};
 pub(super) use self::tikv::hashed_id;
 pub(crate) use self::{embedded::EmbeddedTree, tikv::TikvTree};
 use super::{DraftIndex, IndexDirectory};
-use crate::{StoreError, files::corrupt, sorted};
+use crate::{
+    StoreError,
+    files::{corrupt, exists},
+    sorted,
+};
 
 /// The size of the cache of an earlier tree while it is read.
 const CACHE_BYTES: u64 = 8 * 1024 * 1024;
 
 /// Whether an earlier version has made the index. Only an LSM tree has files of these names.
-pub(crate) fn is_earlier_index(directory: &IndexDirectory) -> bool {
-    ["version", "keyspaces"].iter().any(|name| directory.path.join(name).exists())
+pub(crate) fn is_earlier_index(directory: &IndexDirectory) -> Result<bool, StoreError> {
+    Ok(exists(&directory.path.join("version"))? || exists(&directory.path.join("keyspaces"))?)
 }
 
 /// Puts a draft in the place of the earlier index.
@@ -55,7 +59,7 @@ impl<'a> EarlierTree<'a> {
     fn open(directory: &'a IndexDirectory) -> Result<Self, StoreError> {
         let path = &directory.path;
         // Without that file, the library would create a tree.
-        if !path.join("version").exists() || directory.damage_note().exists() {
+        if !exists(&path.join("version"))? || exists(&directory.damage_note())? {
             return Err(corrupt(path, 0, "it is missing or damaged"));
         }
         let database = sorted::open(path, CACHE_BYTES);

@@ -19,7 +19,7 @@ use cairn_ledger::ids::Height;
 use super::{Index, Manifest, Progress};
 use crate::{
     BackupBlocks, StoreError,
-    files::{corrupt, io_error, remove_if_there, remove_tree, sync_directory},
+    files::{corrupt, exists, io_error, remove_if_there, remove_tree, sync_directory},
 };
 
 /// The name of a file in an index that was set aside although it could be opened. It keeps
@@ -110,7 +110,7 @@ impl IndexDirectory {
     /// Moves the index aside, to make way for another one. It is removed instead if it is the unfinished replacement of
     /// one that is aside already, or if the disk has no room for both.
     pub(crate) fn set_aside(&self) -> Result<(), StoreError> {
-        if self.path.exists() && !self.aside().exists() && self.check_room_for_copy().is_ok() {
+        if exists(&self.path)? && !exists(&self.aside())? && self.check_room_for_copy().is_ok() {
             if Index::read(self).is_ok() {
                 let mark = self.path.join(REJECTED);
                 File::create(&mark).map_err(io_error("making", &mark))?;
@@ -127,7 +127,7 @@ impl IndexDirectory {
     pub(crate) fn take_back(&self) -> Result<(), StoreError> {
         let aside = Self { path: self.aside(), ..self.clone() };
         let is_further = aside.saved_height() > self.saved_height();
-        if is_further && !aside.path.join(REJECTED).exists() && Index::read(&aside).is_ok() {
+        if is_further && !exists(&aside.path.join(REJECTED))? && Index::read(&aside).is_ok() {
             self.take(&aside)?;
         }
         Ok(())
@@ -155,7 +155,7 @@ impl IndexDirectory {
     pub(crate) fn remove(&self) -> Result<(), StoreError> {
         let removed = self.removed();
         remove_tree(&removed)?;
-        if self.path.exists() {
+        if exists(&self.path)? {
             fs::rename(&self.path, &removed).map_err(io_error("renaming", &self.path))?;
             self.sync_parent()?;
             remove_tree(&removed)?;

@@ -27,7 +27,7 @@ use super::{CheckedTo, DraftIndex, EncodedRows, Index, IndexDirectory};
 use crate::{
     BlockTree, DamageCounts, Findings, Problem, Rows, SnapshotPart, StoreError,
     chunk::refused,
-    files::{damaged_path, io_error},
+    files::{damaged_path, exists, io_error},
     next_block::{NextBlock, assert_follows},
     rows::ParsedBlock,
     threads::Monitor,
@@ -274,7 +274,7 @@ impl Indexer {
     /// Makes the index durable, so that the blocks up to a height can be pruned. From then on only a backup can rebuild it.
     pub(crate) fn prepare_pruning(&self, to: Height) -> Result<(), StoreError> {
         let index = self.complete_index()?;
-        if self.work.lock().renewal.is_some() || self.directory.damage_note().exists() {
+        if self.work.lock().renewal.is_some() || exists(&self.directory.damage_note())? {
             return Err(StoreError::Unreachable("the query index is damaged".to_owned()));
         }
         index.update(|progress| progress.pruned_to = progress.pruned_to.max(to));
@@ -387,7 +387,7 @@ impl Indexer {
         while self.is_repairing(&work) {
             self.work.wait(&mut work);
         }
-        if self.is_pruned() && self.directory.damage_note().exists() {
+        if self.is_pruned() && exists(&self.directory.damage_note())? {
             return Err(self.directory.irreplaceable(&"a part of it cannot be read"));
         }
         if work.error.is_none() && work.renewal.is_none() && self.complete_index().is_ok() {

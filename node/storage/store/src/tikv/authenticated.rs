@@ -24,7 +24,7 @@ use super::{
 };
 use crate::{
     Findings, Problem, StoreError,
-    files::{corrupt, io_error, replace_secret},
+    files::{corrupt, exists, io_error, replace_secret},
 };
 
 /// The size of the keyed hash (MAC). Guessing one takes 2^128 attempts.
@@ -39,7 +39,7 @@ pub(super) struct Secret([u8; 32]);
 impl Secret {
     /// Reads the secret from a file, which is created the first time.
     pub(super) fn read_or_create(path: &Path) -> Result<Self, StoreError> {
-        if path.exists() {
+        if exists(path)? {
             return Self::read(path);
         }
         let secret: [u8; 32] = cairn_base::clock::random();

@@ -147,7 +147,7 @@ fn open_stored_index(
     limits: Limits,
     findings: &Findings,
 ) -> Result<Index, StoreError> {
-    if is_earlier_index(index_directory) {
+    if is_earlier_index(index_directory)? {
         convert_or_remove_earlier_index(index_directory, blocks, limits)?;
     }
     let tip = blocks.tip;
@@ -193,7 +193,7 @@ fn convert_or_remove_earlier_index(
         Err(error @ StoreError::Corrupt { .. }) => error.to_string(),
         Err(error) => return Err(error),
     };
-    if !is_earlier_index(index_directory) {
+    if !is_earlier_index(index_directory)? {
         return Ok(());
     }
     if pruned_to > Height(0) {

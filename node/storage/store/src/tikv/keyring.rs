@@ -24,7 +24,7 @@ use self::parts::{Parts, part_of};
 use super::{KEYRING_PARTS_DIRECTORY, families::blocks};
 use crate::{
     StoreError,
-    files::{corrupt, io_error, replace_secret, sync_directory},
+    files::{corrupt, exists, io_error, replace_secret, sync_directory},
 };
 
 /// The maximum number of nodes in `tikv.keys` that are smaller than a part. They take 172 kB.
@@ -67,7 +67,7 @@ impl Keyring {
             is_uncertain: Mutex::new(false),
             path,
         };
-        if keyring.path.exists() {
+        if exists(&keyring.path)? {
             keyring.recover()?;
         }
         Ok(keyring)
@@ -78,10 +78,10 @@ impl Keyring {
         &self,
         was_used: impl FnOnce() -> Result<bool, StoreError>,
     ) -> Result<(), StoreError> {
-        if self.path.exists() {
+        if exists(&self.path)? {
             return Ok(());
         }
-        if self.parts.has_directory() || was_used()? {
+        if self.parts.has_directory()? || was_used()? {
             return Err(unusable_file(&self.path, "is missing"));
         }
         self.save(self.clone_tree())

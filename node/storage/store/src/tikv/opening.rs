@@ -23,7 +23,7 @@ use super::{
 };
 use crate::{
     Findings, Problem, StoreError,
-    files::{Directory, io_error},
+    files::{Directory, exists, io_error},
     index::{Head, Indexer, Limits},
     threads::Workers,
 };
@@ -189,7 +189,8 @@ impl TikvStore {
     /// are left to the scrub in the background, because no read returns such a row.
     fn scrub_after_damage(&self, findings: &Findings) -> Result<(), StoreError> {
         let divergence_note = self.directory.join(DIVERGENCE_NOTE);
-        if !self.tikv.damage_note().exists() && !divergence_note.exists() {
+        let has_diverged = exists(&divergence_note)?;
+        if !exists(self.tikv.damage_note())? && !has_diverged {
             return Ok(());
         }
         tracing::warn!(
@@ -197,7 +198,7 @@ impl TikvStore {
             "rows were damaged: compares all with the blocks"
         );
         findings.add(Problem::NotedDamage, self.tikv.name(), "");
-        if divergence_note.exists() {
+        if has_diverged {
             self.scrub.run()?;
             fs::remove_file(&divergence_note).map_err(io_error("removing", &divergence_note))?;
         }

@@ -18,7 +18,7 @@ use cairn_ledger::{
 use super::stored_tip::StoredTip;
 use crate::{
     StoreError,
-    files::{io_error, replace},
+    files::{exists, io_error, replace},
 };
 
 /// The size of a slot: enough for a tip, and a multiple of the page size.
@@ -47,7 +47,7 @@ pub(super) struct PinFile {
 impl PinFile {
     /// Opens the file, which is created if necessary.
     pub(super) fn open(path: PathBuf) -> Result<Self, StoreError> {
-        if !path.exists() {
+        if !exists(&path)? {
             replace(&path, |file| file.write_all_at(&[0; 2 * SLOT_BYTES], 0))?;
         }
         let bytes = fs::read(&path).map_err(io_error("reading", &path))?;

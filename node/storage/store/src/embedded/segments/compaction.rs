@@ -26,7 +26,7 @@ use super::{Log, Payload, SECTOR, Span, read_back, read_padded, segment_path, us
 use crate::{
     StoreError,
     embedded::record::SectorState,
-    files::{io_error, remove_if_there, sync_directory},
+    files::{exists, io_error, remove_if_there, sync_directory},
 };
 
 /// The name of the file while it is written.
@@ -109,7 +109,7 @@ impl Log {
             if tail.next.as_ref().is_some_and(|making| !making.is_finished()) {
                 drop(tail);
                 thread::sleep(Duration::from_millis(5));
-            } else if segment_path(&self.directory, tail.segment + 1).exists() {
+            } else if exists(&segment_path(&self.directory, tail.segment + 1))? {
                 self.roll(&mut tail)?;
             } else {
                 if let Some(making) = tail.next.take() {

@@ -15,7 +15,7 @@ use cairn_ledger::ids::ChainId;
 use super::{Framing, SECTOR, Span};
 use crate::{
     StoreError,
-    files::{io_error, read_error, replace, sync_directory},
+    files::{exists, io_error, read_error, replace, sync_directory},
 };
 
 pub(in crate::embedded) fn segment_path(directory: &Path, segment: u32) -> PathBuf {
@@ -62,7 +62,7 @@ pub(super) fn is_named(file: &File, path: &Path) -> io::Result<bool> {
 
 /// Creates a segment of zeros, if it does not exist.
 pub(super) fn make_segment(path: &Path, bytes: u64) -> Result<(), StoreError> {
-    if path.exists() {
+    if exists(path)? {
         return Ok(());
     }
     let directory = path.parent().expect("segments lie in a directory");

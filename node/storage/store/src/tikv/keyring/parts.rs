@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use super::{read_tree, unusable_file};
 use crate::{
     StoreError,
-    files::{io_error, remove_if_there, replace_secret, sync_directory},
+    files::{exists, io_error, remove_if_there, replace_secret, sync_directory},
 };
 
 /// The level of a part in the key tree. A part has 2^12 = 4,096 heights, so its file has at most 172 kB.
@@ -73,7 +73,7 @@ impl Parts {
 
     /// Replaces a file durably.
     pub(super) fn write(&self, part: u64, tree: &KeyTree) -> Result<(), StoreError> {
-        if !self.directory.exists() {
+        if !self.has_directory()? {
             fs::create_dir(&self.directory).map_err(io_error("making", &self.directory))?;
             sync_directory(&self.directory.with_file_name(""))?;
         }
@@ -130,8 +130,8 @@ impl Parts {
         Ok(parts)
     }
 
-    pub(super) fn has_directory(&self) -> bool {
-        self.directory.exists()
+    pub(super) fn has_directory(&self) -> Result<bool, StoreError> {
+        exists(&self.directory)
     }
 
     pub(super) fn path(&self, part: u64) -> PathBuf {
