@@ -219,8 +219,8 @@ class _Server(Stoppable):
     def write(self, name: str, content: bytes) -> Path:
         """A file that only the server can read, such as a key."""
         path, owner = self.directory / name, self.directory.stat()
+        path.touch(mode=0o600)
         path.write_bytes(content)
-        path.chmod(0o600)
         os.chown(path, owner.st_uid, owner.st_gid)
         return path
 

@@ -51,8 +51,8 @@ def files(tmp_path_factory: pytest.TempPathFactory) -> Path:
         line = f"openssl req -x509 -nodes {key} {more}"
         subprocess.run(f"{line} -keyout {name}.key -out {name}.pem".split(), cwd=directory, check=True)
     subprocess.run(["sh", "-ec", REVOKE], cwd=directory, check=True)
+    (directory / "passwords").touch(mode=0o600)
     (directory / "passwords").write_text("localhost:*:*:other:no\nlocalhost:*:postgres:secret:p\\:ss\n")
-    (directory / "passwords").chmod(0o600)
     return directory
 
 

@@ -4,14 +4,7 @@
 //! without its signer until the delegation expires. Each renewal certifies a new key, so a copy of the
 //! volume cannot connect after that. The renewal also shows that the signer works.
 
-use std::{
-    fs::{self, Permissions},
-    io::Write,
-    os::unix::fs::PermissionsExt,
-    path::PathBuf,
-    sync::Arc,
-    time::Duration,
-};
+use std::{fs, path::PathBuf, sync::Arc, time::Duration};
 
 use cairn_base::clock::{self, Stopwatch};
 use cairn_keys::member::{MemberKey, Signer, SignerError};
@@ -95,10 +88,7 @@ impl Delegator {
             .sign_with(|member| Delegation::new(self.chain, key.public(), next_expiry(), member))?;
         let mut content = Writer::default();
         delegation.write(content.raw(&key.seed()));
-        let stored = cairn_store::replace(&self.data.join(FILE), |file| {
-            file.set_permissions(Permissions::from_mode(0o600))?;
-            file.write_all(&content.finish())
-        });
+        let stored = cairn_store::replace_secret(&self.data.join(FILE), &content.finish());
         if let Err(why) = stored {
             tracing::warn!(target: LOG_TARGET, %why, "the delegate key cannot be stored");
         }

@@ -5,7 +5,7 @@
 use std::{
     fs::{self, File},
     io::{self, Write},
-    os::unix::fs::PermissionsExt,
+    os::unix::fs::OpenOptionsExt,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -95,10 +95,31 @@ pub fn replace(
     path: &Path,
     write: impl FnOnce(&mut File) -> io::Result<()>,
 ) -> Result<(), StoreError> {
+    replace_through_draft(path, |draft| File::create(draft), write)
+}
+
+/// Atomically replaces a file that only its owner may read.
+pub fn replace_secret(path: &Path, secret: &[u8]) -> Result<(), StoreError> {
+    replace_through_draft(path, create_private, |file| file.write_all(secret))
+}
+
+/// Creates a file that no other user can ever have opened. A later change of the mode would not close their descriptors.
+fn create_private(path: &Path) -> io::Result<File> {
+    // A crash may have left a file with another mode. If it cannot be removed, the creation fails.
+    let _ = fs::remove_file(path);
+    File::options().write(true).create_new(true).mode(0o600).open(path)
+}
+
+/// Creates a draft beside `path`, writes and syncs it, and renames it to `path`.
+fn replace_through_draft(
+    path: &Path,
+    create: impl FnOnce(&Path) -> io::Result<File>,
+    write: impl FnOnce(&mut File) -> io::Result<()>,
+) -> Result<(), StoreError> {
     let draft = path.with_extension("new");
     let directory = path.parent().expect("files of a store lie in its directory");
     let write_and_rename = || {
-        let mut file = File::create(&draft)?;
+        let mut file = create(&draft)?;
         write(&mut file)?;
         file.sync_all()?;
         drop(file);
@@ -110,14 +131,6 @@ pub fn replace(
         return Err(io_error("writing", path)(error));
     }
     sync_directory(directory)
-}
-
-/// Atomically replaces a file that only its owner may read.
-pub(crate) fn replace_secret(path: &Path, secret: &[u8]) -> Result<(), StoreError> {
-    replace(path, |file| {
-        file.set_permissions(fs::Permissions::from_mode(0o600))?;
-        file.write_all(secret)
-    })
 }
 
 /// Removes a file, unless it is gone.
@@ -311,7 +324,7 @@ impl Directory {
 
 #[cfg(test)]
 mod tests {
-    use std::os::unix::fs::symlink;
+    use std::os::unix::fs::{PermissionsExt, symlink};
 
     use cairn_testing::Scratch;
 
@@ -328,5 +341,19 @@ mod tests {
         assert!(exists(&directory.join("lock")).unwrap());
         assert!(!exists(&directory.join("lock/below")).unwrap());
         directory.remove(&["missing"]).unwrap();
+    }
+
+    #[test]
+    fn a_secret_is_never_in_a_file_that_others_could_open() {
+        let scratch = Scratch::in_memory();
+        fs::create_dir_all(&scratch.0).unwrap();
+        let path = scratch.0.join("secret");
+        let draft = path.with_extension("new");
+        fs::write(&draft, "").unwrap();
+        let opened_earlier = File::open(&draft).unwrap();
+        replace_secret(&path, b"key").unwrap();
+        assert_eq!(io::read_to_string(opened_earlier).unwrap(), "");
+        assert_eq!(fs::read(&path).unwrap(), b"key");
+        assert_eq!(fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o600);
     }
 }

@@ -88,7 +88,7 @@ pub use block_tree::BlockTree;
 pub use copied::derive_changes;
 pub use declarations::blocks_with_declarations;
 pub use error::StoreError;
-pub use files::{Directory, replace};
+pub use files::{Directory, replace, replace_secret};
 pub use findings::{DamageCounts, DamagedBlocks, Finding, Findings, Problem};
 pub use index::SMALL_INDEX;
 pub use lookup::{
