@@ -175,8 +175,16 @@ pub struct Directory {
 #[derive(serde::Serialize, serde::Deserialize)]
 struct Label {
     format: u32,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    chain: Option<ChainId>,
+    chain: ChainId,
+}
+
+/// The format that a label names. It ignores the other fields, which a newer format may change.
+fn parse_format(label: &[u8]) -> Option<u32> {
+    #[derive(serde::Deserialize)]
+    struct AnyLabel {
+        format: u32,
+    }
+    serde_json::from_slice::<AnyLabel>(label).ok().map(|label| label.format)
 }
 
 impl Directory {
@@ -223,7 +231,7 @@ impl Directory {
     /// Whether a directory has the format of an earlier version. Opening its store converts it.
     pub fn has_earlier_format(path: &Path) -> bool {
         let text = fs::read(path.join(LABEL)).unwrap_or_default();
-        serde_json::from_slice::<Label>(&text).is_ok_and(|label| label.format < FORMAT)
+        parse_format(&text).is_some_and(|format| format < FORMAT)
     }
 
     pub(super) fn path(&self) -> &Path {
@@ -264,25 +272,22 @@ impl Directory {
             Err(error) if error.kind() == io::ErrorKind::NotFound => None,
             Err(error) => return Err(io_error("reading", &path)(error)),
         };
+        if let Some(format) = text.as_deref().and_then(parse_format)
+            && format > FORMAT
+        {
+            let path = path.display().to_string();
+            return Err(StoreError::FormatTooNew { path, found: format, supported: FORMAT });
+        }
         let label = text.as_deref().and_then(|text| serde_json::from_slice::<Label>(text).ok());
-        if let Some(label) = &label {
-            // The format is checked first, because a newer one may have other fields.
-            if label.format > FORMAT {
-                let path = path.display().to_string();
-                return Err(StoreError::FormatTooNew {
-                    path,
-                    found: label.format,
-                    supported: FORMAT,
-                });
-            }
-            if label.chain == Some(chain) {
-                return if label.format < FORMAT { self.write_label(chain) } else { Ok(()) };
-            }
+        if let Some(label) = &label
+            && label.chain == chain
+        {
+            return if label.format < FORMAT { self.write_label(chain) } else { Ok(()) };
         }
         // The label does not name this chain. Data of this chain shows that only the label is wrong.
         let has_own_data = is_of_chain(&self.path)?;
         if has_own_data != Some(true)
-            && let Some(other) = label.and_then(|label| label.chain)
+            && let Some(other) = label.map(|label| label.chain)
         {
             return Err(StoreError::Foreign(format!(
                 "{} belongs to chain {other}, this is chain {chain}; \
@@ -305,7 +310,7 @@ impl Directory {
     }
 
     fn write_label(&self, chain: ChainId) -> Result<(), StoreError> {
-        let label = serde_json::to_string(&Label { format: FORMAT, chain: Some(chain) });
+        let label = serde_json::to_string(&Label { format: FORMAT, chain });
         let line = label.expect("a label is JSON") + "\n";
         replace(&self.join(LABEL), |file| file.write_all(line.as_bytes()))
     }
@@ -314,7 +319,7 @@ impl Directory {
     pub(super) fn restore_label(&self, chain: ChainId) -> Result<Option<PathBuf>, StoreError> {
         let path = self.join(LABEL);
         let label = fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok());
-        if label.is_some_and(|label: Label| label.format == FORMAT && label.chain == Some(chain)) {
+        if label.is_some_and(|label: Label| label.format == FORMAT && label.chain == chain) {
             return Ok(None);
         }
         self.write_label(chain)?;
