@@ -20,7 +20,8 @@ const NODE_BYTES: usize = 8 + 1 + 1 + 32;
 /// A key for each number.
 #[derive(Clone)]
 pub struct KeyTree {
-    /// The roots of disjoint subtrees, by their first number. They cover all numbers from the first on.
+    /// The roots of disjoint subtrees, by their first number. They have no gaps, and end at `u64::MAX`. A tree that
+    /// was moved out ends with its subtree.
     nodes: BTreeMap<u64, TreeKey>,
 }
 
@@ -54,9 +55,9 @@ impl KeyTree {
         self.nodes.keys().next().copied().unwrap_or(0)
     }
 
-    /// The key of a number; `None` below [`KeyTree::first`], and if it was moved out.
+    /// The key of a number; `None` below [`KeyTree::first`], beyond the end of the tree, and if it was moved out.
     pub fn key(&self, number: u64) -> Option<TreeKey> {
-        let mut node = *self.covering_node(number)?;
+        let (_, mut node) = self.covering_node(number)?;
         if node.kind == KeyKind::Moved {
             return None;
         }
@@ -69,7 +70,7 @@ impl KeyTree {
 
     /// Whether the key of a number was moved out.
     pub fn is_moved(&self, number: u64) -> bool {
-        self.covering_node(number).is_some_and(|node| node.kind == KeyKind::Moved)
+        self.covering_node(number).is_some_and(|(_, node)| node.kind == KeyKind::Moved)
     }
 
     /// The first number of each node that stands for moved keys.
@@ -112,11 +113,14 @@ impl KeyTree {
     /// gets no key.
     ///
     /// # Panics
-    /// When the key was moved out.
+    /// When another tree has the key: it was moved out, or the number is beyond the end of this tree.
     pub fn replace(&mut self, number: u64, key: TreeKey) {
-        assert!(!self.is_moved(number), "a key is replaced in the tree that has it");
+        if number < self.first() {
+            return;
+        }
+        assert!(self.key(number).is_some(), "a key is replaced in the tree that has it");
         self.isolate(number, 0);
-        self.nodes.entry(number).and_modify(|old| *old = key);
+        self.nodes.insert(number, key);
     }
 
     /// Destroys the keys below a number. Each tree of moved keys needs this call too.
@@ -157,14 +161,17 @@ impl KeyTree {
         Some(tree)
     }
 
-    /// The node whose subtree contains a number.
-    fn covering_node(&self, number: u64) -> Option<&TreeKey> {
-        self.nodes.range(..=number).next_back().map(|(_, node)| node)
+    /// The node whose subtree contains a number, with the first number of that subtree.
+    fn covering_node(&self, number: u64) -> Option<(u64, TreeKey)> {
+        let (&first, &node) = self.nodes.range(..=number).next_back()?;
+        // The root covers 2^64 numbers.
+        let is_covered = u128::from(number - first) < (1_u128 << node.level);
+        is_covered.then_some((first, node))
     }
 
     /// Splits the node that covers `number` until its level is at most `level`.
     fn isolate(&mut self, number: u64, level: u8) {
-        while let Some((&first, &node)) = self.nodes.range(..=number).next_back()
+        while let Some((first, node)) = self.covering_node(number)
             && node.level > level
         {
             self.nodes.insert(first, node.child(0));
@@ -266,5 +273,19 @@ mod tests {
             assert_eq!(tree.is_moved(number), is_moved);
             assert_eq!(tree.key(number).is_some(), number >= 32);
         }
+    }
+
+    #[test]
+    fn a_moved_tree_has_no_keys_beyond_its_end() {
+        let part = KeyTree::new([1; 32]).move_out(20, 4);
+        let has_key = [15, 16, 31, 32, u64::MAX].map(|number| part.key(number).is_some());
+        assert_eq!(has_key, [false, true, true, false, false]);
+    }
+
+    #[test]
+    #[should_panic(expected = "a key is replaced in the tree that has it")]
+    fn a_key_beyond_the_end_is_not_replaced() {
+        let mut part = KeyTree::new([1; 32]).move_out(20, 4);
+        part.replace(32, TreeKey::replacement([2; 32]));
     }
 }
