@@ -252,8 +252,8 @@ impl World {
             Effect::Cancel(timer) => format!("cancel {}", self.when(timer)),
             Effect::CancelAll => "cancel every round's timers".to_owned(),
             Effect::BuildBlock { height, round } => format!("cut a block for {height}/{round}"),
-            Effect::Examine { header, timely } => {
-                let time = if timely { ", whatever its time" } else { "" };
+            Effect::Examine { header, is_time_accepted } => {
+                let time = if is_time_accepted { ", whatever its time" } else { "" };
                 format!("examine {}{time}", self.name(header.id()))
             }
             Effect::FetchBody { header, from } => {

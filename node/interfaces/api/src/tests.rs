@@ -824,7 +824,7 @@ async fn errors_of_the_store_have_codes_and_name_no_file_of_the_server() {
     let source = || std::io::Error::other("the disk is on fire");
     let table = [
         (
-            StoreError::Full { path: path(), source: source(), again: false },
+            StoreError::Full { path: path(), source: source(), may_retry: false },
             "STORAGE_FULL",
             507,
             None,

@@ -71,7 +71,7 @@ impl<'a> Past<'a> {
             Err(error @ StoreError::Damaged { .. }) if self.is_alone => Err(store_failure(error)),
             Err(error)
                 if error.is_transient()
-                    || matches!(error, StoreError::Full { again: true, .. }) =>
+                    || matches!(error, StoreError::Full { may_retry: true, .. }) =>
             {
                 Ok(Some(format!("it reads all rows for protocol 4: {error}")))
             }

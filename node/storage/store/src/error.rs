@@ -13,7 +13,7 @@ pub enum StoreError {
         /// The error of the operating system.
         source: std::io::Error,
         /// Whether nothing was written, so that the call may be repeated once there is space.
-        again: bool,
+        may_retry: bool,
     },
     /// A system call failed.
     #[error("{doing} failed on {path}: {source}")]

@@ -43,7 +43,7 @@ pub(super) fn io_error<'a>(
         let path = path.display().to_string();
         let source = advise(source);
         if is_full(&source) {
-            StoreError::Full { path, source, again: false }
+            StoreError::Full { path, source, may_retry: false }
         } else {
             StoreError::Io { doing, path, source }
         }

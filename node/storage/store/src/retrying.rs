@@ -54,7 +54,7 @@ impl RetryingStore {
         loop {
             let why = match call() {
                 Err(StoreError::Unreachable(why)) => why,
-                Err(full @ StoreError::Full { again: true, .. }) => full.to_string(),
+                Err(full @ StoreError::Full { may_retry: true, .. }) => full.to_string(),
                 result => {
                     if logged {
                         tracing::info!(target: "cairn_node::store::patient", "the store answers again");

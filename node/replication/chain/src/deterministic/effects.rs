@@ -33,8 +33,8 @@ impl<H: Host> Chain<H> {
             Effect::Cancel(timer) => self.timers.cancel(&timer),
             Effect::CancelAll => self.timers.cancel_rounds(),
             Effect::BuildBlock { height, round } => self.build_proposal(height, round)?,
-            Effect::Examine { header, timely } => {
-                if timely {
+            Effect::Examine { header, is_time_accepted } => {
+                if is_time_accepted {
                     self.proposals.accept_time(header.id());
                 }
                 self.examine(header, IfBodyMissing::Wait)?;

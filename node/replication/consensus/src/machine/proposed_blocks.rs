@@ -125,7 +125,7 @@ impl Machine {
             // It was proposed again because validators are locked on it, so its body stays
             // available for peers that lack it.
             proposed.round = *round;
-            effects.push(Effect::Examine { header: header.clone(), timely: true });
+            effects.push(Effect::Examine { header: header.clone(), is_time_accepted: true });
         }
         if proposed.examination != Examination::Pending {
             self.reexamine_if_polka(block, effects);
@@ -134,7 +134,7 @@ impl Machine {
         match header_check {
             Ok(()) => {
                 proposed.examination = Examination::Examining;
-                effects.push(Effect::Examine { header: header.clone(), timely: false });
+                effects.push(Effect::Examine { header: header.clone(), is_time_accepted: false });
                 if planted!(VoteBeforeBody) {
                     self.handle_verdict(block, Verdict::Valid, effects);
                 }
@@ -225,7 +225,7 @@ impl Machine {
         }
         let Some(proposed) = self.proposed_blocks.by_id.get_mut(&block) else { return false };
         proposed.examination = Examination::Examining;
-        effects.push(Effect::Examine { header: proposed.header.clone(), timely: true });
+        effects.push(Effect::Examine { header: proposed.header.clone(), is_time_accepted: true });
         true
     }
 

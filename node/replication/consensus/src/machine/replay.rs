@@ -40,7 +40,7 @@ impl Machine {
         // The bodies of blocks that this validator voted for must be available again, because
         // peers with another log can get them only from it.
         for header in self.proposed_blocks.valid_headers() {
-            effects.push(Effect::Examine { header: header.clone(), timely: true });
+            effects.push(Effect::Examine { header: header.clone(), is_time_accepted: true });
         }
         self.resume(effects);
     }

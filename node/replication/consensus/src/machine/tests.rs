@@ -217,7 +217,7 @@ fn a_vote_waits_for_the_body_and_a_restart_signs_nothing_again() {
     let proposed = proposal(&set, 1, &header, 0, None);
     let effects = step(&mut machine, received(1, Message::Proposal(Box::new(proposed))));
     assert_eq!(own_votes(&effects, 0), [], "the body was not examined");
-    assert!(effects.contains(&Effect::Examine { header: header.clone(), timely: false }));
+    assert!(effects.contains(&Effect::Examine { header: header.clone(), is_time_accepted: false }));
     let effects = step(&mut machine, Input::Examined { block, verdict: Verdict::Valid });
     assert_eq!(own_votes(&effects, 0), [(VoteKind::Prevote, Some(block))]);
     for peer in [1, 2] {
@@ -231,7 +231,10 @@ fn a_vote_waits_for_the_body_and_a_restart_signs_nothing_again() {
     assert!(!effects.iter().any(|effect| matches!(effect, Effect::Journal(_))), "{effects:?}");
     let expected = [(VoteKind::Prevote, Some(block)), (VoteKind::Precommit, Some(block))];
     assert_eq!(own_votes(&effects, 0), expected, "said again, not signed again");
-    assert!(effects.contains(&Effect::Examine { header, timely: true }), "peers may lack the body");
+    assert!(
+        effects.contains(&Effect::Examine { header, is_time_accepted: true }),
+        "peers may lack the body"
+    );
     let precommit = |peer| vote(&set, peer, VoteKind::Precommit, 1, 0, Some(block));
     assert_eq!(
         machine.step(received(1, Message::Vote(precommit(1)))),

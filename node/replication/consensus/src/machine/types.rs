@@ -151,7 +151,7 @@ pub enum Effect {
         /// Whether its time was accepted already, by this validator or by validators with more than
         /// two thirds of the voting power that prevoted it. Then it is not compared with the clock,
         /// also if the body arrives later.
-        timely: bool,
+        is_time_accepted: bool,
     },
     /// Request the body from a peer, then continue as for [`Effect::Examine`].
     FetchBody {

@@ -27,8 +27,9 @@ pub(super) struct Lease {
     pub(super) term: u64,
     /// `None` after the lease was released.
     pub(super) holder: Option<Peer>,
-    /// A random id of the holder's process.
-    pub(super) process: [u8; 16],
+    /// Random, and drawn for each acquisition. Unlike the term, it does not repeat after the record was damaged or
+    /// rolled back.
+    pub(super) id: [u8; 16],
     /// Increases with each renewal.
     pub(super) renewals: u64,
     /// The position of the holder's first slot; 0 before it was written.
@@ -39,7 +40,7 @@ impl Lease {
     /// The next lease, with a term above the current lease's, and above the last term in the log.
     pub(super) fn succeeding(current: Option<&Self>, log_term: u64, me: Peer) -> Self {
         let term = current.map_or(0, |lease| lease.term).max(log_term) + 1;
-        Self { term, holder: Some(me), process: clock::random(), renewals: 0, first_position: 0 }
+        Self { term, holder: Some(me), id: clock::random(), renewals: 0, first_position: 0 }
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
@@ -47,7 +48,7 @@ impl Lease {
         // 0 stands for no holder.
         let holder = self.holder.map_or(0, |holder| holder.saturating_add(1));
         writer.u8(VERSION).u64(self.term).u16(holder);
-        writer.raw(&self.process).u64(self.renewals).u64(self.first_position);
+        writer.raw(&self.id).u64(self.renewals).u64(self.first_position);
         writer.finish()
     }
 
@@ -59,7 +60,7 @@ impl Lease {
         let lease = Self {
             term: reader.u64()?,
             holder: reader.u16()?.checked_sub(1),
-            process: reader.array()?,
+            id: reader.array()?,
             renewals: reader.u64()?,
             first_position: reader.u64()?,
         };
@@ -125,7 +126,7 @@ mod tests {
     #[test]
     fn only_valid_records_are_decoded() {
         let lease =
-            Lease { term: 7, holder: Some(3), process: [5; 16], renewals: 9, first_position: 70 };
+            Lease { term: 7, holder: Some(3), id: [5; 16], renewals: 9, first_position: 70 };
         let value = lease.encode();
         assert_eq!(Lease::decode(&value), Ok(lease.clone()));
         let nobody = Lease { holder: None, ..lease };
@@ -143,7 +144,7 @@ mod tests {
     fn a_lease_is_free_if_missing_released_own_or_expired() {
         let expires_after = Duration::from_secs(3);
         let held = |holder, renewals| {
-            let lease = Lease { term: 1, holder, process: [0; 16], renewals, first_position: 0 };
+            let lease = Lease { term: 1, holder, id: [0; 16], renewals, first_position: 0 };
             Some(lease.encode())
         };
         let mut now = Instant::now();

@@ -140,9 +140,9 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
     }
 }
 
-/// Whether a record belongs to this term, from a renewal whose response was lost.
+/// Whether a record is this lease, as written by a renewal whose response was lost.
 fn is_own_record(record: &[u8], lease: &Lease) -> bool {
-    Lease::decode(record).is_ok_and(|stored| stored.process == lease.process)
+    Lease::decode(record).is_ok_and(|stored| stored.id == lease.id)
 }
 
 /// Writes an empty slot, which fences the previous writer, and then the batches of the queue.

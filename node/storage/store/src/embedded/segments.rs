@@ -397,8 +397,8 @@ impl Log {
             // Nothing of the block was written, so the commit may be repeated once there is space. But no free space
             // helps if a segment exceeds the limit for the size of a file.
             StoreError::Full { path, source, .. } => {
-                let again = source.kind() != io::ErrorKind::FileTooLarge;
-                StoreError::Full { path, source, again }
+                let may_retry = source.kind() != io::ErrorKind::FileTooLarge;
+                StoreError::Full { path, source, may_retry }
             }
             other => other,
         })?;

@@ -147,7 +147,7 @@ impl IndexDirectory {
         check_room(&self.path, RESERVE_BYTES + bytes).map_err(|source| {
             let mib = (RESERVE_BYTES + bytes).div_ceil(1 << 20);
             let path = format!("the {mib} MiB of a new {}", self.path.display());
-            StoreError::Full { path, source, again: false }
+            StoreError::Full { path, source, may_retry: false }
         })
     }
 

@@ -29,9 +29,9 @@ fn calls_wait_during_an_outage() {
     assert_eq!(calls.into_inner(), 4);
 }
 
-fn full(again: bool) -> StoreError {
+fn full(may_retry: bool) -> StoreError {
     let source = std::io::ErrorKind::StorageFull.into();
-    StoreError::Full { path: "here".to_owned(), source, again }
+    StoreError::Full { path: "here".to_owned(), source, may_retry }
 }
 
 #[test]
