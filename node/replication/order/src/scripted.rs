@@ -24,11 +24,13 @@ pub struct Script {
     pub delays: VecDeque<Duration>,
     /// The next read finds no batch, and this batch is appended before the read returns.
     pub appended_during_read: Option<Batch>,
-    /// Decides each batch before its append returns, and returns its position.
+    /// Commits each batch before its append returns, so a test needs no running chain. The append returns the position
+    /// that this function returns.
     pub decide: Option<Arc<Decide>>,
 }
 
-/// Stands for the chain behind the log.
+/// Stands for the chain: it commits a batch as a block, and returns the position that the block names. That position
+/// may differ from this log's, because a test also commits blocks without appending them.
 pub type Decide = dyn Fn(&Batch) -> Position + Send + Sync;
 
 /// A log that follows a [`Script`].
@@ -97,10 +99,11 @@ impl Order for ScriptedLog {
         self.log.end()
     }
 
+    /// Keeps all batches, so that [`ScriptedLog::batches`] shows a test everything that was appended.
     async fn release(&self, _up_to: Position) {}
 
     fn is_durable_here(&self) -> bool {
-        true
+        self.log.is_durable_here()
     }
 
     fn lead(&self, reachable: &[Peer]) -> Lead {

@@ -206,7 +206,8 @@ fn remove_salt(metadata: &mut Value<'_>) {
     }
 }
 
-/// Replaces the terms of a move by empty objects. Their ids and keys would take the columns of the users' fields.
+/// Replaces the terms of a move by empty objects. The index keeps values for ranges and sorting in a *column* for each
+/// frequent path, and has a limited number of columns. The paths of these ids and keys would leave fewer for users.
 fn clear_move_terms(metadata: &mut Value<'_>) {
     let Some(Value::Object(terms)) = member_mut(metadata, "$cairn") else { return };
     for (name, term) in terms {
@@ -216,7 +217,8 @@ fn clear_move_terms(metadata: &mut Value<'_>) {
     }
 }
 
-/// Replaces sealed fields by empty objects, so that a filter finds only that they exist.
+/// Replaces sealed fields by empty objects, so that a filter finds only that they exist. Arrays are not entered,
+/// because a field inside an array cannot be sealed (`docs/reference/sealing.md`).
 fn clear_envelopes(value: &mut Value<'_>) {
     let is_envelope = value.get("sealed").and_then(Value::as_str) == Some("cairn/1");
     let Value::Object(members) = value else { return };

@@ -43,7 +43,7 @@ impl From<Error> for CallError {
 pub(crate) enum RetryAction {
     /// Retry soon: another writer was faster.
     Soon,
-    /// Retry in two phases: a one-phase commit was not possible, and nothing was written.
+    /// Retry in two phases: TiKV could not commit in one phase. It has locked the keys, and committed nothing.
     TwoPhases,
     /// Request less: the answer exceeds the size of a message.
     Smaller,
@@ -176,10 +176,18 @@ fn retry_action(error: &Error) -> RetryAction {
     }
 }
 
+/// Whether PD has named no leader for a key: it knows the region without a leader, or does not know the region.
 fn lacks_leader(error: &Error) -> bool {
     match error {
-        Error::LeaderNotFound { .. } | Error::RegionForKeyNotFound { .. } => true,
-        Error::ExtractedErrors(errors) => errors.iter().any(lacks_leader),
+        Error::LeaderNotFound { .. }
+        | Error::RegionForKeyNotFound { .. }
+        | Error::RegionForRangeNotFound { .. } => true,
+        Error::UndeterminedError(inner) | Error::PessimisticLockError { inner, .. } => {
+            lacks_leader(inner)
+        }
+        Error::ExtractedErrors(errors) | Error::MultipleKeyErrors(errors) => {
+            errors.iter().any(lacks_leader)
+        }
         _ => false,
     }
 }
@@ -280,7 +288,7 @@ mod tests {
             (of_key(|error| error.abort = "schema".into()),                RetryAction::Later,     "any other error of TiKV"),
             (of_key(|error| error.assertion_failed = Some(Default::default())), RetryAction::Bug,  "there are no assertions"),
             (Error::ResolveLockError(vec![]),                              RetryAction::Soon,      "the writer may be alive"),
-            (Error::OnePcFailure,                                          RetryAction::TwoPhases, "nothing is written"),
+            (Error::OnePcFailure,                                          RetryAction::TwoPhases, "nothing is committed"),
             (too_large(),                                                  RetryAction::Never,     "an entry has a limit"),
             (busy(),                                                       RetryAction::Later,     "flow control"),
             (of_region(|error| error.disk_full = Some(Default::default())), RetryAction::Later,    "an operator resolves it"),
@@ -290,7 +298,7 @@ mod tests {
             (Error::StringError("Concurrent PD requests failed".into()),   RetryAction::Reconnect, "the cache is stuck"),
             (Error::EntryNotFoundInRegionCache,                            RetryAction::Reconnect, "the cache is wrong"),
             (Error::GrpcAPI(io::Error::from(ErrorKind::ConnectionReset).into()), RetryAction::Reconnect, "a store died"),
-            (Error::GrpcAPI(io::Error::from(ErrorKind::UnexpectedEof).into()), RetryAction::Smaller, "larger than a message"),
+            (Error::GrpcAPI(tonic::Status::out_of_range("too large")),      RetryAction::Smaller, "larger than a message"),
             (Error::OperationAfterCommitError,                             RetryAction::Bug,       "a bug of this crate"),
             (Error::KeyspaceNotFound("x".into()),                          RetryAction::Never,     "invalid settings"),
             (undetermined(internal()),                                     RetryAction::Reconnect, "like the inner error"),

@@ -39,8 +39,9 @@ impl Client {
     /// and others not. Of rows with the same key the last one counts.
     ///
     /// Only the last row of each group is read back, which misses one rare case (see
-    /// `CommitProof`). A caller that cannot accept it must keep a register of its rows, as Cairn's
-    /// store does, or use [`Client::write`].
+    /// `CommitProof`). A caller must be able to detect and restore a missing row, or use
+    /// [`Client::write`]. Cairn's store detects it when it reads or scrubs the block, and fetches
+    /// the block from a peer.
     ///
     /// # Errors
     /// [`CallError::Refused`] for a row that is empty or too large. [`CallError::Unreachable`] when

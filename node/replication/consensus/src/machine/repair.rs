@@ -149,7 +149,8 @@ impl Machine {
         effects.extend(missing.into_iter().map(|message| Effect::Send { to, message }));
     }
 
-    /// The messages that the sender of a status lacks. The rounds in a status limit their number.
+    /// The messages that the sender of a status lacks. Their number is bounded, because a height keeps a bounded number
+    /// of rounds, each with at most two proposals, and two votes of each validator.
     fn missing_messages(&self, status: &Status) -> Vec<Message> {
         let mut missing = Vec::new();
         let own_round = self.core.round();
@@ -160,8 +161,9 @@ impl Machine {
         }
         let first_listed = status.seen.first().map_or(0, |seen| seen.round);
         for (&round, messages) in self.current.rounds() {
-            // The peer lacks the messages of a round that it does not list, unless that round is before the listed
-            // ones, and so is over.
+            // A status lists the latest rounds of which the peer has messages, so the peer has none of an unlisted round
+            // from the first listed one on. Earlier rounds are usually over, and are skipped. This validator's round is
+            // sent in any case: the listed rounds may be ahead of the peer's own, and this validator needs its votes.
             let seen = match status.seen.iter().find(|seen| seen.round == round) {
                 Some(seen) => *seen,
                 None if round >= first_listed || round == own_round => {

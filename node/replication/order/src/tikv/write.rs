@@ -92,7 +92,8 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
         let has_ended = tokio::select! {
             biased;
             _ = is_over.wait_for(|is_over| *is_over) => true,
-            // Followers need the first position at once, to detect a rollback.
+            // The first position is published at once. A follower that has read beyond it in an earlier term learns
+            // from it that TiKV was restored to an earlier state, and has lost slots.
             _ = first_position.changed() => false,
             () = tokio::time::sleep(shared.tuning.renewal_interval) => false,
         };
@@ -194,7 +195,9 @@ enum WriteOutcome {
 async fn write_slot(term: &Term, batches: Vec<Bytes>) -> WriteOutcome {
     let shared = &*term.shared;
     if shared.view.is_released_beyond_end() {
-        // Readers would skip positions that blocks contain. The next writer continues after them.
+        // Blocks that came from peers contain positions that this view lacks: a later writer has filled them, or TiKV
+        // has lost them. Readers would skip a new slot there, so the term ends. Only a follower moves its view past its
+        // blocks (`locate` in `follow`), and it does so before it takes the lease.
         return WriteOutcome::NotWritten;
     }
     loop {

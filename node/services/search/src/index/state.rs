@@ -1,7 +1,8 @@
 //! The state that the indexing thread shares with the searches.
 //!
-//! The thread publishes a [`Snapshot`] after each commit, and searches read only that. In the other direction, the
-//! thread gets a [`Command`], requests for purges, and the number of callers that wait for new blocks.
+//! The thread publishes a [`Snapshot`] after each commit, and searches see the index only through that. They read the
+//! newest blocks, which it lacks, from the store. In the other direction, the thread gets a [`Command`], requests for
+//! purges, and the number of callers that wait for new blocks.
 
 use std::{
     path::{Path, PathBuf},
@@ -24,14 +25,14 @@ pub(super) struct IndexState {
     pub(super) snapshot: RwLock<Option<Arc<Snapshot>>>,
     /// The height of the snapshot; 0 without one.
     pub(super) snapshot_height: watch::Sender<Height>,
-    /// The last block that was read; `None` while the files are checked at the start. Blocks become
-    /// searchable soon after a caller waits for them.
+    /// The last block that the thread has read; `None` while the files are checked at the start. It may be above the
+    /// snapshot, which gets the blocks only with the next commit.
     pub(super) read_height: RwLock<Option<Height>>,
     /// The error with which an unreachable store has refused a read for the next block.
     pub(super) stalled_because: RwLock<Option<String>>,
-    /// The number of callers that wait for new blocks.
+    /// The number of callers that wait for new blocks. While there are any, the thread commits sooner.
     pub(super) waiters: watch::Sender<usize>,
-    /// Whether searches read so many new blocks themselves that these should soon be searchable.
+    /// Whether a search had to read many transactions above the snapshot from the store. The thread then commits sooner.
     pub(super) needs_commit: AtomicBool,
     pub(super) command: watch::Sender<Command>,
     pub(super) purges: PurgeRequests,

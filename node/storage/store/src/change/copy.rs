@@ -1,5 +1,6 @@
 //! Fills one store from another, a few blocks at a time. The copy computes its state from them, and each header
-//! confirms it. In place of pruned blocks it takes a snapshot.
+//! confirms it. If the source has pruned blocks, the copy begins with a snapshot at the source's tip, and then gets
+//! the blocks below it that are not pruned.
 //!
 //! The *source* is the active store of a [`crate::change`], and the *copy* is the store that will replace it.
 //!
@@ -69,6 +70,7 @@ impl Copier<'_> {
         if self.copy.pruned_to() != pruned_to && self.copy.prune(pruned_to)? != pruned_to {
             return Err(StepError::Restart("the two stores have pruned other blocks".to_owned()));
         }
+        // After a snapshot, the copy lacks the unpruned blocks below it. It takes them as it takes repaired blocks.
         if let Some(first) = snapshots(self.copy).first_absent() {
             let last = Height(first.0 + snapshots(self.copy).absent_count() as u64 - 1);
             let blocks = self.read_blocks(first, last)?.into_iter().map(Arc::unwrap_or_clone);
@@ -79,8 +81,10 @@ impl Copier<'_> {
             let blocks = self.read_blocks(copied.next(), tip.height)?;
             self.copy.commit_all(&derive_changes(self.copy, blocks)?)?;
         }
-        // The source has begun protocol 4, and no block that would give the copy its past has followed yet.
-        if self.copy.tip().height == tip.height && state.blocks().is_some() {
+        // When protocol 4 begins, a store extends the hash of its state by the *past* (see `crate::past`). The copy
+        // does so with the first block of that protocol. If the source has no such block yet, it does so here.
+        let source_has_past = state.blocks().is_some();
+        if self.copy.tip().height == tip.height && source_has_past {
             add_past(self.copy)?;
         }
         let copied = self.copy.tip();
@@ -104,6 +108,7 @@ impl Copier<'_> {
 
     fn install_snapshot(&self) -> Result<(), StepError> {
         let Tip { height, state_root, .. } = self.source.tip();
+        // From protocol 4 on, `install` needs the last block in the tree over all blocks, which both stores share.
         self.source.block_tree().catch_up(self.source).map_err(source_error)?;
         let last = self.read_block(height)?;
         // An error of the source ends the parts early. The copy then refuses them, but the cause is the source's error.

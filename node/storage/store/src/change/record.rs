@@ -1,4 +1,4 @@
-//! The file `store-change.json`. It exists while a data directory has two stores, and names the active one.
+//! The file `store-change.json`. It names the active store while a change has two stores in a data directory.
 
 use std::{fs, io::Write, path::Path};
 
@@ -46,7 +46,9 @@ impl ChangeRecord {
             let active = match (Embedded::is_in(directory)?, TikvStore::is_in(directory)?) {
                 (true, false) => StoreKind::Embedded,
                 (false, true) => StoreKind::Tikv,
-                // The directory is new, or has files of both stores.
+                // The directory is new, or has files of both stores. A change never leaves both without the file, so
+                // an operator has removed it or added files. With the configured store active, no change begins, and
+                // neither store is deleted.
                 _ => configured,
             };
             return Ok(Self::only(active));

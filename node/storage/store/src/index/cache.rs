@@ -4,7 +4,8 @@ use hashbrown::HashTable;
 
 use super::entry::mix;
 
-/// The most outputs in one table, which then takes 9 MB. The cache has two tables.
+/// The most outputs in one table, which then takes 9 MB. Removals leave tombstones, for which the table may double
+/// once, to 18 MB. The cache has two tables.
 const OUTPUTS_MAX: usize = if cfg!(test) { 3 } else { 400_000 };
 
 /// An unspent output, and where its row is.

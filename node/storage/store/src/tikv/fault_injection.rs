@@ -167,8 +167,9 @@ impl RemoteKeys for FaultyKeys {
         self.write(call, decide, |_| None, move |remote, decide| remote.update(&key, decide))
     }
 
-    /// Sequentially, so that a seed always gives the same run. The unit tests execute both
-    /// concurrently.
+    /// Sequentially, so that a seed always gives the same run. In production either half may fail alone. This order
+    /// leaves pieces without their tip. The store's crash tests use the trait's default, which has the other order, and
+    /// leaves a tip without its pieces.
     fn update_and_put(
         &self,
         key: &[u8],

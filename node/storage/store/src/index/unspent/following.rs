@@ -21,9 +21,10 @@ use crate::{
     },
 };
 
-/// About so many transactions are scanned in one step of a build.
+/// A step of a build scans a range of ids with about so many transactions, unless [`STEP_CHANGES`] ends it earlier.
 const SCANNED_MAX: u64 = if cfg!(test) { 16 } else { 4096 };
-/// A step ends with the block that makes so many changes.
+/// Limits the work of a step. One that adds blocks ends with the block that reaches so many changes. One that scans
+/// ends with the transaction that reaches so many outputs read and entries found, together.
 const STEP_CHANGES: usize = 64 * 1024;
 /// With so many unsaved entries, about 25 MB, the lists take no more blocks.
 pub(super) const RECENT_MAX: usize = 512 * 1024;
@@ -134,7 +135,8 @@ impl Index {
             }
         }
         let lists = &mut *self.unspent.lists.write();
-        // Another thread may have taken the same step.
+        // The lock was released, so the result may be stale: the lists were discarded, and their new build has another
+        // salt, or another thread has taken the same step.
         if lists.salt == salt && lists.reached() == start {
             for entry in unspent {
                 lists.toggle(entry);
