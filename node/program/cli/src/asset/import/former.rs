@@ -41,7 +41,7 @@ pub(super) fn skip_ended(
     let numbers = Vec::from_iter(skipped.map(|(draft, _)| draft.asset.row));
     if !numbers.is_empty() {
         note!(
-            "warning: {}: not written again, because a record with the same unique value was erased, withdrawn or deleted. If it is a new record, cairn asset create enters it",
+            "warning: {}: not written again, because a record with the same unique value was erased, withdrawn or deleted. If it is a new record, cairn asset create enters it; an erased record that still has the value must be deleted first",
             named_rows(&numbers)
         );
     }
