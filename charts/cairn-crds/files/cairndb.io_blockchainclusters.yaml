@@ -3,7 +3,7 @@ apiVersion: apiextensions.k8s.io/v1
 kind: CustomResourceDefinition
 metadata:
   annotations:
-    cairndb.io/schema-hash: 107f0fb28a888bbad8b2d928d74d7104
+    cairndb.io/schema-hash: 69644c089374b54806145193f5864129
   name: blockchainclusters.cairndb.io
 spec:
   group: cairndb.io
@@ -3934,7 +3934,7 @@ spec:
         - fieldPath: .spec.admittedObservers
           message: "this object's name with -observers is taken by spec.observers: choose another name"
           rule: "!has(self.spec.admittedObservers) || self.spec.admittedObservers.all(o, o.name != self.metadata.name + '-observers')"
-        - message: "spec.chain.chainId is immutable: once there is a genesis, only the value of status.chainId is valid; create another object for another chain"
+        - message: "spec.chain.chainId is immutable: once set, it must stay in the manifest or the values, and only the value of status.chainId is valid"
           rule: "has(oldSelf.spec.chain.chainId) ? has(self.spec.chain.chainId) && self.spec.chain.chainId == oldSelf.spec.chain.chainId : !has(self.spec.chain.chainId) || !has(self.status) || !has(self.status.chainId) || self.status.chainId == self.spec.chain.chainId"
     selectableFields:
     - jsonPath: .spec.order.type

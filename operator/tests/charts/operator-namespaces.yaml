@@ -664,11 +664,13 @@ spec:
     - name: changed
       expression: >-
         (variables.lists[0].filter(v, !(v in variables.lists[1])) + variables.lists[1].filter(v, !(v in variables.lists[0]))).map(v, string(v.name))
-    # An earlier chart has no annotation, so an apply from or to it may change no validator.
+    # An earlier chart has no annotation, so an apply from or to it may change no validator. Values that lack the
+    # whole list of members have lost a file, which is no edit.
     - name: edited
       expression: >-
         variables.lines.size() < 2 ? [] :
         (variables.lines[0].filter(l, !(l in variables.lines[1])) + variables.lines[1].filter(l, !(l in variables.lines[0])))
+        .filter(l, 'federation.members' in variables.lines[0] || !l.startsWith('federation.members'))
         .map(l, l.find('[\\[][^=]*'))
     - name: unedited
       expression: >-
@@ -679,6 +681,74 @@ spec:
     - expression: variables.unedited.size() == 0
       messageExpression: >-
         'this manifest would add, remove or change the validator ' + variables.unedited[0] + ', although the values of the chart have no such edit: make spec.validators and spec.federation.members in the values agree with the live object first, or change it with kubectl edit'
+---
+# Source: cairn-operator/templates/admission-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: demo-cairn-operator-charts-applied
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+spec:
+  # `kubectl apply` replaces a list as a whole, so a manifest would undo what others have changed since. kubectl keeps
+  # the last manifest in an annotation, as JSON without spaces. A change that this one asks for differs from that one.
+  failurePolicy: Fail
+  matchConstraints:
+    namespaceSelector:
+      matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: ["team-a","team-b"]}]
+    resourceRules:
+      - apiGroups: [cairndb.io]
+        apiVersions: ["*"]
+        operations: [UPDATE]
+        resources: [blockchainclusters, shardedledgers]
+  matchConditions:
+    - name: kubectl-applies-a-manifest-again
+      expression: >-
+        dyn(request).?options.?fieldManager.orValue('') == 'kubectl-client-side-apply' &&
+        [object, oldObject].all(o, has(o.metadata.annotations) &&
+        'kubectl.kubernetes.io/last-applied-configuration' in o.metadata.annotations &&
+        !('cairndb.io/chart-members' in o.metadata.annotations))
+  variables:
+    # Each of these two has the new state, and then the old one.
+    - name: lists
+      expression: >-
+        [object, oldObject].map(o, dyn(o.spec).?template.orValue(o.spec)).map(s, s.?validators.orValue([]) + s.?federation.?members.orValue([]))
+    - name: removals
+      expression: >-
+        [object, oldObject].map(o, 'cairndb.io/removed-validators' in o.metadata.annotations ?
+        string(o.metadata.annotations['cairndb.io/removed-validators']) : '').map(s, s.split(','))
+    - name: applied
+      expression: string(oldObject.metadata.annotations['kubectl.kubernetes.io/last-applied-configuration'])
+    # A manifest of `kubectl cairn members remove --print` notes the removal that it means.
+    - name: dropped
+      expression: >-
+        variables.lists[1].map(v, string(v.name)).filter(n, !variables.lists[0].exists(v, v.name == n) &&
+        !variables.applied.contains('"name":"' + n + '"') && !(n in variables.removals[0] && !(n in variables.removals[1])))
+    # Other things in a manifest have names too, so a key or a noted removal has to confirm the name.
+    - name: restored
+      expression: >-
+        variables.lists[0].filter(v, !variables.lists[1].exists(w, w.name == v.name) &&
+        variables.applied.contains('"name":"' + string(v.name) + '"') &&
+        (has(v.consensusKey) ? variables.applied.contains(string(v.consensusKey)) : string(v.name) in variables.removals[1]))
+        .map(v, string(v.name))
+    - name: movedBack
+      expression: >-
+        variables.lists[0].filter(v, variables.lists[1].exists(w, w.name == v.name && w != v && has(w.endpoint) &&
+        !variables.applied.contains('"' + string(w.endpoint) + '"') &&
+        (!has(v.endpoint) || variables.applied.contains('"' + string(v.endpoint) + '"'))))
+        .map(v, string(v.name))
+    - name: undone
+      expression: variables.dropped + variables.restored + variables.movedBack
+  validations:
+    - expression: variables.undone.size() == 0
+      messageExpression: >-
+        'this manifest would undo an edit of the validator ' + variables.undone[0] + ': make spec.validators and spec.federation.members in it agree with the live object first, or change it with kubectl edit'
 ---
 # Source: cairn-operator/templates/admission-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
@@ -758,6 +828,23 @@ metadata:
     helm.sh/chart: cairn-operator-0.3.0
 spec:
   policyName: demo-cairn-operator-charts-members
+  validationActions: [Deny]
+---
+# Source: cairn-operator/templates/admission-policies.yaml
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: demo-cairn-operator-charts-applied
+  labels:
+    app.kubernetes.io/name: cairn-operator
+    app.kubernetes.io/instance: demo
+    app.kubernetes.io/component: operator
+    app.kubernetes.io/part-of: cairn
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/version: "0.3.0"
+    helm.sh/chart: cairn-operator-0.3.0
+spec:
+  policyName: demo-cairn-operator-charts-applied
   validationActions: [Deny]
 ---
 # Source: cairn-operator/templates/admission-policies.yaml
