@@ -6,7 +6,7 @@ use cairn_ledger::{
     rules::{Reads, View},
 };
 use cairn_store::{
-    AssetRange, BlockTree, Located, OwnedOutput, OwnerRange, Spent, TipAndState, UnspentPart,
+    AssetRange, BlockTree, Located, OwnedOutput, OwnerRange, Rows, Spent, TipAndState, UnspentPart,
     UnspentRange, forward,
 };
 use tokio::sync::watch;
@@ -34,6 +34,7 @@ impl StoreReader for RecordingStore {
         fn block_tree() -> Arc<BlockTree>;
         fn view(reads: &Reads) -> Result<View, StoreError>;
         fn block(height: Height) -> Result<Option<Arc<Block>>, StoreError>;
+        fn rows(height: Height) -> Result<Rows, StoreError>;
         fn locate(id: &TransactionId) -> Result<Option<Located>, StoreError>;
         fn transactions_of(asset: &TransactionId, most: usize) -> Result<Vec<Place>, StoreError>;
         fn transactions_along(asset: &TransactionId, range: &AssetRange) -> Result<Vec<Place>, StoreError>;
