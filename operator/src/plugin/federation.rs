@@ -6,6 +6,7 @@
 
 use std::{
     ffi::OsString,
+    io::{self, IsTerminal},
     path::{Path, PathBuf},
     thread,
     time::Duration,
@@ -293,6 +294,7 @@ impl Run<'_> {
     /// The validator makes its consensus key on its volume, so only the status can name that key.
     fn await_entry(&self) -> Result<(BlockchainCluster, Entry), String> {
         let waited = Stopwatch::start();
+        let mut shown_reason = String::new();
         loop {
             let cluster = self.kubectl.ledger(&self.ledger)?;
             let mut spec = cluster.spec.validators[position(&cluster, &self.validator)?].clone();
@@ -307,7 +309,13 @@ impl Run<'_> {
                         self.ledger
                     ));
                 }
-                Err(_) => thread::sleep(Duration::from_secs(1)),
+                Err(why) => {
+                    if why != shown_reason && io::stderr().is_terminal() {
+                        eprintln!("waiting: {why}");
+                        shown_reason = why;
+                    }
+                    thread::sleep(Duration::from_secs(1));
+                }
             }
         }
     }

@@ -748,7 +748,7 @@ spec:
   validations:
     - expression: variables.undone.size() == 0
       messageExpression: >-
-        'this manifest would undo an edit of the validator ' + variables.undone[0] + ': make spec.validators and spec.federation.members in it agree with the live object first, or change it with kubectl edit'
+        'this manifest would undo an edit of the validator ' + variables.undone[0] + ': make spec.validators and spec.federation.members in it agree with the live object first. To undo that edit, use kubectl edit, or kubectl cairn members without --print'
 ---
 # Source: cairn-operator/templates/admission-policies.yaml
 apiVersion: admissionregistration.k8s.io/v1
