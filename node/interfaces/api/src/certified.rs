@@ -307,8 +307,8 @@ fn signable_uri(question: &Question) -> Result<Uri, ApiError> {
 
 fn route_not_certifiable() -> ApiError {
     invalid_certified(
-        "this route cannot be certified, only a GET of assets, outputs, accounts, transactions, \
-         statements, classes or unique values in API v2",
+        "this route cannot be certified, only a GET of assets, records, revisions, outputs, accounts, \
+         transactions, statements, classes, unique values or validators in API v2",
     )
 }
 
