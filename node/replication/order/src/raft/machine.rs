@@ -61,6 +61,8 @@ struct MachineInner {
     log: RaftLog,
     end: watch::Sender<Position>,
     state: Mutex<AppliedState>,
+    /// Held while the pointer is replaced. It is taken before `state`.
+    saving: Mutex<()>,
 }
 
 /// The applied position. Clones share it.
@@ -80,7 +82,9 @@ impl StateMachine {
             state.set_pointer(meta);
         }
         let (end, _) = watch::channel(Position(state.released));
-        Ok(Self(Arc::new(MachineInner { directory, chain, log, end, state: Mutex::new(state) })))
+        let state = Mutex::new(state);
+        let saving = Mutex::new(());
+        Ok(Self(Arc::new(MachineInner { directory, chain, log, end, state, saving })))
     }
 
     pub(crate) fn watch_end(&self) -> watch::Receiver<Position> {
@@ -128,10 +132,16 @@ impl StateMachine {
         self.0.state.lock().in_blocks
     }
 
+    /// Keeps the saved pointer if it is newer. openraft builds a snapshot in a task of its own, which can end during or
+    /// after the installation of a leader's snapshot.
     async fn save_pointer(&self, meta: SnapshotMeta) -> Result<(), StorageError> {
         let machine = self.clone();
         run_blocking(move || {
             let inner = &machine.0;
+            let _saving = inner.saving.lock();
+            if meta.last_log_id < machine.pointer_id() {
+                return Ok(());
+            }
             inner.log.unless_closed(|| pointer::write(&inner.directory, &inner.chain, &meta))?;
             inner.state.lock().set_pointer(meta);
             Ok(())
@@ -224,22 +234,45 @@ mod tests {
     use super::*;
     use crate::raft::{high_water::HighWaterMark, log::LogSizes, types::log_id};
 
-    #[tokio::test]
-    async fn nothing_is_compactable_while_a_leaders_pointer_is_installed() {
-        let chain = ChainId([7; 32]);
-        let directory = Scratch::new("order");
-        let high_water = HighWaterMark::open(&directory.0.join("newest"), chain).unwrap();
+    const CHAIN: ChainId = ChainId([7; 32]);
+
+    fn open_machine(directory: &Scratch) -> StateMachine {
+        let high_water = HighWaterMark::open(&directory.0.join("newest"), CHAIN).unwrap();
         let sizes = LogSizes { segment: 4_096, ..LogSizes::default() };
-        let log = RaftLog::open(&directory.0, chain, sizes, high_water).unwrap();
-        let machine = StateMachine::open(directory.0.clone(), chain, log).unwrap();
-        let meta = SnapshotMeta {
-            last_log_id: Some(log_id(1, 1, 100)),
+        let log = RaftLog::open(&directory.0, CHAIN, sizes, high_water).unwrap();
+        StateMachine::open(directory.0.clone(), CHAIN, log).unwrap()
+    }
+
+    fn pointer_to(index: u64) -> SnapshotMeta {
+        SnapshotMeta {
+            last_log_id: Some(log_id(1, 1, index)),
             last_membership: StoredMembership::default(),
             snapshot_id: String::new(),
-        };
+        }
+    }
+
+    #[tokio::test]
+    async fn nothing_is_compactable_while_a_leaders_pointer_is_installed() {
+        let directory = Scratch::new("order");
+        let machine = open_machine(&directory);
         // The first step of `install_snapshot`.
-        machine.save_pointer(meta).await.unwrap();
+        machine.save_pointer(pointer_to(100)).await.unwrap();
         let Compactable { after, up_to } = machine.compactable();
         assert_eq!((after, up_to), (100, 100));
+    }
+
+    #[tokio::test]
+    async fn an_older_pointer_does_not_replace_a_newer_one() {
+        let directory = Scratch::new("order");
+        let machine = open_machine(&directory);
+        machine.save_pointer(pointer_to(100)).await.unwrap();
+        // The last step of a `build_snapshot` that began earlier.
+        machine.save_pointer(pointer_to(40)).await.unwrap();
+        let newer = Some(log_id(1, 1, 100));
+        assert_eq!(machine.pointer_id(), newer);
+        let Ok(Some(saved)) = pointer::read(&directory.0, &CHAIN) else {
+            panic!("the pointer cannot be read");
+        };
+        assert_eq!(saved.last_log_id, newer);
     }
 }
