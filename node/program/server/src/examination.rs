@@ -122,7 +122,7 @@ pub fn examine(config: &Config) -> Examination {
 }
 
 fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotStart> {
-    if !founding::has_chain(&config.data) {
+    if !founding::has_chain(&config.data)? {
         let data = config.data.display();
         return Err(Failure::new(ExitCode::DataDirectory, format!("{data} holds no ledger")).into());
     }

@@ -16,9 +16,12 @@ mod store;
 mod tikv;
 mod trust;
 
-use std::path::Path;
+use std::{io::ErrorKind, path::Path};
 
-use cairn_base::exit::{ExitCode, Failure};
+use cairn_base::{
+    exit::{ExitCode, Failure},
+    files::in_file,
+};
 use cairn_store::Findings;
 use tokio::task::block_in_place;
 
@@ -74,11 +77,22 @@ pub fn run(config: Config) -> Result<(), Failure> {
     })
 }
 
+/// Whether a file or directory exists. Unlike [`Path::exists`], it fails when the system cannot tell, because a node
+/// makes new keys or a new store in a directory that it takes for empty.
+fn exists(path: &Path) -> Result<bool, Failure> {
+    match path.try_exists() {
+        Ok(is_there) => Ok(is_there),
+        // A file is in the place of a parent directory.
+        Err(error) if error.kind() == ErrorKind::NotADirectory => Ok(false),
+        Err(error) => Err(Failure::new(ExitCode::StorageFailed, in_file(path)(error))),
+    }
+}
+
 /// Refuses the data directory of an import or a restore that has not ended. Those move `store.json` there last.
 fn check_not_importing(data: &Path) -> Result<(), Failure> {
-    let has = |name| data.join(name).exists();
-    let has_draft_inside = has(".importing") && !has("store.json");
-    let is_unfinished_draft = has("importing") && !has("imported");
+    let has = |name: &str| exists(&data.join(name));
+    let has_draft_inside = has(".importing")? && !has("store.json")?;
+    let is_unfinished_draft = has("importing")? && !has("imported")?;
     if has_draft_inside || is_unfinished_draft {
         let why = format!("{} has a restore or an import that has not ended", data.display());
         let remedy = "wait for it, run it again, or empty the directory";
@@ -86,7 +100,7 @@ fn check_not_importing(data: &Path) -> Result<(), Failure> {
     }
     // The draft for a directory that did not exist lies beside it.
     let beside = format!("{}.importing", data.components().as_path().display());
-    if !has("store.json") && Path::new(&beside).join("importing").exists() {
+    if !has("store.json")? && exists(&Path::new(&beside).join("importing"))? {
         let why = format!("{beside} has a restore or an import that has not ended");
         let remedy = "wait for it, run it again, or remove that directory";
         return Err(Failure::new(ExitCode::DataDirectory, why).advise(remedy));

@@ -30,6 +30,7 @@ use cairn_store::{Directory, replace};
 use tokio::{sync::watch, time::sleep};
 
 use super::{
+    exists,
     genesis::read_genesis,
     http::HttpServices,
     listeners::{EarlyAdminPort, clone_listener, listen},
@@ -82,12 +83,12 @@ enum GenesisFile {
 /// # Errors
 /// When the data directory has a chain, but no genesis. New keys could not replace the lost ones.
 pub(super) fn is_due(config: &Config) -> Result<bool, Failure> {
-    if pinned_path(config).exists()
+    if exists(&pinned_path(config))?
         || inspect_genesis_file(&config.genesis)? == GenesisFile::Complete
     {
         return Ok(false);
     }
-    let Some(chain_file) = CHAIN_FILES.iter().find(|name| config.data.join(name).exists()) else {
+    let Some(chain_file) = find_chain_file(&config.data)? else {
         return Ok(true);
     };
     Err(Failure::new(
@@ -95,7 +96,7 @@ pub(super) fn is_due(config: &Config) -> Result<bool, Failure> {
         format!(
             "the genesis file {} is missing or empty, and {} says that there is a chain already; its genesis belongs there",
             config.genesis.display(),
-            config.data.join(chain_file).display()
+            chain_file.display()
         ),
     ))
 }
@@ -235,7 +236,7 @@ fn pinned_path(config: &Config) -> PathBuf {
 /// Reads the configured genesis, which must be of the pinned chain. If its file is gone, reads the pinned copy.
 pub(super) fn read_given_or_pinned(config: &Config) -> Result<Genesis, Failure> {
     let pinned = pinned_path(config);
-    if !pinned.exists() {
+    if !exists(&pinned)? {
         return read_genesis(&config.genesis);
     }
     let kept = read_genesis(&pinned)?;
@@ -265,19 +266,20 @@ pub(super) fn read_given_or_pinned(config: &Config) -> Result<Genesis, Failure> 
 /// Makes the keys of a new member, and fails if a key of a known member is missing. Only the consensus key
 /// may be missing, as on an empty volume whose member key is kept elsewhere. The validator then follows.
 pub(super) fn check_keys_exist(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
-    if config.observer.is_some() || is_new_member(config, genesis) || returns_without_key(config) {
+    if config.observer.is_some() || is_new_member(config, genesis)? || returns_without_key(config)?
+    {
         keys::make_directory(&config.data)
             .map_err(|error| create_dir_failure(&config.data, error))?;
         let _directory = Directory::lock(&config.data).map_err(store_failure)?;
         return make_keys(config).map(drop);
     }
     let consensus = config.data.join("consensus.key");
-    let is_key_lost = config.member_key.exists()
-        && (is_key_loss_recorded(config) || is_empty_volume(&config.data));
+    let is_key_lost = key_exists(&config.member_key)?
+        && (is_key_loss_recorded(config)? || is_empty_volume(&config.data)?);
     for key in [&consensus, &config.member_key] {
         let may_be_missing =
             (is_key_lost || may_have_changed(config, genesis)) && key == &consensus;
-        if !key.exists() && !may_be_missing {
+        if !key_exists(key)? && !may_be_missing {
             return Err(Failure::new(
                 ExitCode::Key,
                 format!(
@@ -293,17 +295,18 @@ pub(super) fn check_keys_exist(config: &Config, genesis: &Genesis) -> Result<(),
 
 /// Whether this is the first start of a member that the genesis does not have. In a chain of protocol 2,
 /// an election can admit it with the keys that it makes.
-fn is_new_member(config: &Config, genesis: &Genesis) -> bool {
-    may_have_changed(config, genesis)
-        && is_empty_volume(&config.data)
-        && genesis.validators().iter().all(|founder| founder.name != config.name)
+fn is_new_member(config: &Config, genesis: &Genesis) -> Result<bool, Failure> {
+    Ok(may_have_changed(config, genesis)
+        && is_empty_volume(&config.data)?
+        && genesis.validators().iter().all(|founder| founder.name != config.name))
 }
 
 /// Whether a member has no member key, and its organisation does not count it among the validators. It has
 /// left, and an election can admit it again under its name.
-fn returns_without_key(config: &Config) -> bool {
+fn returns_without_key(config: &Config) -> Result<bool, Failure> {
     let members = config.desired_members.as_ref();
-    !config.member_key.exists() && members.is_some_and(|file| is_left_out(file, &config.name))
+    Ok(!key_exists(&config.member_key)?
+        && members.is_some_and(|file| is_left_out(file, &config.name)))
 }
 
 /// Whether the validators may be others than those of the genesis. A genesis of protocol 1 does not say
@@ -315,17 +318,31 @@ pub(crate) fn may_have_changed(config: &Config, genesis: &Genesis) -> bool {
         || History::was_changed(&config.data)
 }
 
-fn is_key_loss_recorded(config: &Config) -> bool {
-    config.data.join(KEY_LOST).exists()
+fn key_exists(path: &Path) -> Result<bool, Failure> {
+    exists(path).map_err(|failure| Failure::new(ExitCode::Key, failure.message))
 }
 
-fn is_empty_volume(data: &Path) -> bool {
-    !data.join(PINNED).exists() && !has_chain(data)
+fn is_key_loss_recorded(config: &Config) -> Result<bool, Failure> {
+    exists(&config.data.join(KEY_LOST))
+}
+
+fn is_empty_volume(data: &Path) -> Result<bool, Failure> {
+    Ok(!exists(&data.join(PINNED))? && !has_chain(data)?)
 }
 
 /// Whether there are files of a chain in a data directory.
-pub(crate) fn has_chain(data: &Path) -> bool {
-    CHAIN_FILES.iter().any(|name| data.join(name).exists())
+pub(crate) fn has_chain(data: &Path) -> Result<bool, Failure> {
+    Ok(find_chain_file(data)?.is_some())
+}
+
+fn find_chain_file(data: &Path) -> Result<Option<PathBuf>, Failure> {
+    for name in CHAIN_FILES {
+        let path = data.join(name);
+        if exists(&path)? {
+            return Ok(Some(path));
+        }
+    }
+    Ok(None)
 }
 
 /// Fails unless the genesis names the consensus key on the volume, or the named key is known to be lost.
@@ -334,11 +351,11 @@ pub(super) fn check_consensus_key(
     genesis: &Genesis,
     me: ValidatorIndex,
 ) -> Result<(), Failure> {
-    if is_key_loss_recorded(config) {
+    if is_key_loss_recorded(config)? {
         return Ok(());
     }
     let path = config.data.join("consensus.key");
-    if !path.exists() {
+    if !key_exists(&path)? {
         return record_key_loss(config, genesis);
     }
     let own = keys::read(&path)?.public();
@@ -383,7 +400,7 @@ pub(super) fn pin(config: &Config, genesis: &Genesis) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use cairn_base::clock;
-    use cairn_testing::chain::validator;
+    use cairn_testing::{Scratch, chain::validator};
 
     use super::*;
 
@@ -407,5 +424,14 @@ mod tests {
             "it is being written"
         );
         fs::remove_file(&path).unwrap();
+    }
+
+    #[test]
+    fn a_volume_that_cannot_be_examined_is_not_empty() {
+        let data = Scratch::new("founding");
+        assert_eq!(is_empty_volume(&data.0), Ok(true));
+        // A link to itself causes an error for root too.
+        std::os::unix::fs::symlink("blocks", data.0.join("blocks")).unwrap();
+        assert_eq!(is_empty_volume(&data.0).unwrap_err().code, ExitCode::StorageFailed);
     }
 }
