@@ -115,6 +115,18 @@ impl<T> FairQueue<T> {
         Some(item)
     }
 
+    /// Removes the items for which `keep` is false, without serving them. The others keep their turns.
+    pub(crate) fn retain(&mut self, mut keep: impl FnMut(&T) -> bool) {
+        self.items.retain(|_, queued| keep(&queued.item));
+        // `pop` forgets a client at its last turn, so that turn must not lie beyond the client's last item.
+        let old_turns = std::mem::take(&mut self.last_turns);
+        for (position, queued) in &self.items {
+            if let Some(&old_turn) = old_turns.get(&queued.client) {
+                self.last_turns.insert(queued.client, old_turn.min(position.turn));
+            }
+        }
+    }
+
     /// Whether a further item of this client would come after all items that wait.
     pub fn ends_with(&self, client: ClientId) -> bool {
         let Some((last, _)) = self.items.last_key_value() else { return true };
@@ -176,6 +188,18 @@ mod tests {
         for (script, expected, why) in table {
             assert_eq!(served(script), expected, "{why}");
         }
+    }
+
+    #[test]
+    fn removed_items_leave_no_client_behind() {
+        let mut queue = FairQueue::default();
+        for (client, item) in [(1, 'a'), (1, 'x'), (2, 'x'), (3, 'b')] {
+            queue.push(ClientId::Network(client), 1, Turn(0), item);
+        }
+        queue.retain(|item| *item != 'x');
+        let order: String = std::iter::from_fn(|| queue.pop()).collect();
+        assert_eq!(order, "ab");
+        assert!(queue.last_turns.is_empty());
     }
 
     #[test]

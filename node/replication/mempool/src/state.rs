@@ -9,7 +9,8 @@
 //! | `in_log` | the block for its position | `deferred`; `queue` if the log is replaced |
 //! | `deferred` | its prerequisites | `queue` |
 //!
-//! The places hold only ids. The id of a removed entry stays where it is, and is skipped when it comes up.
+//! The places hold only ids. The id of a removed entry stays where it is, and is skipped when it comes up. Expiry
+//! drops such ids from the queue when they are many.
 //!
 //! This file adds and removes entries. `batches` moves them between the places, and `blocks` applies decisions.
 
@@ -53,8 +54,8 @@ use crate::{
 /// The room beyond that of all clients, which only [`Priority::First`] can use.
 const RESERVE: Usage = Usage { transactions: 16_384, bytes: 32 << 20 };
 
-/// `by_age` is compacted when it has so many ids more than twice the number of entries.
-const BY_AGE_SLACK: usize = 1024;
+/// `by_age` and `queue` are compacted when they have so many ids more than twice the number of entries.
+const COMPACTION_SLACK: usize = 1024;
 
 /// Where transactions enter the queue.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -375,8 +376,13 @@ impl MempoolState {
         }
         // One old entry must not keep the ids of all later entries in memory.
         let entries = self.usage().transactions;
-        if self.by_age.len() > 2 * entries + BY_AGE_SLACK {
+        let ids_max = 2 * entries + COMPACTION_SLACK;
+        if self.by_age.len() > ids_max {
             self.by_age.retain(|entry_id| self.pending.has_entry(entry_id));
+        }
+        // While no batch is taken, no id leaves the queue by itself.
+        if self.queue.len() > ids_max {
+            self.queue.retain(|entry_id| self.pending.has_entry(entry_id));
         }
         assert!(self.by_age.len() >= entries, "an entry would never expire");
     }
@@ -398,6 +404,10 @@ impl MempoolState {
 
 #[cfg(test)]
 impl MempoolState {
+    pub(crate) fn queued_ids(&self) -> usize {
+        self.queue.len()
+    }
+
     /// Compares all counts and indexes with the entries, and finds each entry in exactly one place.
     pub(crate) fn recount(&self, taken: &[TakenBatch]) {
         self.pending.recount();

@@ -103,3 +103,17 @@ async fn counts_and_indexes_agree_with_the_entries_after_any_operation() {
         assert_eq!((run.mempool.pending_count(), run.mempool.pending_bytes()), (0, 0));
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn expired_ids_leave_the_queue_while_no_batch_is_taken() {
+    let limits = MempoolLimits::default();
+    let timeout = limits.timeout;
+    let mempool = Mempool::start_with(None, limits, Arc::new(Metrics::new()), Box::new(|_| None));
+    let transaction = one("a");
+    for _ in 0..3000 {
+        mempool.submit_all(CLIENT, vec![Arc::clone(&transaction)], None).unwrap();
+        mempool.state.lock().expire(Instant::now() + timeout);
+    }
+    assert_eq!(mempool.pending_count(), 0);
+    assert!(mempool.state.lock().queued_ids() < 1500);
+}
