@@ -62,23 +62,22 @@ async fn submit_body(
         Mode::Async | Mode::Sync => Wait::Accepted,
         Mode::Commit => Wait::Committed(timeout),
     };
-    // While this value lives, a second request that waits for the same transaction fails, as in BigchainDB.
-    let _registration = if mode == Mode::Commit {
-        match api.awaited.register(&bytes) {
-            Ok(registration) => registration,
-            Err(AlreadyAwaited(id)) => {
-                let refusal = double_spend_by_itself(id, bytes).unwrap_or(Refusal::Duplicate(id));
-                return Err(ApiError::Refused(refusal));
-            }
-        }
+    // While a registration lives, a second request that waits for the same transaction fails, as in BigchainDB.
+    let _bytes_registration = if mode == Mode::Commit {
+        api.awaited.register_bytes(&bytes).map_err(|awaited| duplicate_error(awaited, &bytes))?
     } else {
         None
     };
 
     let result = api.admission.check_single(submission.client, Arc::clone(&bytes), wait).await?;
     submission.reach(TraceStage::Checked);
-    let admitted = result.map_err(|rejected| rejection_error(rejected, bytes))?;
+    let admitted = result.map_err(|rejected| rejection_error(rejected, Arc::clone(&bytes)))?;
     let id = admitted.id();
+    let _id_registration = if mode == Mode::Commit {
+        api.awaited.register_id(id, &bytes).map_err(|awaited| duplicate_error(awaited, &bytes))?
+    } else {
+        None
+    };
     let outcome = submit(api, vec![admitted], wait, submission).await?.pop();
     let height = match outcome {
         // The client does not wait for the decision.
@@ -90,6 +89,11 @@ async fn submit_body(
         Some(SubmitOutcome::Unknown) => return Err(ApiError::undecided(api, id, timeout)),
     };
     Ok(with_height(height, json_text(StatusCode::ACCEPTED, body.bytes)))
+}
+
+fn duplicate_error(AlreadyAwaited(id): AlreadyAwaited, bytes: &Arc<[u8]>) -> ApiError {
+    let double_spend = double_spend_by_itself(id, Arc::clone(bytes));
+    ApiError::Refused(double_spend.unwrap_or(Refusal::Duplicate(id)))
 }
 
 fn rejection_error(rejected: RejectedTransaction, bytes: Arc<[u8]>) -> ApiError {
