@@ -12,7 +12,8 @@ fn commit_secret(federation: &Federation, store: &Embedded) -> Arc<Block> {
     let height = store.tip().height.0;
     let alice = key(1);
     // The second one makes the blocks fill several segments.
-    let notes = [SECRET.repeat(if height.is_multiple_of(3) { 150 } else { 2 }), "public".repeat(170)];
+    let notes =
+        [SECRET.repeat(if height.is_multiple_of(3) { 150 } else { 2 }), "public".repeat(170)];
     let sign = |note| create(&alice, &format!("{note}{height}"), &[(&[alice.public()], 1)]).bytes;
     federation.commit(store, &notes.map(sign))
 }
