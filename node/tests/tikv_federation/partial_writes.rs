@@ -146,7 +146,8 @@ fn a_validator_killed_during_a_block_write_continues_from_the_previous_block() {
             None
         });
         eprintln!("it dies with the pieces of block {block} and the tip at {tip}");
-        assert_eq!(block.abs_diff(tip), 1, "one block at a time");
+        // A validator that has fallen behind during the pauses commits up to 256 blocks in one write.
+        assert!(block.abs_diff(tip) <= 256, "one commit at a time");
         federation.nodes[victim].kill();
         further(&load, 10);
         federation.nodes[victim].start_and_serve();
