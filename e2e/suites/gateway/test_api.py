@@ -34,8 +34,8 @@ class Api(unittest.TestCase):
 
     def once(self, path: str, body: Json, other: Json, method: str = "POST", **headers: str) -> Json:
         """Writes with a key. The other replica repeats the answer, and refuses the body with `other` in it."""
-        revision = headers.get("If_Match", "0").strip('"')
-        key = f"{self.id()} {method} {path} {revision}"
+        revision = headers.get("If_Match", "").strip('"')
+        key = f"{self.id()} {method} {path}{revision}"
         first, again = (it.ask(method, path, body, key, **headers) for it in (self.api, self.replica))
         self.assertEqual(first.status, 200, first.text)
         self.assertEqual((again.text, again.headers["ETag"]), (first.text, first.headers["ETag"]))
