@@ -70,8 +70,8 @@ pub struct Checked {
     pub uid: String,
     /// The generation that was checked.
     pub generation: i64,
-    /// The spec as it is run: without validators and members that can never vote, which are listed in
-    /// `membership`.
+    /// The spec as it is run. It lacks the validators and members that can never vote, which are listed in
+    /// `membership`. Fields that cannot be carried out have their present value, such as the class of a volume.
     pub spec: BlockchainClusterSpec,
     /// The genesis, once it is published or can be.
     pub genesis: Option<Genesis>,
@@ -229,7 +229,8 @@ impl Refusal {
 /// Checks a spec. Pure.
 ///
 /// # Errors
-/// Everything that is wrong, not only the first problem.
+/// The refusals of the whole cluster. All problems of the fields are returned together; the genesis is checked only
+/// if there are none.
 pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked, Vec<Refusal>> {
     let name = cluster.cluster_name();
     let uid = cluster.uid().unwrap_or_default();
@@ -250,7 +251,7 @@ pub fn check(cluster: &BlockchainCluster, observed: &Observed) -> Result<Checked
     let mut membership = Membership::before_genesis(&cluster.spec);
     let mut needed = BTreeSet::new();
     let mut power = None;
-    // Observers do not know who votes now.
+    // A cluster that has only observers keeps these defaults, because only validators report who votes now.
     if let Some(genesis) = &genesis
         && !cluster.spec.has_only_observers()
     {

@@ -20,7 +20,7 @@ const MESSAGE_CHARS_MAX: usize = 300;
 pub struct Health<'a> {
     /// Its pod, if it has one.
     pub pod: Option<&'a Pod>,
-    /// Its report, or why it could not be asked. `None` without a pod.
+    /// Its report, or why it could not be asked. `None` if it was not asked, because it has no pod.
     pub answer: Option<&'a ProbeResult>,
     /// Why Kubernetes makes no pod for it or cannot mount its files, if it says so.
     pub refusal: Option<&'a str>,
@@ -128,6 +128,7 @@ impl<'a> Health<'a> {
         match (self.pod, self.answer) {
             (None, _) => "it has no pod".into(),
             (Some(_), _) if self.is_terminating() => "its pod is being stopped".into(),
+            // An observation asks every pod, so this arm only completes the match.
             (Some(_), None) => "its pod has no address yet".into(),
             (Some(_), Some(Err(why))) => {
                 format!("it could not be asked: {}", one_line(&why.to_string()))
@@ -292,7 +293,8 @@ fn without_attempt_details(message: &str) -> String {
 /// The exit code of a process that was killed with SIGKILL.
 const SIGKILLED: i32 = 137;
 
-/// Explains an exit of `cairn node`. docs/reference/errors.md lists the exit codes.
+/// Explains an exit of `cairn node`. docs/reference/errors.md lists the exit codes. A code without a reason of its
+/// own, such as 13 for a port in use, counts as a crash; the message then has the cause.
 fn explain_exit(exit: &ContainerStateTerminated) -> Explanation {
     let reason = match exit.exit_code {
         // 2: an invalid flag or environment variable. 10: an invalid cairn.toml.

@@ -1,5 +1,5 @@
 //! Observes a cluster: the objects with its label, its pods, and the reports of its validators.
-//! A failed request gives an error, never an old value.
+//! A failed request gives an error, never an old value. Only a failure to list Events is just logged.
 //!
 //! A *report* ([`NodeReport`]) is what a node says of itself on its admin port; to *probe* a node is to ask for it.
 //! `watch` fills the `cache` with objects, and `reader` combines them and the reports into an [`Observed`].
@@ -56,7 +56,8 @@ pub struct Observed {
     pub pod_defaults: PodDefaults,
     /// Why validators have no pod, or why its files cannot be mounted, as far as Kubernetes says it.
     pub refused_pods: BTreeMap<String, String>,
-    /// What admission control changed in the last writes of this process.
+    /// What admission control, such as a webhook, changed in the last writes of this process. The plan accepts these
+    /// differences, or it would write such an object in every pass.
     pub mutations: Mutations,
 }
 
@@ -120,7 +121,7 @@ pub struct NodeReport {
     pub member_key: String,
     /// Height of its last block.
     pub height: u64,
-    /// The greatest height that a peer has reported to it.
+    /// The height that it knows the chain to have, by a certificate or from more than a third of the voting power.
     pub best_peer: u64,
     /// Whether it considers itself ready; its pod follows with the next readiness probe.
     pub ready: bool,
@@ -174,7 +175,7 @@ pub struct NodeReport {
     pub attention: Vec<Attention>,
     /// Its state, if it is an observer. `member_key` is then the key that a member admits.
     pub observer: Option<ObserverState>,
-    /// The sinks that an observer runs.
+    /// The sinks that an observer runs. Empty for a validator, because no condition reports on its sinks.
     pub sinks: Vec<SinkStatus>,
     /// The store that it uses, as in `cairn.toml`. Versions that cannot change it do not report it.
     pub store: Option<String>,
@@ -198,11 +199,11 @@ impl NodeReport {
     fn from_responses(status: NodeStatus, identity: &NodeIdentity) -> Self {
         // A validator that votes lists itself, unless its version reports no votes.
         let reports_votes = !status.voting_validators.is_empty();
-        let reports_peers = !status.peers.is_empty();
+        // Without any connection, no peer can relay a vote.
+        let has_peers = !status.peers.is_empty();
         let mut relayed_validators = BTreeSet::from_iter(status.voting_validators.iter().cloned());
-        relayed_validators.retain(|name| {
-            reports_peers && *name != status.validator && !status.peers.contains(name)
-        });
+        relayed_validators
+            .retain(|name| has_peers && *name != status.validator && !status.peers.contains(name));
         let without_moves =
             |link| LinkStatus { carrying: false, open_moves: 0, oldest_move_seconds: 0, ..link };
         Self {

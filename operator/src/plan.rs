@@ -2,7 +2,8 @@
 //!
 //! An update stops at most one validator with a vote at a time, and only while the others have a quorum, unless a
 //! pause of writes is unavoidable or approved: `plan/guard.rs` has the rule. [`audit`] checks it again for the finished
-//! plan, with independent code. The rule does not apply to the stops that the spec asks for, by suspending or fencing.
+//! plan, with independent code. The rule does not apply to the stops that the spec asks for: `spec.suspend` stops all
+//! validators, and `spec.fencedValidators` stops those that it names.
 
 pub mod audit;
 mod budget;
@@ -103,7 +104,7 @@ pub enum Progress {
         /// What is missing, as words that follow "waiting for".
         waiting_for: String,
     },
-    /// The validators are starting for the first time.
+    /// The validators are starting, after the founding or after a suspension.
     Starting {
         /// Validators that are not ready.
         waiting_for: Vec<String>,
@@ -156,7 +157,8 @@ pub fn plan(cluster: &BlockchainCluster, checked: &Checked, observed: &Observed)
     applies.extend(validators::apply_stateful_sets(&input));
     applies.sort_by_key(writes::apply_order);
 
-    // The genesis comes first, because labels of volumes contain its chain id.
+    // The genesis comes first. The claims get a label with its chain id, and `check` takes such a label without a
+    // published genesis for a chain whose genesis is lost.
     let mut steps = Vec::from_iter(founding::publish_genesis(&input));
     steps.extend(applies);
     steps.extend(endpoints::label_pods(&input));
@@ -172,7 +174,7 @@ pub fn plan(cluster: &BlockchainCluster, checked: &Checked, observed: &Observed)
     Plan { steps, operation: update.operation, progress: update.progress, updated }
 }
 
-/// Plans the writes that stop pods in order to change them.
+/// Plans the writes that stop pods in order to change them, and finds the cluster's progress.
 fn plan_restarts(input: &PlanInput<'_>) -> UpdatePlan {
     let checked = input.checked;
     if checked.spec.suspend {

@@ -54,7 +54,8 @@ pub async fn reconcile(
     let wrote = !applied.done.is_empty();
     match applied.failed {
         Some(error) => {
-            // The backoff for a refused object must not slow down an update that does not need it.
+            // `progress` resets the backoff. The other steps go on if one object cannot be written, so an update
+            // must not slow down because of that object. Only a transient error slows it down.
             let is_updating =
                 plan.operation.is_some() && !matches!(error, ApplyError::Transient { .. });
             Err(ReconcileError::Apply { error, progress: wrote || is_updating })

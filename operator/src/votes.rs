@@ -13,9 +13,9 @@ use crate::{
 /// Whether a validator votes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Vote {
-    /// It votes.
+    /// It votes, or would vote if there were a quorum, which no validator sees.
     Cast,
-    /// It does not vote: it only follows the chain, has no connection to a quorum, or does not run.
+    /// It does not vote: it only follows the chain, is cut off from a quorum that others see, or does not run.
     Missing,
     /// It is not known: it cannot be asked, and no other validator reports about it.
     Unknown,
@@ -104,6 +104,7 @@ impl<'a> Votes<'a> {
     #[must_use]
     pub fn margin(&self) -> Option<usize> {
         let margins = self.deciding.iter().filter_map(|report| report.quorum_margin);
+        // A validator without a quorum reports -1.
         margins.min().map(|margin| usize::try_from(margin).unwrap_or(0))
     }
 }

@@ -17,7 +17,8 @@ use crate::{
 /// The addresses that the files of the local validators depend on. Both maps have validators' names as keys.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Addresses {
-    /// The addresses at which other organisations reach the local validators, which announce them.
+    /// The addresses at which other organisations reach the local validators. Each validator finds its own in
+    /// `addresses.toml`, and announces it to its peers.
     pub public: BTreeMap<String, String>,
     /// The present `[peers]` of each validator that also dials the addresses in `addresses.toml`.
     pub written_peers: BTreeMap<String, BTreeMap<String, String>>,
@@ -64,6 +65,7 @@ pub(crate) fn elected_address(
     if let Some(endpoint) = public_endpoint(name, validator, observed) {
         return Some(endpoint);
     }
+    // Without a load balancer to wait for, the address is that of its Service within Kubernetes.
     match &validator.mesh_service {
         Some(service) if service.kind == ServiceKind::LoadBalancer => None,
         _ => Some(name.mesh(&validator.name)),
@@ -83,6 +85,7 @@ fn written_peers(
         return None;
     }
     let config = written::applied_config(checked, validator, observed)?;
+    // The validator looks for `addresses.toml` beside the file of the desired members.
     let has_members_file = config["federation"]["members"].is_string();
     if !has_members_file {
         return None;

@@ -25,7 +25,8 @@ pub(super) fn check_tikv_prefix(
     ))
 }
 
-/// Finds an object that a deleted cluster of the same name still owns. `uid` is that of the present cluster.
+/// Finds an object that has this cluster's label and another owner, usually a deleted cluster of the same name. `uid`
+/// is that of the present cluster.
 pub(super) fn check_owners(uid: &str, observed: &Observed) -> Option<Refusal> {
     let mut objects = observed.objects.iter();
     let ((kind, name), live) =

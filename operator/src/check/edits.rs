@@ -79,6 +79,7 @@ pub(super) fn separate_outdated(
         note_if_outdated(validator, Outdated::Unlisted);
     }
     for validator in &membership.pending {
+        // An entry that may be a newcomer stays pending, even if the record has its admission as fulfilled.
         if !may_join(validator, spec, observed) {
             note_if_outdated(validator, Outdated::Removed);
         }
@@ -116,6 +117,8 @@ impl Listed {
         observed: &Observed,
     ) -> Self {
         let Some(live) = observed.object(Kind::ConfigMap, name.desired_members()) else {
+            // A cluster whose status has a protocol is not new: it has lost its record, or had none under protocol 1.
+            // No change then counts as fulfilled, so each entry that differs from the chain is an edit.
             let is_new = cluster.status.as_ref().is_none_or(|status| status.protocol.is_none());
             return if is_new { Self::for_new_cluster(&cluster.spec) } else { Self::default() };
         };
@@ -179,6 +182,8 @@ impl Change {
                 let present = report.voting_power.as_ref().and_then(|power| power.get(name));
                 present == Some(&u64::from(*wanted))
             }
+            // An admission is also recognised by the member key, because a validator may register another consensus
+            // key at any time.
             Self::Admission(_) | Self::MemberKey(_) => {
                 let Some(elected) = report.members.get(name) else { return false };
                 let Some(member) = spec.remote_member(name) else { return false };

@@ -37,7 +37,8 @@ pub(crate) fn members_can_change(
         || cluster.spec.approves_upgrade()
 }
 
-/// The report with the most blocks. A validator that joins reports past validators until it has caught up.
+/// The report with the most blocks. A validator that joins reports past validators until it has caught up. At equal
+/// heights a report that lists the members wins, because older versions list none.
 pub(crate) fn newest_report(observed: &Observed) -> Option<&NodeReport> {
     observed.reports().max_by_key(|report| (report.height, report.members.len()))
 }
@@ -59,6 +60,7 @@ pub(crate) fn voting_power(
             recorded
         }
     };
+    // A cluster that founds or joins may have neither a report nor a status that names a voter.
     if power.is_empty() { Power::from_genesis(genesis) } else { Power::from(power) }
 }
 

@@ -67,6 +67,7 @@ pub(super) fn resolve(
     }
     // The id of a chain that exists already, or the beginning of that id.
     let existing_chain = pinned_chain.or_else(|| chain_on_volumes(cluster, name, observed));
+    // The spec may also name a chain that does not exist here yet.
     let expected_chain = existing_chain.or(cluster.spec.chain.chain_id.as_deref());
     let mut state =
         GenesisState { genesis: None, founded: pinned_chain.is_some(), waiting_for: String::new() };

@@ -48,7 +48,8 @@ pub(super) fn hold_changes(checked: &mut Checked, observed: &Observed) {
     }
 }
 
-/// Whether a volume keeps a member key although its validator has, or is about to get, a Secret.
+/// Whether a volume keeps a member key although its validator has, or is about to get, a Secret. An annotation of the
+/// claim records that, so that the Secret may be removed from the spec again.
 fn has_key_on_volume(
     checked: &Checked,
     validator: &ValidatorSpec,
@@ -99,7 +100,8 @@ fn why_held(
     }
 }
 
-/// Whether a validator lacks the member key that the chain knows, so that a change can only help.
+/// Whether a validator lacks the member key that the chain knows, so that a change can only help. The signs are that
+/// it reports another key, has no volume, gets no running pod (as when its Secret is missing), or exits for its key.
 fn is_locked_out(checked: &Checked, name: &str, observed: &Observed) -> bool {
     checked.membership.new_keys.contains_key(name)
         || find_claim(&checked.name, name, observed).is_none()

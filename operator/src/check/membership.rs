@@ -243,7 +243,7 @@ fn find_new_keys(
 }
 
 /// Whether removals waited for a validator when the desired members were last written, and no validator with a
-/// quorum reports its vote yet.
+/// quorum reports its vote yet. An elected validator has voting power before it has caught up and votes.
 fn is_still_awaited(name: &ClusterName, validator: &str, observed: &Observed) -> bool {
     let Some(live) = observed.object(Kind::ConfigMap, name.desired_members()) else { return false };
     let awaited = live["metadata"]["annotations"][ANNOTATION_AWAITED].as_str();

@@ -2,8 +2,8 @@
 //!
 //! The *order* is what puts transactions into a sequence: a *log* (Raft or TiKV), or `Direct`, which needs none. A
 //! change is *held*, so that each validator keeps its order, until the chain's protocol and the images are known to
-//! allow it. Between two logs, all validators pass through `Direct`. A `cairn.toml` is *intact* if it is the file
-//! that the operator wrote together with the pod template.
+//! allow it. Between two logs, all validators pass through `Direct`, as docs/reference/configuration.md prescribes.
+//! A `cairn.toml` is *intact* if it is the file that the operator wrote together with the pod template.
 
 use std::collections::BTreeMap;
 
@@ -39,7 +39,8 @@ pub struct OrderChange {
     pub interim: BTreeMap<String, Backend>,
     /// The order that all validators ran last. `None` until they have been ready once.
     pub completed: Option<OrderKind>,
-    /// Endpoints of PD that validators are configured with, although the spec has no TiKV.
+    /// Endpoints of PD that validators are configured with, although the spec has no TiKV. The NetworkPolicy must
+    /// still allow them.
     pub remaining_pd_endpoints: Vec<String>,
 }
 
@@ -161,6 +162,7 @@ fn protocol_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
 pub(super) fn image_obstacle(checked: &Checked, observed: &Observed) -> Option<String> {
     let overridden = checked.spec.pod_overrides.as_ref().and_then(image_in);
     for validator in active_validators(checked, observed) {
+        // A barred validator gets no new image, so it would hold the change for ever.
         if checked.barred.contains_key(&validator.name) {
             continue;
         }
@@ -256,7 +258,8 @@ pub(super) fn present_backends(
 /// Finds the store and the TiKV that belong to the order that all ran last, while no configuration is intact.
 fn reconstruct_backend(checked: &Checked, order: OrderKind, observed: &Observed) -> Backend {
     let names = || checked.spec.validators.iter().map(|validator| &validator.name);
-    // Between the writes of a file and of its pod template, only that file names a store that is held.
+    // No file is intact between the operator's writes of a file and of its pod template, for example with a single
+    // validator. The spec's store would be wrong while a change of the store is held, so the written file counts.
     let applied = names().find_map(|name| {
         backend_in(&applied_config(checked, name, observed)?, template(checked, name, observed)?)
     });
@@ -266,7 +269,7 @@ fn reconstruct_backend(checked: &Checked, order: OrderKind, observed: &Observed)
         backend.tikv.clone_from(&checked.spec.tikv);
     }
     if backend.tikv.is_none() {
-        // An edited file still names a TiKV that is being left.
+        // The spec has no TiKV if the validators are leaving it. Even a file that a person has edited then names it.
         backend.tikv = names().find_map(|name| {
             let config: Value = toml::from_str(config_text(checked, name, observed)?).ok()?;
             tikv_in(&config, template(checked, name, observed)?)

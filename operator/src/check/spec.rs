@@ -1,6 +1,6 @@
 //! Repeats the checks of the CRD's schema and CEL rules, for objects that were stored under an
-//! older CRD or an API server whose CRD was changed. Also checks the total voting power and the
-//! checksums of addresses, which are too expensive for CEL.
+//! older CRD or an API server whose CRD was changed. Also checks the checksums of keys that are
+//! written as addresses, which are too expensive for CEL.
 
 use std::collections::BTreeSet;
 
@@ -49,6 +49,7 @@ pub(super) fn check_fields(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
         for (name, key) in
             [("consensusKey", &member.consensus_key), ("memberKey", &member.member_key)]
         {
+            // The CRD checks the form of a key, but not the checksum of an address.
             if let Err(error @ AddressError::Mistyped) = parse_key(key) {
                 refuse(
                     &format!("spec.federation.members[{}].{name}", member.name),
@@ -60,6 +61,7 @@ pub(super) fn check_fields(spec: &BlockchainClusterSpec) -> Vec<Refusal> {
     let local_powers = spec.validators.iter().map(|validator| validator.power);
     let mut powers = local_powers.chain(members.iter().map(|member| member.power));
     let total: u64 = powers.clone().map(u64::from).sum();
+    // Powers of 32 bits cannot reach the ledger's limit on the total, so the message names only the other fault.
     if powers.any(|power| power == 0) || total > VOTING_POWER_TOTAL_MAX {
         refuse("spec.validators", "a power of 0: every validator has at least 1".into());
     }

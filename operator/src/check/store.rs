@@ -150,11 +150,13 @@ fn store_state(
     } else if reports.is_empty() {
         recorded
     } else {
+        // Older versions report no store. The state then stays unknown, which holds a change.
         is_reported.then_some(common)
     }
 }
 
-/// The reports of validators that have opened their store.
+/// The reports of validators that have opened their store. Older versions do not name their store, and show it only
+/// by being ready.
 fn opened_reports(observed: &Observed) -> impl Iterator<Item = &NodeReport> {
     observed.reports().filter(|report| report.ready || report.store.is_some())
 }

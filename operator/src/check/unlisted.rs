@@ -12,7 +12,8 @@ use crate::{
     observe::Observed,
 };
 
-/// Finds the last known address of each such validator, unless it is that of a Service in this namespace.
+/// Finds the last known address of each such validator. The address of a Service of this cluster is left out, because
+/// it belongs to a local validator.
 pub(super) fn find_endpoints(
     checked: &Checked,
     cluster: &BlockchainCluster,

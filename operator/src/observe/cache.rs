@@ -1,6 +1,9 @@
 //! The cache of objects that the watches fill, by cluster. It always lags behind the API server. It
 //! therefore stores how far each watch has come, so that a pass can wait until it sees what the
 //! previous pass wrote.
+//!
+//! A watch first *lists* all objects of its kind, and then follows their changes. How far it has come is a *resource
+//! version*: a number that the API server gives to each write, and that grows.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -25,7 +28,7 @@ use crate::{
 pub(crate) enum WatchedKind {
     /// The custom resource.
     Cluster,
-    /// Pods of validators.
+    /// Pods of validators and observers.
     Pod,
     /// An object that the operator writes.
     Owned(Kind),
@@ -189,8 +192,8 @@ impl Cache {
         hasher.finish()
     }
 
-    /// Returns when the cache has all of these writes. Needs a timeout: an object that was deleted
-    /// before it was listed never appears.
+    /// Returns when the cache has all of these writes. Needs a timeout: if an object is deleted while
+    /// its watch is broken, the new list lacks it, and the watch may never reach the write's version.
     pub(crate) fn wait_for_writes<'a>(
         &'a self,
         cluster: &'a ClusterName,

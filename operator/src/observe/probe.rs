@@ -25,12 +25,12 @@ use super::{NodeReport, ProbeResult};
 use crate::{
     clock::{self, Stopwatch},
     metrics::Metrics,
-    names::PORT_ADMIN,
+    names::{CONTAINER, PORT_ADMIN},
 };
 
 /// The largest response that is read. It has room for 128 validators, each with an open election.
 const ANSWER_BYTES_MAX: usize = 256 * 1024;
-/// The longest text of a response that is kept.
+/// The longest text that is kept of a top-level field of a response. Nested texts are limited only by its size.
 const TEXT_CHARS_MAX: usize = 512;
 /// The number of validators that are asked at the same time, over all clusters.
 const CONCURRENT_MAX: usize = 64;
@@ -210,10 +210,10 @@ fn truncate_text(value: Value) -> Value {
     }
 }
 
-/// The port `admin` of the validator's container.
+/// The port `admin` of the node's container, or else the default port.
 fn admin_port(pod: &Pod) -> u16 {
     let containers = pod.spec.iter().flat_map(|spec| &spec.containers);
-    let validator = containers.filter(|container| container.name == "cairn");
+    let validator = containers.filter(|container| container.name == CONTAINER);
     let mut ports = validator.flat_map(|container| container.ports.iter().flatten());
     let admin = ports.find(|port| port.name.as_deref() == Some("admin"));
     admin.and_then(|port| u16::try_from(port.container_port).ok()).unwrap_or(PORT_ADMIN)

@@ -56,7 +56,8 @@ impl ClusterReader<'_> {
 
     /// A hash of everything that [`ClusterReader::observe_cached`] reads, except for the validators' reports. A
     /// pass can be skipped while neither changes. `None` if the observation would read from the API server or ask
-    /// observers, because no hash of the cache covers that.
+    /// observers, because no hash of the cache covers that. Events and restored objects are not covered either, but
+    /// they are read only for a cluster that is not ready, whose passes are never skipped.
     pub(crate) fn fingerprint(&self, cluster: &BlockchainCluster) -> Option<u64> {
         if cluster.spec.bootstrap.genesis_ref.is_some() || cluster.spec.observers.is_some() {
             return None;
@@ -203,6 +204,7 @@ impl ClusterReader<'_> {
         cluster: &BlockchainCluster,
         objects: &mut BTreeMap<(Kind, String), Value>,
     ) -> Result<(), kube::Error> {
+        // Without a chain, nothing can have been lost and restored.
         if cluster.status.as_ref().is_none_or(|status| status.chain_id.is_none()) {
             return Ok(());
         }

@@ -39,6 +39,8 @@ pub(super) fn find_rivals(
 fn precedence(cluster: &BlockchainCluster) -> Precedence<'_> {
     let order = cluster.status.as_ref().and_then(|status| status.order);
     let store = cluster.status.as_ref().and_then(|status| status.store);
+    // The status says what runs, and the spec what is wanted. A new cluster has no order in its status yet, so it
+    // does not count as moving, and its age decides.
     let has_log_elsewhere = order.is_some_and(|order| order != OrderKind::TiKV);
     let has_store_elsewhere =
         cluster.spec.store.kind != StoreKind::TiKV || store == Some(StoreState::Embedded);
@@ -54,7 +56,7 @@ fn precedence(cluster: &BlockchainCluster) -> Precedence<'_> {
 fn has_same_keys(cluster: &BlockchainCluster, other: &BlockchainCluster) -> bool {
     let Some(tikv) = &cluster.spec.tikv else { return false };
     let Some(other_tikv) = &other.spec.tikv else { return false };
-    // Prefixes end with a slash, so a prefix that starts with another one is no conflict.
+    // A prefix has no slash, and the validators append one. So a prefix that starts with another one is no conflict.
     if tikv.key_range() != other_tikv.key_range() {
         return false;
     }

@@ -59,7 +59,8 @@ pub(super) fn trim(watched: WatchedKind, object: &mut Value) {
     }
 }
 
-/// Removes all fields that the schema of a CRD does not have.
+/// Removes all fields that the schema of a CRD does not have, so that an older CRD accepts a status. A map, whose
+/// schema has no `properties`, stays whole.
 pub(super) fn trim_to_schema(value: &mut Value, schema: &Value) {
     match (value, schema["properties"].as_object()) {
         (Value::Array(items), _) => {

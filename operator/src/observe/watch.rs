@@ -45,7 +45,7 @@ const FIRST_LIST_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often the CRD of BlockchainCluster is checked until it is installed.
 const CRD_INTERVAL: Duration = Duration::from_secs(2);
 /// The longest backoff of a watch. kube's default of 30 s would delay the recovery after an outage
-/// of the API server.
+/// of the API server. A failed check of the optional kinds is also repeated after this time.
 const BACKOFF_MAX: Duration = Duration::from_secs(5);
 /// Objects per page of a list. Limits the memory that a list needs.
 const PAGE_SIZE: u32 = 100;
@@ -103,6 +103,7 @@ impl Watches {
         let Some(schema) = &*schema else { return status };
         let mut value = serde_json::json!(status);
         super::trim::trim_to_schema(&mut value, schema);
+        // Decoding fails only if the installed CRD lacks a required field. The status then stays whole.
         serde_json::from_value(value).unwrap_or(status)
     }
 

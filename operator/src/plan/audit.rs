@@ -181,7 +181,7 @@ impl<'a> Stop<'a> {
             && !self.observed.has_object(Kind::StatefulSet, stateful_set)
     }
 
-    /// The power of the others that vote now.
+    /// The power of the others that vote now. Unlike the planning, the audit also counts votes that are only relayed.
     fn remaining_power(&self) -> u64 {
         let reported_voters = self.reported_voters();
         let is_counted = |name: &str| {

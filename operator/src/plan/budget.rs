@@ -31,13 +31,15 @@ pub(super) fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVo
         let health = Health::of_validator(observed, name);
         let is_counted = match votes.vote(name, location) {
             Vote::Cast => power.has_vote(name),
-            // Without a report, the readiness of a local pod stands in for its vote.
+            // No validator reports on this vote. A remote one is then assumed to be cast, and the readiness of a
+            // local pod stands in for its vote.
             Vote::Unknown => location == Location::Remote || health.is_ready_but_unreachable(),
             Vote::Missing => false,
         };
         if is_counted && !checked.spec.is_fenced(name) {
             continue;
         }
+        // Kubernetes may count a running pod as ready, so the budget has to keep one more pod for each follower.
         if location == Location::Local && health.is_running() && !health.is_terminating() {
             missing.followers.insert(name.to_owned());
         } else {

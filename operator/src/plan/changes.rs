@@ -63,7 +63,8 @@ pub(super) fn pending_changes(input: &PlanInput<'_>) -> Vec<PendingChange> {
     changes
 }
 
-/// Counts the validators that run the current spec. A volume that has yet to grow does not matter.
+/// Counts the validators that run the current spec, or will when their next pod starts. A volume that has yet to
+/// grow does not matter.
 pub(super) fn count_updated(input: &PlanInput<'_>) -> usize {
     let is_updated = |validator: &&ValidatorSpec| {
         let change = pending_change(input, validator);
@@ -73,8 +74,8 @@ pub(super) fn count_updated(input: &PlanInput<'_>) -> usize {
     input.checked.spec.validators.iter().filter(is_updated).count()
 }
 
-/// Whether the StatefulSet has the desired pod template. Its other fields may differ; they are applied
-/// at any time.
+/// Whether the StatefulSet has the desired pod template. Its other fields may differ, because applying them
+/// needs no restart.
 pub(super) fn has_desired_template(desired: &Manifest, live: &Value) -> bool {
     let annotations = &live["spec"]["template"]["metadata"]["annotations"];
     annotations[ANNOTATION_TEMPLATE].as_str() == Some(objects::template_hash(desired))

@@ -17,7 +17,7 @@ enum Fitness {
     NoMember,
     /// It sees no quorum, or its disk is full.
     ReadsOnly,
-    /// It commits transactions until an election removes it.
+    /// It commits transactions until an election removes it, which may happen at any moment.
     Leaving,
     /// It commits transactions.
     Writes,
@@ -42,6 +42,7 @@ pub(super) fn label_pods(input: &PlanInput<'_>) -> Vec<PlanStep> {
         }
     }
     let ready = candidates.iter().filter(|candidate| candidate.is_ready);
+    // Without a ready pod, the lowest fitness is enough, so every pod gets the label.
     let best = ready.map(|candidate| candidate.fitness).max().unwrap_or(Fitness::NoMember);
     let mut additions = Vec::new();
     let mut removals = Vec::new();

@@ -1,5 +1,8 @@
-//! Decides whether a validator may be stopped: if the others keep a quorum, if it does not vote anyway, or if a
-//! pause of writes is unavoidable or approved. The *target* is the validator that is to be stopped.
+//! Decides whether a validator may be stopped: if the others keep a quorum, if it is broken and does not vote anyway,
+//! or if a pause of writes is unavoidable or approved. The *target* is the validator that is to be stopped.
+//!
+//! A validator is *local* if this cluster runs it, and *remote* otherwise. Its votes are *relayed* if a local validator
+//! has no connection to it, and receives them through a third one.
 
 use super::{input::PlanInput, turns::Turns};
 use crate::{
@@ -136,7 +139,8 @@ fn check_turn(input: &PlanInput<'_>, power: &Power, target: &str) -> Result<(), 
 }
 
 /// The remote validators whose votes some local validator does not receive directly. The list is empty
-/// while another local validator does not work, because its own organisation repairs that first.
+/// while another local validator does not work, because its own organisation repairs that first. It is also empty if
+/// the target has no vote, because its stop then causes no pause that a person could approve.
 fn absent_remote_validators<'a>(
     input: &PlanInput<'_>,
     power: &'a Power,
@@ -197,7 +201,8 @@ fn advise_manual_restart(input: &PlanInput<'_>, power: &Power, target: &str) -> 
 
 /// Whether there is no quorum although the other local validators work. Waiting for them cannot help then.
 fn lacks_only_remote_votes(input: &PlanInput<'_>, power: &Power, target: &str) -> bool {
-    // The report's `voting` is of no use here: a validator that started without a quorum signs nothing yet.
+    // The report's `voting` is of no use here: a validator that started without a quorum signs nothing yet. Older
+    // versions report no members, and their key is assumed to be registered.
     let has_registered_key = |name: &str| {
         input.observed.report(name).is_some_and(|report| {
             let entry = report.members.get(name);

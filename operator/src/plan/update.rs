@@ -122,7 +122,9 @@ fn choose_next_change<'a>(
     // While the log has no leader, the previous one is likely to be elected again.
     let previous_leader = input.cluster.status.as_ref().and_then(|status| status.leader.as_deref());
     let leader = leader(input.observed).or(previous_leader);
+    // Until its controller has processed a StatefulSet, it is not known whether the pod is outdated at all.
     let due = changes.iter().filter(|change| !matches!(change.next, NextAction::Await));
+    // `false` sorts before `true`, and among equals the first name wins.
     due.min_by_key(|change| {
         let validator = change.validator.as_str();
         let may_be_working =
@@ -281,13 +283,13 @@ fn progress_on_delete(input: &PlanInput<'_>, changes: &[PendingChange]) -> Progr
     Progress::Waiting { reason: Reason::AwaitingDeletion, message }
 }
 
-/// The progress of a cluster in which no validator needs a change.
+/// The progress of a cluster in which no change of a validator is due.
 fn progress_without_changes(input: &PlanInput<'_>) -> Progress {
     let checked = input.checked;
     if let Some(refusal) = checked.barred.values().next() {
         return waiting(refusal.explanation());
     }
-    if is_first_start(input) {
+    if is_starting(input) {
         let waiting_for: Vec<_> = input
             .changeable_validators()
             .map(|validator| &validator.name)
@@ -301,6 +303,7 @@ fn progress_without_changes(input: &PlanInput<'_>) -> Progress {
     if let Some(explanation) = checked.skipped.first().map(Refusal::explanation) {
         return waiting(explanation);
     }
+    // The validators have an interim order on their way from one log to another. A held change was reported above.
     if checked.order_change.interim.keys().any(|name| !input.is_fenced(name)) {
         let order = checked.spec.order.kind;
         let message =
@@ -311,7 +314,7 @@ fn progress_without_changes(input: &PlanInput<'_>) -> Progress {
 }
 
 /// Whether the validators have not all been ready since the founding, or since a suspension.
-fn is_first_start(input: &PlanInput<'_>) -> bool {
+fn is_starting(input: &PlanInput<'_>) -> bool {
     let Some(previous) = ConditionType::Progressing.find_in(input.cluster.conditions()) else {
         return true;
     };

@@ -1,5 +1,5 @@
 //! The writes to validators' volumes, configurations, StatefulSets and pods that stop no validator
-//! with a vote.
+//! with a vote, unless the spec asks for that by suspending the cluster or fencing the validator.
 //!
 //! The writes that may stop a validator with a vote are in `update`, which makes them one validator at a time.
 
@@ -34,7 +34,8 @@ pub(super) fn delete_claims_of_removed(input: &PlanInput<'_>) -> Vec<PlanStep> {
     if !is_requested || !has_elections {
         return vec![];
     }
-    // The status alone may be old, so a validator with a quorum has to report who votes.
+    // While no validator answers, `checked.needed` comes from the status, which may be old. So a validator with a
+    // quorum has to have reported who votes. Its chain id also protects the volumes of other chains.
     let witness = input.observed.reports().find(|report| {
         report.ready && report.voting && report.quorum && report.voting_power.is_some()
     });
@@ -109,7 +110,7 @@ pub(super) fn announce_members(input: &PlanInput<'_>) -> Vec<PlanStep> {
     let members_hash = hash(&desired.value["data"]);
     let listed = input.changeable_validators().map(|validator| &validator.name);
     let mut steps = Vec::new();
-    // Elections may need the votes of the validators that leave.
+    // `left_out` has the local validators that the spec has dropped. Elections may still need their votes.
     for validator in listed.chain(&input.checked.membership.left_out) {
         let health = input.health(validator);
         let is_annotated = health.pod_annotation(ANNOTATION_MEMBERS) == Some(members_hash.as_str());
@@ -124,7 +125,8 @@ pub(super) fn announce_members(input: &PlanInput<'_>) -> Vec<PlanStep> {
     steps
 }
 
-/// Whether this validator copies a backup from another validator that does not answer yet.
+/// Whether this validator copies a backup from another validator that does not answer yet. If the backup is on a
+/// claim, only the first validator mounts it, and the others fetch it from that validator.
 fn waits_for_backup(input: &PlanInput<'_>, validator: &ValidatorSpec) -> bool {
     let source = objects::restores_through(input.checked, validator);
     source.is_some_and(|source| input.observed.report(source).is_none())

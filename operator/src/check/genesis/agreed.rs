@@ -56,7 +56,8 @@ fn check_joining_or_founding(
     let mut local_founders: Vec<&ValidatorSpec> = cluster.spec.validators.iter().collect();
     local_founders.retain(|validator| find_founder(&genesis, &validator.name).is_some());
     // The genesis has a consensus key for each founder. If no local founder has a volume yet, those keys come
-    // from earlier volumes, and the cluster returns. If there is no local founder, the cluster joins.
+    // from earlier volumes, and the cluster returns. A founder can return only if a Secret has kept its member key.
+    // If there is no local founder, the cluster joins.
     let has_only_new_volumes = local_founders.iter().all(|validator| {
         validator.member_key_secret.is_some()
             && find_claim(name, &validator.name, observed).is_none()
@@ -80,6 +81,7 @@ fn check_joining_or_founding(
     if !without_keys.is_empty() {
         return Ok(Lookup::waiting_for_keys(&without_keys));
     }
+    // The founders run this chain already, so only the published ConfigMap is missing.
     if all_run_the_chain {
         return Ok(Lookup::Found(genesis));
     }
