@@ -4,7 +4,7 @@
 //! A [`Candidate`] is a transaction after the checks that need no state, whether it has passed them or not. *Steps*
 //! measure the [work](cairn_ledger::work) of executing transactions. The *tip* is the last block.
 //!
-//! A block takes these steps:
+//! The executor handles a block in this order:
 //!
 //! 1. The proposer selects batches. [`Executor::build_block`] executes their transactions, and returns the header.
 //! 2. Each other validator passes the transactions of the same batches to [`Executor::offer_candidates`]. If it lacks
@@ -13,8 +13,8 @@
 //! 4. During the votes, the pool computes the changes of the valid block, and their state hash.
 //! 5. [`Executor::commit`] stores the decided block, without executing it again.
 //!
-//! A node that is behind stores the blocks of its peers with [`Executor::commit_run`]. Protocols 1 and 2 have no
-//! signed batches; the module `log_path` finds their transactions, and uses the same steps of execution.
+//! A node that is behind stores the blocks of its peers with [`Executor::commit_run`]. Protocols 1 and 2 have no signed
+//! batches; the module `log_path` finds their transactions, and executes them with the same functions.
 
 mod recovery;
 mod stages;
@@ -52,8 +52,9 @@ use self::{
 };
 use crate::recent_blocks::RecentBlocks;
 
-/// The number of positions by which a proposal may be ahead of this validator's log. The log may be
-/// late here, but no block could follow one whose `order_to` no log ever reaches.
+/// The number of positions by which a proposal may be ahead of this validator's log. The log may be late here, but no
+/// block could follow one whose `order_to` no log ever reaches. From protocol 3 on, positions only count ordered
+/// batches, and the limit applies from the tip's position.
 const POSITIONS_AHEAD_MAX: u64 = 10_000_000;
 
 const NO_OVERRUN: &str = "the meter has no limit";
@@ -276,7 +277,7 @@ impl Executor {
     }
 }
 
-/// The steps of building, examining and committing, which all protocols share.
+/// The parts of building, examining and committing, which all protocols share.
 impl Executor {
     /// Checks the fields of a proposed header that need no execution. The error is the verdict against it.
     /// `log_end` is the last position of the log that this validator knows.
@@ -411,6 +412,7 @@ impl Executor {
             Err(overrun) => return Ok(Err(overrun)),
         };
         let (federation, link) = match origin {
+            // A proposer that knows only protocol 1 takes an upgrade for an ordinary asset, and its block is valid.
             BlockOrigin::Received(header) if self.federation.is_kept_by(header) => {
                 (self.federation.clone(), None)
             }
@@ -474,7 +476,8 @@ impl Executor {
         Ok(stored_blocks)
     }
 
-    /// Whether a federation differs from that after the last stored block.
+    /// Whether a federation differs from that after the last stored block. A block that changes nothing passes on the
+    /// same `Arc`.
     fn is_changed(&self, federation: &FederationTip) -> bool {
         !Arc::ptr_eq(federation.record(), self.federation.record())
     }

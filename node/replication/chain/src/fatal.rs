@@ -75,6 +75,8 @@ impl From<CommitError> for Fatal {
     fn from(error: CommitError) -> Self {
         match error {
             CommitError::Store(error) => error.into(),
+            // The chain answers a missing body and a false erasure by asking a peer, so only a divergence is expected
+            // here.
             CommitError::BodyMissing(_)
             | CommitError::Diverged { .. }
             | CommitError::FalseErasure { .. } => Self::Safety(error.to_string()),

@@ -1,6 +1,6 @@
 //! Fetches the blocks that a store lacks: damaged ones, and those before its snapshot. Validators and observers run it.
 //!
-//! A node that has joined from a snapshot has the state after some block, but not the blocks up to there. These are
+//! A node that has joined from a snapshot has the state after some block, but not the blocks before that one. These are
 //! *absent*, and to fetch them is to *backfill*. Each block is verified with the validators of its own height.
 
 use std::{sync::Arc, time::Duration};
@@ -22,7 +22,8 @@ const POLL_INTERVAL: Duration = Duration::from_secs(2);
 const UNCONNECTED_POLL_INTERVAL: Duration = Duration::from_millis(250);
 /// The number of requests without a response after which the next peer is asked.
 const UNANSWERED_MAX: usize = 3;
-/// The next peer is asked at once if a single request has failed after this long.
+/// The next peer is asked at once if a single request has failed after this long. Only an observer's requests wait so
+/// long; those over the mesh time out earlier.
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 
 /// Stores a peer's copy of a damaged block, or of consecutive absent ones. Their certificates are verified.

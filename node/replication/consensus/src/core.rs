@@ -253,6 +253,8 @@ impl Core {
                 ))
             }
             RulesInput::Examined { round, header, proposer, valid } => {
+                // The library matches a verdict to its proposals by the block's id, and takes the `valid_round` from
+                // the proposal.
                 convert::record_to_library(Record::ProposedValue {
                     round,
                     header: Box::new(header),

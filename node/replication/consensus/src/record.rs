@@ -30,7 +30,7 @@ pub enum Record {
         header: Box<Header>,
         /// The proposer in that round.
         proposer: Peer,
-        /// The proof-of-lock round, if it was proposed again.
+        /// The library's field for a proof-of-lock round. The voting rules go by that of the signed proposal.
         valid_round: Option<u32>,
         /// Whether the block is valid.
         valid: bool,
@@ -70,7 +70,7 @@ pub struct Signed {
     pub round: u32,
     /// The block that was proposed or voted for; `None` for nil.
     pub block: Option<BlockId>,
-    /// The proof-of-lock round of a proposal.
+    /// The [`SignedProposal::valid_round`] of a proposal; `None` for a vote.
     pub valid_round: Option<u32>,
     /// Made with the validator's consensus key.
     pub signature: [u8; 64],

@@ -22,7 +22,8 @@ use cairn_ledger::{
 /// is passed over: it has failed twice within eight turns.
 const FAILURE_SCORE: u8 = 8;
 
-/// The greatest score. No pair of a score and an index looks like the mark of a recovery.
+/// The greatest score. A recovery has a fixed mark in place of the scores, and with this limit no scores look like that
+/// mark.
 const SCORE_MAX: u8 = 4 * FAILURE_SCORE;
 
 /// The number of scores that fit into a header. The highest are kept.

@@ -96,7 +96,8 @@ impl<H: Host> Chain<H> {
         Ok(())
     }
 
-    /// Records an own vote before it is sent, and the time of a vote for a block.
+    /// Records an own vote before it is sent, and the time of a vote for a block. The machine broadcasts no votes of
+    /// others; it repeats those to single peers.
     fn record_own_vote(&mut self, message: &Message) {
         let Message::Vote(vote) = message else { return };
         self.signing.precommits.add(vote);

@@ -68,8 +68,8 @@ impl<H: Host> Chain<H> {
         // The block's time must not be too far ahead of the clocks here. The machine waives that rule if this validator
         // has accepted the time before, or a quorum has prevoted the block: others may be locked on it, and need this
         // vote. The header's own time then stands in for the clock, and always passes.
-        let is_timely = self.proposals.is_timely(&id);
-        let clock_ms = if is_timely { header.time_ms } else { self.reports.voting_time() };
+        let is_time_accepted = self.proposals.is_time_accepted(&id);
+        let clock_ms = if is_time_accepted { header.time_ms } else { self.reports.voting_time() };
 
         let mut verdict = self.path.examine(&mut self.executor, &header, clock_ms)?;
         // The executor has no matching transactions yet, but the direct path may hold the batches of the block.

@@ -11,7 +11,8 @@ use cairn_ledger::ids::Height;
 /// The maximum interval between proposals.
 const INTERVAL_MAX: Duration = Duration::from_millis(60);
 
-/// The interval between proposals, as a multiple of the time that a block took.
+/// The interval between proposals, as a multiple of the time that a block took. It includes the block's own time, so
+/// the proposer waits for at most twice that time.
 const INTERVAL_FACTOR: u32 = 3;
 
 #[derive(Default)]
@@ -62,8 +63,9 @@ impl ProposalPace {
         self.target = proposed_at.map(|last_proposed| Target {
             last_proposed,
             interval: interval_after(now.saturating_sub(last_proposed)),
-            // Three quarters of the previous transactions suffice. So one or two clients that each wait for their
-            // commit before they send again are never delayed.
+            // The transactions in the block and those that wait show how many clients are active, and three quarters of
+            // them suffice. A lone client that waits for each commit is never delayed. Of two such clients, the first
+            // waits for the second, so that they share a block.
             transactions: ((in_block + waiting) * 3).div_ceil(4),
         });
     }

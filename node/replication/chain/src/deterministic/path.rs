@@ -224,6 +224,7 @@ impl<H: Host> Chain<H> {
             self.examine(header, IfBodyMissing::Report)?;
         }
         self.announce_work();
+        // A decided block may have waited for these entries too.
         self.commit()
     }
 }

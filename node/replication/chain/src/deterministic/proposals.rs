@@ -40,7 +40,7 @@ struct ProposalState {
     /// Whether a peer sent the body.
     is_fetched: bool,
     /// Whether the block's time was accepted.
-    is_timely: bool,
+    is_time_accepted: bool,
 }
 
 impl Proposals {
@@ -59,11 +59,11 @@ impl Proposals {
 
     /// Records that the block's time is accepted, so that it is not compared with the clock again.
     pub(super) fn accept_time(&mut self, block: BlockId) {
-        self.blocks.entry(block).or_default().is_timely = true;
+        self.blocks.entry(block).or_default().is_time_accepted = true;
     }
 
-    pub(super) fn is_timely(&self, block: &BlockId) -> bool {
-        self.blocks.get(block).is_some_and(|proposal| proposal.is_timely)
+    pub(super) fn is_time_accepted(&self, block: &BlockId) -> bool {
+        self.blocks.get(block).is_some_and(|proposal| proposal.is_time_accepted)
     }
 
     /// Records that a peer sent the body.
@@ -150,14 +150,14 @@ mod tests {
     fn proposals_are_dropped_after_their_height() {
         let mut proposals = Proposals::default();
         let block = BlockId([1; 32]);
-        assert!(!proposals.take_fetched(&block) && !proposals.is_timely(&block));
+        assert!(!proposals.take_fetched(&block) && !proposals.is_time_accepted(&block));
         proposals.record_arrival(block, Duration::ZERO);
         proposals.mark_fetched(block);
         proposals.accept_time(block);
-        assert!(proposals.arrival(&block).is_some() && proposals.is_timely(&block));
+        assert!(proposals.arrival(&block).is_some() && proposals.is_time_accepted(&block));
         assert!(proposals.take_fetched(&block) && !proposals.take_fetched(&block));
         proposals.clear();
-        assert!(proposals.arrival(&block).is_none() && !proposals.is_timely(&block));
+        assert!(proposals.arrival(&block).is_none() && !proposals.is_time_accepted(&block));
         for number in 0..200 {
             proposals.record_arrival(BlockId([number; 32]), Duration::ZERO);
         }

@@ -48,7 +48,8 @@ pub(super) struct SigningState {
     /// Whether the machine has the key.
     is_active: bool,
     held_key: Option<HeldKey>,
-    /// The seed of the key, for the next height after an abstention.
+    /// The seed of the key; `None` for a non-voter. A machine does not give its key back, so after an abstention the
+    /// key is made again from this.
     seed: Option<[u8; 32]>,
     identity: Identity,
     /// Whether the key had to wait for a height. If so, a message is logged when it signs again.
@@ -83,6 +84,8 @@ impl SigningState {
         for record in records {
             match record {
                 JournalRecord::Input(bytes) => {
+                    // The journal has verified the checksum, so only a record of another format fails here. It is
+                    // skipped, and the journal still refuses a signature that conflicts with one in it.
                     if let Ok(input) = Record::decode(&bytes, set.validators().len()) {
                         replay.push(input);
                     }
@@ -249,6 +252,8 @@ impl<H: Host> Chain<H> {
             .with_turns(self.machine.turns().cloned())
             .with_verified(self.verifier.verified().clone());
         self.timers.cancel_rounds();
+        // The queued inputs were for the old machine. The new one begins at `tip`, and gets the peers' messages again
+        // when it sends them its status.
         self.inputs.clear();
         let journal = self.signing.take_replay();
         self.queue_input(Input::Start { journal });

@@ -42,7 +42,8 @@ impl ChainStatus {
         self.signing.then_some(self.precommitted)
     }
 
-    /// As [`Self::highest_precommit`], but at least the height in progress.
+    /// As [`Self::highest_precommit`], but at least the height in progress. It is this validator's answer to a request
+    /// for the height of the chain (`runtime/quorum_height.rs`).
     pub(crate) fn highest_vote(&self) -> Option<Height> {
         let precommitted = self.highest_precommit()?;
         let tip = self.tip.height;

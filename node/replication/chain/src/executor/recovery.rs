@@ -76,6 +76,7 @@ impl Executor {
             }
         }
         let tip = self.store.tip();
+        // Nobody proposes a recovery, so its proposer and the round of its certificate are 0.
         let draft = HeaderDraft {
             tip: &tip,
             order_to: tip.order,

@@ -56,6 +56,7 @@ impl UnstoredChanges {
         for (reference, row) in &changes.created {
             self.outputs.insert(*reference, OutputState::Unspent(row.clone()));
         }
+        // The rules read an entry of the registry as a spent output, whose spender is the value.
         for (reference, spender) in changes.spent.iter().chain(&changes.entries) {
             self.outputs.insert(*reference, OutputState::Spent(*spender));
         }
@@ -87,6 +88,7 @@ impl Executor {
     ) -> Result<Vec<StoredBlock>, CommitError> {
         let result = self.execute_synced(first, &find_admitted);
         if matches!(result, Err(CommitError::Diverged { .. })) {
+            // The rows of the store may be at fault. If others can change them, its next opening checks them all.
             self.store.report_divergence();
         }
         let mut run = vec![result?];

@@ -33,6 +33,7 @@ pub(super) const ALIGN: usize = 8;
 pub(super) const RECORD_HEADER_BYTES: usize = 32;
 const CHECKSUM_BYTES: usize = size_of::<u32>();
 /// The largest payload is a full body, with a length in front of each transaction, and the byte that packing may add.
+/// The last term leaves ample room for the block's id and the count.
 const PAYLOAD_BYTES_MAX: usize =
     BLOCK_BYTES_MAX + (size_of::<u32>() + 1) * BLOCK_TRANSACTIONS_MAX + 4096;
 

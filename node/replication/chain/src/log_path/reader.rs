@@ -32,7 +32,7 @@ const RETRY_AFTER: Duration = Duration::from_millis(50);
 /// The longest wait for a new entry or block. Usually a notification ends it earlier.
 const IDLE_WAIT: Duration = Duration::from_secs(1);
 
-/// A slice that is being checked on another thread.
+/// Consecutive entries (a *slice*) that are being checked on another thread.
 type RunningCheck = JoinHandle<Vec<CheckedEntry>>;
 
 /// The task that reads the log.
@@ -77,6 +77,7 @@ impl LogReader {
                     }
                     Err(ReadError::Released(begin)) => self.wait_for_blocks(begin).await,
                     Err(ReadError::Unavailable(_)) => {
+                        // This is the pause before the next read. A check that ends meanwhile is delivered.
                         if let Ok(result) = timeout(RETRY_AFTER, finish_oldest(&mut checks)).await {
                             let Ok(entries) = result else { return };
                             (self.deliver)(entries);

@@ -21,7 +21,8 @@ const READ_WITHIN: Duration = Duration::from_secs(1);
 /// The maximum size of the blocks in a response, which contains at least one block.
 const ANSWER_BYTES_MAX: usize = BLOCK_BYTES_MAX;
 
-/// Reads the blocks from a height on. `founders` is the number of validators in the genesis.
+/// Reads the blocks from a height on. `founders` is the number of validators in the genesis, which [`Block::encode`]
+/// needs for the certificate.
 pub(crate) fn answer(
     store: &dyn Store,
     from: Height,

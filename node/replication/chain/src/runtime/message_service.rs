@@ -58,7 +58,8 @@ impl MessageService {
     }
 
     fn receive_message(&self, from: Peer, bytes: &[u8]) {
-        // A sender that has the next block already may count other validators than this one.
+        // A sender that has the next block already may be in a new epoch with more validators. So any index is decoded,
+        // and the verifier checks the signers.
         let Ok(message) = Message::decode(bytes, VALIDATORS_MAX) else {
             self.verifier.count_dropped(from, "malformed");
             return;

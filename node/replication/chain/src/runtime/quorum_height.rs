@@ -7,9 +7,9 @@
 //! the answers, has all transactions that were reported before it asked. (Raft's read index is the
 //! same idea: Ongaro's dissertation, 6.4.)
 //!
-//! Any quorum will do, so the one with the lowest answers counts. A liar that names too high a block
-//! gains no more than by silence. A machine whose consensus key was replaced is not asked: it may believe that it
-//! votes, and knows nothing of what its replacement has precommitted.
+//! Any quorum will do, so the one with the lowest answers counts. A liar that names too high a block gains no more than
+//! by silence. A process whose consensus key was replaced is not asked: it may believe that it votes, and knows nothing
+//! of what its replacement has precommitted.
 
 use std::{sync::Arc, time::Duration};
 

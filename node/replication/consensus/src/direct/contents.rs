@@ -149,10 +149,11 @@ impl Contents {
         for (block, mut wait) in std::mem::take(&mut self.waits) {
             let is_due = wait.deadline(round_trip).is_some_and(|deadline| deadline <= now);
             let is_over = match self.find(block, wait.header.proposer) {
-                // Nobody has named the batches, so only the body can help.
+                // No note names the batches. Unless one comes before the next step is due, only the body can help. A
+                // wait without a next step has lost its note to newer ones, and has no deadline.
                 None => is_due || wait.next_step.is_none(),
                 Some((_, ids)) if ids.iter().all(|id| pool.candidates(id).is_some()) => true,
-                // One of them is in an earlier block, and will not be taken again.
+                // One of them has left the pool or was refused, usually because an earlier block has it.
                 Some((_, ids)) if ids.iter().any(|id| pool.knows(id) && !pool.holds(id)) => true,
                 Some((sender, ids)) => {
                     wait.prioritise_checks(ids, pool, &mut actions);

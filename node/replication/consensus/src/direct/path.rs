@@ -199,7 +199,8 @@ impl DirectPath {
         peers
     }
 
-    /// Whether a message is near enough to the round in progress that a peer may need it.
+    /// Whether a message is near enough to the round in progress that a peer may need it. One message of each slot is
+    /// relayed, so without a limit on the rounds a liar could flood through its relays.
     fn is_worth_relaying(&self, slot: SigningSlot, current_round: u32) -> bool {
         let heights_after_tip = slot.height.0.checked_sub(self.pool.tip().0);
         match heights_after_tip {
@@ -496,7 +497,7 @@ impl DirectPath {
     /// A batch that is still in no block may have been lost on its way to some peers. So all peers learn of the own
     /// batches, and the proposer and a few others also of those of other origins.
     fn announce_old_batches(&mut self, proposer: Option<Peer>, now: Duration) {
-        let old = self.pool.ready_since(now.saturating_sub(TICK + self.quorum_round_trip));
+        let old = self.pool.oldest_ready(now.saturating_sub(TICK + self.quorum_round_trip));
         let chosen_peers = self.next_peers_in_turn();
         for peer in self.other_validators() {
             let gets_all_origins = chosen_peers.contains(&peer) || proposer == Some(peer);

@@ -278,7 +278,8 @@ impl Pool {
         true
     }
 
-    /// Sets whether a batch is never proposed here, and dropped with the next block.
+    /// Sets whether a batch is kept only for the vote on a block that names it. Such a batch is never proposed here,
+    /// and is dropped with the next block.
     pub(crate) fn set_for_vote_only(&mut self, id: &BatchId, is_for_vote_only: bool) {
         if let Some(entry) = self.entry_mut(id) {
             entry.is_for_vote_only = is_for_vote_only;

@@ -100,8 +100,9 @@ impl RecentBlocks {
 }
 
 impl RecentBlock {
-    /// Whether the block has these transactions next to each other and in order. If any order counted, a liar could
-    /// end the batch of a group by putting its members apart, where they are refused.
+    /// Whether the block has these transactions next to each other and in order. If any order counted, a liar could end
+    /// the batch of a group by putting its members apart, where they are refused. An empty batch matches any block, and
+    /// so ends with the next one.
     fn contains(&self, batch: &[u64]) -> bool {
         if !batch.iter().all(|fingerprint| self.sorted.binary_search(fingerprint).is_ok()) {
             return false;

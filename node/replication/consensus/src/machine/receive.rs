@@ -89,7 +89,8 @@ impl Machine {
         }
     }
 
-    /// The height is decided, so the message is only checked for double signing. It adds no later round.
+    /// The height is decided, so the votes in the message are only checked for double signing. Those of a later round
+    /// than was seen are ignored.
     fn receive_for_previous_height(&mut self, message: &Message, effects: &mut Vec<Effect>) {
         let last_round = self.previous.rounds().keys().next_back().copied().unwrap_or(0);
         for vote in message.votes() {
@@ -128,8 +129,9 @@ impl Machine {
         is_first
     }
 
-    /// Whether the message is a certificate whose signers have enough power. It is checked before the certificate
-    /// is kept, because its sender can choose the round number.
+    /// Whether the message is a certificate whose signers have enough power. It is checked before the certificate is
+    /// kept, because only the one with the highest round is kept: a liar could otherwise displace it with any round
+    /// number.
     fn is_sufficient_certificate(&self, message: &Message) -> bool {
         match message {
             Message::PolkaCertificate(certificate) => {

@@ -1,9 +1,10 @@
 //! Lets votes wait unverified while they cannot change anything. They are then verified together, which takes less
 //! than half the time, and the voting rules are woken once for a quorum instead of once for each vote.
 //!
-//! A vote waits while no quorum is possible without further votes, or when a quorum for its block is there without
-//! it. The vote that may complete a quorum ends the wait of all, so no decision is delayed. Each vote is verified and
-//! handled in the end, because a late one may be evidence. A mistake here costs at most [`WAIT_MAX`].
+//! A vote of the first round waits while no quorum is possible without further votes. Any vote waits when a quorum for
+//! its block is there without it. The vote that may complete a quorum ends the wait of all, so no decision is delayed.
+//! Each vote is verified and handled in the end, because a late one may be evidence. A mistake here costs at most
+//! [`WAIT_MAX`].
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -129,6 +130,8 @@ impl WaitingVotes {
 
     /// Whether the step has no quorum, even if the waiting votes are valid and this validator votes.
     fn cannot_reach_quorum(&self, subject: &Subject) -> bool {
+        // Votes of another height or round can matter below a quorum: more than a third of the power begins a height or
+        // a round.
         if self.deciding != Some(subject.height) || subject.round != 0 {
             return false;
         }

@@ -14,8 +14,8 @@ const LOST_REPORTS: u32 = 3;
 /// It goes on voting.
 const MISSED_BLOCKS: u32 = 3;
 
-/// Blocks in quicker succession are ignored, because the votes of a distant validator arrive too
-/// late for them.
+/// A block that follows its parent sooner does not count as missed, because the votes of a distant validator arrive too
+/// late for it.
 const BLOCK_SPACING_MIN: Duration = Duration::from_secs(1);
 
 /// Detects lost votes. Missing votes in certificates do not show it: a certificate contains the

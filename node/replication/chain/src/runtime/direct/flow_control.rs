@@ -152,6 +152,7 @@ impl PeerQueue {
 
     fn record_answer(&mut self, id: &BatchId, is_acknowledged: bool, now: Duration) {
         let Some(InFlight { bytes, sent_at }) = self.in_flight.remove(id) else { return };
+        // The batch is not sent again here. Validators name their older batches, and a peer asks for those it lacks.
         if !is_acknowledged {
             return;
         }

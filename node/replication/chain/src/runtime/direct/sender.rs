@@ -60,6 +60,7 @@ impl BatchSender {
                 () = self.undecided.wants_empty_batch.notified() => None,
             };
             let load = self.send(sequence, outgoing);
+            // Gathering makes small batches larger, so none follows a batch that is large already.
             let was_half_full = 2 * load >= limits.batch;
             if !was_half_full {
                 self.gather_transactions().await;

@@ -45,7 +45,8 @@ impl Selection {
     }
 }
 
-/// Batches come into a block by their position in the log, and those without one by their arrival.
+/// Batches come into a block by their position in the log, and those without one by their arrival. The lowest value
+/// comes first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Priority {
     log_position: u64,
@@ -102,11 +103,11 @@ impl Pool {
         due.map(|entry| entry.batch.transactions().len()).sum()
     }
 
-    /// The first batches of each origin that are ready and had arrived by `time`, each with its origin.
-    pub(crate) fn ready_since(&self, time: Duration) -> Vec<(Peer, BatchId)> {
+    /// The first batches of each origin that are ready and had arrived by a time, each with its origin.
+    pub(crate) fn oldest_ready(&self, arrived_by: Duration) -> Vec<(Peer, BatchId)> {
         let first =
             self.queues.iter().flat_map(|queue| self.ready(queue).take(NAMED_PER_ORIGIN_MAX));
-        let old = first.filter(|entry| entry.arrived <= time);
+        let old = first.filter(|entry| entry.arrived <= arrived_by);
         old.map(|entry| (entry.batch.origin().validator, entry.batch.id())).collect()
     }
 
