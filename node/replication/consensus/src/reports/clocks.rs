@@ -118,9 +118,13 @@ impl Clocks {
         self.peers.insert(peer, PeerClock { answered, reading: Some(reading) });
     }
 
-    /// Records that a peer does not report the time, like programs of version 0.1.0.
+    /// Records that a peer does not report the time, like programs of version 0.1.0. A guest judges no
+    /// proposals, so it is no reason to give up the median.
     pub(super) fn record_decline(&mut self, peer: Peer, answered: Duration) {
-        self.peers.insert(peer, PeerClock { answered, reading: None });
+        let is_validator = usize::from(peer) < self.powers.len();
+        if is_validator {
+            self.peers.insert(peer, PeerClock { answered, reading: None });
+        }
     }
 
     /// The time for a new block in Unix milliseconds. `own_ms` is the time of this machine's clock.
@@ -140,7 +144,7 @@ impl Clocks {
         Some(ClockOffset { ms: saturating_i64(own_ms).saturating_sub(unix_ms), error_ms })
     }
 
-    /// The median of all known clocks. `None` while a peer does not report the time: it judges
+    /// The median of all known clocks. `None` while a validator does not report the time: it judges
     /// proposals by its own clock, and so does this validator.
     fn median_time(&self, own_ms: u64, now: Duration) -> Option<u64> {
         if self.recent_clocks(now).any(|(_, clock)| clock.reading.is_none()) {
@@ -300,6 +304,13 @@ mod tests {
         assert_eq!(clocks.offset(own, at(10)).unwrap().ms, HOUR, "it is warned all the same");
         clocks.record_reading(3, unix(0), at(12), at(12));
         assert_eq!(clocks.block_time(own, at(10)), unix(0), "that program was replaced");
+    }
+
+    #[test]
+    fn a_guest_without_a_report_leaves_the_median_in_use() {
+        let mut clocks = federation(&[HOUR, 0, 0, 0], &[]).remove(0);
+        clocks.record_decline(4, at(10));
+        assert_eq!(clocks.block_time(unix(HOUR), at(10)), unix(0));
     }
 
     #[test]
