@@ -128,12 +128,12 @@ impl Block {
     /// # Panics
     /// As [`Block::encode`].
     pub fn encode_apart(&self, validators: usize) -> (Vec<u8>, Vec<u8>) {
-        let whole = self.encode(validators);
+        let encoded = self.encode(validators);
         let certificate = self.certificate.encode(self.header.signers_max(validators));
-        let offset = certificate_offset(&whole).expect("this is how a block begins");
-        let mut shared = Writer::with_capacity(whole.len());
-        shared.raw(&whole[..offset]).bytes(&[]);
-        shared.raw(&whole[offset + LENGTH_BYTES + certificate.len()..]);
+        let offset = certificate_offset(&encoded).expect("this is how a block begins");
+        let mut shared = Writer::with_capacity(encoded.len());
+        shared.raw(&encoded[..offset]).bytes(&[]);
+        shared.raw(&encoded[offset + LENGTH_BYTES + certificate.len()..]);
         (shared.finish(), certificate)
     }
     /// Joins the two parts to the binary form that [`Block::decode`] reads.
@@ -146,9 +146,9 @@ impl Block {
         let head = reader.raw(offset)?;
         // The shared part has an empty certificate, of which only the length remains.
         reader.bytes(0)?;
-        let mut whole = Writer::default();
-        whole.raw(head).bytes(certificate).raw(&shared[offset + LENGTH_BYTES..]);
-        Ok(whole.finish())
+        let mut encoded = Writer::default();
+        encoded.raw(head).bytes(certificate).raw(&shared[offset + LENGTH_BYTES..]);
+        Ok(encoded.finish())
     }
     /// Reads the binary form within the limits. Checks that certificate, counts and Merkle root
     /// match the header, but neither verifies signatures nor executes transactions.

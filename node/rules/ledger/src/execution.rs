@@ -4,6 +4,9 @@
 //! 1. [`candidates`] checks each transaction without the state.
 //! 2. [`decide`] checks them against the state, in order, which gives their outcomes.
 //! 3. [`Decisions::changes`] computes the rows to store, and the hash of the new state.
+//!
+//! *Steps* measure the work of the checks against the state, and a [`Meter`] counts them. The [`Electorate`] has the
+//! voters of elections, and the protocol in force.
 
 mod candidate;
 mod changes;
@@ -139,6 +142,7 @@ impl BlockExecution {
                     self.refuse(recorded.clone());
                 }
                 Candidate::Refused { bytes, refusal, .. } => {
+                    // The parser has the newest rules, but the block records the reason of the protocol in force.
                     let refusal = rules::refusal_of(bytes, refusal.clone(), checker.electorate);
                     self.refuse(refusal.record_in(protocol));
                 }
@@ -229,6 +233,7 @@ impl BlockExecution {
         let Self { view, own_outputs, decisions, .. } = self;
         decisions.outcomes.push(Outcome::Committed);
         let id = transaction.id();
+        // Later transactions of the block see this one as committed.
         view.transactions.insert(id, true);
         for spent in rules::spent_outputs(transaction) {
             match view.outputs.insert(spent, OutputState::Spent(id)) {
@@ -278,6 +283,7 @@ fn leading_group(transactions: &[Candidate], protocol: Protocol) -> Option<Vec<&
 
 /// The output that a transaction retires, or moves to another ledger. The transaction is its spender.
 fn withdrawn_output(transaction: &Parsed) -> Option<OutputReference> {
+    // `planted!` is false except in tests that plant this bug to prove that they find it.
     if planted!(RetiredStays) {
         return None;
     }

@@ -69,7 +69,7 @@ impl Receipt {
     /// The receipt of the transaction at `index` of a decided block, on which `voters` have voted. `changes` are all
     /// that lead to the voters from the genesis, or from a checkpoint; the receipt has those that a verifier needs.
     ///
-    /// `None` when the block has no such transaction or belongs to another chain.
+    /// `None` when the block has no such transaction, belongs to another chain, or has a signer beyond `voters`.
     pub fn new(
         block: &Block,
         index: u32,

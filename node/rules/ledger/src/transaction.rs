@@ -180,7 +180,7 @@ impl Parsed {
     }
     /// The SHA3-256 of its text with id and fulfillments null. The ledger commits each such hash once, so a copy with
     /// other signatures, and thus another id, is not committed too. Only a transaction with a deadline, and a CREATE
-    /// with terms, have this hash.
+    /// with terms, have this hash. An arrival, a refund, and a CREATE whose only term is an idempotency key have none.
     pub fn body_hash(&self) -> Option<Hash> {
         self.reserved()?.body_hash
     }

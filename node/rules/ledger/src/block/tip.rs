@@ -92,7 +92,7 @@ pub enum HeaderFault {
 /// its time is exactly one millisecond after its parent's. Members sign it while the chain is stopped, so no voter
 /// would compare a freely chosen time with its clock.
 ///
-/// Its time must be later than the parent's, and at most [`CLOCK_DRIFT_MS_MAX`] ahead of `now_ms`,
+/// Any other time must be later than the parent's, and at most [`CLOCK_DRIFT_MS_MAX`] ahead of `now_ms`,
 /// the time by this validator's clock. A time that is one millisecond after the parent's is always
 /// accepted: when the parent's time is ahead, no later block could have an earlier one, and the
 /// chain would stand still until the clocks have caught up.

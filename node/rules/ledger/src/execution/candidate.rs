@@ -126,15 +126,15 @@ fn certified_candidate(block: &Block, index: usize) -> Option<Candidate> {
 /// Parses transactions and verifies their signatures. Returns one candidate for each, in order.
 fn validate(transactions: &[Arc<[u8]>]) -> Vec<Candidate> {
     let mut well_formed = Vec::with_capacity(transactions.len());
-    // The place of a well-formed transaction stays empty until its signatures are verified.
-    let mut places = Vec::with_capacity(transactions.len());
+    // The slot of a well-formed transaction stays empty until its signatures are verified.
+    let mut slots = Vec::with_capacity(transactions.len());
     for (bytes, result) in transactions.iter().zip(parse_all(transactions, Strictness::Strict)) {
         match result {
             Ok(parsed) => {
                 well_formed.push(parsed);
-                places.push(None);
+                slots.push(None);
             }
-            Err(refusal) => places.push(Some(Candidate::Refused {
+            Err(refusal) => slots.push(Some(Candidate::Refused {
                 bytes: Arc::clone(bytes),
                 claimed_id: claimed_id(bytes),
                 refusal,
@@ -150,5 +150,5 @@ fn validate(transactions: &[Arc<[u8]>]) -> Vec<Candidate> {
         },
     });
     let mut next_verified = || verified.next().expect("admit returns one result per transaction");
-    places.into_iter().map(|malformed| malformed.unwrap_or_else(&mut next_verified)).collect()
+    slots.into_iter().map(|malformed| malformed.unwrap_or_else(&mut next_verified)).collect()
 }

@@ -83,6 +83,7 @@ fn hash_rows<'a>(rows: impl Iterator<Item = &'a (OutputReference, OutputRow)>) -
 }
 
 /// The sum of the rows that the block at `height` adds, and that never change: committed ids, spenders and entries.
+/// The state hash covers this *past* only from protocol 4 on. Before, `add_past_rows` does not ask for it.
 fn past_rows(
     cores: &impl Cores,
     height: Height,

@@ -9,10 +9,12 @@ use super::{
 };
 use crate::{block::Block, ids::Hash, state::StateHash, validator_set::ValidatorSet};
 
-/// The file of `docs/reference/digests.md` for the last block of a chain. `state` is that after the block, and `path`
-/// proves the block's place in the tree. `voters` and `changes` are those of [`super::Receipt::new`].
+/// The file of a certified digest (`docs/reference/receipt.md`) for the last block of a chain. `state` is the hash of
+/// the state after the block, and `path` proves the block's place in the Merkle tree over all blocks. `voters` and
+/// `changes` are those of [`super::Receipt::new`].
 ///
-/// `None` if the header commits to no such tree, or if `state` was not computed by executing the block.
+/// `None` if the header commits to no such tree, as before protocol 4, or if `state` was not computed by executing
+/// the block.
 pub fn digest_file(
     block: &Block,
     state: &StateHash,

@@ -59,7 +59,7 @@ impl Operation {
     }
 
     /// Whether the operation creates an asset, which then has the transaction's id. The others
-    /// transfer one.
+    /// transfer one. The terms of a CREATE can make an exception: see [`super::Parsed::asset`].
     pub fn makes_asset(self) -> bool {
         match self {
             Self::Create | Self::ValidatorElection | Self::ChainMigrationElection => true,

@@ -231,6 +231,7 @@ fn check_content(
 /// The signatures then cover this spelling, so a third party cannot give the transaction a second id. No further
 /// spelling is tried: that of JavaScript rounds large integers, so their last digits would not be signed.
 pub(super) fn hash_as_written(value: &Value<'_>) -> Option<Hashes> {
+    // Without an id, no spelling can match, so the text is not hashed again.
     value.get("id")?.as_str()?;
     let hashes = Canonical::with_spelling(value, Spelling::Written).hash();
     check_id(value, hashes.id).ok()?;

@@ -135,7 +135,7 @@ impl Reserved {
             json::write_canonical(data, &mut reserved.data);
         }
         if let Some(document) = reserved.read_document(tree, data)? {
-            reserved.add_kept_values(document, protocol)?;
+            reserved.add_registry_values(document, protocol)?;
         }
         reserved.add_declaration(data, transaction, protocol)?;
         reserved.add_entries(transaction);
@@ -156,6 +156,7 @@ impl Reserved {
             None => Self { kept_metadata: b"null".into(), ..Self::default() },
         };
         if !planted!(ErasedUniqueForgotten) {
+            // `body_key` only turns a hash into a key of the registry, so it serves for unique values too.
             reserved.unique_keys = kept.unique.into_iter().map(registry::body_key).collect();
         }
         reserved.figures = kept.figures;
@@ -183,6 +184,7 @@ impl Reserved {
 
     /// The first protocol that certainly accepts these terms.
     pub(super) fn earliest_protocol(&self) -> Protocol {
+        // Any class counts, because it may use syntax that protocol 5 has added. Only an earlier parser could tell.
         let may_need_protocol_5 = self.has_classes()
             || self.has_short_expiry
             || self.register.as_deref().is_some_and(RegisterTerms::needs_protocol_5)
@@ -249,7 +251,7 @@ impl Reserved {
     }
 
     /// Adds the values of an asset's data that the registry keeps: its unique values and its figures.
-    fn add_kept_values(&mut self, data: &Value<'_>, protocol: Protocol) -> Result<(), Refusal> {
+    fn add_registry_values(&mut self, data: &Value<'_>, protocol: Protocol) -> Result<(), Refusal> {
         let Some(class) = self.class() else { return Ok(()) };
         let rules = self.register.as_ref().and_then(|terms| terms.register.as_ref());
         let mut unique_keys = Vec::new();

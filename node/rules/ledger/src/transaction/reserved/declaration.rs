@@ -83,7 +83,7 @@ impl Reserved {
         }
 
         let id = transaction.id;
-        // A vote counts for its first signer. Every fulfillment has a signature, so there always is one.
+        // Every fulfillment has a signature, so there is a first signer. The rules refuse a vote that has further ones.
         let voter = transaction.signers(0).next();
         let declaration = match kind {
             Declares::Class => self.add_class(id, protocol)?,
@@ -97,6 +97,7 @@ impl Reserved {
             }
             Declares::Policy => {
                 let policy = Policy::parse(&self.data)?;
+                // Its keys need no check: the rules demand votes for this same policy, whose keys were checked.
                 let key = registry::policy_key(policy.number);
                 self.entries = registry::text_entries(key, id, &self.data);
                 self.notices.push(Notice::Policy(self.data.clone()));

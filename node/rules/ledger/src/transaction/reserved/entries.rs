@@ -43,7 +43,8 @@ impl Reserved {
 
     /// Adds the body hash of a CREATE, which is the message that it signs. A copy with rearranged signatures has
     /// another id and spends nothing, so only this hash keeps the ledger from committing both. An arrival or a refund
-    /// needs none, because its move is paid once.
+    /// needs none, because its move is paid once. Nor does a CREATE whose [`Terms`] are empty: it has only an
+    /// idempotency key, which is taken once.
     pub(in crate::transaction) fn add_created_body(
         &mut self,
         id: TransactionId,
@@ -80,6 +81,7 @@ impl Reserved {
         if self.terms.declares.is_some() {
             return Some(motion.result_key());
         }
+        // The rules accept a vote only if it has one signer, which is then the only key in `owners_before`.
         let voter = transaction.inputs[0].owners_before.first()?;
         Some(motion.vote_key(voter))
     }

@@ -60,6 +60,7 @@ impl Reserved {
         let link = Link::read(data.required("link")?)?;
         let proof = data.required("proof")?.binary(LinkProof::decode)?;
         self.entries = link.entries(id, None);
+        // A recovery of the other ledger freezes the link. This entry keeps the same proof from freezing it again.
         if let LinkProof::Recovery(block) = &proof {
             self.entries.push((frozen_by_key(block.header.id()), id));
         }
