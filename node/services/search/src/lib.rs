@@ -183,6 +183,7 @@ impl Search {
     /// Whether [`Search::select`] answers at a stored height now. It reads a few blocks itself that the index lacks.
     /// Blocks the thread.
     pub fn can_select_at(&self, height: Height) -> bool {
+        // A stalled index waits for an unreachable store or backup, which a search of its next blocks may need too.
         if self.stalled_because().is_some() {
             return false;
         }
@@ -190,7 +191,8 @@ impl Search {
         matches!(NewestBlocks::read(&*self.store, indexed, height), Ok(Some(_)))
     }
 
-    /// Why the index takes no blocks, while the store or the backup that has an old asset is unreachable.
+    /// Why the index takes no blocks: the store is unreachable, or the backup is, from which the store has to read the
+    /// CREATE of an old asset that the next block transfers. `None` while neither is the case.
     pub fn stalled_because(&self) -> Option<String> {
         self.index.as_ref()?.stalled_because()
     }
@@ -267,6 +269,7 @@ impl Search {
         for path in paths {
             let Some(shorter) = path.without_data() else { continue };
             let page = self.find_first_row_with(path, selection)?;
+            // An empty page with a token has ended early, so a later row may still have the path.
             let is_absent = page.rows.is_empty() && page.next.is_none();
             if !is_absent || self.find_first_row_with(&shorter, selection)?.rows.is_empty() {
                 return Ok(None);

@@ -1,5 +1,5 @@
-//! Searches by reading all blocks, which is correct and slow. Tests compare the results of the
-//! index with it.
+//! Searches by reading all blocks, which is correct and slow. It serves [`crate::Search::without_index`], and tests
+//! compare the results of the index with it.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -120,6 +120,7 @@ impl<'s> Scan<'s> {
         self.creations.entry(asset).or_insert_with(|| Arc::clone(bytes));
         if let Ok(parsed) = parse(Arc::clone(bytes), Strictness::Lenient) {
             let inputs = parsed.inputs().iter().filter_map(|input| input.spends);
+            // A transaction also counts as the spender of its own output that it retires, or moves to another ledger.
             for output in inputs.chain(parsed.withdrawn()) {
                 self.spenders.insert(output, transaction.id());
             }

@@ -16,6 +16,7 @@ const TRANSACTIONS_MAX: usize = 1024;
 const UNCOMMITTED_MAX: usize = 32;
 
 pub(super) struct NewestBlocks {
+    /// What the store records of each block, such as its committed transactions. These are no [`Rows`] of a selection.
     blocks: Vec<cairn_store::Rows>,
 }
 

@@ -36,6 +36,7 @@ pub(super) fn find_page(
         Some(snapshot) => snapshot.height,
         None => store.tip().height,
     };
+    // If the index lacks too many blocks to read them here, the answer is for the height of the index.
     let mut unindexed = Vec::new();
     if let Some(index) = index
         && let Some(newest) = NewestBlocks::read(store, height, selection.as_of)?

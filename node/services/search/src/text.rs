@@ -6,8 +6,8 @@
 //! words are split and stemmed by the rules of that language. Any other value of that key is
 //! ordinary text. The search text is English.
 //!
-//! In text without blanks between words, such as Japanese, a word also matches within a longer one. MongoDB
-//! finds such text only as a whole.
+//! A *document* is here the data of an asset, or metadata. Text without blanks between words, such as Japanese, is
+//! called a *run*. Any part of a run matches, whereas MongoDB finds it only as a whole.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -188,7 +188,7 @@ fn collect_strings<'v>(
                     // The name of the language is not searched.
                     ("language", _) if own_language.is_some() => {}
                     ("$cairn", Value::Object(terms)) => {
-                        // An idempotency key is random, and each payment of a library has one.
+                        // Idempotency keys are left out: they are random, and client libraries add one to each payment.
                         for (_, term) in terms.iter().filter(|(name, _)| name != "idempotency") {
                             collect_strings(term, language, strings);
                         }

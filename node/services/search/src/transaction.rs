@@ -66,6 +66,7 @@ impl<'a> Transaction<'a> {
         if let Some(metadata) = member_mut(&mut json, "metadata") {
             clear_move_terms(metadata);
         }
+        // The data of such a declaration is a proof or a list of notices in base64, which nobody searches.
         if AssetKind::of(&terms).is_binary() {
             let asset = member_mut(&mut json, "asset")?;
             *member_mut(asset, "data")? = Value::Null;

@@ -65,6 +65,7 @@ pub(crate) struct LongNumber {
 
 impl Comparison {
     /// This comparison for decimal strings. `None` unless its literal is a number or a decimal string.
+    /// A literal without quotes was already rounded to a double, unless it is a long whole number.
     pub(super) fn to_decimal(&self) -> Option<Self> {
         let (inequality, text) = match self {
             Self::Equals(Scalar::Text(text)) => (None, text.clone()),

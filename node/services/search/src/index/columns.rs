@@ -1,9 +1,10 @@
-//! Selects the paths that have a column. A column contains the numbers and strings at one path for
-//! all documents, so that ranges and sorting need not read the documents.
+//! Selects the paths that have a column. A column contains the numbers and strings at one path, so that
+//! ranges and sorting need not read the transactions.
 //!
 //! Columns use memory whenever the index is written, and clients choose the paths. So the number of
-//! columns is limited, and a path gets one after it occurred in several documents. Documents with
-//! values that are not in a column have the term of irregular documents, and are read during a search.
+//! columns is limited, and a path gets one after it occurred in several documents. The earlier documents
+//! are not added to it. A document whose values are not in a column is *irregular* at that path: it has
+//! [`super::terms::irregular_term`], and a search reads its transaction.
 
 use std::{collections::HashMap, sync::LazyLock};
 

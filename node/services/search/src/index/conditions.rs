@@ -176,7 +176,8 @@ impl QueryBuilder<'_> {
         }
     }
 
-    /// The documents that are irregular at a path; `None` if there are none.
+    /// The documents that are irregular at a path; `None` if there are none. At a decimal path, those are all that have
+    /// a value there, except the ones whose values are all in its column of decimals.
     pub(super) fn irregular_query(&self, path: &Path) -> tantivy::Result<Option<Box<dyn Query>>> {
         if self.count_irregular(path)? == 0 {
             return Ok(None);
@@ -191,7 +192,7 @@ impl QueryBuilder<'_> {
         ])))
     }
 
-    /// The number of documents with a term.
+    /// The number of documents with a term. Those that a purge has deleted count until their segment is rewritten.
     pub(super) fn count(&self, term: TermHash) -> tantivy::Result<u64> {
         self.searcher.doc_freq(&Term::from_field_bytes(self.fields.terms, &term))
     }

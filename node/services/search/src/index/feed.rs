@@ -62,6 +62,7 @@ enum FeedError {
     Panic,
     #[error(transparent)]
     Store(#[from] StoreError),
+    /// A purge cannot read a transaction that the index has.
     #[error("block {0} is not there")]
     MissingBlock(Height),
     #[error("the disk is nearly full, and the rest is kept for blocks")]
@@ -69,7 +70,8 @@ enum FeedError {
 }
 
 impl FeedError {
-    /// Whether the error passes by itself, when the store gets the block or disk space is freed.
+    /// Whether the error passes by itself: a peer replaces a damaged block, the store answers again, or disk space is
+    /// freed.
     fn is_transient(&self) -> bool {
         match self {
             Self::LowDiskSpace => true,
@@ -78,7 +80,7 @@ impl FeedError {
         }
     }
 
-    /// Whether a write found the disk full. The free space of the disk does not show a user's quota.
+    /// Whether a write found the disk full. [`has_free_space`] alone would miss an exhausted quota of the user.
     fn is_disk_full(&self) -> bool {
         match self {
             Self::Index(
@@ -176,7 +178,8 @@ impl Feed {
         self.publish_if_complete(&open);
         open.remove_unlisted(&self.state.directory)?;
         let mut writer = Writer::new(&open.index, Arc::clone(&self.state))?;
-        // This thread keeps its priority, for the merges of the next writer.
+        // Indexing runs on a further thread, with its lower priority. This thread could not raise its own again, and
+        // the merging threads of the next writer would inherit it.
         let nice = self.options.nice;
         let followed = run_with_nice("search", nice, || self.follow(&mut open, &mut writer));
         followed.map_err(TantivyError::from)??;

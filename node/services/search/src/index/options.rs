@@ -4,9 +4,9 @@ use std::time::Duration;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Options {
-    /// Maximum number of documents in one commit.
+    /// A commit follows the block with which the uncommitted documents reach this number.
     pub(super) batch_documents: usize,
-    /// Maximum number of bytes of transactions in one commit.
+    /// A commit also follows the block with which their transactions reach this many bytes.
     pub(super) batch_bytes: usize,
     /// The interval of commits while callers wait.
     pub(super) awaited_interval: Duration,

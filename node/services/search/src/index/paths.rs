@@ -100,7 +100,7 @@ impl PathCollector {
         columns: &mut Columns,
         add_term: &mut impl FnMut(TermHash),
     ) -> FieldValue {
-        // The order of a document's keys does not decide which path gets the last column.
+        // The paths are sorted, so that the order of a document's keys does not decide which gets the last free column.
         self.visited.sort_unstable_by_key(|node| self.nodes[*node].hash);
         for node in self.visited.drain(..) {
             self.nodes[node].finish(columns, add_term);

@@ -51,7 +51,7 @@ pub(super) struct Fields {
     pub(super) metadata_words: Field,
 }
 
-/// The parts of a transaction's document that come from earlier transactions. A CREATE has none.
+/// The parts of a transaction's document that come from earlier transactions. One that creates its asset has none.
 pub(super) struct Inherited<'a> {
     /// The data that its asset has at that point of the chain.
     pub(super) data: Option<Value<'a>>,

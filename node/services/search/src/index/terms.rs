@@ -1,4 +1,5 @@
-//! The terms by which the index finds documents.
+//! The terms by which the index finds documents. *Term* is tantivy's word for a key of its inverted index, and has
+//! nothing to do with the terms in a transaction's `metadata.$cairn`.
 //!
 //! Terms are hashes of 8 bytes, and words longer than 9 bytes are hashed. Most documents have
 //! unique terms (ids, numbers, random text), and each byte that differs from the neighbouring terms
@@ -94,8 +95,8 @@ pub(super) fn exists_term(path: &PathHash) -> TermHash {
     hash(b'x', &[path])
 }
 
-/// The term of documents that the column of a path does not describe: the path has no column, the document has both
-/// numbers and strings there, or its first value there is neither.
+/// The term of documents that the column of a path does not describe: the path had no column when the document was
+/// added, the document has both numbers and strings there, or its first value there is neither.
 pub(super) fn irregular_term(path: &PathHash) -> TermHash {
     hash(b'o', &[path])
 }

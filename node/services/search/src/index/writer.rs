@@ -81,7 +81,7 @@ impl Writer {
                 self.open.insert(OpenSegment { segment, writer })
             }
         };
-        // Deletions ignore the stamps in a segment that is added as a whole.
+        // The stamp would order the document among deletions, but is ignored in a segment that is added as a whole.
         writer.add_document(AddOperation { opstamp: 0, document })?;
         if writer.mem_usage() >= BUFFER_BYTES {
             self.finish_segment()?;
@@ -115,6 +115,7 @@ impl Writer {
         let documents = writer.max_doc();
         writer.finalize()?;
         let finished = segment.with_max_doc(documents).meta().clone();
+        // As in tantivy's own writer, this lets the garbage collection remove the segment's temporary file.
         finished.untrack_temp_docstore();
         self.segments.add_segment(finished)
     }

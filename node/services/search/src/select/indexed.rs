@@ -88,6 +88,7 @@ impl RowReader<'_> {
         let mut batch_size = selection.most.saturating_add(2).min(DOCUMENTS_MAX);
         loop {
             let batch = index.find_first(snapshot, selection, from.as_ref(), batch_size)?;
+            // Only the first batch has counted all matches after the page token.
             if from == self.after {
                 self.explanation.steps.push(format!("{} documents may match", batch.matched));
             }

@@ -36,7 +36,8 @@ pub(super) struct RowReader<'s> {
     /// The last block that counts.
     pub(super) as_of: Height,
     pub(super) explanation: Explanation,
-    /// The number of bytes of transactions that may still be returned with their rows.
+    /// The number of bytes of transactions that may still be returned with their rows. It stays 0 unless the search
+    /// index is used.
     pub(super) body_bytes_left: usize,
     /// Where reading ended although the page is not full.
     pub(super) ended_at: Option<Position>,
@@ -82,7 +83,7 @@ impl<'s> RowReader<'s> {
     }
 
     /// Announces the transactions that [`Self::read_rows`] reads next, and the transactions that created their assets.
-    /// They are read in the order of the page, which is the worst order for a backup.
+    /// A store that has dropped old blocks reads them from a backup, which would be slow in the order of the page.
     pub(super) fn prefetch(&self, places: impl Iterator<Item = Place>) {
         // A store that has dropped no block reads nothing from a backup.
         if self.store.dropped_to() == Height(0) {

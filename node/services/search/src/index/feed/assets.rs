@@ -1,5 +1,5 @@
-//! A cache of the assets that were transferred recently. The document of a transfer has the terms of its asset, whose
-//! CREATE may be in an old block.
+//! A cache of the assets that were transferred recently. The document of a transfer has the data and the origin of
+//! its asset, whose CREATE may be in an old block.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -55,7 +55,8 @@ impl AssetCache {
         Ok(Some(asset))
     }
 
-    /// Announces the reads for the transfers of a block, so that a backup's file is downloaded once for all of them.
+    /// Announces the CREATEs that the transfers of a block need. A store that has dropped old blocks reads them from a
+    /// backup, and can then download each file once for all of them.
     pub(super) fn prefetch(&self, height: Height, store: &dyn StoreReader) {
         // A store that has dropped no block reads nothing from a backup.
         if store.dropped_to() == Height(0) {

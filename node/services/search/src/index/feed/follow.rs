@@ -145,8 +145,8 @@ impl Feed {
         Ok(())
     }
 
-    /// Makes searches fail until the index has the blocks before the store's snapshot. Without them, an answer would
-    /// lack most of the ledger.
+    /// A store that has joined from a snapshot of the ledger's state fetches the earlier blocks afterwards. This makes
+    /// searches fail until the index has those blocks, because an answer would lack most of the ledger.
     fn withdraw_until_backfilled(&mut self, indexed: Height) {
         if let Some(store_snapshot) = self.store.snapshot_height()
             && store_snapshot > self.searchable_from.max(indexed)

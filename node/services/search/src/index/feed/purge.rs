@@ -65,7 +65,8 @@ enum PurgeStage {
     Requested,
     /// The documents are replaced.
     Merging,
-    /// No listed segment has a deleted document. Each of these files has to vanish, or to become listed.
+    /// No listed segment has a deleted document. These files were unlisted then. Each has to vanish, or to become
+    /// listed if it belongs to a segment that was still being written.
     Removing(BTreeSet<String>),
     Done,
 }
@@ -148,7 +149,8 @@ impl Feed {
             return self.check_merges(open, writer);
         }
         self.state.purges.effective.fetch_add(1, Ordering::SeqCst);
-        // A deletion also applies to the segments that are added before the commit. This term exempts them.
+        // The deletion would also hit the new documents, which have the same places and are added before the commit.
+        // So they get a random term, which the deletion excludes.
         let replacement_term: TermHash = random();
         writer.delete(all_of(vec![
             (Occur::Must, Box::new(stale.clone())),
