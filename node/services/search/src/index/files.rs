@@ -38,9 +38,16 @@ pub(super) enum CheckError {
 /// Removes an index that is not open, if there is one.
 ///
 /// # Errors
-/// When a file cannot be removed.
+/// When the directory cannot be examined, or a file cannot be removed.
 pub fn remove_index(directory: &Path) -> io::Result<()> {
-    if !directory.is_dir() {
+    use io::ErrorKind::{NotADirectory, NotFound};
+    // After any other error the index may still exist, with words that an erasure has to remove.
+    let is_directory = match fs::metadata(directory) {
+        Ok(metadata) => metadata.is_dir(),
+        Err(error) if matches!(error.kind(), NotFound | NotADirectory) => false,
+        Err(error) => return Err(in_file(directory)(error)),
+    };
+    if !is_directory {
         return Ok(());
     }
     clear_directory(directory).map_err(in_file(directory))?;
@@ -169,6 +176,7 @@ fn is_segment_file(name: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use cairn_testing::Scratch;
     use tantivy::{index::SegmentId, schema::Schema};
 
     use super::*;
@@ -181,5 +189,19 @@ mod tests {
         let merged = segment_files(&metas).len();
         metas.segments[0].untrack_temp_docstore();
         assert_eq!(merged, segment_files(&metas).len());
+    }
+
+    #[test]
+    fn an_index_that_cannot_be_examined_does_not_count_as_removed() {
+        let scratch = Scratch::new("remove-index");
+        remove_index(&scratch.0.join("absent")).unwrap();
+        fs::write(scratch.0.join("file"), b"").unwrap();
+        remove_index(&scratch.0.join("file")).unwrap();
+        remove_index(&scratch.0.join("file/")).unwrap();
+
+        // A link to itself makes `stat` fail, as a failing disk does.
+        let link = scratch.0.join("link");
+        std::os::unix::fs::symlink(&link, &link).unwrap();
+        remove_index(&link).unwrap_err();
     }
 }
