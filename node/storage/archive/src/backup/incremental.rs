@@ -48,8 +48,10 @@ impl Checked<'_> {
     /// Records the verification, if the place can be written. Returns the manifest with it.
     pub fn record(&self) -> Manifest {
         self.backup.record_verification(|manifest| {
+            // A full verification may have ended meanwhile. It has removed the field if it has refused a block.
+            let Some(Incremental { full_time_ms, .. }) = manifest.incremental else { return };
             let checked = manifest.checked().max(self.result.checked);
-            manifest.incremental = Some(Incremental { checked, ..self.result });
+            manifest.incremental = Some(Incremental { checked, full_time_ms, ..self.result });
         })
     }
 }

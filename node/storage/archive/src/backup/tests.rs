@@ -433,6 +433,20 @@ impl World {
         (world, assets)
     }
 
+    /// Three verified blocks, and a certified one whose header names a wrong state.
+    fn with_invalid_fourth_block() -> Self {
+        let (world, _) = Self::with_verified_files(3);
+        world.write();
+        {
+            let mut blocks = world.blocks.borrow_mut();
+            let last = blocks.last_mut().unwrap();
+            last.header.state_root.0[0] ^= 1;
+            last.certificate = world.federation.certify(&last.header);
+        }
+        world.append();
+        world
+    }
+
     /// Verifies backup `a` incrementally. Returns the numbers of new and of old blocks.
     fn check_on(&self, day: u64) -> Result<Option<[u64; 2]>, Error> {
         let backup = Backup::open(self.place("a"))?;
@@ -495,19 +509,31 @@ fn incremental_verifications_do_not_postpone_a_full_one() {
 
 #[test]
 fn an_incremental_verification_does_not_clear_a_block_that_a_full_one_has_refused() {
-    let (world, _) = World::with_verified_files(3);
-    world.write();
-    {
-        let mut blocks = world.blocks.borrow_mut();
-        let last = blocks.last_mut().unwrap();
-        last.header.state_root.0[0] ^= 1;
-        last.certificate = world.federation.certify(&last.header);
-    }
-    world.append();
+    let world = World::with_invalid_fourth_block();
     assert_eq!(world.check_on(0).unwrap(), Some([1, 2]));
     assert!(world.verify("a", Until::End, &Unattended).is_err());
     assert_eq!(world.check_on(0).unwrap(), None);
     assert_eq!(world.manifest("a").checked(), 3);
+}
+
+#[test]
+fn an_incremental_verification_is_void_if_a_full_one_refuses_a_block_meanwhile() {
+    let world = World::with_invalid_fourth_block();
+    let backup = Backup::open(world.place("a")).unwrap();
+    let checked = backup.verify_incrementally(&world.trusted(), 0, None, &Unattended).unwrap();
+    assert!(world.verify("a", Until::End, &Unattended).is_err());
+    assert_eq!(checked.unwrap().record().checked(), 3);
+    assert_eq!(world.check_on(0).unwrap(), None);
+}
+
+#[test]
+fn an_incremental_verification_keeps_the_time_of_a_full_one_that_ends_meanwhile() {
+    let (world, _) = World::with_verified_files(3);
+    let backup = Backup::open(world.place("a")).unwrap();
+    let checked = backup.verify_incrementally(&world.trusted(), 0, None, &Unattended).unwrap();
+    let mut blocks = backup.blocks(world.trusted(), Until::End).unwrap();
+    blocks.verify(&Unattended).unwrap().record_as_base(DAY_MS);
+    assert_eq!(checked.unwrap().record().incremental.unwrap().full_time_ms, DAY_MS);
 }
 
 #[test]
