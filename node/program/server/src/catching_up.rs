@@ -38,7 +38,10 @@ impl CatchingUp {
     }
 
     pub(crate) fn open(data: &Path) -> Self {
-        Self { path: data.join(FILE), is_pending: Self::is_recorded(data).into() }
+        let path = data.join(FILE);
+        // A node that cannot tell waits for its peers, because it could otherwise deny a committed transaction.
+        let is_pending = path.try_exists().unwrap_or(true);
+        Self { path, is_pending: is_pending.into() }
     }
 
     /// Why the node answers no reads.
@@ -110,8 +113,18 @@ impl Heights {
 mod tests {
     use cairn_consensus::ValidatorIndex;
     use cairn_store::testing::Federation;
+    use cairn_testing::Scratch;
 
     use super::*;
+
+    #[test]
+    fn a_node_that_cannot_examine_its_record_answers_no_reads() {
+        let data = Scratch::new("catching-up");
+        assert_eq!(CatchingUp::open(&data.0).pending_because(), None);
+        // A link to itself causes an error for root too.
+        std::os::unix::fs::symlink(FILE, data.0.join(FILE)).unwrap();
+        assert!(CatchingUp::open(&data.0).pending_because().is_some());
+    }
 
     #[test]
     fn a_node_has_caught_up_only_when_enough_peers_say_so() {
