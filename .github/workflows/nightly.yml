@@ -17,8 +17,8 @@ jobs:
     runs-on: ubuntu-24.04
     container:
       image: rust:1.95-bookworm
-      # Tests mount small disks and cut networks.
-      options: --init --privileged
+      # Tests mount small disks and cut networks. Without room in /dev/shm, those of the store wait for the disk.
+      options: --init --privileged --shm-size 8g
     timeout-minutes: 360
     steps:
       - uses: actions/checkout@v6

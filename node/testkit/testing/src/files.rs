@@ -8,8 +8,20 @@ use std::{
     sync::atomic::{AtomicU64, Ordering},
 };
 
+use rustix::fs::{Access, access, statvfs};
+
 /// A file system in memory.
 const MEMORY: &str = "/dev/shm";
+/// One test may store a gigabyte. A container has only 64 MiB there by default.
+const MEMORY_BYTES_MIN: u64 = 2 << 30;
+
+/// The directory of a file system in memory, if this user may write to it and it has room for a test.
+pub fn memory_directory() -> Option<&'static Path> {
+    access(MEMORY, Access::WRITE_OK).ok()?;
+    let usage = statvfs(MEMORY).ok()?;
+    let free_bytes = usage.f_bavail.saturating_mul(usage.f_frsize);
+    (free_bytes >= MEMORY_BYTES_MIN).then_some(Path::new(MEMORY))
+}
 
 /// A temporary directory, removed when dropped.
 pub struct Scratch(pub PathBuf);
@@ -29,8 +41,10 @@ impl Scratch {
 
     /// Like [`Self::absent`], but in memory if possible, for tests that open hundreds of stores, which sync.
     pub fn in_memory() -> Self {
-        let memory = Path::new(MEMORY);
-        if memory.is_dir() { Self::below(memory, "scratch") } else { Self::absent() }
+        match memory_directory() {
+            Some(memory) => Self::below(memory, "scratch"),
+            None => Self::absent(),
+        }
     }
 
     /// A copy of a directory, in memory if the original is.

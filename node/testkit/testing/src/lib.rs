@@ -12,7 +12,7 @@ mod random;
 pub mod stub;
 pub mod tikv;
 
-pub use files::{Scratch, assert_golden, copy_all, files_below, golden};
+pub use files::{Scratch, assert_golden, copy_all, files_below, golden, memory_directory};
 pub use random::Random;
 
 /// Says that this machine cannot run the calling test. The cause should end with its remedy. `.ci/no-skips` turns

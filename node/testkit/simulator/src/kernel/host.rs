@@ -9,7 +9,7 @@ use std::{
     },
 };
 
-use cairn_testing::Scratch;
+use cairn_testing::{Scratch, memory_directory};
 use rustix::{
     process::{Resource, Rlimit, getrlimit, setrlimit},
     thread::{CpuSet, sched_getaffinity, sched_getcpu, sched_setaffinity},
@@ -17,10 +17,6 @@ use rustix::{
 
 /// The core of each run of this process.
 static BUSY_CORES: Mutex<Vec<usize>> = Mutex::new(Vec::new());
-
-/// A file system in memory is used if it has this much room.
-const MEMORY: &str = "/dev/shm";
-const MEMORY_BYTES_MIN: u64 = 2 << 30;
 
 pub(super) struct Host {
     /// Unique on the machine. All names have the same length, because the length of a path moves addresses in memory.
@@ -35,9 +31,8 @@ impl Host {
         static RUNS: AtomicU32 = AtomicU32::new(0);
         let run = RUNS.fetch_add(1, Ordering::Relaxed);
         let name = format!("cairn-simulated-{:07}-{run:06}", std::process::id());
-        let room = rustix::fs::statvfs(MEMORY).map_or(0, |it| it.f_bavail * it.f_frsize);
-        let parent = if room >= MEMORY_BYTES_MIN { MEMORY } else { "/var/tmp" };
-        let directory = Scratch(Path::new(parent).join(&name));
+        let parent = memory_directory().unwrap_or(Path::new("/var/tmp"));
+        let directory = Scratch(parent.join(&name));
         let _ = fs::remove_dir_all(&directory.0);
         fs::create_dir_all(&directory.0)?;
 
