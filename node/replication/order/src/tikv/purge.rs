@@ -35,8 +35,8 @@ pub(super) async fn delete_transactions(
             let slot =
                 slot::position(&key).and_then(|first| Slot::decode(chain, first, value).ok());
             match slot {
-                // An empty slot has no transaction, and does not show which protocol has written it.
-                Some(slot) if slot.batches.is_empty() => continue,
+                // Such a slot does not show which protocol has written it.
+                Some(slot) if has_no_content(&slot) => continue,
                 Some(slot) if has_only_references(&slot) => return Ok(()),
                 Some(slot) => raise_floor(keys, slot.last()).await?,
                 // A damaged slot may still hold transactions. Its last position is unknown, so the floor stays.
@@ -45,6 +45,13 @@ pub(super) async fn delete_transactions(
             keys.write(vec![Write::Delete(key)]).await?;
         }
     }
+}
+
+/// Whether a slot is empty, or has only the empty batches with which [`crate::supervision`] probes a writer.
+fn has_no_content(slot: &Slot) -> bool {
+    slot.batches
+        .iter()
+        .all(|bytes| Batch::decode(bytes).is_ok_and(|batch| batch.transactions.is_empty()))
 }
 
 fn has_only_references(slot: &Slot) -> bool {

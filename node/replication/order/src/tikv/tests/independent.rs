@@ -68,3 +68,15 @@ async fn the_log_goes_on_after_the_transactions_of_an_earlier_protocol_are_delet
         reach(&late, append(&writer, &batch(30, 1, 45)).await).await;
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn transactions_after_an_empty_batch_are_deleted() {
+    let fake_keys = FakeKeys::new(4);
+    let mut nodes = Nodes::new(4, FAST);
+    let writer = nodes.open(0, fake_keys.line(0), None);
+    append(&writer, &crate::Batch::default()).await;
+    let position = append(&writer, &batch(1, 1, 500)).await.0;
+    assert!(fake_keys.slots().contains(&position));
+    crate::tikv::purge::delete_transactions(&*fake_keys.line(1), &CHAIN).await.unwrap();
+    assert!(!fake_keys.slots().contains(&position));
+}
