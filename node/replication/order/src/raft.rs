@@ -14,9 +14,10 @@
 //!   so callers should gather transactions first. Followers learn of a commit at once: with the
 //!   next entries, or in a message of its own if there are none.
 //!
-//! A validator that lost its disk must not return as a member, because it could elect a leader that
-//! lacks entries which it had acknowledged. It runs with `is_member: false`, appends through the
-//! others, and follows the chain by fetching blocks.
+//! A validator that lost its disk must not return as a member, because it could elect a leader that lacks entries which
+//! it had acknowledged. It runs with `is_member: false`, appends through the others, and follows the chain by fetching
+//! blocks. A validator that has kept its consensus key, and lost only its log or a part of it, stays a member under the
+//! rules of [`recovery`].
 
 use std::{
     future::Ready,
@@ -327,6 +328,7 @@ impl Order for Raft {
         if after.0 < member.read_after {
             return Err(ReadError::Released(Position(member.read_after)));
         }
+        // Reads until it finds a batch, because an empty result would mean the end of the log.
         let before = member.machine.applied_index().saturating_add(1);
         let mut from = after.0.saturating_add(1);
         loop {
@@ -371,6 +373,7 @@ impl Order for Raft {
         let Compactable { after, up_to } = member.machine.compactable();
         let is_worth_it = up_to - after >= self.tuning.compact_entries
             || member.log.bytes_between(after, up_to) >= self.tuning.compact_bytes;
+        // openraft deletes the entries that a snapshot covers.
         if is_worth_it && let Err(fatal) = member.raft.trigger().snapshot().await {
             tracing::warn!(target: "cairn_node::order::raft", error = %fatal, "the log cannot be cut");
         }

@@ -86,7 +86,7 @@ pub struct TikvStore {
     tikv: Arc<AuthenticatedKeys>,
     blocks: Arc<RemoteBlocks>,
     index: Arc<Indexer>,
-    /// Held while blocks before a snapshot are stored or pruned.
+    /// Held while the absent or pruned heights change: during a backfill, a pruning, or the installation of a snapshot.
     fetching: Mutex<()>,
     committer: Committer,
     scrub: Arc<Scrub>,
@@ -145,7 +145,7 @@ impl TikvStore {
         Self::open_wrapped(space, directory.into(), genesis, validator, limits, findings, unwrapped)
     }
 
-    /// Opens the store in the directory of an open embedded store.
+    /// Opens the store in the directory of an open embedded store, for a change of the store.
     ///
     /// # Errors
     /// As [`TikvStore::open`].
@@ -364,6 +364,7 @@ impl StoreReader for TikvStore {
     }
 
     fn header(&self, height: Height) -> Result<Option<Header>, StoreError> {
+        // A distrusted block has a correct header.
         self.read_if_stored(height, || self.blocks.header(height).map(Some))
     }
 
@@ -384,7 +385,8 @@ impl StoreReader for TikvStore {
 }
 
 impl StoreWriter for TikvStore {
-    /// The next commit stores the state in the tip. A start before that computes it again.
+    /// The tip in TiKV gets this state only with the next commit. After a restart before that commit, the past is
+    /// computed again.
     fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
         self.index.set_past(state)
     }

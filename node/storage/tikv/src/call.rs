@@ -114,14 +114,15 @@ pub(crate) struct Call {
     started: Instant,
     deadline: Instant,
     attempt_timeout: Duration,
-    /// A range that contains all keys of the call.
+    /// A range that contains all keys of the call. Orphaned locks are released in it, and its start is read to probe
+    /// TiKV.
     key_range: Option<Range<Vec<u8>>>,
     _permits: Arc<Vec<OwnedSemaphorePermit>>,
 }
 
 impl Call {
-    /// Begins a call that writes `bytes` bytes, which is 0 for a read. It waits for permits; this wait is part of the
-    /// call's time.
+    /// Begins a call that writes `bytes` bytes, which is 0 for a read, and for an update, whose writes are not known
+    /// yet. It waits for permits; this wait is part of the call's time.
     pub(crate) async fn begin(
         shared: &Arc<Shared>,
         kind: CallKind,
@@ -136,6 +137,7 @@ impl Call {
         let acquiring = async {
             let mut permits = vec![acquire(&shared.call_permits, 1).await];
             if bytes > 0 {
+                // A call that asked for more permits than exist would wait in vain.
                 let kib = bytes.div_ceil(1024).min(KIB_IN_FLIGHT_MAX);
                 permits.push(acquire(&shared.kib_permits, kib).await);
             }
@@ -364,7 +366,8 @@ impl Call {
         }
     }
 
-    /// Runs `work` for each item, at most `concurrency` at a time, and stops at the first error.
+    /// Runs `work` for each item, at most `concurrency` at a time, and stops at the first error. The results are in the
+    /// order in which they complete.
     pub(crate) async fn run_all<I, T, F>(
         &self,
         concurrency: usize,

@@ -62,9 +62,9 @@ pub(crate) async fn commit_writes(
 pub(crate) enum CommitProof {
     /// All written values.
     AllValues(Vec<Write>),
-    /// The last key of sorted rows, because unsent keys are always those after some key. This
-    /// misses rows only when a group spans two regions, and the first region splits while PD is
-    /// unreachable.
+    /// Only the last key of a transaction with sorted rows. That is enough because the keys that `tikv-client` fails to
+    /// send are always those after some key. This misses rows only when the transaction spans two regions, and the
+    /// first region splits while PD is unreachable.
     LastKey(Vec<u8>),
 }
 
@@ -102,8 +102,9 @@ pub(crate) async fn commit_transaction(
     Err(error.into())
 }
 
-/// A store gives a one-phase commit the timestamp after the latest read that it has served. A read at
-/// that timestamp would push the next commit beyond PD's clock, where a new snapshot misses it.
+/// Waits until PD's clock has reached the time of a commit, and returns that time. A store gives a one-phase commit the
+/// timestamp after the latest read that it has served, which PD may not have issued yet. A new snapshot would then miss
+/// the commit, and reading it back would push the next commit further ahead.
 async fn wait_for_pd(
     client: &TransactionClient,
     commit_time: Timestamp,

@@ -62,12 +62,12 @@ pub(crate) enum RetryAction {
 pub(crate) struct AttemptError {
     pub(crate) action: RetryAction,
     pub(crate) message: String,
-    /// The start timestamp of a transaction whose locks remain, although its primary key is not
-    /// locked.
+    /// The start timestamp of a transaction whose locks remain, although its primary key is not locked; see
+    /// [`crate::orphaned_locks`].
     pub(crate) orphaned_writer: Option<u64>,
     /// Whether the attempt timed out. Then the error of an earlier attempt may explain more.
     pub(crate) is_timeout: bool,
-    /// Whether PD knows no leader of a region.
+    /// Whether PD knows no leader of a region. An earlier connection may still have it in its cache.
     pub(crate) lacks_leader: bool,
 }
 

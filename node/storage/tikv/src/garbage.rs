@@ -71,7 +71,8 @@ impl Client {
                 if pd.settings().keyspace.is_none() {
                     return collect(&pd, &client, options).await;
                 }
-                // The safe point holds for all keyspaces, and `client` sees the locks of only one.
+                // The safe point holds for all keyspaces, and `client` sees the locks of only one. So a second
+                // client is connected, which sees all. It works only while `_runtime` lives.
                 let leader = vec![pd.leader_url().await?];
                 let config = pd.settings().config();
                 let Dialed { client, runtime: _runtime } =
@@ -122,6 +123,8 @@ async fn collect(
     // A safe point of 0 means that no collector has run yet.
     let is_own_registration =
         lowest.safe_point == 0 || Timestamp::from_version(lowest.safe_point).logical == OWN_LOGICAL;
+    // PD shows only the lowest registration. Another collector that hides behind a lower one is safe all the same,
+    // because this collection then stops at that lower safe point.
     let has_other_collector = lowest.service == COLLECTOR && !is_own_registration;
     if has_other_collector && !options.takes_over {
         return Ok(CollectionOutcome::LeftToOther);

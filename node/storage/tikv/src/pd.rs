@@ -95,6 +95,7 @@ impl Pd {
                 return Ok(Keyspace::Enable { keyspace_id: loaded.keyspace.id });
             }
             Ok(_) => format!("the keyspace {name:?} is not enabled in PD"),
+            // `send` makes PD's "entry not found" final.
             Err(failure) if failure.is_final() => format!(
                 "PD has no keyspace {name:?}: correct tikv.keyspace, which is case-sensitive, or run `pd-ctl keyspace create {name}`"
             ),
@@ -208,6 +209,7 @@ async fn with_timeout<T>(
     match timeout(request_timeout, request).await {
         Ok(Ok(answer)) => Ok(answer),
         Ok(Err(failure)) => {
+            // Never `Reconnect`: that replaces the connection of `tikv-client`, which this request has not used.
             let action = if failure.is_final() { failure.action } else { RetryAction::Later };
             Err(AttemptError::new(action, format!("PD at {address}: {}", failure.message)))
         }

@@ -5,8 +5,8 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use tokio::{sync::watch, time::Instant};
 
-/// TiKV counts as unreachable when all attempts have failed for this long. Leader elections and
-/// restarts of a store take less.
+/// TiKV counts as unreachable when all attempts have failed for this long, so that a brief failure does not change the
+/// readiness of a node.
 const UNREACHABLE_AFTER: Duration = Duration::from_secs(2);
 
 /// Whether TiKV is reachable.
@@ -34,7 +34,8 @@ struct FailureRecord {
     /// The start of the first failed attempt after the last success.
     first_failure: Option<Instant>,
     last_success: Instant,
-    /// The key of a failed attempt, which the client reads to check whether TiKV is back.
+    /// The key of a failed attempt, which the client reads to check whether TiKV is back. It is an arbitrary key until
+    /// an attempt with a key has failed.
     key: Vec<u8>,
 }
 
@@ -84,6 +85,7 @@ impl ReachabilityTracker {
     ) -> bool {
         let mut failures = self.failures.lock();
         let last_success = failures.last_success;
+        // Another attempt may have succeeded while this one ran. The outage cannot have begun before that.
         let since = *failures.first_failure.get_or_insert(attempt_started.max(last_success));
         if let Some(key) = key
             && !key.is_empty()

@@ -38,7 +38,8 @@ impl BoundaryCache {
         (covers_range && is_fresh).then_some(cached)
     }
 
-    /// Asks PD for the boundaries in the whole prefix of the range, and caches them.
+    /// Asks PD for the boundaries in the whole prefix of the range, and caches them. The prefix is that of the chain
+    /// ([`crate::Space`]): it ends at the first slash.
     pub(crate) async fn load(
         &self,
         pd: &Pd,
@@ -53,6 +54,7 @@ impl BoundaryCache {
             Key::EMPTY.encode_keyspace(pd.keyspace().await?, KeyMode::Txn).into();
         let encode = |key: &[u8]| Vec::from(Key::from([&keyspace, key].concat()).to_encoded());
         let starts = pd.region_starts(encode(&range.start)..encode(&range.end)).await?;
+        // A start that cannot be decoded, or lies outside of the keyspace, is left out.
         let strip_keyspace =
             |start: &Vec<u8>| Some(decode(start)?.strip_prefix(&keyspace[..])?.to_vec());
         let mut keys: Vec<_> = starts.iter().filter_map(strip_keyspace).collect();

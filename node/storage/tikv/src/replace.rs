@@ -109,6 +109,7 @@ async fn replace_once(
     let old_value = transaction.get(key.clone()).await?;
     let value = match new_value(old_value.as_deref()) {
         Some(value) if check_pair(&key, &value).is_ok() => value,
+        // The update that follows decides again, and reports an invalid value.
         _ => return Ok(ReplaceOutcome::NotAttempted),
     };
     transaction.put(key.clone(), value.clone()).await?;

@@ -125,6 +125,7 @@ async fn scan(
                 continue;
             }
             Err(failure) => {
+                // The page may have been too large to arrive in time.
                 if failure.is_unavailable() {
                     page_length = (requested / 2).max(1);
                 }

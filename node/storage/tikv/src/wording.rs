@@ -41,6 +41,7 @@ fn describe(error: &Error) -> String {
         }
         Error::LeaderNotFound { region } => format!("PD knows no leader of region {}", region.id),
         Error::InternalError { message } => {
+            // A message begins with its source path. "failed to connect to" is followed by a dump of PD's members.
             let text = message.split_once("]: ").map_or(&message[..], |(_source_path, text)| text);
             match text.split_once(" [Member") {
                 Some((text, _members)) => format!("{text} the leader of PD"),

@@ -120,9 +120,9 @@ impl Client {
     }
 }
 
-/// Inserts a value. After every retriable error it reads the key, because with one-phase commit not
-/// even a conflict proves that the value was not written. When the key has no value, the insert is
-/// repeated; if an earlier one arrives late, it finds the same value.
+/// Inserts a value. After every retriable error it reads the key, because with one-phase commit not even a conflict
+/// proves that the value was not written. When the key has no value, the insert is repeated; an earlier attempt that
+/// arrives late writes the same value, so it does no harm.
 async fn insert(call: &Call, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, CallError> {
     check_pair(&key, &value)?;
     let mut phases = Phases::One;

@@ -29,6 +29,7 @@ const NO_MEMBER: u64 = 0;
 
 /// Lets the leader of `term` start its log again after the last block. It does not lead after that.
 pub(super) async fn restart_log(member: &Member, term: u64) -> Result<(), RaftError<u64>> {
+    // The pointer must seem to come from a leader of a later term, or openraft would not accept it.
     let last = log_id(term + 1, NO_MEMBER, member.machine.in_blocks());
     tracing::warn!(
         target: "cairn_node::order::raft", entry = last.index,

@@ -79,13 +79,13 @@ pub(crate) fn read(path: &Path, chain: &ChainId) -> Option<HighWater> {
 }
 
 impl HighWaterMark {
-    /// Opens the record for writing. Its content stays until the first change. Anything at the path
-    /// that is no file is replaced.
+    /// Opens the record for writing. Its content stays until the first change. A file or link at the path that cannot
+    /// be opened is replaced.
     pub(crate) fn open(path: &Path, chain: ChainId) -> io::Result<Self> {
         let open = || File::options().write(true).create(true).truncate(false).open(path);
         let file = match open() {
             Ok(file) => file,
-            // Such a file may have been unreadable too, and its content matters.
+            // The file may be intact, and only unreadable for this user. Replacing it would lose the record.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
                 return Err(in_file(path)(error));
             }

@@ -25,14 +25,15 @@ use super::{
 #[derive(Debug, Default)]
 struct AppliedState {
     applied: Option<LogId>,
-    /// The entry after which the log starts again. openraft counts it as committed before it is
-    /// applied.
+    /// The last entry of a pointer that is being installed, after which the log starts again (see `after_blocks`).
+    /// openraft counts it as committed before it is applied.
     restart_after: Option<LogId>,
     membership: StoredMembership,
     pointer: Option<SnapshotMeta>,
     /// The entries up to this position may be deleted: they are applied and in blocks, or the pointer covers them.
     released: u64,
-    /// The last position that is in a block. This copy of the log may end before it.
+    /// The last position that is in a block, or that was read from an independent log. This copy of the log may end
+    /// before it.
     in_blocks: u64,
 }
 

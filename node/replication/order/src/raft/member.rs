@@ -231,6 +231,7 @@ fn openraft_config(tuning: &RaftTuning) -> Result<Arc<Config>, OrderOpenError> {
         election_timeout_min: 401,
         election_timeout_max: OPENRAFT_LEASE.as_millis() as u64,
         install_snapshot_timeout: 5_000,
+        // Only released entries may be deleted, so `Order::release` triggers the snapshots.
         snapshot_policy: SnapshotPolicy::Never,
         max_in_snapshot_log_to_keep: tuning.kept_entries,
         ..Config::default()

@@ -30,6 +30,7 @@ pub(super) fn check_append(
     let is_sorted = ids.clone().is_sorted();
     let last = ids.next_back();
     let commit = request.leader_commit.min(last);
+    // Ids compare by term first. So the lesser id may still have the greater index, which no log allows.
     if !is_sorted || commit.map(|id| id.index) > last.map(|id| id.index) {
         return Err(RequestError::UnsortedEntries);
     }
@@ -45,6 +46,7 @@ pub(super) fn check_snapshot(
     own_end: u64,
     validators: u16,
 ) -> Result<(), RequestError> {
+    // The metadata arrives as JSON, so the decoder has not limited its numbers.
     let is_impossible = meta.last_log_id.is_some_and(|id| {
         id.leader_id > leader.leader_id
             || id.leader_id.node_id > NUMBER_MAX

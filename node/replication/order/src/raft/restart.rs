@@ -158,7 +158,8 @@ impl Inquiry {
                     Ok(answer) if self.is_credible(&answer) => Some(answer),
                     _ => continue,
                 },
-                // Beside an independent log, a validator that declines uses another order.
+                // With an independent log, a validator that declines is configured with another `order`. It has no Raft
+                // log, so it counts as a member whose log is empty.
                 Err(AskError::Declined { .. }) if self.member.is_independent() => {
                     Some(RecoveryAnswer::default())
                 }

@@ -1,5 +1,5 @@
-//! The frame of the small files of the log: a checksum, a length and a body. The checksum covers the
-//! id of the chain, so that a file of another chain counts as damaged.
+//! The frame of the small files of the log: a checksum, a length and a body. The checksum covers the id of the chain,
+//! so that a file of another chain counts as damaged. To *seal* is to add this frame; nothing is encrypted.
 
 use cairn_ledger::{
     encoding::{Reader, Writer},

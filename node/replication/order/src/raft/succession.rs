@@ -144,11 +144,13 @@ impl Candidate {
             };
             leader = current_leader.and_then(peer_of).or(leader);
             if current_leader == Some(node_of(me)) {
+                // A leader is in contact with itself, so its turn does not come.
                 leader_contact.record(me);
                 if self.member.is_behind_blocks() {
                     if after_blocks::restart_log(&self.member, term).await.is_err() {
                         return;
                     }
+                    // The restart has ended its term, so it stands again without waiting for a lease.
                     leader_contact.clear();
                 }
             }

@@ -95,6 +95,7 @@ impl Complaints {
     /// Bans a leader, and returns the length of the ban.
     fn ban(&mut self, leader: Peer, now: Duration) -> Duration {
         let is_last_permitted = self.deposed(now).len() + 1 == self.powers.len();
+        // One validator must be able to lead, so the ban that would end first ends now.
         if is_last_permitted {
             let running = self.bans.values_mut().filter(|ban| now < ban.until);
             let first_to_end = running.min_by_key(|ban| ban.until);

@@ -82,7 +82,7 @@ struct Follower<'a> {
     is_located: bool,
     /// The last position in this validator's blocks, if the log in TiKV ends before it.
     blocks_beyond_log: Option<u64>,
-    /// The term whose first slot showed that the log was rolled back.
+    /// The term whose first slot showed that the log was rolled back. It keeps one rollback from being handled twice.
     rollback_term: u64,
 }
 
@@ -155,7 +155,8 @@ impl Follower<'_> {
         holder.is_some_and(|holder| self.shared.supervisor.is_deposed(holder))
     }
 
-    /// Releases an independent log up to its end in TiKV, unless the last slot is damaged.
+    /// Releases an independent log up to its end in TiKV, so that [`Follower::locate`] continues there. A damaged last
+    /// slot hides the end, and is skipped only once another slot follows it.
     async fn skip_to_end(&self) -> Result<(), CallError> {
         let SharedState { keys, view, .. } = self.shared;
         let last_pair = keys.last_pair(slot::key(view.next()), slot::key(NUMBER_MAX)).await?;

@@ -107,8 +107,8 @@ impl ObservedLease {
         self.value.as_deref().and_then(|value| Lease::decode(value).ok())
     }
 
-    /// Whether this validator may acquire the lease. A lease of its own belongs to an earlier
-    /// process.
+    /// Whether this validator may acquire the lease. A lease in its own name is left from an earlier term or process. A
+    /// damaged lease has to expire.
     pub(super) fn is_free(&self, me: Peer, expires_after: Duration, now: Instant) -> bool {
         let Some(since) = self.since else { return false };
         let is_released = match self.lease() {

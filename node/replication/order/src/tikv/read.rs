@@ -1,4 +1,5 @@
-//! Reads parts of the log: the last slots from memory, older slots from TiKV. Every slot is checked.
+//! Reads parts of the log: the last slots from memory, older slots from TiKV. Every slot is checked. The *floor* is the
+//! position up to which slots were [deleted](super::retention).
 
 use std::{fmt::Display, sync::Arc};
 

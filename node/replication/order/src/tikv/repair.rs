@@ -16,7 +16,7 @@ pub enum SlotState {
     Missing,
 }
 
-/// Deletes the slot at a position of the log, only if it is damaged.
+/// Deletes the slot at a position of the log, only if it is damaged. `log` is the log's part of the chain's keys.
 ///
 /// # Errors
 /// [`CallError`]. The call may be repeated.

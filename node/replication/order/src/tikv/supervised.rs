@@ -10,8 +10,9 @@ use crate::{AppendError, Batch, supervision::Supervised};
 
 #[async_trait::async_trait]
 impl Supervised for SharedState {
-    /// The writer that may be blamed for unserved appends: the holder of a lease that is being renewed. `None` while
-    /// TiKV is unreachable or the log is damaged, because no writer could serve then.
+    /// The writer that may be blamed for unserved appends: the holder of a lease that is being renewed. A lease without
+    /// renewals expires by itself. `None` while TiKV is unreachable or the log is damaged, because no writer could
+    /// serve then.
     fn leader(&self) -> Option<Peer> {
         let holder = self.writer().holder?;
         let is_renewed = self.has_lease_changed_within(self.tuning.lease / 2);

@@ -10,7 +10,7 @@ pub(super) struct Tuning {
     pub(super) renewal_interval: Duration,
     /// The interval between updates of the released position and deletions.
     pub(super) retention_interval: Duration,
-    /// Younger slots are never deleted.
+    /// Younger slots are never deleted. A former writer is fenced only while it finds the key of its next slot taken.
     pub(super) slot_age_min: Duration,
     /// An insert that ends within this time is trusted to have found a new key. After a longer one, the key may have
     /// been free only because its slot was deleted, so the writer compares it with the deleted positions.

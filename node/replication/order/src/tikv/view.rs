@@ -122,13 +122,13 @@ impl LogView {
         while state.recent_bytes > RECENT_BYTES_MAX && state.recent.len() > 1 {
             state.evict_oldest();
         }
-        // Under the lock, so that the end never decreases.
+        // Under the lock, so that the ends of two calls are not sent in the wrong order.
         self.end.send_replace(Position(state.next - 1));
         true
     }
 
-    /// Continues at the beginning of another slot. `term` is the term of the slot before it, or 0
-    /// if that is unknown.
+    /// Continues at the beginning of another slot. `term` is the term of the slot before it, or 0 if that is unknown.
+    /// This is the only call that can move the end back.
     pub(super) fn restart_at(&self, next: u64, term: u64) {
         let mut state = self.state.lock();
         state.term = term;

@@ -229,7 +229,8 @@ async fn write_slot(term: &Term, batches: Vec<Bytes>) -> WriteOutcome {
                 return WriteOutcome::NotWritten;
             }
         };
-        // A slot of an earlier term is a late insert of the previous writer. The batches follow it.
+        // A slot of an earlier term is a late insert of the previous writer. The batches follow it. A slot of the same
+        // term is another writer's too: a term can repeat after the lease was damaged or rolled back.
         let is_fenced = other_slot.term >= term.number;
         shared.view.push(other_slot);
         if is_fenced {

@@ -1,5 +1,5 @@
-//! The keys in TiKV: the tip, the watermark, and two families for blocks. A block always has the same content, so
-//! writing it again is harmless.
+//! The keys in TiKV: the tip, the watermark, and two families for blocks. Writing a block again is harmless, because
+//! its keys get the same content. An erasure writes a new *version* of the block under other keys ([`super::keyring`]).
 //!
 //! A *family* is all keys that begin with one letter: [`blocks`] has the content of the blocks, and [`ends`] the
 //! places of their transactions.
@@ -20,7 +20,7 @@ use self::ends::TransactionEnds;
 
 /// The last block. Blocks above it are ignored.
 pub(super) const TIP: &[u8] = b"0tip";
-/// The watermark: the index has received the blocks up to there, so a start does not need them.
+/// The watermark: the index has saved the blocks up to there, so a start does not check that TiKV has them.
 pub(super) const WATERMARK: &[u8] = b"0mark";
 
 /// The first byte of the keys of each family.

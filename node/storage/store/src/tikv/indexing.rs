@@ -176,6 +176,7 @@ fn convert_or_remove_earlier_index(
     let convert = || {
         let tree = TikvTree::open(index_directory)?;
         let lacks_blocks = pruned_to > Height(0) || tree.snapshot > Height(0);
+        // A converted index must be able to catch up: it may neither end among the pruned blocks nor beyond the tip.
         if !lacks_blocks || !(pruned_to..=tip.height).contains(&tree.height) {
             return Ok(());
         }

@@ -1,7 +1,8 @@
 //! Continues from the snapshot of a later height.
 //!
-//! A second index, the *draft*, is built from the chunks. If its outputs have the certified hash, the last block
-//! is stored, and the tip moves to it. That commits the snapshot: the draft then replaces the index, also after a crash.
+//! A second index, the *draft*, is built from the parts of the snapshot. If its outputs have the certified hash, the
+//! last block is stored, and the tip moves to it. That commits the snapshot: the draft then replaces the index, also
+//! after a crash.
 
 use cairn_ledger::{
     block::{Block, Tip},
@@ -39,6 +40,7 @@ impl TikvStore {
                     .remove_range(range_of_heights(letter, old_height.next()..height.next()))?;
             }
             self.blocks.write_peer_copies(std::slice::from_ref(last))?;
+            // Without this, a start would look for the blocks before the snapshot, and reject the new tip.
             self.tikv.raise_watermark(Watermark { height, block: stored.tip.block })
         })?;
         draft.finish()?;

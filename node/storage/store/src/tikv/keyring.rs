@@ -39,7 +39,8 @@ pub(super) const ENCRYPTED: u8 = 0xFF;
 /// The letter of the family and the height, with which each key of a block begins.
 const KEY_PREFIX_BYTES: usize = 1 + 8;
 
-/// Follows the height in the keys of a rewritten block. It is not below any number of a piece.
+/// Follows the height in the keys of a rewritten block, before the id of its version. No piece has a greater number, so
+/// those keys sort behind the first version.
 const LATER_VERSION: [u8; 2] = [0xFF; 2];
 
 /// A new key for a block.
@@ -179,7 +180,8 @@ impl Keyring {
         if let Some(part) = tree.moved().map(part_of).find(|part| !parts.contains(part)) {
             return Err(unusable_file(&self.parts.path(part), "is missing"));
         }
-        // The file of a part counts even if the tree does not name it yet.
+        // The file of a part counts even if the tree does not name it yet. Pruning may have removed the first heights
+        // of a part, so its first remaining height stands for it.
         let first = tree.first();
         let mut is_changed = false;
         for height in parts.range(part_of(first)..).map(|part| first.max(*part)) {
@@ -278,6 +280,7 @@ impl BlockVersion {
 
     /// Reverses [`BlockVersion::to_stored`]. `None` for a piece of another key.
     pub(super) fn to_row(self, (mut key, value): Pair) -> Option<Pair> {
+        // Removes what `BlockVersion::key` has inserted after the height, which is nothing for the first version.
         let version_end = self.key(&[0; KEY_PREFIX_BYTES]).len();
         key.drain(KEY_PREFIX_BYTES..version_end);
         let value = match value.split_first() {

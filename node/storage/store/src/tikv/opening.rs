@@ -28,7 +28,8 @@ use crate::{
     threads::Workers,
 };
 
-/// Logs keys that an earlier volume of the same validator left in TiKV. They are unused.
+/// Logs keys that an earlier volume of the same validator left in TiKV. They are unused. It names at most two volumes:
+/// the first that sorts before `volume`, and the first after it.
 pub(super) fn log_other_volumes(
     all_volumes: &TikvKeys,
     volume: &str,

@@ -80,14 +80,14 @@ impl PinFile {
     }
 }
 
-/// Whether the pinned tip in a directory belongs to a chain; `None` without a tip.
+/// Whether the pinned tip in a directory belongs to a chain; `None` if no tip can be read.
 pub(super) fn is_of_chain(directory: &Path, chain: ChainId) -> Option<bool> {
     let bytes = fs::read(directory.join(FILE)).ok()?;
     let slot = decode_slots(&bytes).next()?;
     Some(slot.stored.tip.chain == chain)
 }
 
-/// The intact slots of a file.
+/// The intact slots of a file. A large slot also begins at a multiple of [`SLOT_BYTES`].
 fn decode_slots(bytes: &[u8]) -> impl Iterator<Item = PinSlot> {
     (0..bytes.len()).step_by(SLOT_BYTES).filter_map(|offset| decode(&bytes[offset..]).ok())
 }
@@ -109,6 +109,7 @@ fn decode(slot: &[u8]) -> Result<PinSlot, DecodeError> {
     }
     let writes = reader.u64()?;
     let stored = reader.bytes(LARGE_SLOT_BYTES)?;
+    // The checksum covers the magic, the number of writes, and the tip with its length.
     let covered = MAGIC.len() + 8 + 4 + stored.len();
     if blake3::hash(&slot[..covered]).as_bytes()[..] != *reader.raw(32)? {
         return Err(malformed);

@@ -83,6 +83,7 @@ pub(super) fn remove_range(
     loop {
         let page = remote.scan_keys(range.clone(), KEYS_PER_REMOVAL)?;
         let Some(last) = page.last() else { return Ok(()) };
+        // The next scan does not find this key again, because it is removed first.
         range.start.clone_from(last);
         remote.remove_each(page)?;
     }

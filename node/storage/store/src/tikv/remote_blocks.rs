@@ -225,7 +225,7 @@ impl RemoteBlocks {
         rows.into_iter().map(|row| version.to_stored(&block.header, row)).collect()
     }
 
-    /// The pairs of a block that TiKV lacks or has with other content. Each can be written by itself.
+    /// The pairs of a block that TiKV lacks or has with other content. Writing only these repairs the block.
     /// `batch_rows` are the rows that were read with the block, if all were. The caller holds
     /// [`RemoteBlocks::rewriting`].
     pub(super) fn find_wrong_pairs(
@@ -323,7 +323,7 @@ impl RemoteBlocks {
         changed
     }
 
-    /// Records that a block must come from a peer. Returns whether that is new.
+    /// Records that a block must come from a peer. Returns false if that is known, or [`DAMAGED_MAX`] is reached.
     pub(super) fn mark_damaged(&self, height: Height) -> bool {
         let mut damaged = self.damaged.lock();
         damaged.len() < DAMAGED_MAX && damaged.insert(height)

@@ -29,6 +29,7 @@ impl TikvStore {
             let damage = self.erase_group(group, edit)?;
             first_damage = first_damage.or(damage);
         }
+        // Pruned blocks were skipped. If their deletion has failed earlier, TiKV may still have them in clear.
         self.delete_pruned()?;
         match first_damage {
             Some(error) => Err(error),
@@ -75,6 +76,7 @@ impl TikvStore {
             headers.push(stored.header);
         }
         self.blocks.switch_keys(&new_keys)?;
+        // Also for unchanged blocks, because an earlier erasure may have ended before this deletion.
         for header in &headers {
             self.delete_other_versions(header.height)?;
         }
@@ -120,7 +122,8 @@ impl TikvStore {
         Ok(())
     }
 
-    /// Prunes up to a height, but never the last block. The index keeps its rows.
+    /// Prunes up to a height, but never the last block, which a start needs to accept the tip. The index keeps its
+    /// rows.
     pub(super) fn prune_blocks(&self, to: Height) -> Result<Height, StoreError> {
         let to = to.min(Height(self.index.height().0.saturating_sub(1)));
         if to > self.pruned_to() {

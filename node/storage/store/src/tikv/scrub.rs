@@ -1,6 +1,6 @@
 //! Checks every block against its certificate, its parent and the state that it names, and the index against the blocks.
 //!
-//! A missing or wrong key is written again, because it follows from a certified block; an unknown key is removed. A
+//! A missing or wrong key is written again, because it follows from a certified block; a foreign row is removed. A
 //! missing block is fetched from a peer ([`Scrub::repair`]), and a wrong index is rebuilt.
 //!
 //! A *pass* goes through the blocks in steps of one large block, or of a [batch](super::batch) of small blocks, which
@@ -179,6 +179,7 @@ impl Scrub {
 
     /// Continues a pass. Returns whether it has ended.
     fn advance(&self, pass: &mut Pass, pause: PauseFn<'_>) -> Result<bool, StoreError> {
+        // The caller has checked the files of the index, in this process or before the pass was saved.
         pass.is_index_checked = true;
         while pass.next <= pass.last {
             let step = self.check_next(pass);
@@ -357,6 +358,7 @@ impl Scrub {
             self.report_finding(report, Problem::WrongBlock, finding);
             return Ok(None);
         }
+        // If the index lacks an output that the block spends, the state is unknown from here on.
         if !self.index.read(|index| index.apply_to_state(&mut state, &rows))? {
             return Ok(None);
         }
@@ -440,6 +442,7 @@ impl Scrub {
         }
         self.blocks.write_peer_copies(std::slice::from_ref(block))?;
         self.blocks.mark_repaired(header.height);
+        // The index may have passed over the block while it was damaged.
         self.index.add_earlier(block)
     }
 }

@@ -32,6 +32,7 @@ impl StoredTip {
     }
 
     pub(super) fn encode(&self) -> Vec<u8> {
+        // The root follows from the state.
         let Tip { chain, height, block, time_ms, order, state_root: _ } = &self.tip;
         let mut writer = Writer::default();
         writer.u8(LAYOUT).raw(&chain.0).u64(height.0).raw(&block.0).u64(*time_ms).u64(order.0);

@@ -126,6 +126,7 @@ impl TipSelection<'_> {
     /// Whether TiKV has the block of a tip, and all blocks between the watermark and that tip.
     fn has_needed_blocks(&self, candidate: &StoredTip) -> Result<bool, StoreError> {
         let last = candidate.tip.height;
+        // The tip's own block is read even below the watermark. The genesis has no block.
         let first = (self.watermark.0 + 1).min(last.0).max(1);
         let mut read_ahead = ReadAhead::default();
         for height in (first..=last.0).map(Height) {

@@ -146,6 +146,7 @@ impl LogInner {
             if files.spares.len() >= SPARES_MAX {
                 fs::remove_file(&segment.path)?;
             } else {
+                // The suffix keeps the name apart from those of new spares, which have numbers of their own.
                 let path = self.directory.join(format!("{:016x}-used.spare", segment.number));
                 fs::rename(&segment.path, &path)?;
                 files.spares.push(path);

@@ -2,8 +2,8 @@
 //! its certificate behind them. A piece is [packed](crate::packed_block), or compressed if it has
 //! mostly free-form data. Earlier versions compressed every piece.
 //!
-//! The block is cut into pieces before they are packed, and without its certificate. So a key has the same content whichever
-//! version writes it, and a late or repeated write leaves the block readable.
+//! The block is cut into pieces before they are packed, and without its certificate. So a piece holds the same bytes of
+//! the block whichever version of Cairn writes it, and a late or repeated write leaves the block readable.
 
 use std::ops::Range;
 
@@ -60,6 +60,7 @@ pub(in crate::tikv) fn encode_rows(
 ) -> Vec<Pair> {
     assert!(uncertified.len() <= FRAME_BYTES_MAX, "limits keep blocks below a frame");
     let block_bytes = u32::try_from(uncertified.len()).expect("a frame is below 4 GiB");
+    // The number of transactions tells the pool whether more threads are worthwhile.
     let values =
         pool::map_parts(offsets.len(), uncertified.chunks(PIECE_BYTES), |number, piece| {
             let start = number * PIECE_BYTES;
@@ -122,6 +123,7 @@ pub(in crate::tikv) fn join(rows: &[Pair], height: Height) -> Result<Vec<u8>, Mi
     }
     match rows.last() {
         Some((row_key, certificate)) if *row_key == key(height, CERTIFICATE) => {
+            // It is unknown which row is wrong, so the first piece is named.
             Block::join(&joined, certificate).map_err(|_| MissingPiece(0))
         }
         _ => Err(MissingPiece(CERTIFICATE)),

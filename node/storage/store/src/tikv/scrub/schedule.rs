@@ -72,6 +72,7 @@ impl Scrub {
                     pause = time_to_next_pass(current.began_ms, period);
                     pass = None;
                 }
+                // The store ends, or new damage was found. `wait_to_scrub` tells which.
                 Ok(false) => pause = Duration::ZERO,
                 Err(error) => {
                     tracing::warn!(target: "cairn_node::store::tikv::scrub", %error, "rows were not compared");
@@ -199,7 +200,9 @@ impl Scrub {
 
 /// What a saved position says.
 pub(in crate::tikv) enum Resumed {
+    /// This pass goes on, or begins.
     Pass(Box<Pass>),
+    /// The last pass is complete. The next is due one period after it began.
     Ended { began_ms: u64 },
 }
 
