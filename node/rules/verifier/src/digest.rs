@@ -1,4 +1,4 @@
-//! Digests: short texts that bind all blocks up to a height. `docs/reference/digests.md` describes the
+//! Digests: short texts that bind all blocks up to a height. `docs/reference/receipt.md` describes the
 //! checks in words.
 //!
 //! A digest has the root of a Merkle tree (RFC 9162) over the ids of the blocks. A proof against a saved

@@ -279,7 +279,8 @@ fn turn_delay(place: u16) -> Duration {
 
 /// The number of members whose turn is before that of `me`, beginning with the member after `leader`.
 fn place_after(leader: Peer, me: Peer, validators: u16) -> u16 {
-    (me + validators - leader - 1) % validators
+    // The leader's number comes from a peer's vote, so it may be that of no validator.
+    (me + validators - leader % validators - 1) % validators
 }
 
 #[cfg(test)]
@@ -288,7 +289,9 @@ mod tests {
 
     #[test]
     fn everybody_has_a_place_of_their_own() {
-        for (leader, expected) in [(0, [3, 0, 1, 2]), (2, [1, 2, 3, 0]), (3, [0, 1, 2, 3])] {
+        let cases =
+            [(0, [3, 0, 1, 2]), (2, [1, 2, 3, 0]), (3, [0, 1, 2, 3]), (Peer::MAX, [0, 1, 2, 3])];
+        for (leader, expected) in cases {
             let places = [0, 1, 2, 3].map(|me| place_after(leader, me, 4));
             assert_eq!(places, expected, "after {leader}");
         }
