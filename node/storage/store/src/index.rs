@@ -103,7 +103,7 @@ struct Tables {
     frozen: Option<Arc<FrozenMemtable>>,
     /// The memtable that takes new rows.
     active: Memtable,
-    unspent: UnspentCache,
+    cache: UnspentCache,
     progress: Progress,
 }
 
@@ -191,7 +191,7 @@ impl Index {
             runs: runs.collect::<Result<_, _>>()?,
             frozen: None,
             active: Memtable::new(manifest.row_bytes, salt),
-            unspent: UnspentCache::new(salt),
+            cache: UnspentCache::new(salt),
             progress: manifest.progress.clone(),
         };
         run::remove_others(&directory.path, &manifest.runs);

@@ -174,7 +174,7 @@ impl Lookup<'_> {
     /// An output, if the cache knows it as unspent. No spender is looked up, because [`Index::push`] removes each output
     /// from the cache when it is spent.
     fn cached(&self, at: &OutputReference) -> Result<Option<OutputRow>, StoreError> {
-        let Some(row) = self.tables.unspent.get(output_key(at)) else { return Ok(None) };
+        let Some(row) = self.tables.cache.get(output_key(at)) else { return Ok(None) };
         Ok(match self.row(Family::Transactions, id_key(&at.transaction), row)? {
             Row::Transaction(row) if row.id == at.transaction => row.output(at.index),
             _ => None,

@@ -57,25 +57,26 @@ impl Rebuild<'_> {
         };
         tracing::warn!(target: "cairn_node::store::index", error = %lost, "rebuilds the query index from the backup and the kept blocks");
         self.directory.check_room_for_copy()?;
-        let draft = self.directory.renewal();
+        let renewal = self.directory.renewal();
         let built = backup
             .open()
             .map_err(|cause| self.error(cause))
-            .and_then(|backup| self.build(&draft, backup, &open_kept()?));
+            .and_then(|backup| self.build(&renewal, backup, &open_kept()?));
         if let Err(error) = built {
             // Ignore errors: the next start removes it too.
-            let _ = draft.remove();
+            let _ = renewal.remove();
             let StoreError::Corrupt { what, .. } = error else { return Err(error) };
             return Err(
                 self.error(format!("{why}; the rebuild from the backup has failed: {what}"))
             );
         }
-        // Under this name it is taken after a crash too.
-        let complete = self.directory.draft();
-        complete.remove()?;
-        fs::rename(&draft.path, &complete.path).map_err(io_error("renaming", &draft.path))?;
+        // A start removes a renewal, but takes a complete draft. So the new index becomes the draft before the old one
+        // is removed, and a crash cannot lose both.
+        let draft = self.directory.draft();
+        draft.remove()?;
+        fs::rename(&renewal.path, &draft.path).map_err(io_error("renaming", &renewal.path))?;
         self.directory.sync_parent()?;
-        self.directory.take(&complete)?;
+        self.directory.take(&draft)?;
         self.findings.add(Problem::IndexRebuiltFromBackup, &self.directory.path, "");
         self.findings.mark_repaired(Problem::IndexRebuiltFromBackup);
         self.findings.mark_repaired(Problem::IrreplaceableFile);
@@ -84,7 +85,7 @@ impl Rebuild<'_> {
 
     fn build(
         &self,
-        draft: &IndexDirectory,
+        renewal: &IndexDirectory,
         mut backup: BackupCursor,
         kept: &impl KeptBlocks,
     ) -> Result<(), StoreError> {
@@ -92,7 +93,7 @@ impl Rebuild<'_> {
         if last <= self.pruned_to {
             return Err(self.error("the store has no block after the pruned ones"));
         }
-        let index = Index::create(draft)?;
+        let index = Index::create(renewal)?;
         let mut read_backup = |height| backup.block(height).map_err(|cause| self.error(cause));
         let mut progress = ProgressLog::start("reading blocks", last.0);
         let origin = BlockOrigin { chain: self.genesis.chain(), path: &self.directory.path };

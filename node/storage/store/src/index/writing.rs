@@ -50,10 +50,10 @@ impl Index {
         progress.header = Some(header.clone());
         progress.state = state;
         for output in &rows.created {
-            tables.unspent.insert(CachedOutput { key: output.key, row: offset + output.row });
+            tables.cache.insert(CachedOutput { key: output.key, row: offset + output.row });
         }
         for key in rows.spent() {
-            tables.unspent.remove(key);
+            tables.cache.remove(key);
         }
         self.unspent.add_backlog(rows.len());
         tables.active.add(rows);

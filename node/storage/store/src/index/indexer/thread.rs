@@ -77,7 +77,7 @@ impl Indexer {
                 Task::Flush => self.flush_with_lists(&index),
                 Task::Renew => self.renew(&mut renewal),
                 Task::CatchUp => self.catch_up(STEP_BLOCKS),
-                Task::Merge => index.merge(&index.runs_to_merge(), &|| self.flush_if_due()),
+                Task::Merge => index.merge(&index.runs_to_merge(), &|| self.do_urgent_work()),
                 Task::ListUnspent => self.list_unspent(&index),
             };
             let had_failed = self.work.lock().failed[task as usize].is_some();
@@ -155,7 +155,7 @@ impl Indexer {
 
     /// Does the urgent work during a long merge, so that commits and reads do not wait for its end. Returns whether the
     /// merge may continue.
-    fn flush_if_due(&self) -> bool {
+    fn do_urgent_work(&self) -> bool {
         let is_due = |task| self.is_due(task, &self.work.lock());
         let needs_flush = is_due(Task::Flush);
         let needs_renewal = is_due(Task::Renew);
@@ -189,7 +189,7 @@ impl Indexer {
             self.flush(index)?;
             index.save_lists(&unsaved)?;
         }
-        index.merge_lists(&|| self.flush_if_due())
+        index.merge_lists(&|| self.do_urgent_work())
     }
 
     /// Logs the error of a task, and begins a repair if it needs one. `had_failed` is about the attempt before.

@@ -25,7 +25,7 @@ const PART_MAX: usize = 2048;
 /// The most outputs of a part that is only counted.
 const COUNTED_MAX: usize = if cfg!(test) { 5 } else { 32 * 1024 };
 /// A part that passes the history ends after so many transactions.
-const PASSED_MAX: usize = if cfg!(test) { 7 } else { 16 * 1024 };
+const HISTORY_TRANSACTIONS_MAX: usize = if cfg!(test) { 7 } else { 16 * 1024 };
 
 /// A part of a list that was only counted.
 struct CountedPart {
@@ -171,7 +171,7 @@ impl Index {
                     return Ok(UnspentPart { next: Some(output), ..part });
                 }
             }
-            if passed == PASSED_MAX {
+            if passed == HISTORY_TRANSACTIONS_MAX {
                 // The next part begins behind all outputs of this transaction.
                 let index = if backwards { 0 } else { u32::MAX };
                 let next = Some(OutputPlace { transaction: place, index });
