@@ -31,8 +31,8 @@ impl BackupBlocks {
         Self { founders, open: Arc::new(open), verify_certificate: Arc::new(|_| Ok(())) }
     }
 
-    /// Sets the check of a certificate before a lost block is written again. The store itself knows the validators
-    /// only in protocol 1.
+    /// Sets the check that the certificate of a lost block must pass before the block is written again. The store can
+    /// make that check itself only in protocol 1, whose validators are those of the genesis.
     #[must_use]
     pub fn with_certificate_check(
         self,
@@ -92,7 +92,8 @@ pub struct BackupCursor {
 }
 
 impl BackupCursor {
-    /// Skips to a later block, whose header proves its transactions. The caller has to prove the header.
+    /// Reads a block after the last one that was read. Its transactions are checked against its header, but the caller
+    /// has to prove that the header belongs to the chain.
     pub fn block(&mut self, height: Height) -> Result<Block, String> {
         self.reopen_if_far(height)?;
         self.read(height)

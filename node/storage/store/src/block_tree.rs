@@ -226,6 +226,7 @@ impl Nodes {
         assert_eq!(nodes.len() as u64, added_nodes, "each node is written at its position");
         self.write_at(node_count(before), &nodes)?;
         self.stored = self.stored.max(frontier.size());
+        // Ids behind a gap do not count for the size until the gap is filled.
         if self.size == before {
             self.size = frontier.size();
         }
@@ -289,7 +290,7 @@ impl BlockTree {
         self.require(|nodes| Ok(nodes.roots(0..size)?.and_then(|roots| Frontier::new(size, roots))))
     }
 
-    /// The roots of the nodes of a proof.
+    /// The hashes of a Merkle proof. `nodes` gives the entries under each of its nodes.
     pub fn path(&self, nodes: Vec<Range<u64>>) -> Result<Vec<Hash>, StoreError> {
         nodes.into_iter().map(|entries| Ok(digest::root_of(&self.roots(entries)?))).collect()
     }
@@ -305,7 +306,8 @@ impl BlockTree {
         self.require(|nodes| leaves.map(|leaf| Ok(nodes.read(leaf)?.map(BlockId))).collect())
     }
 
-    /// Adds the ids after a frontier, unless the tree has changed since.
+    /// Adds the ids after a frontier, which ends at the tree's size or, behind a gap, at the end of the file. It does
+    /// nothing if the frontier ends elsewhere, because the tree has changed since the caller has read it.
     pub(crate) fn append(&self, frontier: Frontier, ids: &[BlockId]) -> Result<(), StoreError> {
         self.with_nodes(|nodes| {
             let is_at_an_end = frontier.size() == nodes.size || frontier.size() == nodes.stored;

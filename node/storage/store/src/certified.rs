@@ -1,4 +1,4 @@
-//! The checks of a block from a peer before it replaces a damaged one.
+//! The checks of a block from a peer or a backup, before it is stored in place of one that the store lacks.
 
 use cairn_ledger::{block::Block, genesis::Genesis};
 

@@ -216,6 +216,7 @@ impl ChangingStore {
             return Ok(());
         }
         if !self.is_copy_checked.load(Ordering::SeqCst) {
+            // Reading everything takes long, so erasing and pruning go on meanwhile.
             drop(slot);
             self.report("reads the copy back");
             copier.check()?;

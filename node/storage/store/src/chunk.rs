@@ -1,4 +1,5 @@
-//! The bytes of a chunk of a snapshot, which are the same at all validators. [`steps`] has those of a step.
+//! The bytes of a chunk of a snapshot, which are the same at all validators. Each unspent output in it is a *step*,
+//! whose bytes [`steps`] describes.
 //!
 //! A snapshot is the state after a block, for a validator that joins. It has 256 *partitions*, one for each first byte
 //! of a transaction's id, and each is sent as one or more *chunks*.
@@ -160,7 +161,7 @@ impl ChunkReader {
     }
 
     /// Checks that the snapshot after `last` is complete, and has the certified state. Returns the hash of that
-    /// state. Before protocol 4 the hash covers only the unspent outputs.
+    /// state. `outputs` is the hash of the snapshot's unspent outputs, which before protocol 4 is the whole hash.
     pub(super) fn finish(
         self,
         outputs: StateHash,

@@ -14,7 +14,7 @@ use crate::{BlockWithChanges, Store, StoreError, TipAndState, rows::Rows};
 
 /// Computes what the next blocks of a store change, by their stored outcomes. It checks no signature and no rule.
 /// Before protocol 4 the result ends with the first block that may be an upgrade, because the hash of the state may get
-/// its past after that block.
+/// its past after that block. If the first block is the first of protocol 4, this call sets the past in the store.
 ///
 /// # Errors
 /// [`StoreError::Foreign`] when a block names another parent or state than the store leads to.
@@ -25,7 +25,8 @@ pub fn derive_changes(
     let TipAndState { tip, state } = store.tip_and_state();
     let is_before_protocol_4 = state.blocks().is_none();
     if is_before_protocol_4 {
-        // Another root in the first header may be that of the same state in protocol 4.
+        // The first header of protocol 4 has the root of the same state with its past. Any other difference is refused
+        // by `PendingState::apply`.
         if let Some(first) = blocks.first()
             && first.header.state_root != tip.state_root
         {

@@ -32,6 +32,7 @@ pub fn blocks_with_declarations(
         let SnapshotPart::Chunk(chunk) = part? else { continue };
         let mut assets = read_committed(&mut reader_of(&chunk)).map_err(refused)?;
         assets.retain(|(_, status)| status.creates_asset && heights.contains(&status.place.height));
+        // The view is empty because nothing has been read before: the registry reads each kind from the store.
         Registry::with(
             |reads| store.view(reads),
             |registry| {

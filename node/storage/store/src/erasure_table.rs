@@ -175,7 +175,7 @@ impl ErasureTable {
         value.chunks(SLOT_BYTES).map(|bytes| self.decode_slot(bytes)).collect()
     }
 
-    /// The first `most` erasures of a range, or the last ones from the end on.
+    /// Up to `most` erasures of a range, in the order of the chain or, with `newest_first`, in the reverse one.
     pub fn slots(
         &self,
         within: RangeInclusive<Slot>,
@@ -201,7 +201,7 @@ impl ErasureTable {
     }
 }
 
-/// The key of a slot in a family of rows.
+/// The key of a slot. `family` is the letter with which the key begins.
 pub fn slot_key(family: u8, slot: Slot) -> Vec<u8> {
     [family].into_iter().chain(slot_bytes(slot)).collect()
 }

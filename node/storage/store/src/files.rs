@@ -228,7 +228,8 @@ impl Directory {
         Self { backup, ..self }
     }
 
-    /// Whether a directory has the format of an earlier version. Opening its store converts it.
+    /// Whether the label of a directory names the format of an earlier version; false without a readable label. Opening
+    /// such a store converts it.
     pub fn has_earlier_format(path: &Path) -> bool {
         let text = fs::read(path.join(LABEL)).unwrap_or_default();
         parse_format(&text).is_some_and(|format| format < FORMAT)

@@ -134,6 +134,7 @@ impl Index {
         findings: &Findings,
     ) -> Result<Self, StoreError> {
         let why = match Self::read(directory) {
+            // An earlier process has found damage. The opening reads too little to be sure to find it again.
             _ if exists(&directory.damage_note())? => "it could not be read".to_owned(),
             Ok(index) if index.height() >= pruned_to => return Ok(index),
             Ok(_) => "it is too old".to_owned(),
@@ -159,7 +160,7 @@ impl Index {
         }
         tracing::warn!(target: "cairn_node::store::index", path = %directory.path.display(), why, "rebuilds the query index from the blocks");
         findings.add(Problem::UnusableIndex, &directory.path, why);
-        // The rebuild may meet a damaged block that only this index covers.
+        // The old index is kept, because the rebuild may meet a damaged block whose rows only that index has.
         directory.set_aside()?;
         Self::create(directory)
     }
@@ -175,6 +176,7 @@ impl Index {
         Self::read(directory)
     }
 
+    /// Opens the files whatever the damage note says, and removes the runs that the manifest does not name.
     fn read(directory: &IndexDirectory) -> Result<Self, StoreError> {
         let manifest = Manifest::read(directory)?;
         let path = directory.path.join(ROWS);

@@ -129,7 +129,7 @@ pub(crate) fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
 }
 
 /// Packs a piece of a block's binary form. `cuts` are the ascending offsets in it at which
-/// transactions begin or end.
+/// transactions begin or end. The bytes between two cuts are one *part*, which is packed by itself.
 pub(crate) fn pack_piece(piece: &[u8], cuts: impl Iterator<Item = usize>) -> Vec<u8> {
     let mut packed = Vec::with_capacity(piece.len() / 2);
     let mut from = 0;

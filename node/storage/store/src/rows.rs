@@ -146,7 +146,7 @@ impl Rows {
             .map_err(|_| StoreError::Damaged { height })
     }
 
-    /// Whether both have the same rows. An execution and a replay may list the spenders in different orders.
+    /// Whether both have the same rows. The order of the spenders does not count.
     pub(super) fn is_same(&self, other: &Self) -> bool {
         let spenders = |rows: &Self| rows.spenders().copied().collect::<BTreeSet<_>>();
         self.committed == other.committed
@@ -203,7 +203,8 @@ fn refused_id(bytes: &[u8], outcome: &Outcome) -> Option<TransactionId> {
     }
 }
 
-/// The id in the JSON of a transaction, if it is readable.
+/// The id in the JSON of a transaction, if it is readable. Unlike [`transaction::claimed_id`], it skips the other
+/// members without building their values.
 fn claimed_id(bytes: &[u8]) -> Option<TransactionId> {
     #[derive(serde::Deserialize)]
     struct Claims<'a> {

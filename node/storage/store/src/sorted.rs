@@ -47,7 +47,7 @@ pub fn ingest(tree: &Keyspace, mut rows: Vec<(UserKey, UserValue)>) -> Result<()
     ingestion.finish()
 }
 
-/// The first `most` rows, or the last ones from the end on.
+/// Up to `most` rows from the front or, with `backwards`, from the back.
 pub fn take_in_order<I: DoubleEndedIterator>(
     mut rows: I,
     backwards: bool,

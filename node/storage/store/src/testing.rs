@@ -54,7 +54,7 @@ pub struct Federation {
 }
 
 impl Federation {
-    /// A federation with this number of validators of equal power.
+    /// A federation of protocol 1 with this number of validators of equal power.
     pub fn new(validators: u8) -> Self {
         Self::named("testing", validators)
     }

@@ -328,8 +328,8 @@ pub trait Maintenance {
     }
 
     /// Drops the blocks up to a height, but never the last one. Returns [`StoreReader::pruned_to`].
-    /// A node that prunes calls it regularly from its start on, also with an unchanged height. A store
-    /// that began with a snapshot needs no dropped block fetched.
+    /// A node that prunes calls it regularly from its start on, also with an unchanged height. In a
+    /// store that began with a snapshot, the absent blocks up to that height count as pruned, and are not fetched.
     ///
     /// # Errors
     /// When what must outlive the blocks cannot be written now. The call may be repeated.

@@ -70,7 +70,8 @@ impl Copier<'_> {
         if self.copy.pruned_to() != pruned_to && self.copy.prune(pruned_to)? != pruned_to {
             return Err(StepError::Restart("the two stores have pruned other blocks".to_owned()));
         }
-        // After a snapshot, the copy lacks the unpruned blocks below it. It takes them as it takes repaired blocks.
+        // After a snapshot, the copy lacks the unpruned blocks below it. It takes them as it takes repaired blocks,
+        // from the first one on, so those that are still absent are consecutive.
         if let Some(first) = snapshots(self.copy).first_absent() {
             let last = Height(first.0 + snapshots(self.copy).absent_count() as u64 - 1);
             let blocks = self.read_blocks(first, last)?.into_iter().map(Arc::unwrap_or_clone);

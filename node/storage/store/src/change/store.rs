@@ -1,5 +1,8 @@
 //! The traits of a store for [`ChangingStore`]. Calls go to the active store. Erasing and pruning also concern the
-//! copy.
+//! copy, which is the store that is being filled.
+//!
+//! `time_of`, `prefetch` and `dropped_to` keep their defaults. Only a store that reads from a backup overrides them,
+//! and neither kind of active store does that.
 
 use std::{
     sync::{Arc, atomic::Ordering},
@@ -146,6 +149,7 @@ impl Maintenance for ChangingStore {
     ) -> Result<(), StoreError> {
         let try_later =
             || StoreError::Unreachable(self.progress.lock().clone().unwrap_or_default());
+        // The switch holds this lock too, so the active store stays the same without `Self::write`.
         let slot = self.copy.try_lock_for(STEP_WITHIN).ok_or_else(try_later)?;
         let active = self.active();
         match (&*slot, self.record().other) {

@@ -63,6 +63,7 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
     }
 }
 
+/// Whether an error says that a file of the block log is damaged.
 fn is_of_log(opening: &Opening<'_>, error: &StoreError) -> bool {
     matches!(error, StoreError::Corrupt { path, .. } if Path::new(path).starts_with(opening.blocks))
 }
@@ -93,6 +94,7 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     let (log, _) = opening.open_log(&known, *pruned_to, NO_RESET)?;
     let saved = saved.map_err(read_error(&path, 0))?;
     let first = tree.height.min(saved.height);
+    // The conversion reads the blocks after `first`, so none of them may be pruned.
     if first < *pruned_to || saved.height == Height(0) {
         return Err(corrupt(&path, 0, "it or the index is too old"));
     }

@@ -2,7 +2,8 @@
 //! data: the index has ids, keys, amounts and the text of declarations.
 //!
 //! Blocks that an earlier version has stored are *plain*: their transactions are not [packed](crate::packed_block).
-//! They are packed by the same rewriting of segments.
+//! The thread of the [`Scrub`] packs them by the same rewriting of segments. Erasing is a method of that type too, but
+//! runs on its caller's thread.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -1,8 +1,8 @@
 //! Replays the stored blocks that the index lacks, and computes the state after them.
 //!
 //! Signatures of transactions are not checked again, because their outcomes are recorded and
-//! certified. Each block's Merkle root, parent and hash of the parent state are checked, and the
-//! certificate of the last block, which covers all blocks before it by the chain of hashes.
+//! certified. Each block's Merkle root, parent and hash of the parent state are checked. In protocol 1
+//! so is the certificate of the last block, which covers all blocks before it by the chain of hashes.
 
 use std::{path::Path, sync::Arc};
 
@@ -210,7 +210,7 @@ impl Replay<'_> {
         let block = self.blocks.read(height, Block::decode)?;
         let block = block.ok_or_else(|| self.blocks.diverged(height, "is not there"))?;
         if block.header.federation.is_some() {
-            // Which validators signed it is known only after the replay.
+            // Only a header of protocol 1 has no `federation`. The store does not know the validators of later blocks.
             return Ok(block.header);
         }
         if let Err(error) = block.certificate.verify(self.blocks.genesis) {

@@ -163,7 +163,7 @@ impl Scan<'_> {
         Ok(format!("blocks {shown}{more} are intact"))
     }
 
-    /// The last segment with data; the one after it was created in advance.
+    /// The last segment that is compacted, or has data in its first sector. Later ones were created in advance.
     fn last_used(&self, lengths: &BTreeMap<u32, u64>) -> Result<Option<u32>, StoreError> {
         for (&number, &length) in lengths.iter().rev() {
             let path = segment_path(self.directory, number);
@@ -203,6 +203,7 @@ impl Scan<'_> {
         } else {
             self.segment_bytes.max(length)
         };
+        // A record may reach beyond the end of a file that was cut. It gets its place, and `missing_blocks` lists it.
         let record_at = |state: &ScanState<'_>, sector, first: &[u8]| {
             let (height, span) = self.decode_first_sector(state, segment, sector, first)?;
             let fits = span.offset() + span.bytes() <= end.max(self.segment_bytes);
@@ -335,6 +336,8 @@ impl Scan<'_> {
         let first = self.framing.sector_state(next, 0, &rest[..SECTOR.min(rest.len())]);
         let is_record =
             RecordHeader::decode_unchecked(rest).is_some() && first != SectorState::Unwritten;
+        // The bytes are no interrupted write if their block is known to be committed, or if their first sector looks
+        // like that of a record. A disk writes a sector whole, so a crash alone would leave it intact or unwritten.
         if committed >= next || first == SectorState::Damaged || is_record {
             return AfterLastRecord::Damaged;
         }
@@ -347,6 +350,7 @@ impl Scan<'_> {
         let file = match File::open(&path) {
             Ok(file) => file,
             Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                // No interrupted write removes a file, so this counts as damage and not as `Unwritten`.
                 return Ok(SectorState::Foreign);
             }
             Err(error) => return Err(io_error("opening", &path)(error)),

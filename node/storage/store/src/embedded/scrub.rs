@@ -168,6 +168,8 @@ impl Scrub {
         }
     }
 
+    /// Reads the blocks after `read_to`, and advances it. An error that is no damage is logged, and leaves the later
+    /// blocks to the next pass.
     fn scrub_blocks(&self, read_to: &Cell<Height>, pace: &Pace<'_>) {
         let first = self.blocks.log().pruned_to().max(read_to.get()).next();
         let mut segment = None;

@@ -130,6 +130,7 @@ pub(super) struct Log {
     /// A reader shares it from reading a place until it has opened that file, so no segment is replaced in between.
     /// Commits do not need it.
     names: RwLock<()>,
+    /// The last pruned block. It is 0 until the opening calls [`Log::set_pruned`].
     pruned_to: AtomicU64,
     /// The height that the log had before the last [`Log::truncate`]; 0 if there was none.
     height_before_truncation: Mutex<Height>,

@@ -64,6 +64,7 @@ impl Drop for TemporaryCopy {
     }
 }
 
+/// Copies a file or a directory. Segments are linked instead.
 fn copy_or_link(from: &Path, to: &Path) -> io::Result<()> {
     if from.is_dir() {
         fs::create_dir(to)?;

@@ -49,6 +49,7 @@ impl Index {
             let saved = self.saved.lock();
             // An index that was replaced has no files to check.
             let Some(manifest) = &*saved else { return Ok(()) };
+            // The read verifies the checksum. An intact manifest may still be an older copy that was put back.
             if Manifest::read(&self.directory)?.runs != manifest.runs {
                 return Err(corrupt(&self.directory.path, 0, "its manifest is an older one"));
             }

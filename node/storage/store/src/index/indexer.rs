@@ -168,6 +168,7 @@ impl Indexer {
                 let source = std::io::Error::other(why.clone());
                 return Err(io_error("writing", &self.directory.path)(source));
             }
+            // A thread that is stopping flushes only once more, so a wait for it might never end.
             if self.complete_index()?.weight() <= self.limits.weight_max || work.is_stopping {
                 return Ok(());
             }
@@ -325,6 +326,7 @@ impl Indexer {
 
     /// Puts a complete index from another directory in the place of the one in use.
     fn replace(&self, head: &mut Head, new: &IndexDirectory) -> Result<(), StoreError> {
+        // Threads that still hold the old index must write nothing into the directory of the new one.
         *head.index.saved.lock() = None;
         self.directory.take(new)?;
         head.index = Arc::new(Index::read(&self.directory)?);
@@ -412,7 +414,7 @@ impl Indexer {
         self.work.notify();
     }
 
-    /// Ends long work when the process is about to end.
+    /// Fails when the process is about to end. Long work calls it between its steps.
     pub(crate) fn check_running(&self) -> Result<(), StoreError> {
         let work = self.work.lock();
         if work.is_stopping || work.is_abandoned || work.is_interrupted {

@@ -122,7 +122,7 @@ impl Index {
         })
     }
 
-    /// See [`crate::StoreReader::outputs_of`]. It passes all outputs that the owner ever had.
+    /// See [`crate::StoreReader::outputs_of`]. It may have to read all outputs that the owner ever had.
     pub(super) fn outputs_of(
         &self,
         owner: &PublicKey,

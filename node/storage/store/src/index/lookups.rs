@@ -192,6 +192,7 @@ impl Lookup<'_> {
         }
         Ok(match self.spender(at)? {
             Some(Spending { spender, .. }) => OutputState::Spent(spender),
+            // A key of the registry is no output of a transaction, so none is looked up.
             None if registry::is_key(at) => OutputState::Unknown,
             None => self.output_row(at)?.map_or(OutputState::Unknown, OutputState::Unspent),
         })
@@ -243,6 +244,7 @@ impl Lookup<'_> {
         Ok(None)
     }
 
+    /// `None` if the index has not read the block.
     fn block(&self, height: Height) -> Result<Option<BlockBytes>, StoreError> {
         let Some(entry) = self.entries(Family::Blocks, height.0)?.pop() else { return Ok(None) };
         let Row::Block { length, .. } = self.row(Family::Blocks, height.0, entry.row)? else {

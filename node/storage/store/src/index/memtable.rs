@@ -50,6 +50,7 @@ impl EncodedRows {
             spent = later;
             encoded.add_transaction(block.place(*index), id, asset, inputs, &outputs);
         }
+        // `spent` is empty by now, unless it was in another order. Any rest gets rows of its own, as entries do.
         for (at, spender) in spent.iter().chain(&block.entries) {
             encoded.add_spender(block.height, at, spender);
         }

@@ -198,6 +198,7 @@ impl Outputs {
 }
 
 impl TransactionRow {
+    /// `None` if it has fewer outputs, or this one is [`Output::Unknown`].
     pub(super) fn output(&self, index: u32) -> Option<OutputRow> {
         self.output_at(index)?.row(self.asset)
     }

@@ -1,5 +1,8 @@
 //! A run is a file of sorted entries. It is never changed; merging replaces several runs by one.
 //!
+//! The first key and position of a page are its *fence*. The fences and the filters stay in memory, so a search reads
+//! only the pages that may have its key. [`super::entry`] explains entries and families.
+//!
 //! ```text
 //! run    = the pages of each family ‖ footer
 //! page   = CRC-32 ‖ count (u16) ‖ (key less the one before ‖ height ‖ index ‖ row)* ‖ zeros       1,024 bytes

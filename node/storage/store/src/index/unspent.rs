@@ -5,7 +5,8 @@
 //! holds, however long its history is.
 //!
 //! The lists follow from the rows of the index alone, behind the commits. A read first adds the blocks that they lack.
-//! Lists that are missing or damaged are built again, and reads pass the history meanwhile.
+//! Lists that are missing or damaged are built again, and meanwhile a read looks at all outputs that its owner or
+//! asset ever had.
 //!
 //! | module | does |
 //! |---|---|

@@ -37,7 +37,7 @@ pub(super) fn replaced_error() -> StoreError {
 }
 
 impl Index {
-    /// Adds the next block. `state` is the hash of the state after it.
+    /// Adds the next block. `state` is the hash of the state after it; `None` if the caller sets that later.
     pub(crate) fn push(&self, header: &Header, rows: EncodedRows, state: Option<&StateHash>) {
         let block = header.id();
         let state = state.cloned();
@@ -158,6 +158,7 @@ impl Index {
         runs: &[Arc<Run>],
     ) -> Result<(), StoreError> {
         let new = Manifest { runs: runs.iter().map(|run| run.info).collect(), ..new };
+        // The names of new runs must be durable before a manifest refers to them.
         sync_directory(&self.directory.path)?;
         new.write(&self.directory)?;
         *saved = new;

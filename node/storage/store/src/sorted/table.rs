@@ -46,7 +46,8 @@ const TAIL_BYTES_MAX: usize = 32 << 10;
 
 const CACHE_BYTES: u64 = 2 << 20;
 
-/// Every fourth move of a tail rewrites about four files of the tree.
+/// The size of a file of the tree. It bounds the work of a compaction, which follows every fourth move of a tail and
+/// rewrites about four files.
 const FILE_BYTES: u64 = 4 << 20;
 
 /// The key of the last save in the tree. No owner's key begins with zero.
@@ -76,13 +77,15 @@ struct SaveProgress {
     save: Save,
     /// The number of the last save that the tree is known to have; 0 without a tree.
     in_tree: u64,
-    /// Whether the file has that save, and all rows of the tail.
+    /// Whether the file has `save`, and all rows of the tail.
     is_saved: bool,
 }
 
+/// One call of [`Table::save`] or [`Table::spill`]. The file and the tree each record the last one that they have.
 struct Save {
     /// A random id, which distinguishes the tree of this table from that of a table that was cleared.
     table: u64,
+    /// Counts the attempts, so that an opening sees whether the tree or the file is newer.
     number: u64,
     state: Vec<u8>,
 }
@@ -133,7 +136,7 @@ impl Table {
         Ok(value.map(|value| value.to_vec()))
     }
 
-    /// The first `most` rows of a range, or the last ones from the end on.
+    /// Up to `most` rows of a range, in ascending order or, with `backwards`, in descending order.
     pub fn range(
         &self,
         keys: RangeInclusive<Vec<u8>>,

@@ -156,7 +156,7 @@ impl TermsScenario {
         draft.with(|terms| terms.retire = Some(0))
     }
 
-    /// A key takes an output of the retirement for itself.
+    /// A key takes an output of [`Self::retirement`] for itself.
     fn take(&self, key: &Arc<SigningKey>, index: u32) -> Draft {
         let maker = self.retirement();
         Draft::transfer(key, self.energy().sign().id, maker.sign().output(index))
@@ -204,6 +204,7 @@ impl TermsScenario {
         ])
     }
 
+    /// An attestation about the polished stone.
     fn statement(&self, examined: &str) -> Signed {
         let about = Some(Subject::Asset(self.cut()[1].id));
         self.create(&self.issuer, json!({"examined": examined}))

@@ -74,7 +74,7 @@ pub(in crate::embedded) fn entries(bytes: &[u8]) -> impl Iterator<Item = Option<
     bytes.chunks(ENTRY_BYTES).map(Span::decode)
 }
 
-/// Writes the places from height 1 on, without a checkpoint.
+/// Writes the places from height 1 on, without a checkpoint, as version 0.2.0 does. [`Places::open`] imports that file.
 pub(in crate::embedded) fn write(directory: &Path, spans: &[Span]) -> Result<(), StoreError> {
     let entries = (1..).map(Height).zip(spans).flat_map(|(height, span)| span.encode(height));
     replace(&directory.join(FILE), |file| file.write_all(&Vec::from_iter(entries)))
@@ -224,6 +224,7 @@ impl Places {
     }
 
     /// Takes the entries before the first damaged one from a file without a checkpoint. The last one of a height counts.
+    /// Returns the last block that any intact entry names.
     fn import(&mut self, earlier: File) -> Height {
         let mut reader = BufReader::new(earlier);
         let mut bytes = [0; ENTRY_BYTES];

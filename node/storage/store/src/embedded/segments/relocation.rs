@@ -276,7 +276,7 @@ impl Log {
         Ok(())
     }
 
-    /// Reads the whole file, and repairs it. Returns its path if it was damaged since the last call.
+    /// Reads the whole file `places`, and repairs it. Returns its path if it was damaged since the last call.
     pub(in crate::embedded) fn restore_places(
         &self,
         pace: &Pace<'_>,

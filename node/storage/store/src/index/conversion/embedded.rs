@@ -1,4 +1,5 @@
-//! Reads the earlier index of the embedded store. Each of its families has the rows up to its own height.
+//! Reads the earlier index of the embedded store. It is an LSM tree with one *family* of keys for each kind of row.
+//! Each family has the rows up to its own height, which its *mark* names.
 //!
 //! ```text
 //! transactions: id → kind ‖ height (u64) ‖ index (u32)       kind 0 is refused; the others are as in a chunk
@@ -40,7 +41,8 @@ pub(crate) struct EmbeddedTree<'a> {
     pub(crate) partial_to: Height,
 }
 
-/// The rows of the blocks between the heights of the tree and of the saved state, by the first byte of their ids.
+/// The rows whose ids have one first byte. They come first from the blocks between the heights of the tree and of the
+/// saved state, and then from the tree.
 #[derive(Default)]
 struct Partition {
     committed: BTreeMap<TransactionId, CommitStatus>,

@@ -1,6 +1,7 @@
 //! Reads the directory `snapshot/` of an earlier embedded store: its unspent outputs, and the places of its blocks.
 //!
 //! Each partition of a snapshot is as of its own height. The deltas since then bring all to the same height.
+//! [`steps`] describes the steps, each of which creates or spends an output.
 //!
 //! ```text
 //! outputs.snapshot = head ‖ 256 partitions ‖ a delta without steps      each a section

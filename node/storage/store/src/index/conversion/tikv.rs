@@ -43,6 +43,7 @@ pub(in crate::index) fn hashed_id(key: &[u8; 32], id: &TransactionId) -> Transac
 }
 
 /// Reads the row "base". Returns the height of the snapshot, or 0 if the index has the rows of all blocks before it.
+/// The blocks up to `filled_to` were fetched after the snapshot, unless `has_skipped` says that some were pruned first.
 fn decode_snapshot(base: &[u8]) -> Result<Height, DecodeError> {
     let mut reader = Reader::new("snapshot of the index", base);
     let snapshot = reader.u64()?;
@@ -147,6 +148,7 @@ impl<'a> TikvTree<'a> {
             _ => {
                 let mut hash = [0; 32];
                 hash[..HASH_BYTES].copy_from_slice(key.raw(HASH_BYTES)?);
+                // The length of the height is skipped, because the height is the rest of the key.
                 key.u8()?;
                 let height =
                     Height(key.rest().iter().fold(0, |sum, byte| sum << 8 | u64::from(*byte)));

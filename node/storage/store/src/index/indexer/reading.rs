@@ -244,7 +244,8 @@ impl Indexer {
         read: impl FnOnce(&Index) -> Result<T, StoreError>,
     ) -> Result<T, StoreError> {
         self.read_list(|index, pruned_to| {
-            // A snapshot has no output that was spent before it.
+            // Below the height of the snapshot, a list needs outputs that the snapshot lacks because they were spent by
+            // then. Only the rows of the earlier blocks have these.
             pruned_to.require(as_of >= index.progress(|progress| progress.snapshot))?;
             let result = read(index);
             // The read may have found that the lists must be merged, or built again.

@@ -1,7 +1,8 @@
 //! The thread that flushes and merges the index, and rebuilds it from the blocks.
 //!
 //! A damaged index is rebuilt beside the one in use, which meanwhile answers what it can, so that the chain goes on.
-//! Pruned blocks come from the backup. The first kept block proves them, because each block must name the one before it.
+//! That is a *renewal*. Pruned blocks come from the backup. The first kept block proves them, because each block must
+//! name the one before it.
 
 use std::{sync::Arc, time::Duration};
 
@@ -18,7 +19,7 @@ use crate::{
     threads::lower_priority,
 };
 
-/// After as many consecutive errors of a flush, commits fail, unless a new index is being made.
+/// After more than so many consecutive errors of a flush, commits fail, unless a new index is being made.
 const FAILURES_MAX: usize = 3;
 /// The number of blocks that are read before other tasks get their turn.
 const STEP_BLOCKS: u64 = 32;
@@ -145,16 +146,18 @@ impl Indexer {
             _ if work.renewal.is_some() => false,
             Task::CatchUp => next <= head.tip.height && !self.blocks.lacks(next),
             Task::Merge => !head.index.runs_to_merge().is_empty(),
+            // The lists wait until the index has reached the tip.
             Task::ListUnspent => next > head.tip.height && head.index.unspent.has_work(),
         }
     }
 
+    /// Whether the thread is rebuilding the index, and can go on now.
     pub(super) fn is_repairing(&self, work: &Work) -> bool {
         !work.has_ended() && (self.is_due(Task::Renew, work) || self.is_due(Task::CatchUp, work))
     }
 
-    /// Does the urgent work during a long merge, so that commits and reads do not wait for its end. Returns whether the
-    /// merge may continue.
+    /// Flushes and advances the lists during a long merge, so that commits and reads do not wait for its end. Returns
+    /// whether the merge may continue: it gives way to a failed flush, to a renewal, and to the end of the process.
     fn do_urgent_work(&self) -> bool {
         let is_due = |task| self.is_due(task, &self.work.lock());
         let needs_flush = is_due(Task::Flush);

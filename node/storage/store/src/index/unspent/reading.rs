@@ -128,6 +128,7 @@ impl Index {
             let key = entries[0].row >> 16;
             let place = entries[0].place();
             let Some(row) = self.with_lookup(|lookup| lookup.transaction_at(key, place))? else {
+                // The lists name a transaction that the index lacks, so this part is read without them.
                 return self.pass_history(range);
             };
             outputs
@@ -175,6 +176,7 @@ impl Index {
                 // The next part begins behind all outputs of this transaction.
                 let index = if backwards { 0 } else { u32::MAX };
                 let next = Some(OutputPlace { transaction: place, index });
+                // Transactions without an output of the list count as work too, so that a request's limit ends it.
                 return Ok(UnspentPart { next, examined: part.examined.max(passed), ..part });
             }
         }

@@ -106,6 +106,7 @@ impl Index {
     pub(in crate::index) fn lists_need_saving(&self) -> bool {
         let lists = self.unspent.lists.read();
         let is_build_saved = lists.saved.is_some_and(|saved| saved.unscanned.is_none());
+        // A build sets `oldest` to its height. One at height 0 has scanned nothing, and is not worth saving.
         let is_just_built =
             lists.unscanned.is_none() && !is_build_saved && lists.oldest > Height(0);
         let was_long = !lists.runs.is_empty() || lists.changes >= SAVED_CHANGES_MIN;
