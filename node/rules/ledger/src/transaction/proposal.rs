@@ -83,8 +83,12 @@ impl Parsed {
     /// The content of a validator election.
     ///
     /// # Errors
-    /// Which field of the metadata is invalid.
+    /// That it is no validator election, or which field of the metadata is invalid.
     pub fn proposal(&self) -> Result<Proposal, String> {
+        // `proposed_key` relies on the shape that the parser checks only for this operation.
+        if self.operation() != Operation::ValidatorElection {
+            return Err("it is not a validator election".to_owned());
+        }
         let transaction = self.value();
         let consensus_key = asset_data(&transaction).and_then(|data| proposed_key(data).ok());
         let consensus_key = consensus_key.ok_or("`asset.data.public_key` is missing")?;

@@ -167,6 +167,18 @@ fn invalid_elections_and_votes_are_refused_with_bigchaindbs_texts() {
 }
 
 #[test]
+fn only_a_validator_election_has_a_proposal() {
+    let proposal = |transaction: &Json| parse_json(transaction).unwrap().proposal();
+    assert!(proposal(&sound(Operation::ValidatorElection)).is_ok());
+    assert!(proposal(&sound(Operation::ChainMigrationElection)).is_err());
+    for data in [json!({"kind": "bicycle"}), json!({"public_key": VALUE})] {
+        let mut create = sound(Operation::Create);
+        create["asset"]["data"] = data;
+        assert!(proposal(&sealed(create)).is_err());
+    }
+}
+
+#[test]
 fn a_proposed_key_must_decode_to_32_bytes() {
     let hex = "5A52B10A5E4A252671C075485F12419F4AF8B93830CF675B3AE4F55D0CC6AC2C";
     let base32 = "LJJLCCS6JISSM4OAOVEF6ESBT5FPROJYGDHWOWZ24T2V2DGGVQWA====";
