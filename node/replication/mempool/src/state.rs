@@ -10,7 +10,7 @@
 //! | `deferred` | its prerequisites | `queue` |
 //!
 //! The places hold only ids. The id of a removed entry stays where it is, and is skipped when it comes up. Expiry
-//! drops such ids from the queue when they are many.
+//! drops such ids from `queue` and `in_log` when they are many.
 //!
 //! This file adds and removes entries. `batches` moves them between the places, and `blocks` applies decisions.
 
@@ -54,7 +54,7 @@ use crate::{
 /// The room beyond that of all clients, which only [`Priority::First`] can use.
 const RESERVE: Usage = Usage { transactions: 16_384, bytes: 32 << 20 };
 
-/// `by_age` and `queue` are compacted when they have so many ids more than twice the number of entries.
+/// `by_age`, `queue` and `in_log` are compacted when their ids exceed twice the number of entries by this many.
 const COMPACTION_SLACK: usize = 1024;
 
 /// Where transactions enter the queue.
@@ -384,7 +384,20 @@ impl MempoolState {
         if self.queue.len() > ids_max {
             self.queue.retain(|entry_id| self.pending.has_entry(entry_id));
         }
+        // While the log accepts batches and no block is made, no id leaves `in_log` by itself.
+        if self.logged_ids() > ids_max {
+            self.in_log.retain(|_, entry_ids| {
+                entry_ids.retain(|entry_id| self.pending.has_entry(entry_id));
+                entry_ids.shrink_to_fit();
+                !entry_ids.is_empty()
+            });
+        }
         assert!(self.by_age.len() >= entries, "an entry would never expire");
+    }
+
+    /// The number of ids in `in_log`, including those of removed entries.
+    pub(crate) fn logged_ids(&self) -> usize {
+        self.in_log.values().map(Vec::len).sum()
     }
 
     /// Resolves all transactions as unknown and accepts no more.

@@ -117,3 +117,20 @@ async fn expired_ids_leave_the_queue_while_no_batch_is_taken() {
     assert_eq!(mempool.pending_count(), 0);
     assert!(mempool.state.lock().queued_ids() < 1500);
 }
+
+#[tokio::test(start_paused = true)]
+async fn expired_ids_of_the_log_are_dropped_while_no_block_is_made() {
+    let limits = MempoolLimits::default();
+    let timeout = limits.timeout;
+    let mempool = Mempool::start_with(None, limits, Arc::new(Metrics::new()), Box::new(|_| None));
+    let transaction = one("a");
+    for position in 1..=3000 {
+        mempool.submit_all(CLIENT, vec![Arc::clone(&transaction)], None).unwrap();
+        let mut state = mempool.state.lock();
+        let taken = state.take_batch(BatchLimits::LOG);
+        state.note_appended(&taken, Position(position));
+        state.expire(Instant::now() + timeout);
+    }
+    assert_eq!(mempool.pending_count(), 0);
+    assert!(mempool.state.lock().logged_ids() < 1500);
+}
