@@ -194,6 +194,8 @@ reasons! {
     SingleAdminDomain,
     /// One organisation has more voting power than may be faulty.
     DominantAdminDomain,
+    /// Whether an organisation has too much voting power depends on a validator that the spec does not list.
+    UnknownAdminDomain,
 
     // Changes of the members and the protocol.
 
