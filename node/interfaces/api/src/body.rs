@@ -37,8 +37,9 @@ pub(super) struct BodyBudget {
 
 /// A complete body. Its memory counts towards the limit until it is dropped.
 #[derive(Debug)]
-pub(super) struct ReceivedBody {
-    pub(super) bytes: Vec<u8>,
+pub struct ReceivedBody {
+    /// The content after decompression.
+    pub bytes: Vec<u8>,
     reserved_kib: Option<OwnedSemaphorePermit>,
 }
 
@@ -157,4 +158,11 @@ fn decompress(compressed: &[u8], bytes_max: usize) -> Result<Vec<u8>, ApiError> 
         return Err(ApiError::BodyTooLarge(bytes_max));
     }
     Ok(bytes)
+}
+
+#[cfg(test)]
+impl BodyBudget {
+    pub(super) fn reserved_kib(&self) -> usize {
+        ALL_BODIES_KIB - self.free_kib.available_permits()
+    }
 }

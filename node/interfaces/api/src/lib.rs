@@ -100,6 +100,7 @@ mod websocket;
 mod tests;
 
 pub use admin::{Admin, Identity};
+pub use body::ReceivedBody;
 pub use cairn_api_types::{
     ApprovalRequest, Link, MemberEntry, NodeStatus, OpenElection, Phase, RecoveryRequest, codes,
     status,
@@ -330,10 +331,11 @@ impl Api {
             .with_state(Arc::clone(self))
     }
 
-    /// Reads a body of at most `bytes_max` bytes, within the limits of all bodies.
-    pub async fn body(&self, request: Request, bytes_max: usize) -> Result<Vec<u8>, ApiError> {
+    /// Reads a body of at most `bytes_max` bytes, within the limits of all bodies. Keep the result as long as a value
+    /// parsed from it may be large, so that this memory counts too.
+    pub async fn body(&self, request: Request, bytes_max: usize) -> Result<ReceivedBody, ApiError> {
         let (head, body) = request.into_parts();
-        Ok(self.bodies.read(&head, body, bytes_max).await?.bytes)
+        self.bodies.read(&head, body, bytes_max).await
     }
 
     /// Reads the accounts after a stored block, on a thread that may block. Waits shortly for their index.

@@ -103,7 +103,7 @@ fn attributes(api: &Api, request: &Request, from: Option<&Referrer>) -> String {
 async fn accepted(api: &Api, request: Request) -> Result<String, ApiError> {
     let body = api.body(request, FORM_BYTES_MAX).await?;
     // Forms have the format of queries.
-    let form = String::from_utf8_lossy(&body);
+    let form = String::from_utf8_lossy(&body.bytes);
     let form = format!("{PATH}?{form}").parse::<Uri>().map_err(|_| REJECTED)?;
     let form = QueryParameters::parse(&form, &["credential"])?;
     let credential = bare(form.text("credential").unwrap_or_default());

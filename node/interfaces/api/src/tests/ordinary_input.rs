@@ -238,3 +238,13 @@ async fn a_list_of_transactions_is_complete_or_an_error() {
     assert_eq!(length(transfers).await, Err(StatusCode::BAD_REQUEST));
     assert_eq!(length("&last_tx=true").await, Ok(1));
 }
+
+#[tokio::test]
+async fn a_body_counts_towards_the_limit_of_all_bodies_until_it_is_dropped() {
+    let world = World::new();
+    let request = Request::new(Body::from(vec![b' '; 4096]));
+    let body = world.api.body(request, 4096).await.unwrap();
+    assert_eq!(world.api.bodies.reserved_kib(), 4);
+    drop(body);
+    assert_eq!(world.api.bodies.reserved_kib(), 0);
+}

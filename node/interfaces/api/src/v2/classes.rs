@@ -23,7 +23,7 @@ use super::{
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment,
+    Api, ApiState, PathSegment, ReceivedBody,
     body::require_json,
     certified::malformed_path,
     error::ApiError,
@@ -196,8 +196,8 @@ async fn find_unique_values(api: &Arc<Api>, request: Request) -> Result<Response
     let former = parameters.parse_value("former", "a whole number from 1", |text| {
         text.parse::<u32>().ok().filter(|former| *former > 0)
     })?;
-    let lookup: UniqueValues =
-        read_json_object(api, request, "`class`, `field` and strings in `values`").await?;
+    let body = read_values_body(api, request).await?;
+    let lookup: UniqueValues = parse_object(&body, "`class`, `field` and strings in `values`")?;
     if lookup.values.len() > UNIQUE_VALUES_MAX {
         let wanted = format!("must be at most {UNIQUE_VALUES_MAX}: send several requests");
         return Err(ApiError::Value { name: "values", wanted });
@@ -205,14 +205,21 @@ async fn find_unique_values(api: &Arc<Api>, request: Request) -> Result<Response
     look_up_values(api, lookup, former).await
 }
 
-/// Reads a body with unique values. An error says that it must be an object with these `members`.
-pub(super) async fn read_json_object<T: DeserializeOwned>(
+/// Reads a JSON body with unique values.
+pub(super) async fn read_values_body(
     api: &Arc<Api>,
     request: Request,
+) -> Result<ReceivedBody, ApiError> {
+    require_json(request.headers())?;
+    api.body(request, VALUES_BYTES_MAX).await
+}
+
+/// An error says that the body must be an object with these `members`.
+pub(super) fn parse_object<T: DeserializeOwned>(
+    body: &ReceivedBody,
     members: &str,
 ) -> Result<T, ApiError> {
-    require_json(request.headers())?;
-    serde_json::from_slice(&api.body(request, VALUES_BYTES_MAX).await?).map_err(|error| {
+    serde_json::from_slice(&body.bytes).map_err(|error| {
         let wanted = format!("must be an object with {members}: {:.200}", error.to_string());
         ApiError::Value { name: "body", wanted }
     })

@@ -218,11 +218,11 @@ pub(super) async fn plan(State(api): ApiState, request: Request) -> Response {
 async fn plan_erasure(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     require_json(request.headers())?;
-    let plan_request: PlanRequest =
-        serde_json::from_slice(&api.body(request, PLAN_BYTES_MAX).await?).map_err(|error| {
-            let wanted = format!("must be the request for a plan: {:.200}", error.to_string());
-            ApiError::Value { name: "body", wanted }
-        })?;
+    let body = api.body(request, PLAN_BYTES_MAX).await?;
+    let plan_request: PlanRequest = serde_json::from_slice(&body.bytes).map_err(|error| {
+        let wanted = format!("must be the request for a plan: {:.200}", error.to_string());
+        ApiError::Value { name: "body", wanted }
+    })?;
     let height = api.query.height();
     let eraser = api.wait_for_eraser(height).await?.eraser;
     let assets = plan_request.assets.clone();

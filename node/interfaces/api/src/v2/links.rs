@@ -25,9 +25,9 @@ use super::{
     respond,
 };
 use crate::{
-    Api, ApiState, PathSegment, body::require_json, error::ApiError, heights::wait_for_federation,
-    reads::asset_ids::check_filters, server::ServerShutdown, submit::check_accepts_transactions,
-    with_height,
+    Api, ApiState, PathSegment, ReceivedBody, body::require_json, error::ApiError,
+    heights::wait_for_federation, reads::asset_ids::check_filters, server::ServerShutdown,
+    submit::check_accepts_transactions, with_height,
 };
 
 /// Maximum size of a JSON body in bytes.
@@ -152,8 +152,8 @@ pub(super) async fn votes(State(api): ApiState, request: Request) -> Response {
 }
 
 async fn get_link_votes(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    let link = Link::parse(&read_json_bytes(api, request).await?)
-        .map_err(|error| invalid_body("a link", &error))?;
+    let body = read_json_body(api, request).await?;
+    let link = Link::parse(&body.bytes).map_err(|error| invalid_body("a link", &error))?;
     wait_for_federation(api).await?;
     let votes = api.read_links(move |linker| linker.votes(&link)).await?.found;
     Ok(with_height(votes.as_of, Json(votes)))
@@ -184,7 +184,8 @@ pub(super) async fn notices(
 }
 
 async fn get_notices(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    let notice_request = parse_notice_request(&read_json_bytes(api, request).await?)
+    // The parsed request is small, so the body does not stay reserved during the long poll.
+    let notice_request = parse_notice_request(&read_json_body(api, request).await?.bytes)
         .map_err(|reason| invalid_body("a request for notices", &reason))?;
     wait_for_federation(api).await?;
     let wait = api.long_poll_timeout(notice_request.wait_ms.min(WAIT_MS_MAX));
@@ -270,7 +271,7 @@ async fn deliver_notices(
 }
 
 /// Reads the JSON body of a request whose route has no parameters.
-async fn read_json_bytes(api: &Arc<Api>, request: Request) -> Result<Vec<u8>, ApiError> {
+async fn read_json_body(api: &Arc<Api>, request: Request) -> Result<ReceivedBody, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     require_json(request.headers())?;
     api.body(request, JSON_BYTES_MAX).await

@@ -46,7 +46,8 @@ pub(super) async fn many(State(api): ApiState, request: Request) -> Response {
 async fn look_up_transactions(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
     require_json(request.headers())?;
-    let lookup = parse_lookup(&api.body(request, BODY_BYTES_MAX).await?)?;
+    let body = api.body(request, BODY_BYTES_MAX).await?;
+    let lookup = parse_lookup(&body.bytes)?;
     let as_of = api.latest_height();
     let result = api.read_blocking(move |query| Ok(look_up(query, &lookup, as_of)?)).await?;
     Ok(with_height(as_of, Json(result)))

@@ -23,7 +23,7 @@ use cairn_query::{Query, StoreError};
 use cairn_search::{Row, Rows, Selection};
 
 use super::{
-    classes::{read_class, read_json_object},
+    classes::{parse_object, read_class, read_values_body},
     criteria::{Period, unknown_class},
     cursor::{Cursor, CursorScope},
     filters::{AsOf, BY_CONTENT, BY_PERIOD, ByContent, ByPeriod, Paging},
@@ -318,8 +318,9 @@ pub(super) async fn claims(State(api): ApiState, request: Request) -> Response {
 
 async fn find_claims(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
+    let body = read_values_body(api, request).await?;
     let WantedValues { class: class_name, record, data } =
-        read_json_object(api, request, "`class`, `data` and perhaps `record`").await?;
+        parse_object(&body, "`class`, `data` and perhaps `record`")?;
     let height = api.latest_height();
     let version = read_class(api, &class_name, None, height)
         .await?
