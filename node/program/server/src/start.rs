@@ -78,8 +78,8 @@ pub fn run(config: Config) -> Result<(), Failure> {
 }
 
 /// Whether a file or directory exists. Unlike [`Path::exists`], it fails when the system cannot tell, because a node
-/// makes new keys or a new store in a directory that it takes for empty.
-fn exists(path: &Path) -> Result<bool, Failure> {
+/// makes new keys, files or a new store where it takes them for missing, and starts if it finds no record of a fork.
+pub(crate) fn exists(path: &Path) -> Result<bool, Failure> {
     match path.try_exists() {
         Ok(is_there) => Ok(is_there),
         // A file is in the place of a parent directory.

@@ -12,6 +12,8 @@ use cairn_store::replace;
 use cairn_base::exit::{ExitCode, Failure};
 use cairn_chain::requests::CertifiedHeader;
 
+use crate::start::exists;
+
 /// The file in the data directory. Its first line is the reason, its second the evidence.
 const FILE: &str = "fork";
 
@@ -121,7 +123,7 @@ pub(crate) fn record(data: &Path, why: &str, evidence: &CertifiedHeader) -> Fail
 /// Fails if a fork was recorded in this data directory.
 pub(crate) fn check_none_recorded(data: &Path) -> Result<(), Failure> {
     let path = data.join(FILE);
-    if !path.exists() {
+    if !exists(&path)? {
         return Ok(());
     }
     let text = std::fs::read_to_string(&path).unwrap_or_default();
@@ -154,6 +156,7 @@ mod tests {
         vote::{Certificate, VoteKind, vote_sign_bytes},
     };
     use cairn_store::memory::MemoryStore;
+    use cairn_testing::Scratch;
 
     use super::*;
     use cairn_store::testing::{Federation, key};
@@ -216,5 +219,14 @@ mod tests {
             assert_eq!(CertifiedHeader::decode(&other.encode()).as_ref(), Some(&other), "{why}");
             assert_eq!(Fork::between(own, &other, then, &replaced(count)), expected, "{why}");
         }
+    }
+
+    #[test]
+    fn a_record_that_cannot_be_examined_is_not_absent() {
+        let data = Scratch::new("fork");
+        assert_eq!(check_none_recorded(&data.0), Ok(()));
+        // A link to itself causes an error for root too.
+        std::os::unix::fs::symlink(FILE, data.0.join(FILE)).unwrap();
+        assert_eq!(check_none_recorded(&data.0).unwrap_err().code, ExitCode::StorageFailed);
     }
 }
