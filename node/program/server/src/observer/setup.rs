@@ -15,6 +15,7 @@ use futures_util::future::join_all;
 use crate::{
     config::{Config, Overrides},
     failures::create_dir_failure,
+    start::exists,
     store_failure,
 };
 
@@ -64,14 +65,16 @@ impl ObserverSetup {
             (directory.join("trust.json"), self.trust.to_json()),
             (config.clone(), text),
         ];
-        let differs = |(path, text): &&(PathBuf, String)| {
-            path.exists() && fs::read_to_string(path).ok().as_ref() != Some(text)
-        };
-        if let Some((path, _)) = files.iter().find(differs) {
-            let path = path.display();
-            return Err(Failure::general(format!(
-                "{path} exists with other content, and is kept: edit it, or name another directory"
-            )));
+        let mut missing_files = Vec::new();
+        for (path, text) in files {
+            if !exists(&path)? {
+                missing_files.push((path, text));
+            } else if !fs::read_to_string(&path).is_ok_and(|content| content == text) {
+                let path = path.display();
+                return Err(Failure::general(format!(
+                    "{path} exists with other content, and is kept: edit it, or name another directory"
+                )));
+            }
         }
         let key = if key_file.exists() { keys::read(&key_file)? } else { keys::generate() };
         let (is_admitted, unreachable) = self.probe(&key)?;
@@ -85,7 +88,7 @@ impl ObserverSetup {
         if !key_file.exists() {
             keys::write_new(&key_file, &key)?;
         }
-        for (path, text) in files.iter().filter(|(path, _)| !path.exists()) {
+        for (path, text) in &missing_files {
             cairn_store::replace(path, |file| file.write_all(text.as_bytes()))
                 .map_err(store_failure)?;
         }
@@ -135,5 +138,32 @@ impl ObserverSetup {
              {peers}",
             self.name
         )
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::net::TcpListener;
+
+    use cairn_store::testing::Federation;
+    use cairn_testing::Scratch;
+
+    use super::*;
+
+    #[test]
+    fn a_file_that_cannot_be_examined_is_not_replaced() {
+        let directory = Scratch::new("observer-setup");
+        let validator = TcpListener::bind("127.0.0.1:0").unwrap();
+        let setup = ObserverSetup {
+            name: "audit".to_owned(),
+            trust: Trust::of(Federation::new(4).genesis),
+            peers: vec![("alice".to_owned(), validator.local_addr().unwrap().to_string())],
+            base_port: 9984,
+        };
+        // A link to itself causes an error for root too.
+        let trust_file = directory.0.join("trust.json");
+        std::os::unix::fs::symlink("trust.json", &trust_file).unwrap();
+        assert_eq!(setup.write(&directory.0, false).unwrap_err().code, ExitCode::StorageFailed);
+        assert!(trust_file.is_symlink());
     }
 }
