@@ -10,7 +10,7 @@ mod receipts;
 mod steps;
 mod trust;
 
-use std::{path::Path, sync::Arc};
+use std::{io::ErrorKind, path::Path, sync::Arc};
 
 use cairn_ledger::{
     block::{Block, Header},
@@ -112,9 +112,14 @@ impl History {
         }
     }
 
-    /// Whether a block has changed the federation of the chain in this data directory.
+    /// Whether a block has changed the federation of the chain in this data directory. Also true if the system cannot
+    /// tell, because callers otherwise take the founders for the current validators.
     pub fn was_changed(data: &Path) -> bool {
-        data.join(COPIES).exists()
+        match data.join(COPIES).try_exists() {
+            Ok(has_copies) => has_copies,
+            // A file in the place of the data directory has no copies.
+            Err(error) => error.kind() != ErrorKind::NotADirectory,
+        }
     }
 
     /// The last validators that the copies in a data directory name, for a store that is not open yet. `None` if

@@ -434,4 +434,12 @@ mod tests {
         std::os::unix::fs::symlink("blocks", data.0.join("blocks")).unwrap();
         assert_eq!(is_empty_volume(&data.0).unwrap_err().code, ExitCode::StorageFailed);
     }
+
+    #[test]
+    fn a_federation_whose_copies_cannot_be_examined_may_have_changed() {
+        let data = Scratch::new("founding");
+        assert!(!History::was_changed(&data.0));
+        std::os::unix::fs::symlink("federation", data.0.join("federation")).unwrap();
+        assert!(History::was_changed(&data.0));
+    }
 }
