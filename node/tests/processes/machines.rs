@@ -147,3 +147,19 @@ fn a_member_that_joins_again_gets_the_addresses_that_it_names() {
     let said = join("f --as e --address e.example:5 --home e2 --returns");
     assert!(said.contains("e returns") && !scratch.0.join("e2/e.request").exists(), "{said}");
 }
+
+#[test]
+fn a_member_that_corrects_its_port_in_the_file_is_told_where_it_listens() {
+    let scratch = Scratch::new("corrected-port");
+    let shell = Shell::offline(&scratch.0);
+    let run = |line: &str| shell.says(&Vec::from_iter(line.split(' ')));
+    run("federation init bikes --members 2 --as a --address a.example:1 --home a --out f");
+    let said = run("federation join f --as b --address b.example:2 --home b");
+    assert!(!said.contains("still listens"), "{said}");
+
+    let file = scratch.0.join("f");
+    let corrected = fs::read_to_string(&file).unwrap().replace("b.example:2", "b.example:3");
+    fs::write(&file, corrected).unwrap();
+    let said = run("federation join f --home b");
+    assert!(said.contains("b still listens on 0.0.0.0:2, and the file has b.example:3"), "{said}");
+}

@@ -187,7 +187,9 @@ fn take_part(
         return Ok(Printed { table: said, json: Some(json.into()) });
     }
     let genesis = file.genesis().map_err(|why| named(path, &why))?;
-    notes += &configure(file, &genesis, &name, &file.members[&name].address, home)?;
+    let address = &file.members[&name].address;
+    notes += &configure(file, &genesis, &name, address, home)?;
+    notes += &Configuration::read(home)?.compare_port(address);
     hand_over(home).map_err(unmade)?;
     let config = home.join("cairn.toml").display().to_string();
     let said = format!(
@@ -244,8 +246,11 @@ fn come_back(
     }
     let genesis = file.genesis().map_err(|why| named(path, &why))?;
     let mut notes = configure(file, &genesis, name, &address, home)?;
-    if listed_address != Some(address.as_str()) {
-        notes += &Configuration::read(home)?.move_validator(listed_address, &address)?;
+    let configuration = Configuration::read(home)?;
+    if listed_address == Some(address.as_str()) {
+        notes += &configuration.compare_port(&address);
+    } else {
+        notes += &configuration.move_validator(listed_address, &address)?;
     }
     if listed.is_none() {
         notes += &format!(

@@ -91,6 +91,20 @@ impl Configuration {
         Ok(notes)
     }
 
+    /// Returns a line if the validator does not listen on the port of its address in the founding file. The port stays,
+    /// because it may be behind a proxy or a NAT.
+    pub(super) fn compare_port(&self, address: &str) -> String {
+        let name = &self.settings.name;
+        let has_moved = self.addresses.get(name).is_some_and(|announced| announced != address);
+        match &self.settings.listen.mesh {
+            Some(listen) if !has_moved && port(listen) != port(address) => format!(
+                "{name} still listens on {listen}, and the file has {address}: see `listen.mesh` in {}.\n",
+                self.path.display()
+            ),
+            _ => String::new(),
+        }
+    }
+
     /// Lets the validator announce a new address, and listen on its port. Returns a line for each change.
     pub(super) fn move_validator(
         &self,
