@@ -132,8 +132,11 @@ fn a_validator_killed_during_a_block_write_continues_from_the_previous_block() {
     let mut world = TikvFederation::start("tikv-block");
     let load = Load::start(&world.federation.ports(), 4);
     further(&load, 20);
-    for victim in [1, 2, 1] {
+    for (victim, absent) in [(1, None), (2, Some(3)), (1, None)] {
         let TikvFederation { federation, hand, .. } = &mut world;
+        if let Some(absent) = absent {
+            make_indispensable(federation, hand, victim, absent);
+        }
         let state = hand.state_prefix(&federation.nodes[victim].name);
         let (tip, block) = until("it is in the middle of a block", || {
             random_pause();
@@ -146,9 +149,14 @@ fn a_validator_killed_during_a_block_write_continues_from_the_previous_block() {
             None
         });
         eprintln!("it dies with the pieces of block {block} and the tip at {tip}");
-        // A validator that has fallen behind during the pauses commits up to 256 blocks in one write.
-        assert!(block.abs_diff(tip) <= 256, "one commit at a time");
         federation.nodes[victim].kill();
+        if let Some(absent) = absent {
+            assert_eq!(block.abs_diff(tip), 1, "one block at a time");
+            federation.nodes[absent].start_and_serve();
+        } else {
+            // A validator that has fallen behind during the pauses commits up to 256 blocks in one write.
+            assert!(block.abs_diff(tip) <= 256, "one commit at a time");
+        }
         further(&load, 10);
         federation.nodes[victim].start_and_serve();
         let node = &federation.nodes[victim];
@@ -158,6 +166,17 @@ fn a_validator_killed_during_a_block_write_continues_from_the_previous_block() {
     let acknowledged = load.stop();
     world.federation.agrees_on(&acknowledged);
     world.federation.nothing_alarming();
+}
+
+/// Kills `absent`, and waits until `voter` has every block that `absent` may have voted for. Each further block needs
+/// the vote of `voter`, which therefore cannot fall behind.
+fn make_indispensable(federation: &mut Federation, hand: &TikvAdmin, voter: usize, absent: usize) {
+    federation.nodes[absent].kill();
+    let state = hand.state_prefix(&federation.nodes[absent].name);
+    let (tip, block) = tip_and_last_block_when_paused(hand, &state);
+    let last_vote = tip.max(block) + 1;
+    let node = &federation.nodes[voter];
+    until("the blocks need its vote", || (node.height()? > last_vote).then_some(()));
 }
 
 /// A validator's tip and last block after it was paused and its pending requests to the stores have
