@@ -256,8 +256,10 @@ bugs! {
     /// Question, height and age of a read are not compared with the required ones.
     AnyRead,
 
-    // In the mesh and the observer. Their unit tests find them.
+    // In the chain's tasks, the mesh and the observer. Their unit tests find them.
 
+    /// A peer that declines the request for a validator's newest signature counts as having seen none.
+    DeclineShowsNoSignature,
     /// A validator dials an address that a single peer has announced for another validator.
     OnePeerConfirmsAddress,
     /// An observer is current when more than a third of the power confirms its last block.

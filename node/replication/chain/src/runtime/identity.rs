@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use cairn_consensus::ValidatorIndex;
-use cairn_ledger::validator_set::ValidatorSet;
+use cairn_ledger::{planted, validator_set::ValidatorSet};
 use cairn_mesh::{AskError, Channel, Mesh};
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use tokio::time::sleep;
@@ -71,6 +71,7 @@ fn shown_signature(answer: Result<Bytes, AskError>) -> Option<Bytes> {
         Ok(signature) => Some(signature),
         // A program of the first release does not know the request, and would never answer it.
         Err(AskError::Declined { reason, .. }) if reason.is(Request::UNKNOWN) => Some(Bytes::new()),
+        Err(AskError::Declined { .. }) if planted!(DeclineShowsNoSignature) => Some(Bytes::new()),
         // An honest peer also declines when it is overloaded, although it may have seen a signature.
         Err(AskError::Declined { .. } | AskError::Disconnected(_) | AskError::Silent(_)) => None,
     }
@@ -114,11 +115,21 @@ mod tests {
     #[test]
     fn only_a_peer_that_does_not_know_the_request_answers_by_declining() {
         let declined = |reason| shown_signature(Err(AskError::Declined { peer: 1, reason }));
-        assert_eq!(declined(Decline::new("too many requests at once; ask again later")), None);
+        let overloaded = Decline::new("too many requests at once; ask again later");
+        assert_eq!(declined(overloaded), None, "an overloaded peer has not looked");
         assert_eq!(declined(Decline::new("reading blocks failed")), None);
 
         let of_first_release = Decline::new("malformed block request at byte 1");
         assert_eq!(of_first_release, Request::decode(&[u8::MAX]).unwrap_err().into());
         assert_eq!(declined(of_first_release), Some(Bytes::new()));
+    }
+
+    #[test]
+    #[should_panic(expected = "an overloaded peer has not looked")]
+    fn the_planted_trust_in_a_declining_peer_is_found() {
+        planted::with_bug(
+            planted::Bug::DeclineShowsNoSignature,
+            only_a_peer_that_does_not_know_the_request_answers_by_declining,
+        );
     }
 }
