@@ -19,7 +19,7 @@ const GZIP_MAGIC: &[u8] = b"\x1f\x8b";
 /// Time limit for a body if the server did not set one.
 const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum memory for all bodies together, in KiB.
+/// Maximum memory for all bodies together, in KiB. Decompressed bytes count only once the decompression has ended.
 const ALL_BODIES_KIB: usize = 256 * 1024;
 
 /// Time limit for a request's body. The server adds it to the request's extensions.

@@ -29,13 +29,14 @@ pub(super) enum Wait {
 }
 
 /// Submits transactions together: the mempool takes all or none. A member of a group that comes alone is held
-/// for the other members.
+/// for the other members, unless its deadline has passed.
 ///
 /// With [`Wait::Committed`] it returns the outcome of each transaction, in order, and otherwise no outcomes.
 /// [`SubmitOutcome::Unknown`] means that there was no decision in time.
 ///
 /// # Errors
-/// [`ApiError::Busy`] when the mempool is full, and the errors of [`check_accepts_transactions`].
+/// [`ApiError::Busy`] when the mempool is full, the errors of [`check_accepts_transactions`], and for a member that
+/// comes alone those of [`hold_for_group`].
 pub(super) async fn submit(
     api: &Api,
     admitted: Vec<Arc<Admitted>>,

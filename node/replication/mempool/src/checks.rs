@@ -36,7 +36,8 @@ pub fn load_of(texts: &[Arc<[u8]>]) -> usize {
 
 /// Checks work on this thread, for a caller whose work is too small to wake another thread.
 pub fn check_here(works: Vec<Work>) {
-    // After a panic, which the hook has printed, other work still needs this thread.
+    // After a panic, which the hook has printed, other work still needs this thread. The unfinished work is dropped
+    // without verdicts.
     let _ = catch_unwind(AssertUnwindSafe(|| work::check(works)));
 }
 
@@ -179,6 +180,7 @@ impl Scheduler {
         self.live_sources(lane).iter().map(|source| source.load()).sum()
     }
 
+    /// Takes work from every source of a lane. Each source may fill the whole `room`.
     fn take(&self, lane: Lane, room: usize) -> Vec<Work> {
         let mut works = Vec::new();
         for source in &self.live_sources(lane) {

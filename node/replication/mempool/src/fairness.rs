@@ -94,7 +94,7 @@ impl<T> FairQueue<T> {
         turn
     }
 
-    /// Adds an item that is served before all that [`Self::push`] has added.
+    /// Adds an item that is served before all that [`Self::push`] has added. It costs no client a turn.
     pub fn push_first(&mut self, item: T) {
         self.insert(Turn(0), ClientId::Node, item);
     }

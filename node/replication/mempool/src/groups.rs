@@ -76,7 +76,7 @@ pub enum GroupError {
     /// The members together take this number of steps to check, which is more than a batch may take.
     #[error("the members of the group take {0} steps to check, and at most {BATCH_STEPS_MAX} fit")]
     TooManySteps(usize),
-    /// Too many members are held, in all or for this group.
+    /// Too many members are held, or too many claim the positions of this group to find the true ones.
     #[error(
         "too many members of incomplete groups wait at this validator: send the whole group in one \
          request to /api/v2/transactions, or try again later"
@@ -132,6 +132,9 @@ impl Mempool {
     /// [`SubmitOutcome::Unknown`] after the mempool's timeout. The call may take milliseconds.
     ///
     /// `hashes` are those of all members, in their order. They stay known while a member of the group is held.
+    /// `validators` is the number of current validators, which limits the size of a group.
+    ///
+    /// If the search for the group or its submission fails, the member stays held, and sending it again repeats both.
     ///
     /// # Panics
     /// When the transaction is no member of a group.

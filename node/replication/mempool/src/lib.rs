@@ -3,7 +3,7 @@
 //!
 //! [`Mempool::submit_each`] adds transactions, and the chain calls [`Mempool::apply_block`] for each stored block. A
 //! transaction leaves by a decision, an erasure or its expiry. If a batch reaches no block, its transactions are queued
-//! again, a limited number of times. The members of a group always travel in one batch.
+//! again, a limited number of times. The members of a group that have arrived together travel in one batch.
 //!
 //! | module | does |
 //! |---|---|
@@ -100,7 +100,8 @@ pub enum SubmitOutcome {
     Committed(Place),
     /// Refused by a block at this place, with the reason.
     Refused(Place, RecordedRefusal),
-    /// There was no decision in time. The transaction may still be committed.
+    /// The transaction has left this mempool without a decision, as at its timeout or at a stop. It may still be
+    /// committed.
     Unknown,
 }
 

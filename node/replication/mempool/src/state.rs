@@ -235,7 +235,8 @@ impl MempoolState {
         }
     }
 
-    /// Returns the new entry, which the caller queues, or `None` if the submission has joined an entry.
+    /// Returns the new entry, which the caller queues, or `None` if the submission has joined an entry. For
+    /// `follows_member`, see [`Entry::follows_member`].
     fn add(
         &mut self,
         submission: Submission,
@@ -248,7 +249,8 @@ impl MempoolState {
             trace.reach(TraceStage::Admitted);
         }
         let id = transaction.id();
-        // A member that is submitted alone, as by an observer, does not replace the one that is held.
+        // A member that comes with its group takes over the waiters of its held copies. One that is submitted alone, as
+        // by an observer, leaves them held.
         let mut waiters = if group.is_some() { self.held.remove(&id) } else { Vec::new() };
         waiters.extend(waiter);
         if let Some(entry) = self.pending.get_mut(&id) {

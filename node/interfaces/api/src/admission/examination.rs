@@ -173,6 +173,8 @@ impl Examination<'_, '_, '_> {
             // The caches of the rules must not keep classes that are only assumed to be committed.
             self.checks.rules.registry.forget(&view);
         }
+        // A failure of the rules comes first, then one of the federation's limits or of an erasure's targets, and an
+        // invalid signature last.
         for ((result, member), item) in results.iter_mut().zip(members).zip(unit) {
             if result.is_ok() {
                 *result = self.checks.check_admissible(member);

@@ -2,7 +2,7 @@
 //!
 //! Transactions that are checked together also leave in one batch, which each peer receives, verifies and
 //! acknowledges once. So a single transaction whose client waits for a block anyway may wait for others.
-//! A list never waits, nor does a client that asks only for admission.
+//! A list never waits, nor does a client that asks only for admission: such a request ends the wait of the others.
 
 use std::time::Duration;
 

@@ -17,7 +17,7 @@ use crate::error::ApiError;
 
 /// The rules that a transaction may break only because this validator lacks an entry of the registry.
 const RULES_THAT_READ_ENTRIES: &[Rule] = &[
-    // Policies
+    // Policies, and motions on classes
     Rule::ClassRequired,
     Rule::ClassMaker,
     Rule::PolicyNumber,
@@ -26,7 +26,7 @@ const RULES_THAT_READ_ENTRIES: &[Rule] = &[
     Rule::ErasureTarget,
     Rule::ErasureSigner,
     Rule::ErasureQuorum,
-    // Links
+    // Links, and motions on them
     Rule::LinkUnknown,
     Rule::LinkNotOpen,
     Rule::LinkNumber,
@@ -77,6 +77,7 @@ impl Missing {
         if let Refusal::InputUnknown(id) = refusal {
             return Some(Self::Input(*id));
         }
+        // A `RegisterRule` has no variant in `Refusal`, so only the number identifies it.
         let number = refusal.number();
         let may_lack_entry = Prerequisite::may_cause(number)
             || REGISTER_RULES_THAT_READ_ENTRIES.iter().any(|rule| *rule as u16 == number)

@@ -51,6 +51,7 @@ impl Default for CertifyLimit {
 }
 
 impl CertifyLimit {
+    /// Takes one token for each transaction, or fails if [`RATE`] is exceeded.
     pub(crate) fn take(&self, tokens: u32) -> Result<(), ApiError> {
         self.bucket
             .take((), tokens, RATE, self.uptime.elapsed())
@@ -147,6 +148,7 @@ fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError> {
         Err(refusal) if ErrorCode::named(refusal.code()).is_final() => {
             Ok(Certifiable { admitted, expected_refusal: refusal })
         }
+        // The chain does not accept the transaction's names or its chain id, so the deadline is not what is missing.
         Err(refusal @ (Refusal::KeyName { .. } | Refusal::Rule { rule: Rule::Chain, .. })) => {
             Err(ApiError::Refused(refusal))
         }

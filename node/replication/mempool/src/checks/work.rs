@@ -27,7 +27,7 @@ pub struct Work {
     /// Whether their senders have sent invalid signatures before. One such signature makes its whole batch
     /// about three times as expensive, so this work is verified alone, after the rest.
     pub is_suspect: bool,
-    /// Receives the verdicts. It is called once, when all texts have theirs.
+    /// Receives the verdicts. It is called once, when all texts have theirs, unless the check panics.
     pub finish: Finish,
 }
 

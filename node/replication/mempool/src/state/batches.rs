@@ -181,7 +181,7 @@ impl MempoolState {
         self.requeue_deferred()
     }
 
-    /// Queues the entries of a log that no further block will read. Returns their number.
+    /// Queues the entries of a log that no further block will read, in the order of that log. Returns their number.
     pub(crate) fn requeue_log(&mut self) -> u64 {
         let mut requeued = 0;
         for entry_id in std::mem::take(&mut self.in_log).into_values().flatten() {

@@ -102,7 +102,8 @@ impl PendingEntries {
         }
     }
 
-    /// The entries on which an entry, or another member of its group, depends.
+    /// The entries on which an entry, or another member of its group, depends. They are outside that group, because
+    /// no member can name the id of another, or declare a class.
     pub(super) fn prerequisites<'a>(&'a self, entry: &'a Entry) -> impl Iterator<Item = &'a Entry> {
         let required = entry.members().iter().flat_map(|member| Prerequisite::required_by(member));
         required.filter_map(|prerequisite| self.by_prerequisite(prerequisite))
