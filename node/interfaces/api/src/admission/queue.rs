@@ -27,8 +27,8 @@ pub(super) struct RequestQueue {
     requests: FairQueue<AdmissionRequest>,
     /// The sum of [`load_of`] over all waiting requests.
     load: usize,
-    /// The clients that have sent an invalid signature, or more steps than one check has. Within a check, their requests
-    /// come last.
+    /// The clients that have sent an invalid signature, or more steps than one check has. Within a check, their
+    /// requests come last.
     suspects: HashSet<ClientId>,
 }
 
