@@ -13,6 +13,7 @@ use cairn_ledger::{
 
 use super::{
     damage::damaged,
+    layout::{HEAD_BYTES, Layout, SMALL_FILE_BYTES, unpack_parts},
     manifest::{BlocksFile, Manifest, manifest_damaged},
     place::Place,
     reader::{content, keep_blocks, pairs, skip_blocks},
@@ -144,23 +145,65 @@ impl CertifiedChain {
         height: u64,
     ) -> Result<Self, Error> {
         let mut chain = self.clone();
-        let mut records = Vec::new();
-        let mut unpacked = None;
-        for change in manifest.changes.iter().filter(|it| self.height() < **it && **it <= height) {
+        let mut changes = manifest.changes.clone();
+        changes.retain(|change| self.height() < *change && *change <= height);
+        for in_file in changes.chunk_by(|a, b| manifest.file_with(*a) == manifest.file_with(*b)) {
             let file = manifest
-                .file_with(*change)
+                .file_with(in_file[0])
                 .ok_or_else(|| manifest_damaged(place, ManifestDefect::ChangeInNoFile))?;
-            if unpacked.replace(&file.name) != Some(&file.name) {
-                records = content(place, file)?;
+            match chain.with_changes_in_parts(place, file, in_file)? {
+                Some(after) => chain = after,
+                None => chain
+                    .take_changes(&content(place, file)?, file.first, in_file)
+                    .map_err(|block| damaged(place, file, Defect::Block(block)))?,
             }
-            let rest = skip_blocks(&records, change - file.first);
-            chain.skip_to(rest);
-            let pair = pairs(rest).next().ok_or(BlockFault::Missing);
-            pair.and_then(|pair| chain.take(pair)).map_err(|fault| {
-                damaged(place, file, Defect::Block(InvalidBlock { height: *change, fault }))
-            })?;
         }
         Ok(chain)
+    }
+
+    /// Checks some changes of one file, and downloads only their parts. `None` if the file has to be read whole: it
+    /// is small, lists no parts, or a part fails, for which only the list may be to blame.
+    fn with_changes_in_parts(
+        &self,
+        place: &Place,
+        file: &BlocksFile,
+        changes: &[u64],
+    ) -> Result<Option<Self>, Error> {
+        if file.bytes <= SMALL_FILE_BYTES {
+            return Ok(None);
+        }
+        let head = place.get_range(&file.name, 0..HEAD_BYTES)?.unwrap_or_default();
+        let Some(layout) = Layout::read(&head, file) else { return Ok(None) };
+        let mut chain = self.clone();
+        for in_part in changes.chunk_by(|a, b| layout.parts_from(*a, 0) == layout.parts_from(*b, 0))
+        {
+            let parts = layout.parts_from(in_part[0], 0);
+            let Some(part) = parts.first() else { return Ok(None) };
+            let packed = place.get_range(&file.name, part.bytes.clone())?.unwrap_or_default();
+            let records = unpack_parts(parts, &packed);
+            let taken = chain.take_changes(&records, part.heights.start, in_part);
+            if taken.is_err() || in_part.last() != Some(&chain.height()) {
+                return Ok(None);
+            }
+        }
+        Ok(Some(chain))
+    }
+
+    /// Checks the blocks at the heights `changes`, among records that begin with block `first`.
+    fn take_changes(
+        &mut self,
+        records: &[u8],
+        first: u64,
+        changes: &[u64],
+    ) -> Result<(), InvalidBlock> {
+        for &height in changes {
+            let rest = skip_blocks(records, height - first);
+            self.skip_to(rest);
+            let pair = pairs(rest).next().ok_or(BlockFault::Missing);
+            pair.and_then(|pair| self.take(pair))
+                .map_err(|fault| InvalidBlock { height, fault })?;
+        }
+        Ok(())
     }
 
     /// Checks the next blocks up to a height, and drops the others.

@@ -25,6 +25,9 @@ pub(super) const HEAD_BYTES: u64 = 8 << 10;
 /// little compression is lost.
 pub(super) const PART_BYTES: usize = 64 << 10;
 
+/// A file of up to this size is downloaded whole, because its head and one part would be as large.
+pub(super) const SMALL_FILE_BYTES: u64 = 32 << 10;
+
 /// A gzip header without a time, and the flag in it that announces an extra field.
 const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 4, 0xff];
 const FLAGS_AT: usize = 3;

@@ -665,6 +665,32 @@ fn a_large_file_of_an_earlier_version_is_written_again_in_parts_once() {
 }
 
 #[test]
+fn a_change_of_the_federation_is_read_from_its_part_of_a_file() {
+    let world = World::new();
+    for _ in 0..6 {
+        let note = hex::encode(cairn_base::clock::random::<30_000>());
+        world.commit(&testing::create(&key(1), &note, &[(&[key(1).public()], 1)]).bytes);
+    }
+    let genesis = &*world.federation.genesis;
+    let mut manifest = Manifest::new(genesis);
+    let file = write_file(&world.place("a"), &manifest, 1, &world.records(1, 6)).unwrap();
+    manifest.files.push(file.clone());
+    // Each listed block is checked, whatever it changes.
+    manifest.changes = vec![2, 4];
+    let place = world.place("a");
+    let voters = || certified::CertifiedChain::voters_after(&place, &manifest, genesis.clone(), 6);
+    assert_eq!(voters().unwrap().height(), 4);
+    assert!(place.traffic().bytes < file.bytes / 2, "{:?} of {}", place.traffic(), file.bytes);
+
+    let path = world.path("a").join(&file.name);
+    let mut packed = fs::read(&path).unwrap();
+    let part_start = layout::Layout::read(&packed, &file).unwrap().parts_from(4, 0)[0].bytes.start;
+    packed[part_start as usize + 999] ^= 1;
+    fs::write(path, packed).unwrap();
+    assert!(matches!(voters(), Err(Error::Damaged { .. })));
+}
+
+#[test]
 fn a_run_that_stops_or_loses_in_a_merge_leaves_no_copy_of_erased_data() {
     let world = World::new();
     let assets = world.write_many(40);

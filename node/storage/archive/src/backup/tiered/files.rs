@@ -29,7 +29,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 use self::download::{FailedDownload, OpenPlaces};
 use super::{BackupAccess, BackupEvent};
 use crate::backup::{
-    layout::{Layout, PART_BYTES, Part},
+    layout::{Layout, PART_BYTES, Part, SMALL_FILE_BYTES},
     manifest::{BlocksFile, Manifest},
     reader::pairs,
 };
@@ -38,9 +38,6 @@ use crate::backup::{
 /// memory twice.
 pub(super) const DOWNLOADS_MAX: usize = 8;
 const WHOLE_DOWNLOADS_MAX: usize = 2;
-
-/// A file of up to this size is downloaded whole, because its head and one part would be as large.
-const SMALL_FILE_BYTES: u64 = 32 << 10;
 
 /// The most that is downloaded ahead of a reader, in compressed bytes.
 const AHEAD_BYTES_MAX: u64 = 4 << 20;

@@ -5,15 +5,13 @@ use std::{ops::Range, sync::Arc, thread, time::Duration};
 use cairn_base::clock::Stopwatch;
 use parking_lot::Mutex;
 
-use super::{
-    BackupEvent, CachedBlocks, Download, Fault, Files, OTHER_CHAIN_REMEDY, SMALL_FILE_BYTES,
-};
+use super::{BackupEvent, CachedBlocks, Download, Fault, Files, OTHER_CHAIN_REMEDY};
 use crate::{
     Error,
     backup::{
         damage::damaged,
         findings::Findings,
-        layout::{HEAD_BYTES, Layout, unpack_parts},
+        layout::{HEAD_BYTES, Layout, SMALL_FILE_BYTES, unpack_parts},
         manifest::{BlocksFile, Manifest},
         manifest_file::ManifestFile,
         place::Place,
