@@ -1,14 +1,18 @@
 //! Writes the lost blocks of a store without peers again, from its backup.
 //!
 //! The backup is not trusted. Each run of lost blocks must lead to an id that the store has: in the next block, in its
-//! index, or in its tree of blocks. An id does not cover the certificate, so that is verified too. Nothing is written
-//! unless both hold for all blocks, so after a failure the lost files can still be put back.
+//! index, or in its tree of blocks. An id covers neither the certificate nor the marks of erasure, so those are verified
+//! too. Nothing is written unless all of this holds for all blocks, so after a failure the lost files can still be put
+//! back.
+
+use std::collections::BTreeSet;
 
 use cairn_ledger::{
-    block::Block,
-    erasure::ErasureSet,
+    block::{Block, Place},
+    erasure::{ErasureSet, FalseMark},
     genesis::Genesis,
     ids::{BlockId, Height},
+    recovery::is_recovery,
 };
 
 use super::segments::{Log, Survey, binary_form};
@@ -41,8 +45,43 @@ pub(super) struct Refill<'a> {
 struct LostBlocks {
     /// In the order of the chain.
     ids: Vec<(Height, BlockId)>,
-    /// The erasures from the first of these blocks on. The backup may not have applied them yet.
+    /// The heights of the lost blocks with marks of erasure, in ascending order.
+    marked: Vec<Height>,
+    /// The blocks that these marks name.
+    named: BTreeSet<Height>,
+    /// The erasures from the first lost block on, which the backup may not have applied yet, and those of earlier
+    /// named blocks.
     erasures: ErasureSet,
+    /// The recoveries from the first lost block on.
+    recoveries: Vec<Height>,
+}
+
+impl LostBlocks {
+    fn add(&mut self, block: &Block) {
+        let height = block.header.height;
+        self.ids.push((height, block.header.id()));
+        if block.marks().next().is_some() {
+            self.marked.push(height);
+            self.named.extend(block.marks().map(|(_, mark)| mark.height));
+        }
+    }
+
+    /// Fails for a mark that no erasure proves, unless a recovery may have taken its erasure back. The eraser does
+    /// not check a block again that it has passed, so a false mark would hide the data for good.
+    fn check_marks(&self, block: &Block) -> Result<(), RefillError> {
+        let height = block.header.height;
+        for (index, mark) in block.marks() {
+            let is_abandoned = self
+                .recoveries
+                .iter()
+                .any(|recovery| height < *recovery && *recovery <= mark.height);
+            if !is_abandoned && !self.erasures.proves(block, index, mark) {
+                let false_mark = FalseMark { place: Place { height, index }, mark };
+                return Err(RefillError::Backup(false_mark.to_string()));
+            }
+        }
+        Ok(())
+    }
 }
 
 impl Refill<'_> {
@@ -56,9 +95,10 @@ impl Refill<'_> {
         tracing::warn!(target: "cairn_node::store::embedded", path = %log.directory().display(), blocks, "lost blocks are written again from the backup");
         let problem = Problem::BlocksRefilled { blocks };
         self.findings.add(problem, log.directory(), "");
-        for (height, id) in lost.ids {
+        for &(height, id) in &lost.ids {
             let mut block = self.read_certified(&mut cursor, height)?;
             check_id(height, block.header.id(), Some(id))?;
+            lost.check_marks(&block)?;
             lost.erasures.apply(&mut block);
             let payload = packed_block::pack(&block, self.genesis.validators().len());
             if height > log.height() {
@@ -96,9 +136,12 @@ impl Refill<'_> {
                 check_id(last_lost, id, Some(block.header.parent))?;
             }
             if is_lost {
-                lost.ids.push((height, block.header.id()));
+                lost.add(&block);
             }
             lost.erasures.add(block.erasures());
+            if is_recovery(&block.header) {
+                lost.recoveries.push(height);
+            }
         }
         // No block follows the last one, so the index or the tree has to prove it.
         if let Some(&(last_lost, id)) = lost.ids.last()
@@ -107,7 +150,26 @@ impl Refill<'_> {
             let indexed = (self.saved.height == last).then_some(self.saved.block);
             check_id(last, id, indexed.or(self.tree.id(last)?))?;
         }
+        self.prove_marks(&mut lost)?;
         Ok(lost)
+    }
+
+    /// Reads the lost blocks with marks again, now that their erasures are known.
+    fn prove_marks(&self, lost: &mut LostBlocks) -> Result<(), RefillError> {
+        let Some(&(first, _)) = lost.ids.first() else { return Ok(()) };
+        let mut cursor = None;
+        // A transaction can come after the erasure that covers it.
+        for &height in lost.named.range(Height(1)..first) {
+            let block = self.read_backup(&mut cursor, height)?;
+            if let Some(own) = self.tree.id(height)? {
+                check_id(height, block.header.id(), Some(own))?;
+            }
+            lost.erasures.add(block.erasures());
+        }
+        for &height in &lost.marked {
+            lost.check_marks(&self.read_backup(&mut cursor, height)?)?;
+        }
+        Ok(())
     }
 
     fn decode(&self, payload: Vec<u8>) -> Option<Block> {

@@ -284,3 +284,33 @@ fn no_segment_is_refilled_from_a_backup_that_is_away_short_or_forged() {
         assert!(contents(&scratch.0) == before, "{cause}");
     }
 }
+
+#[test]
+fn a_segment_is_refilled_only_with_marks_that_an_erasure_proves() {
+    let (scratch, federation, blocks) = with_several_segments();
+    let expected = all_kept(&open(&scratch.0, &federation).unwrap());
+    let mark = blocks[49].erasures()[0].mark;
+    let backup_with_marks = |indexes: std::ops::Range<usize>| {
+        let mut blocks = blocks.clone();
+        for block in &mut blocks[indexes] {
+            assert!(Arc::make_mut(block).erase(0, mark).unwrap());
+        }
+        Some(backup_of(&federation, &blocks))
+    };
+
+    let copy = Scratch::copy_of(&scratch.0);
+    let first = kept_segments(&copy.0).into_iter().min().unwrap();
+    fs::remove_file(copy.0.join(first)).unwrap();
+    let error = open_alone(&copy.0, &federation, backup_with_marks(0..48)).unwrap_err().to_string();
+    assert!(error.contains("lacks its data"), "{error}");
+    let store = open_alone(&copy.0, &federation, backup_with_marks(2..3)).unwrap();
+    assert!(all_kept(&store) == expected);
+    store.stop();
+
+    // The erased block is among the lost ones.
+    let copy = Scratch::copy_of(&scratch.0);
+    fs::remove_dir_all(copy.0.join("blocks")).unwrap();
+    let store = open_alone(&copy.0, &federation, backup_with_marks(2..3)).unwrap();
+    assert!(all_kept(&store) == expected);
+    store.stop();
+}
