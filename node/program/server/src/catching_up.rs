@@ -30,15 +30,17 @@ pub(crate) struct CatchingUp {
 impl CatchingUp {
     /// Records that the node of a data directory lacks blocks.
     pub(crate) fn record(data: &Path) -> Result<(), StoreError> {
-        if Self::is_recorded(data) { Ok(()) } else { replace(&data.join(FILE), |_| Ok(())) }
+        let path = Self::record_path(data);
+        if path.exists() { Ok(()) } else { replace(&path, |_| Ok(())) }
     }
 
-    pub(crate) fn is_recorded(data: &Path) -> bool {
-        data.join(FILE).exists()
+    /// The file that exists until the node has caught up.
+    pub(crate) fn record_path(data: &Path) -> PathBuf {
+        data.join(FILE)
     }
 
     pub(crate) fn open(data: &Path) -> Self {
-        let path = data.join(FILE);
+        let path = Self::record_path(data);
         // A node that cannot tell waits for its peers, because it could otherwise deny a committed transaction.
         let is_pending = path.try_exists().unwrap_or(true);
         Self { path, is_pending: is_pending.into() }

@@ -12,7 +12,7 @@ use cairn_store::{DamagedBlocks, Findings, Store};
 use super::{
     Tikv,
     backends::{LockedStores, OpenedStore, StoreLocation},
-    founding,
+    exists, founding,
     genesis::find_own_index,
     genesis_of,
     http::HttpServices,
@@ -67,7 +67,7 @@ impl OpenedNode {
             }
         }
         let is_validator = config.observer.is_none();
-        if is_validator && is_at_genesis(&config.data) {
+        if is_validator && is_at_genesis(&config.data)? {
             // This check comes early, so that a wrong order creates no store.
             check_order(config, genesis.rules(), genesis.set())?;
         }
@@ -80,7 +80,7 @@ impl OpenedNode {
         let location =
             StoreLocation::new(config, &config.data, &genesis, Arc::clone(&http.api.metrics))?;
         let tikv = location.tikv.clone();
-        let has_peers = has_peers(config, &genesis, &member_key);
+        let has_peers = has_peers(config, &genesis, &member_key)?;
         let damaged = if has_peers { DamagedBlocks::Fetch } else { DamagedBlocks::Refuse };
         let OpenedStore { store, stores } = location.open(damaged, findings)?;
         if config.create_keys {
@@ -119,9 +119,7 @@ impl OpenedNode {
         }
         check_not_misplaced(config)?;
         // A directory that was restored from a backup lacks the newest blocks. Opening makes a new key.
-        let has_signing_state =
-            ["consensus.key", "journal"].iter().any(|name| config.data.join(name).exists());
-        if self.has_peers && !has_signing_state {
+        if self.has_peers && !has_signing_state(&config.data)? {
             CatchingUp::record(&config.data).map_err(store_failure)?;
         }
         adopt_spare_key(&config.data, &self.history, self.role)?;
@@ -147,27 +145,70 @@ impl OpenedNode {
 }
 
 /// Whether the directory has no store yet, and no record of a change of the federation.
-fn is_at_genesis(data: &Path) -> bool {
-    !data.join("store.json").exists() && !History::was_changed(data)
+fn is_at_genesis(data: &Path) -> Result<bool, Failure> {
+    Ok(!exists(&data.join("store.json"))? && !History::was_changed(data))
+}
+
+fn has_signing_state(data: &Path) -> Result<bool, Failure> {
+    Ok(exists(&data.join("consensus.key"))? || exists(&data.join("journal"))?)
 }
 
 /// Whether another validator exists now, from which the node can fetch what it has lost.
-fn has_peers(config: &Config, genesis: &Genesis, member_key: &MemberKey) -> bool {
+fn has_peers(config: &Config, genesis: &Genesis, member_key: &MemberKey) -> Result<bool, Failure> {
     if config.observer.is_some() {
-        return true;
+        return Ok(true);
     }
     let has_other = |set: &ValidatorSet| match set.validators() {
         [only] => only.member_key != member_key.public() && only.name != config.name,
         _ => true,
     };
     match History::last_validators(genesis, &config.data) {
-        Some(set) if has_other(&set) => true,
-        Some(_) if !CatchingUp::is_recorded(&config.data) => false,
+        Some(set) if has_other(&set) => Ok(true),
+        Some(_) if !exists(&CatchingUp::record_path(&config.data))? => Ok(false),
         // It may lack the blocks in which the others were elected.
         Some(_) | None => {
             let listed = listed_addresses(&config.addresses_file()).unwrap_or_default();
             let mut names = config.peers.keys().chain(listed.keys());
-            has_other(genesis.set()) || names.any(|name| *name != config.name)
+            Ok(has_other(genesis.set()) || names.any(|name| *name != config.name))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{fs, os::unix::fs::symlink};
+
+    use cairn_base::exit::ExitCode;
+    use cairn_store::testing::Federation;
+    use cairn_testing::Scratch;
+
+    use super::*;
+    use crate::config::Overrides;
+
+    #[test]
+    fn a_file_that_cannot_be_examined_does_not_count_as_absent() {
+        let home = Scratch::new("opened");
+        let federation = Federation::newest(1);
+        let text = "name = 'validator-000'\ndata = 'data'\ngenesis = 'genesis.json'\n\
+                    member_key = 'member.key'\n[peers]\nvalidator-001 = '127.0.0.1:9987'\n";
+        let config = Config::parse(text, &home.0, &Overrides::default()).unwrap();
+        fs::create_dir_all(&config.data).unwrap();
+        cairn_keys::write_new(&config.member_key, &federation.member(0)).unwrap();
+        let member_key = MemberKey::read(&config.member_key).unwrap();
+        let answers = || {
+            [
+                is_at_genesis(&config.data),
+                has_signing_state(&config.data),
+                has_peers(&config, &federation.genesis, &member_key),
+            ]
+        };
+        assert_eq!(answers(), [Ok(true), Ok(false), Ok(false)]);
+        for name in ["store.json", "consensus.key", "catching-up"] {
+            // A link to itself causes an error for root too.
+            symlink(name, config.data.join(name)).unwrap();
+        }
+        for answer in answers() {
+            assert_eq!(answer.unwrap_err().code, ExitCode::StorageFailed);
         }
     }
 }
