@@ -263,7 +263,7 @@ impl AgedLedger {
 
     /// Polls with a deadline that grows with the ledger.
     fn await_node<T>(&mut self, what: &str, look: impl Fn(&Node) -> Option<T>) -> T {
-        let deadline = Duration::from_secs(180 + self.age.blocks / 50);
+        let deadline = Duration::from_secs(180) + Duration::from_millis(self.age.blocks);
         let watch = Stopwatch::start();
         loop {
             assert!(self.node().is_running(), "the validator has ended before: {what}");
