@@ -30,7 +30,8 @@ pub enum Record {
         header: Box<Header>,
         /// The proposer in that round.
         proposer: Peer,
-        /// The library's field for a proof-of-lock round. The voting rules go by that of the signed proposal.
+        /// Like [`SignedProposal::valid_round`], which is the one that the voting rules go by. This copy is a field of
+        /// Malachite's input, and is recorded so that a replay repeats that input exactly.
         valid_round: Option<u32>,
         /// Whether the block is valid.
         valid: bool,

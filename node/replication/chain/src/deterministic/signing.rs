@@ -183,7 +183,8 @@ impl<H: Host> Chain<H> {
             }
         }
         if let Some(OwnSignature { height, round, .. }) = missing {
-            // This validator may have promised a recovery not to sign up to a height that the journal does not know.
+            // `held.signs_from` may be the higher one. The server keeps a recovery's promise not to vote in a file of
+            // its own too, and raises `Signer::signs_from` by it. A new or restored journal may lack that promise.
             let signs_from = journal.may_sign_from().max(held.signs_from);
             held.signs_from = signs_from;
             self.signing.has_waited = true;

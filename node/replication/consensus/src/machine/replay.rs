@@ -37,8 +37,8 @@ impl Machine {
         if self.phase != Phase::Deciding {
             return;
         }
-        // The bodies of blocks that this validator voted for must be available again, because
-        // peers with another log can get them only from it.
+        // The chain serves a body to peers once it has examined the block, and a restart has forgotten these bodies. A
+        // peer whose ordered log or batches lack the transactions must fetch them, and the other voters may be down.
         for header in self.proposed_blocks.valid_headers() {
             effects.push(Effect::Examine { header: header.clone(), is_time_accepted: true });
         }

@@ -2,6 +2,9 @@
 //!
 //! An [`Entry`] holds the transaction, the submitters that wait for its outcome, and its history in the queue. *Steps*
 //! measure the work of checking a transaction; batches and blocks limit them as they limit bytes.
+//!
+//! To [*certify*](crate::Mempool::certify) an expired or duplicate transaction is to send it to a block that will
+//! refuse it, so that its submitter, the *certifier*, gets a receipt of the refusal.
 
 use std::sync::Arc;
 

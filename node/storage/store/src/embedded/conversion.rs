@@ -42,7 +42,8 @@ pub(super) fn convert(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(
             Err(error @ StoreError::Corrupt { .. }) if *pruned_to > Height(0) => {
                 return Err(index_directory.irreplaceable(&error));
             }
-            // The earlier files may be the only record of the lost blocks, and no peer would bring these back.
+            // The block log is damaged, or ends below the height of the earlier state or index. No peer would bring the
+            // missing blocks back, and without the earlier files a later start might not notice that they are missing.
             Err(error) if !opening.on_damage.has_peers() && is_of_log(opening, &error) => {
                 return Err(error);
             }
@@ -94,10 +95,13 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     let (log, _) = opening.open_log(&known, *pruned_to, NO_RESET)?;
     let saved = saved.map_err(read_error(&path, 0))?;
     let first = tree.height.min(saved.height);
-    // The conversion reads the blocks after `first`, so none of them may be pruned.
+    // The conversion reads the blocks after `first`, so none of them may be pruned. A state of height 0 was never
+    // saved, and has nothing to convert. If no block is pruned, the caller then rebuilds the index.
     if first < *pruned_to || saved.height == Height(0) {
         return Err(corrupt(&path, 0, "it or the index is too old"));
     }
+    // From here on the read of a pruned block fails, like that of a damaged one, so a pruned store is always converted.
+    // A read gives `Ok(None)` only after the end of the log.
     log.set_pruned(*pruned_to);
     let mut progress = ProgressLog::start("checking blocks", log.height().0);
     let is_intact = |height: u64| {

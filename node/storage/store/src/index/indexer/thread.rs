@@ -206,7 +206,8 @@ impl Indexer {
     ) {
         let path = &self.directory.path;
         match (task, error) {
-            // The task was cut short on purpose, or waits for the backend. That is no fault of the index.
+            // The task was cut short on purpose, or waits for the backend. That is no fault of the index. Only a
+            // renewal is reported, because `renew` has discarded the new index and must begin again at the first block.
             (_, StoreError::Unreachable(_)) if task != Task::Renew => {}
             (Task::Renew, _) => {
                 tracing::warn!(target: "cairn_node::store::index", %error, "the query index could not be replaced");
@@ -321,7 +322,9 @@ impl Indexer {
             }
         };
         let mut work = self.work.lock();
-        // A snapshot may have been installed meanwhile.
+        // A snapshot that was installed meanwhile has replaced the damaged index, and set `work.renewal` to `None`,
+        // which must stay. An unfinished new index then remains in `renewal`, until the next renewal continues it or
+        // the thread ends.
         work.renewal = work.renewal.and(next);
         added.map(drop)
     }

@@ -128,7 +128,8 @@ impl Index {
             let key = entries[0].row >> 16;
             let place = entries[0].place();
             let Some(row) = self.with_lookup(|lookup| lookup.transaction_at(key, place))? else {
-                // The lists name a transaction that the index lacks, so this part is read without them.
+                // Only a precaution: the lists are made from the index's rows, which never change. This part is read
+                // without the lists. They are kept, because no checksum has shown that their files are damaged.
                 return self.pass_history(range);
             };
             outputs

@@ -138,7 +138,8 @@ impl Index {
         }
     }
 
-    /// Writes a run. The index must be durable up to its height, so that no saved list has a block of another branch.
+    /// Writes a run. The index must be durable up to its height, or the next start discards the lists. Their manifest
+    /// names no block, so only the index vouches for them: a restore may have replaced the blocks above its height.
     pub(in crate::index) fn save_lists(&self, unsaved: &UnsavedLists) -> Result<(), StoreError> {
         // Reads work without the lists, so a build leaves the rest of the disk to the blocks.
         let is_building = unsaved.reached.unscanned.is_some();
