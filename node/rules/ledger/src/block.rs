@@ -89,6 +89,7 @@ pub struct Entry {
 impl Block {
     /// The binary form: tag, header, certificate, transactions, outcomes. The header contains the
     /// number of transactions and outcomes. `validators` is the number of validators in the genesis.
+    /// Only protocol 1 uses it, as the width of the certificate's bitmap of signers.
     ///
     /// # Panics
     /// When the certificate has a signer beyond the possible ones: see [`Certificate::encode`].
@@ -144,7 +145,7 @@ impl Block {
         let mut reader = Reader::new("block without certificate", shared);
         let offset = certificate_offset(shared).ok_or_else(|| reader.malformed())?;
         let head = reader.raw(offset)?;
-        // The shared part has an empty certificate, of which only the length remains.
+        // The shared part has an empty certificate, of which only the length remains. So at most 0 bytes may follow it.
         reader.bytes(0)?;
         let mut encoded = Writer::default();
         encoded.raw(head).bytes(certificate).raw(&shared[offset + LENGTH_BYTES..]);

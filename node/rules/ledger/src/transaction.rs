@@ -7,6 +7,9 @@
 //! *reserved member* `metadata.$cairn`, and are called [`Terms`]. An *erasure* removes the free-form data of a
 //! committed transaction; the *erased form* that remains has the terms, and hashes in place of the data. In the
 //! comments of methods, "it" is the transaction. `docs/concepts/glossary.md` defines the other words.
+//!
+//! A transaction's *leaf* is its hash in the Merkle tree of a block. [`Strictness`] chooses between the *strict* rules,
+//! which are Cairn's, and the *lenient* ones of BigchainDB, by which imported transactions are read.
 
 mod admission;
 mod body;
@@ -114,6 +117,7 @@ pub struct Parsed {
     /// Set by `admit`: the first input with an invalid signature.
     unsigned_input: Option<usize>,
     is_salted: bool,
+    /// Whether `bytes` are an erased form.
     pub(crate) is_erased: bool,
     /// Whether `asset.data` has `consensus_key` or `consents`, as the registration of a key and the upgrade of the
     /// protocol do. Only then is the JSON parsed again to look for these forms.
@@ -238,8 +242,8 @@ impl Parsed {
     pub fn mark(&self) -> Option<Mark> {
         mark_of(&self.bytes, &Outcome::Committed)
     }
-    /// The first protocol that certainly accepts its syntax. An earlier protocol may accept a class too, but only the
-    /// parser of that protocol can tell.
+    /// The first protocol that certainly accepts its syntax. If it contains a class, that is protocol 5, which extends
+    /// the syntax of classes. An earlier protocol may accept the class too, but only its own parser can tell.
     pub(crate) fn earliest_protocol(&self) -> Protocol {
         match self.reserved() {
             Some(reserved) => reserved.earliest_protocol(),

@@ -62,7 +62,7 @@ pub struct FederationLink {
     pub current: Hash,
     /// The hash of the record after this block.
     pub next: Hash,
-    /// The height of the last block that changed the record; 0 if it is still that of the genesis.
+    /// The height of the last block before this one that changed the record; 0 if it is still that of the genesis.
     pub changed: Height,
     /// [`MARK`](crate::recovery::MARK) in a recovery. From protocol 3 on, other blocks record here which proposers have
     /// failed. Only the voters read that; it has no meaning for the ledger.
@@ -174,6 +174,7 @@ impl Header {
     ///
     /// A recovery takes no batch. Before protocol 3 all batches come from the log, so each other block takes at least
     /// one. From protocol 3 on, validators also send their batches directly, so a block may take none from the log.
+    /// Each position then counts one batch of the block. The limit on transactions is only a loose bound on that count.
     fn allowed_advances(&self) -> RangeInclusive<u64> {
         if is_recovery(self) {
             0..=0

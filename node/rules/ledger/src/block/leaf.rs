@@ -101,7 +101,7 @@ pub(crate) struct LeafInput<'a> {
     pub(crate) kept: Option<Hash>,
 }
 
-/// The hashes in a leaf from protocol 2 on: the SHA-256 of each of the [`Parts`], and the kept hash.
+/// The hashes in a leaf from protocol 2 on: the SHA-256 of each of the [`Parts`], and the kept hash, which is BLAKE3.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct PartHashes {
     pub(crate) rest: [u8; 32],

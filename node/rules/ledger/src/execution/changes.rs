@@ -1,5 +1,8 @@
 //! The changes that follow from the outcomes of a block. No vote on the block needs them, because only the next
 //! header commits to the state after it.
+//!
+//! The state is a set of *rows*, such as one for each unspent output. Its hash is the sum of the hashes of its rows, so
+//! a block adds those that it creates, and subtracts those that it spends.
 
 use std::collections::HashSet;
 
@@ -94,7 +97,8 @@ fn past_rows(
         let mut rows = RowSum::default();
         for &(id, index) in committed {
             let asset = transactions[index as usize].admitted().map(Parsed::asset);
-            rows.add_committed(&id, Place { height, index }, asset == Some(id));
+            let has_created_asset = asset == Some(id);
+            rows.add_committed(&id, Place { height, index }, has_created_asset);
         }
         rows
     });

@@ -75,7 +75,8 @@ impl BlockProof {
         let TrustPath { steps, trusted } = changes::select_steps(changes, &signatures);
         let link = self.header.federation.as_ref();
         let names_voters = link.is_some_and(FederationLink::is_from_protocol_3);
-        // Without the voters, a verifier knows only the keys of the last validators that it trusts.
+        // Without the voters, a verifier knows only the keys of the last validators that it trusts. If the validators
+        // have never changed, `trusted` is `None`, and the verifier knows all signers.
         if !names_voters && let Some(trusted) = trusted {
             signatures = signatures.known_to(trusted);
         }

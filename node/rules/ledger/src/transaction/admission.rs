@@ -39,6 +39,7 @@ impl Admitted {
     }
 
     /// The steps of its admission at this validator; zero if it was not checked against the state. No rule reads them.
+    /// The mempool does, to keep its batches within their limit of steps, and to share blocks among clients.
     pub fn steps(&self) -> StepCount {
         self.steps.get().copied().unwrap_or_default()
     }

@@ -111,7 +111,8 @@ pub fn election(
 }
 
 /// Builds and signs a `VALIDATOR_ELECTION`. `change` is the validator as it will be, with the power 0 to remove it. An
-/// empty address leaves its address as it is. `seed` makes the id unique.
+/// empty address leaves its address as it is. `seed` makes the id unique. It and the validator's name are written
+/// into JSON strings as they are, so they must need no escapes.
 pub fn propose_change(
     change: &Member,
     seed: &str,
@@ -160,7 +161,8 @@ fn sign_validator_election(
 }
 
 /// Builds and signs a registration of a consensus key that names no chain. It counts only in a block of
-/// protocol 2, and the API refuses it: use [`crate::federation::Federation::registration`].
+/// protocol 2, and the API refuses it: use [`crate::federation::Federation::registration`]. `height` only gives each
+/// attempt another id.
 pub fn registration(
     validator: &str,
     consensus_key: &PublicKey,
@@ -185,7 +187,8 @@ pub fn vote_of(member: &dyn Sign, election: &Parsed) -> Option<Vec<u8>> {
     spend_outputs(Operation::Vote, id, "null", &[spend], &outputs, &[member]).ok()
 }
 
-/// Builds and signs a CREATE whose only output belongs to the member that states `data`.
+/// Builds and signs a CREATE whose only output belongs to the member that states `data`, as in a registration. It
+/// adds no terms, so the result is not a statement in the sense of the term `about`.
 pub fn statement(data: &str, metadata: &str, member: &dyn Sign) -> Result<Vec<u8>, BuildError> {
     create_asset(Operation::Create, data, metadata, &[Share::to(member.public(), 1)], &[member])
 }

@@ -1,6 +1,6 @@
 //! The operations of transactions, and the part of the schema that differs between them.
 //!
-//! The schema files are `transaction_create_…`, `…_transfer_…`, `…_validator_election_…`,
+//! BigchainDB's schema files are `transaction_create_…`, `…_transfer_…`, `…_validator_election_…`,
 //! `…_chain_migration_election_…` and `…_vote_v2.0.yaml`. The checks are in the order in which
 //! BigchainDB reports faults.
 
@@ -176,7 +176,7 @@ fn check_power(power: &Value<'_>) -> CheckResult {
 }
 
 /// The voting power that a validator election proposes. A number beyond 64 bits becomes `u64::MAX`. That changes no
-/// outcome: the rules refuse both, because an election may change less than a third of all power.
+/// outcome: the rules refuse either number as too large a change of the voting power.
 pub(super) fn proposed_power(transaction: &Value<'_>) -> Option<u64> {
     let Value::Number(digits) = asset_data(transaction)?.get("power")? else { return None };
     Some(if *digits == "-0" { 0 } else { digits.parse().unwrap_or(u64::MAX) })

@@ -4,7 +4,10 @@
 //! checks and [`body`] reads. Both ways give a [`Document`], and share the checks that follow.
 //!
 //! A transaction is *respelled* if its id is the hash of its numbers as they were sent, such as `0.00005`, and not of
-//! their canonical spelling, `5e-05`. Protocol 2 and later accept that.
+//! their canonical spelling, `5e-05`. Protocol 2 and later accept that, except in a group: see
+//! [`group::respelled_member_refusal`].
+//!
+//! The *strict* rules are Cairn's own. The *lenient* ones are BigchainDB's, for the import of its ledgers.
 
 use std::sync::Arc;
 

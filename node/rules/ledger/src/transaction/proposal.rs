@@ -126,7 +126,7 @@ impl Parsed {
         Some((validator, key))
     }
 
-    /// Whether it is a CREATE in the form of a registration or an upgrade, whoever has signed it.
+    /// Whether it is a CREATE in the form of a registration, or of an upgrade of the protocol, whoever has signed it.
     pub(crate) fn has_governance_form(&self) -> bool {
         self.may_govern
             && self.operation() == Operation::Create

@@ -5,6 +5,9 @@
 //! transaction adds to the [`registry`], and the *notices* that it states to other ledgers ([`crate::link`]). Both must
 //! outlast an erasure of the free-form data. So the erased form *keeps* the terms, and hashes of what the entries need
 //! from the data.
+//!
+//! The rules need two things from the data of an asset with a class: its *unique values*, which no other asset of the
+//! class may have, and its [`Figures`], which are its time of expiry and its conserved quantity.
 
 mod combination;
 mod declaration;
@@ -61,7 +64,8 @@ pub(crate) struct Reserved {
     pub(crate) class_keys: Option<ClassKeys>,
     /// The keys of its unique values, in the order of the fields. An absent one has a key of zeros.
     pub(crate) unique_keys: Vec<OutputReference>,
-    /// The canonical `asset.data`, if a class or the registry needs it.
+    /// The canonical `asset.data` of a CREATE with a class, which the rules check against that class, or of a
+    /// declaration of limited size, which the registry may keep. Empty otherwise.
     pub(crate) data: Vec<u8>,
     pub(crate) entries: Vec<Entry>,
     pub(super) notices: Vec<Notice>,
@@ -83,6 +87,7 @@ pub(crate) struct ClassKeys {
 
 impl ClassKeys {
     fn new(class: &ClassReference) -> Self {
+        // `class::read_version` refuses `u32::MAX`, so the next version cannot overflow.
         Self { named: class.key(), next: registry::class_key(&class.name, class.version + 1) }
     }
 }
@@ -129,13 +134,15 @@ impl Reserved {
         if reserved.terms.group.is_some() {
             reserved.member_hash = Some(group::member_hash(tree));
         }
-        let keeps_text = reserved.terms.declares.is_some_and(declaration::has_limited_size);
-        if reserved.terms.class.is_some() || keeps_text {
+        let is_limited_declaration =
+            reserved.terms.declares.is_some_and(declaration::has_limited_size);
+        if reserved.terms.class.is_some() || is_limited_declaration {
             reserved.data.reserve(1024);
             json::write_canonical(data, &mut reserved.data);
         }
-        if let Some(document) = reserved.read_document(tree, data)? {
-            reserved.add_registry_values(document, protocol)?;
+        // A revision of a record is a TRANSFER, and has the asset's new data in its metadata.
+        if let Some(asset_data) = reserved.read_document(tree, data)? {
+            reserved.add_registry_values(asset_data, protocol)?;
         }
         reserved.add_declaration(data, transaction, protocol)?;
         reserved.add_entries(transaction);
@@ -274,7 +281,8 @@ impl Reserved {
 }
 
 /// Writes the canonical metadata of the erased form: `$cairn` without `salt`, `files` and `idempotency.request`, or
-/// `null` if nothing is left. The names of the members were checked, and need no escapes.
+/// `null` if nothing is left. An erasure removes these three with the free-form data. The names of the members
+/// were checked, and need no escapes.
 fn write_kept_metadata(reserved: &Value<'_>, idempotency_key: Option<IdempotencyKey>) -> Vec<u8> {
     let members = reserved.as_object().unwrap_or_default();
     let mut text = Vec::with_capacity(256);

@@ -162,6 +162,7 @@ fn check_version(version: &Value<'_>) -> CheckResult {
     if as_string(version)? == "2.0" {
         return Ok(());
     }
+    // The message has Python's `repr` of the pattern, which doubles the backslash.
     Err(no_match(SchemaFault::Value, version, r"^2\\.0$"))
 }
 
@@ -279,7 +280,7 @@ fn threshold_fault(details: &Value<'_>, depth: usize) -> Option<SchemaFault> {
     if is_float(digits) {
         return Some(SchemaFault::Type);
     }
-    // This is the range in BigchainDB's schema. `Condition::check` applies the lower limit on keys later.
+    // This is the range in BigchainDB's schema. `Condition::check` later applies Cairn's smaller maximum of keys.
     if !digits.parse().is_ok_and(|threshold: i64| (1..=100).contains(&threshold)) {
         return Some(SchemaFault::ConditionLimit);
     }

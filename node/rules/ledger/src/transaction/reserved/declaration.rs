@@ -103,6 +103,7 @@ impl Reserved {
                 self.notices.push(Notice::Policy(self.data.clone()));
                 Declaration::Policy(policy)
             }
+            // These two add no entry: the federation lists the observers, and an erasure acts on the stored blocks.
             Declares::Observer => Declaration::Observer(ObserverChange::read(data)?),
             Declares::Erasure => Declaration::Erasure(Erasure::read(data)?),
             Declares::ErasureVote => {

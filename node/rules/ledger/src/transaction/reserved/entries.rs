@@ -34,6 +34,7 @@ impl Reserved {
             // The parser has checked that the output has two owners, and that the receiver is one of them.
             let owners = &transaction.outputs[escrow.output as usize].public_keys;
             let receiver_index = usize::from(owners[1] == escrow.receiver);
+            // This `Lock` is the stored form of an escrow, and not the lock that begins a move.
             let lock = Lock { until: escrow.until, receiver: receiver_index };
             entries.push(lock.entry(OutputReference { transaction: id, index: escrow.output }));
         }

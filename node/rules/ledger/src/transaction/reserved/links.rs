@@ -2,7 +2,8 @@
 //!
 //! A *link* connects this ledger to another, and a *move* takes shares over it. A *lock* begins the move on the source.
 //! It ends in a *payout*: the *arrival* on the destination, or the *refund* on the source. [`crate::link`] has the
-//! steps, and explains notices, deliveries and tallies.
+//! steps, and explains notices, deliveries and tallies. A move is *counted* if its lock has added it to a tally, which
+//! its refund must then balance.
 
 use super::{Declaration, Parsed, Reserved};
 use crate::{
@@ -116,6 +117,7 @@ impl Reserved {
             self.notices.push(Notice::Locked(record));
         } else if let Some(arrival) = arrival {
             add_step(Slot::Arrival, &arrival.record, Direction::In, arrival.tally);
+            // The first arrival of a voucher, the asset that stands for one of another ledger, records its home.
             if arrival.first {
                 self.entries.extend(arrival.voucher_entries(id));
             }

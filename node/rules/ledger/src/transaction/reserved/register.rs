@@ -4,6 +4,10 @@
 //! whose data changes: its CREATE is revision 1, and each later *revision* is a TRANSFER with the whole new data, the
 //! *document*. A *claim* takes a unique value for an asset. Claims are numbered, because a value that one record gives
 //! up can be taken again. The *authority* may move or withdraw shares without their owner.
+//!
+//! A *deletion* is a revision that retires its record. A *handover* (`custody`) names the next custodian of an asset.
+//! An *acceptance* (`accept`) puts a record under the powers of the current version of its class. Entries are written
+//! once, so each change of a value takes the next number in a [`Series`] of entries.
 
 use super::{
     Operation, Parsed, RESERVED, Reserved,
@@ -132,7 +136,8 @@ pub(super) fn reversal_key(
 ) -> Option<OutputReference> {
     let payment = register_terms.reverses?;
     let repaid = transaction.outputs().first()?;
-    // If the authority signs in place of the owners, the owners are still those who pay.
+    // The signers of the first input stand for those who pay. If the authority signs in place of the owners, the owners
+    // are still those who pay.
     let mut debtors = match register_terms.former_owners() {
         Some(owners) => Vec::from_iter(owners.iter().map(|key| key.0)),
         None => Vec::from_iter(transaction.signers(0).map(|key| key.0)),

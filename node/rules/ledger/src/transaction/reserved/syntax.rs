@@ -66,6 +66,7 @@ pub(super) fn read_terms(
 ) -> Result<Terms, Refusal> {
     const ARRIVAL: &[&str] = &["move", "delivery", "tally", "first", "keeps_class"];
     const REFUND: &[&str] = &["move", "delivery", "tally"];
+    // A register that says how it compares unique values has a wider syntax for the names in `class.unique`.
     let compare = register_terms.and_then(|terms| terms.register.as_ref()?.compare);
     let output_count = transaction.outputs().len();
     Ok(Terms {
