@@ -10,6 +10,9 @@
 //! in the ordered log. Everything else is rebuilt from it. [`opening`] and [`replay`] are the start, and
 //! [`conversion`] the first start after an earlier version. [`erasing`] and [`pruning`] remove data.
 //!
+//! The *place* of a block says where its record is in the log. A validator that joins begins with a *snapshot* of the
+//! state instead of the first block. The blocks before that snapshot are *absent* until it has fetched them.
+//!
 //! A thread that holds several locks takes them in this order: [`Embedded::pruning`], [`BlockFiles::rewriting`],
 //! those of the [`Indexer`], the others of [`BlockFiles`].
 
@@ -129,7 +132,7 @@ impl Embedded {
         Self::start(opened, options, findings)
     }
 
-    /// Opens the store in the directory of an open store in TiKV.
+    /// Opens the store in the directory of an open store in TiKV, as the copy in a change of stores.
     ///
     /// # Errors
     /// Those of [`Embedded::open`] with [`DamagedBlocks::Refuse`].
@@ -139,7 +142,7 @@ impl Embedded {
     ) -> Result<Self, StoreError> {
         let options = Options::default();
         let findings = &Findings::ignored();
-        // This store is the copy in a change of stores. No peer repairs a copy, so damage fails the opening.
+        // No peer repairs a copy, so damage fails the opening.
         // Damage that is found after the switch is repaired from peers like any other.
         let has_peers = genesis.validators().len() > 1;
         let mut opened =
@@ -351,9 +354,9 @@ impl Snapshots for Embedded {
         self.index.chunk(height, range)
     }
 
-    /// Builds a draft of the new index, appends the block `last` to the log, and then puts the draft in place. After a
-    /// crash before the draft is finished, the store opens at its old height, because the blocks after that are
-    /// missing.
+    /// Builds the new index beside the old one, as a *draft*, appends the block `last` to the log, and then puts the
+    /// draft in place. After a crash before the draft is finished, the store opens at its old height, because the
+    /// blocks after that are missing.
     fn install(
         &self,
         last: &Block,

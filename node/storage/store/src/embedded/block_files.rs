@@ -186,6 +186,7 @@ impl BlockFiles {
         Ok(block.map(Arc::new))
     }
 
+    /// Reads a header without the cache. That of a [distrusted](Self::distrust) block can be read too.
     pub(super) fn read_header(&self, height: Height) -> Result<Option<Header>, StoreError> {
         self.track_damage(height, || {
             self.log.record(height)?.map(|record| record.header()).transpose()

@@ -18,7 +18,8 @@ pub(super) struct Damage {
     /// Blocks before the snapshot that the store began with, which were not fetched yet. They are not
     /// counted as damaged.
     pub(super) absent: Heights,
-    /// Those of `heights` whose records are intact, but must not be served.
+    /// Those of `heights` whose checksums are right, but in which a caller has found a fault, such as a false mark of
+    /// erasure. They must not be served.
     pub(super) distrusted: BTreeSet<Height>,
     /// The number of blocks and files that were found damaged.
     pub(super) found: u64,

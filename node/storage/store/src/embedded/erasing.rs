@@ -4,6 +4,8 @@
 //! Blocks that an earlier version has stored are *plain*: their transactions are not [packed](crate::packed_block).
 //! The thread of the [`Scrub`] packs them by the same rewriting of segments. Erasing is a method of that type too, but
 //! runs on its caller's thread.
+//!
+//! Nothing here is remote: [`StoreError::Unreachable`] only tells the caller to try again later.
 
 use std::{
     collections::{BTreeMap, BTreeSet},

@@ -182,6 +182,7 @@ impl Opening<'_> {
     /// too, a store with peers is reset, and one without peers goes on with the damaged index if that still opens.
     fn read_or_rebuild(&self) -> Result<(BlockFiles, Head), StoreError> {
         let mut pruned_to = pruned::read(self.blocks);
+        // The operator may have repaired an index that an earlier start has set aside.
         self.index_directory.take_back()?;
         self.undo_reset()?;
         // An earlier process may have left a note that the index is damaged, and no index with such a note is opened.
@@ -289,9 +290,9 @@ impl Opening<'_> {
         let kept = pruned_to.next()..=head.tip.height;
         let lacking =
             damaged_tip.into_iter().chain(missing.iter()).filter(|height| kept.contains(height));
-        // A block before the snapshot is absent: it was never fetched. The block of the snapshot itself counts as
-        // damaged instead, because it may be the tip. A validator starts if its tip is damaged, but not if it is
-        // absent.
+        // If the store began with a snapshot, a lacking block before that is absent: it was never fetched. The block of
+        // the snapshot itself counts as damaged instead, because it may be the tip. A validator starts if its tip is
+        // damaged, but not if it is absent.
         let is_absent = |height: Height| {
             head.index.progress(|progress| progress.is_unread(height) && height < progress.snapshot)
         };

@@ -161,6 +161,7 @@ impl Refill<'_> {
         // A transaction can come after the erasure that covers it.
         for &height in lost.named.range(Height(1)..first) {
             let block = self.read_backup(&mut cursor, height)?;
+            // If the tree lacks the block, only its certificate proves it, which `read_backup` has verified.
             if let Some(own) = self.tree.id(height)? {
                 check_id(height, block.header.id(), Some(own))?;
             }

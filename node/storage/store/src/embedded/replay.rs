@@ -171,7 +171,8 @@ impl Replay<'_> {
         self.finish(index, state)
     }
 
-    /// Adds the past to the state before the first block of protocol 4. `None` if an earlier block cannot be read.
+    /// From protocol 4 on, the hash of the state also covers the earlier blocks, its [`past`]. This adds them to the
+    /// state before the `first` block of that protocol. `None` if an earlier block cannot be read.
     fn compute_past(&self, state: &StateHash, first: Height) -> Option<StateHash> {
         let chunks = (1..first.0).step_by(CHUNK_BLOCKS as usize).flat_map(|from| {
             let end = (from + CHUNK_BLOCKS).min(first.0);

@@ -276,19 +276,20 @@ impl Scan<'_> {
         let mut torn = Vec::new();
         let mut damage = None;
         let next = places.height().next();
-        let mut written = committed;
+        let mut last_written = committed;
         match self.classify_rest(next, &end.bytes, committed) {
             AfterLastRecord::Nothing => {}
             AfterLastRecord::Torn(sectors) => torn.push(Span { sectors, ..after_last_record }),
             AfterLastRecord::Damaged => {
-                written = written.max(next);
+                last_written = last_written.max(next);
                 damage = Some(self.damaged_block(next, after_last_record));
             }
         }
         if let Some(LastRecord { height, span }) = last {
             match self.state_of_last(height, span)? {
                 SectorState::Intact => {}
-                // A crash has interrupted its write: the first sector exists, and some others do not.
+                // A crash has interrupted its write: the first sector exists, and some others do not. It is dropped
+                // only if it is the highest block, and is not known to be committed.
                 SectorState::Unwritten if height.next() == next && height > committed => {
                     places.truncate(Height(height.0 - 1));
                     tail = span;
@@ -319,7 +320,7 @@ impl Scan<'_> {
             let span = places.get(height).unwrap_or_default();
             damage = Some(unreadable.unwrap_or_else(|| self.damaged_block(height, span)));
         }
-        let last = written.max(places.height());
+        let last = last_written.max(places.height());
         Ok(ScanResult { segment: tail.segment, sector: tail.sector, torn, missing, last, damage })
     }
 

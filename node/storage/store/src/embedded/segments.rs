@@ -8,6 +8,9 @@
 //!
 //! No committed record is overwritten. A damaged block is written again at the end of the log, and the file [`places`]
 //! has its new position. Erasing and pruning replace or remove whole segments ([`compaction`]).
+//!
+//! A *checkpoint* here is the head of that file. It says up to which block the places are synced, and has a digest of
+//! the segments' *fingerprints*, by which a start sees whether a segment was cut or compacted since.
 
 mod compaction;
 mod files;
@@ -67,8 +70,8 @@ pub(super) const SEGMENT_BYTES: u64 = 32 * 1024 * 1024;
 /// A larger record takes several writes, in order.
 const WRITE_SECTORS_MAX: usize = 2 * 1024 * 1024 / SECTOR;
 
-// A full block fits into a segment. A sector of 512 bytes holds 504 of them, and 4096 bytes leave room for the record's
-// header and for rounding.
+// A full block fits into a segment. A sector of 512 bytes holds 504 bytes of the block, and 4096 bytes leave room for
+// the record's header and for rounding.
 const _: () = assert!(SEGMENT_BYTES as usize > FRAME_BYTES_MAX / 504 * 512 + 4096);
 
 /// The place of a record. A block without a record has no sectors, but still a position: if it is the last block, a
@@ -307,6 +310,7 @@ impl Log {
 
     fn change_place(&self, height: Height, span: Span) {
         self.places.write().change(height, span);
+        // The block's old record is a leftover now, and may lie where an earlier search has found only zeros.
         self.zeros_from.lock().clear();
     }
 
@@ -372,7 +376,8 @@ impl Log {
         Ok(self.spans(height..=height)?.pop().map(|(_, span)| span))
     }
 
-    /// The height of the first record of each segment that begins with one, by the number of the segment.
+    /// The height of the first record of each segment that begins with one, by the number of the segment. It omits
+    /// a segment whose first sector cannot be read: the scrub reports that damage.
     pub(super) fn first_heights(&self) -> Result<BTreeMap<u32, Height>, StoreError> {
         let mut heights = BTreeMap::new();
         for segment in segment_lengths(&self.directory)?.into_keys() {

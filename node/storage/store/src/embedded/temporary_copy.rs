@@ -42,6 +42,7 @@ impl TemporaryCopy {
         let copy = Self { _original: Directory::lock(data)?, path: data.join(NAME) };
         remove_tree(&copy.path)?;
         fs::create_dir(&copy.path).map_err(io_error("making", &copy.path))?;
+        // These are the label, the block log, the index, its damage note, and the saved state of the earlier version.
         for name in ["store.json", "blocks", INDEX, "index.damaged", SNAPSHOT] {
             let from = data.join(name);
             if exists(&from)? {

@@ -83,6 +83,7 @@ impl Index {
 struct ChunkRows {
     spent: BTreeMap<OutputReference, TransactionId>,
     committed: BTreeMap<TransactionId, CommitStatus>,
+    /// The unspent outputs, each encoded as one of the [`steps`] of a chunk.
     steps: BTreeMap<OutputReference, Vec<u8>>,
     /// The sum of the lengths of `steps`.
     step_bytes: usize,

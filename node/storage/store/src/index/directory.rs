@@ -3,7 +3,7 @@
 //!
 //! | suffix | holds |
 //! |---|---|
-//! | `-partial` | a draft, which a start takes if it is complete |
+//! | `-partial` | a [draft](super::draft): an index built from a snapshot, which a start takes if it is complete |
 //! | `-new` | an index that is being rebuilt from the blocks, which a start removes |
 //! | `-unusable` | the last unusable index, until it is replaced |
 //! | `-removed` | an index whose files are being removed |

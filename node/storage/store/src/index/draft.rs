@@ -40,7 +40,8 @@ impl DraftIndex {
     /// have the certified `state_root`. The draft is complete after [`DraftIndex::finish`].
     ///
     /// # Errors
-    /// [`StoreError::Foreign`]; no file is left.
+    /// [`StoreError::Foreign`], also for an error of the disk: to the caller of [`crate::Snapshots::install`] it means
+    /// that the store is as before. No file is left.
     pub(super) fn from_snapshot(
         directory: &IndexDirectory,
         limits: Limits,
@@ -63,7 +64,7 @@ impl DraftIndex {
         })
     }
 
-    /// Adds all chunks of the snapshot at a height. Returns the reader that has summed their rows.
+    /// Adds all [chunks](crate::chunk) of the snapshot at a height. Returns the reader that has summed their rows.
     fn add_parts(
         &mut self,
         height: Height,

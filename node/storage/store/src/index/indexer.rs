@@ -263,6 +263,7 @@ impl Indexer {
         if head.state.blocks().is_some() {
             return Ok(());
         }
+        // An index below the tip gets the state of the head when it has caught up.
         if head.index.height() == head.tip.height {
             head.index.update(|progress| progress.state = Some(state.clone()));
             head.index.flush().map_err(|error| StoreError::Unreachable(error.to_string()))?;
@@ -289,6 +290,7 @@ impl Indexer {
         if let Some(histogram) = self.flush_seconds.get() {
             histogram.observe(watch.seconds());
         }
+        // Commits may be waiting in `wait_for_capacity`, and the new run may make a merge due.
         self.wake();
         self.blocks.on_index_saved(saved.height, saved.block);
         Ok(())
@@ -316,6 +318,7 @@ impl Indexer {
         head.tip = Tip::after(last, state.root());
         head.header = Some(last.clone());
         head.state = state;
+        // If the old index was damaged, it needs no replacement any more.
         work.renewal = None;
         Ok(())
     }

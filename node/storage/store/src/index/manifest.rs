@@ -32,7 +32,7 @@ pub(crate) struct Progress {
     pub(crate) state: Option<StateHash>,
     /// The height of the snapshot with which the index began; 0 if it began with the first block.
     pub(crate) snapshot: Height,
-    /// The blocks below `height` whose own rows the index lacks, in order, because it began with the state after them:
+    /// The blocks up to `height` whose own rows the index lacks, in order, because it began with the state after them:
     /// from a snapshot, or from the files of an earlier version. Those up to `snapshot` are also *unlisted*: the lists
     /// of owners and assets lack them.
     pub(crate) unread: Vec<Range<Height>>,

@@ -50,7 +50,8 @@ impl EncodedRows {
             spent = later;
             encoded.add_transaction(block.place(*index), id, asset, inputs, &outputs);
         }
-        // `spent` is empty by now, unless it was in another order. Any rest gets rows of its own, as entries do.
+        // `block.entries` are those of the registry, and each gets a row of its own. So does any rest of `spent`, which
+        // is empty by now unless it was in another order.
         for (at, spender) in spent.iter().chain(&block.entries) {
             encoded.add_spender(block.height, at, spender);
         }

@@ -8,6 +8,9 @@
 //!      | 3 ‖ index ‖ id                                      a refused transaction
 //!      | 4 ‖ height ‖ length                                 a block, whose rows are the `length` bytes before it
 //! ```
+//!
+//! An entry of the registry has the form of a spent output: its key looks like an output, and its value like the id of
+//! a spender. So both share one kind of row. A snapshot has no inputs, so each of its spenders needs such a row too.
 
 use std::{
     fs::File,

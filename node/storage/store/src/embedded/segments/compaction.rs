@@ -209,6 +209,7 @@ impl Log {
         let mut record = read_padded(file, span.offset(), span.bytes() as usize)?;
         for (number, sector) in record.chunks_mut(SECTOR).enumerate() {
             if self.framing.sector_state(height, number, sector) != SectorState::Intact {
+                // Zeros would look like a write that a crash has interrupted.
                 sector.fill(u8::MAX);
             }
         }

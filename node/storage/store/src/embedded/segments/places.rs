@@ -74,7 +74,8 @@ pub(in crate::embedded) fn entries(bytes: &[u8]) -> impl Iterator<Item = Option<
     bytes.chunks(ENTRY_BYTES).map(Span::decode)
 }
 
-/// Writes the places from height 1 on, without a checkpoint, as version 0.2.0 does. [`Places::open`] imports that file.
+/// Writes the places from height 1 on, for the conversion of an earlier store. The file has no checkpoint, like that of
+/// version 0.2.0, so [`Places::open`] imports it, and the start checks it against the segments.
 pub(in crate::embedded) fn write(directory: &Path, spans: &[Span]) -> Result<(), StoreError> {
     let entries = (1..).map(Height).zip(spans).flat_map(|(height, span)| span.encode(height));
     replace(&directory.join(FILE), |file| file.write_all(&Vec::from_iter(entries)))
@@ -106,7 +107,8 @@ pub(super) struct Checkpoint {
     pub(super) height: Height,
     /// The entries up to here may be outdated, because compaction does not update those of pruned blocks.
     pub(super) pruned_to: Height,
-    /// The last block without a record; 0 if there is none.
+    /// The last block without a record; 0 if there is none. Unless it is pruned, a start reads the entries of all kept
+    /// blocks, to list the missing ones.
     pub(super) last_gap: Height,
     /// The [`digest`] of the segments up to `segment`. If the files have another one, entries may be outdated.
     pub(super) digest: u64,
@@ -193,7 +195,7 @@ impl Places {
         (places, committed)
     }
 
-    /// Places in a file without a name, which are never saved.
+    /// Empty places for a scan that must not change the log's own. Their file has no name, and they are never saved.
     pub(in crate::embedded) fn temporary(directory: &Path) -> Self {
         let mut places = Self::default();
         let path = directory.join("places.temporary");
@@ -386,8 +388,8 @@ impl Places {
         self.has_changed = true;
     }
 
-    /// Sets the last pruned block. If the height falls, the blocks above it that were pruned get entries without a
-    /// record.
+    /// Sets the last pruned block. The height falls to 0 when a snapshot is installed. The blocks above it that were
+    /// pruned then get entries without a record.
     pub(super) fn set_pruned(&mut self, to: Height) {
         let before = std::mem::replace(&mut self.pruned_to, to);
         if to != before {

@@ -79,6 +79,7 @@ impl Segments<'_> {
     pub(super) fn check(self, places: &mut Places) -> Result<Option<Height>, StoreError> {
         let pruned_to = places.pruned_to();
         if let Some(saved) = self.valid_checkpoint(places)? {
+            // The checkpoint names only the last block without a record, so any kept block before it may lack one too.
             return Ok(Some(if saved.last_gap > pruned_to { pruned_to } else { saved.height }));
         }
         let mut lost = LostPlaces::default();

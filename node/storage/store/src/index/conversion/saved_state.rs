@@ -79,7 +79,7 @@ impl SavedState {
             fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "delta"));
         paths.sort();
-        // The deltas must continue the first partition without a gap.
+        // The first partition is the oldest, so the deltas must continue it without a gap.
         let mut reached = heights[0];
         for path in paths {
             let Some(mut sections) = SectionReader::open(&path, chain)? else { continue };
@@ -135,6 +135,8 @@ impl SavedState {
                 self.since[partition].extend(&delta.steps[start..reader.at()]);
             }
         }
+        // The delta that ends `outputs.snapshot` is added first, and has the places up to its height. An earlier delta
+        // only brings the older partitions up to date.
         if self.height < delta.height {
             self.places.extend(delta.places);
             self.height = delta.height;

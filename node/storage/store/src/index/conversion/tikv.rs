@@ -103,6 +103,8 @@ impl<'a> TikvTree<'a> {
             })?;
             draft.add(rows)?;
         }
+        // The tree does not have its rows by block, so all blocks count as unread. The lists lack only those up to
+        // `snapshot`.
         let unread = Vec::from_iter(Some(Height(1)..height.next()));
         draft.set_progress(Progress {
             height,

@@ -52,6 +52,7 @@ macro_rules! read_from_index {
         fn rows(&self, height: Height) -> Result<crate::Rows, StoreError> {
             match self.index.read(|index| index.rows(height))? {
                 Some(rows) => Ok(rows),
+                // The index has not read this block, because it began with a state that includes it.
                 None => crate::Rows::read_from(self, height),
             }
         }
@@ -269,6 +270,7 @@ impl Indexer {
     /// See [`crate::Snapshots::output_count`].
     pub(crate) fn output_count(&self) -> u64 {
         let head = self.head.read();
+        // The hash of the state counts the unspent outputs, and each spent one has a spender.
         head.state.rows() + head.index.count(Family::Spenders)
     }
 

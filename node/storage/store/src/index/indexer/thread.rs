@@ -282,6 +282,7 @@ impl Indexer {
         if !follows {
             return Err(corrupt(&index.directory.path, 0, "it does not match the stored blocks"));
         }
+        // The hash of the state is not computed again. The index takes that of the head when it reaches the tip.
         index.push(&header, EncodedRows::encode(&rows), None);
         Ok(())
     }

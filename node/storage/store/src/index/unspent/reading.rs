@@ -48,7 +48,8 @@ impl Index {
         }
     }
 
-    /// See [`crate::StoreReader::unspent_count`].
+    /// See [`crate::StoreReader::unspent_count`]. It reads no rows, so it also counts the entries of another list with
+    /// the same key.
     pub(in crate::index) fn unspent_count(
         &self,
         list: UnspentList,
