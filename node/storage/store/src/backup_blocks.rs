@@ -1,4 +1,5 @@
-//! Reads blocks from the backup of a store, to rebuild what follows from pruned ones, or to replace lost ones.
+//! Reads blocks from the backup of a store, to rebuild what follows from pruned ones, or to replace *lost* ones: blocks
+//! that the store should have, and that are missing or damaged.
 
 use std::{fmt, sync::Arc};
 

@@ -41,7 +41,8 @@ const NODE_BYTES: usize = 32 + 4;
 /// The number of ids that are read or added at a time.
 const PAGE_BLOCKS: u64 = 4096;
 
-/// The tree over the first blocks of a chain. It may end before the store's last block, or after it.
+/// The tree over the first blocks of a chain. It ends before the store's last block until it has followed the store,
+/// and may end after that block, as when a node that joins has fetched the ids, but not yet its snapshot.
 #[derive(Debug)]
 pub struct BlockTree {
     path: PathBuf,
@@ -52,7 +53,8 @@ pub struct BlockTree {
 #[derive(Debug)]
 struct Nodes {
     bytes: Medium,
-    /// The number of blocks that have a place in the file.
+    /// The number of blocks that have a place in the file. The places of ids that are still missing are zeros, which
+    /// count as damaged leaves.
     stored: u64,
     /// The number of blocks before the first leaf that was found damaged.
     size: u64,
@@ -93,7 +95,8 @@ impl Nodes {
         // the search can begin at half the count.
         let size = (count / 2..).take_while(|size| node_count(*size) <= count).last().unwrap_or(0);
         let mut nodes = Self { bytes: Medium::File(file), stored: size, size };
-        // Reading the roots lowers `size` to the first missing id, because no root is written over a missing one.
+        // An inner node is written only when all ids below it are known. So reading the roots descends to the first id
+        // that was never written, and that lowers `size`.
         nodes.roots(0..size)?;
         Ok(nodes)
     }
@@ -136,6 +139,7 @@ impl Nodes {
         if entries.end > self.stored {
             return Ok(None);
         }
+        // In post-order, a root lies `level` nodes after its last leaf.
         let position = node_count(entries.end - 1) + u64::from(level);
         if let Some(value) = self.value_at(position) {
             return Ok(Some(value));
@@ -163,7 +167,8 @@ impl Nodes {
         subtrees(entries).map(|subtree| self.root(subtree)).collect()
     }
 
-    /// Adds up to a page of intact leaves to the size. Returns whether there was one.
+    /// Adds up to a page of intact leaves to the size: inserted ones, and those behind a gap that is now filled.
+    /// Returns whether there was one.
     fn grow_over_intact_leaves(&mut self) -> bool {
         let entries = (self.size..self.stored).take(PAGE_BLOCKS as usize);
         let intact =
@@ -343,6 +348,7 @@ impl BlockTree {
 
     /// Checks one page as it is on the disk, and writes the file again if it was removed. Returns whether it was intact.
     pub fn scrub_page(&self, page: u64) -> Result<bool, StoreError> {
+        // This opening also drops the file's cached pages, so that the check below reads the disk.
         let is_removed =
             open_uncached(&self.path).is_err_and(|error| error.kind() == io::ErrorKind::NotFound);
         let was_restored = is_removed && self.restore_file()?;

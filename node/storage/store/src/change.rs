@@ -202,8 +202,8 @@ impl ChangingStore {
             Some(copy) => Arc::clone(copy),
             None => Arc::clone(slot.insert(self.plan.backends.open(self.plan.wanted)?)),
         };
-        // The source has installed a snapshot since the copy began. It may need pruning to become complete, and pruning
-        // would wait for this copy to get the blocks that the source lacks.
+        // The source has installed a snapshot since the copy began, so it lacks earlier blocks. If no peer has those,
+        // only pruning them makes the source complete. But pruning waits until this copy has them, so the copy goes.
         if source.snapshot_height().is_some() && copy.tip().height > Height(0) {
             return Err(StepError::Restart("the node has joined from a snapshot".to_owned()));
         }

@@ -162,6 +162,7 @@ impl ChunkReader {
 
     /// Checks that the snapshot after `last` is complete, and has the certified state. Returns the hash of that
     /// state. `outputs` is the hash of the snapshot's unspent outputs, which before protocol 4 is the whole hash.
+    /// The other rows are then proven only by the validators that have sent or confirmed each chunk.
     pub(super) fn finish(
         self,
         outputs: StateHash,

@@ -31,7 +31,8 @@ const ERASURE_OVERHEAD: usize = 4;
 
 const SLOT_BYTES: usize = 12;
 
-/// The place of a transaction. Slots sort in the order of the chain. In JSON a slot is the array `[height, index]`.
+/// The place of a transaction. Unlike the ledger's `Place`, slots sort in the order of the chain, and have a JSON form:
+/// the array `[height, index]`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "(Height, u32)", into = "(Height, u32)")]
 pub struct Slot {

@@ -32,7 +32,7 @@ pub enum Problem {
         /// The number of its sectors.
         sectors: u32,
     },
-    /// A file that is restored from memory differs from what was written.
+    /// The scrub found a small file damaged or missing, such as `store.json`, and wrote it again from memory.
     DamagedSmallFile,
     /// A node of the tree over the ids of all blocks is damaged.
     DamagedBlockTree,
@@ -56,22 +56,22 @@ pub enum Problem {
     IrreplaceableFile,
     /// TiKV has keys of an earlier volume of this validator.
     KeysOfEarlierVolume,
-    /// TiKV lacks the tip that this validator has pinned.
+    /// TiKV lacks the *pinned* tip, which is the copy of the last commit's tip on the validator's own volume.
     RolledBack {
         /// The height of the pinned tip.
         expected: Height,
         /// The height of the tip in TiKV.
         found: Option<Height>,
     },
-    /// TiKV lacks a block of a tip.
+    /// A start could not continue from the tip in TiKV, or from the pinned one, because TiKV lacks this block.
     MissingBlockOfTip(Height),
-    /// TiKV lacks blocks of every tip.
+    /// A start could continue from neither of those tips, so the store begins at the genesis.
     NoUsableTip,
     /// An earlier process has left a note of damage in TiKV.
     NotedDamage,
     /// A note of damage in TiKV could not be written for the next start.
     NoteNotWritten,
-    /// A row was missing, wrong or foreign.
+    /// A key in TiKV was missing, had a wrong value, or was not written by this validator.
     WrongRow,
     /// A block in TiKV is unreadable, or does not follow from the blocks before it.
     WrongBlock,

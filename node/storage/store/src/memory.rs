@@ -52,6 +52,7 @@ struct Maps {
     blocks: BTreeMap<Height, Arc<Block>>,
     pruned_to: PrunedTo,
     unspent: HashMap<OutputReference, OutputRow>,
+    /// The spender of each spent output, and the entries of the registry, which have the same form.
     spent: HashMap<OutputReference, TransactionId>,
     committed: HashMap<TransactionId, Place>,
     refused: HashMap<TransactionId, Place>,
@@ -252,7 +253,8 @@ impl StoreReader for MemoryStore {
 impl StoreWriter for MemoryStore {
     fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
         let maps = &mut *self.maps.write();
-        if maps.state.blocks().is_none() {
+        let has_past = maps.state.blocks().is_some();
+        if !has_past {
             maps.tip.state_root = state.root();
             maps.state = state;
         }

@@ -35,7 +35,8 @@ pub(crate) fn compute_state_with_past(
 ) -> Result<StateHash, StoreError> {
     let TipAndState { tip, state } = store.tip_and_state();
     let tree = store.block_tree();
-    // A snapshot has all rows, also those of pruned blocks. A store without snapshots reads its blocks instead.
+    // A snapshot has all rows, also those of pruned blocks. A store without snapshots reads its blocks instead. At
+    // height 0 there is nothing to read either way.
     let snapshots = match store.snapshots() {
         Some(snapshots) if tip.height > Height(0) => snapshots,
         _ => {

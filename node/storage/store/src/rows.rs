@@ -124,6 +124,7 @@ impl Rows {
             let asset = parsed.asset();
             rows.committed.push(Committed { id, index, asset });
             let spends = parsed.inputs().iter().filter_map(|input| input.spends);
+            // An output that the transaction retires, or locks for a move to another ledger, counts as spent by it.
             rows.spent.extend(spends.chain(parsed.withdrawn()).map(|at| (at, id)));
             rows.entries.extend(parsed.entries());
             rows.created.extend((0..).zip(parsed.outputs()).map(|(output_index, output)| {

@@ -15,6 +15,10 @@
 //! faults for the simulation. [`install`] begins with a snapshot, and [`backfill`] is the history before it. [`batch`]
 //! reads blocks, and [`sizes`] adds up their bytes.
 //!
+//! A *row* in this module is a key with its value in TiKV, unless it is called a row of the index. The keys of a store
+//! begin with `v-VALIDATOR/VOLUME/`, where `VOLUME` follows from the secret. So a validator that has lost its volume
+//! begins under a new prefix, and the keys of its *earlier volume* stay in TiKV.
+//!
 //! A thread that holds several locks takes them in this order: [`TikvStore::fetching`], [`Committer::commits`],
 //! [`RemoteBlocks::rewriting`], the locks of the [`Indexer`].
 
@@ -358,8 +362,9 @@ impl StoreReader for TikvStore {
 
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         self.read_if_trusted(height, || {
-            let last = backfill::last_in_sequence(&self.index, height, self.index.height());
-            self.blocks.block(height, last).map(Some)
+            let read_ahead_to =
+                backfill::last_in_sequence(&self.index, height, self.index.height());
+            self.blocks.block(height, read_ahead_to).map(Some)
         })
     }
 

@@ -113,7 +113,8 @@ pub trait StoreReader: Send + Sync + 'static {
         Ok(self.block(height)?.map(|block| block.header.clone()))
     }
 
-    /// The time of a block in Unix milliseconds. It is known without a read of the backup, also for a dropped block.
+    /// The time of a block in Unix milliseconds. A store that reads [dropped blocks](Self::dropped_to) from a backup
+    /// knows it without such a read.
     fn time_of(&self, height: Height) -> Result<Option<u64>, StoreError> {
         Ok(self.header(height)?.map(|header| header.time_ms))
     }
@@ -261,7 +262,7 @@ pub trait Maintenance {
     }
 
     /// Reads everything at once, and repairs what can be repaired without peers. What cannot is
-    /// reported by [`Maintenance::damaged`]; if the store has peers, also after the next opening.
+    /// reported by [`Maintenance::damaged`]; if [peers can supply it](crate::DamagedBlocks), also after the next opening.
     ///
     /// # Errors
     /// When that cannot be recorded, or the backend cannot be reached.
@@ -307,8 +308,8 @@ pub trait Maintenance {
         blocks.iter().try_for_each(|block| self.repair(block))
     }
 
-    /// Treats an intact block as damaged, until it is repaired or the store is opened again. Its
-    /// header can still be read.
+    /// Treats an intact block as damaged, because a transaction in it is marked as erased without proof. That lasts
+    /// until the block is repaired or the store is opened again. Its header can still be read.
     fn distrust(&self, _height: Height) {}
 
     /// Passes the stored blocks at these heights to `edit`, which erases transactions in them, and
@@ -342,7 +343,7 @@ pub trait Maintenance {
         None
     }
 
-    /// Adds the rows of such a block to the index. The caller has compared it with the [`BlockTree`].
+    /// Adds the rows of a pruned block that the index lacks. The caller has compared the block with the [`BlockTree`].
     ///
     /// # Errors
     /// [`StoreError::Foreign`] when a committed transaction in it cannot be read.

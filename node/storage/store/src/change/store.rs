@@ -188,7 +188,8 @@ impl Maintenance for ChangingStore {
             _ if self.check_room().is_err() => to,
             // An empty copy begins with a snapshot.
             Some(Some(copy)) if copy.tip().height == Height(0) => to,
-            // The block before the next needed one is the copy's last, and the one before that may be pruned.
+            // The copy must prune exactly what the active store has pruned, and no store prunes its last block. That is
+            // the block before the next needed one, so the limit is one lower still.
             Some(Some(copy)) => Height(next_needed(&**copy).0.saturating_sub(2)),
             // The copy is not open, so it is unknown which blocks it lacks.
             Some(None) => Height(0),

@@ -18,8 +18,8 @@ use cairn_ledger::{
 const PLAIN: u8 = 0;
 const ANY: u8 = 1;
 const SPENT: u8 = 2;
-/// The most owners of an output. An imported transaction may list more owners than its condition has keys, so only its
-/// size limits them: the text of a key is at least as long as the key.
+/// The most owners of an output. A transaction imported from BigchainDB may list more owners than its condition has
+/// keys, so only its size limits them: the text of a key is at least as long as the key.
 const OWNERS_MAX: usize = TRANSACTION_BYTES_MAX / size_of::<PublicKey>();
 
 /// Creates or spends an output.

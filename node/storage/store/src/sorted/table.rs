@@ -319,6 +319,7 @@ impl Tree {
     }
 }
 
+/// The error is transient, because the owner clears a damaged table and fills it again from the blocks.
 fn damage() -> StoreError {
     StoreError::Unreachable("a table that follows from the blocks is damaged".to_owned())
 }

@@ -264,7 +264,7 @@ impl AuthenticatedKeys {
 
     /// A readable form of a key: the letter of the family, and the rest in hexadecimal.
     pub(super) fn describe_key(&self, key: &[u8]) -> String {
-        // The keys of the tip and the watermark are text.
+        // The two keys outside of the families, `TIP` and `WATERMARK`, are text that begins with `0`.
         if key.is_ascii() && key.starts_with(b"0") {
             return format!("TiKV key {}{}", self.name, String::from_utf8_lossy(key));
         }

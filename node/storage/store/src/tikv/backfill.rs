@@ -80,7 +80,8 @@ impl TikvStore {
         Ok(())
     }
 
-    /// Gives the index the unread blocks that TiKV has: blocks from before the snapshot, a crash or a conversion.
+    /// Gives the index the unread blocks that TiKV has. They were stored before a snapshot was installed, or the index
+    /// has lost their rows in a crash, or did not get them when it was converted from an earlier version.
     pub(super) fn index_stored_blocks(&self) -> Result<(), StoreError> {
         let index = self.index.index();
         let mut handled = self.pruned_to();

@@ -34,7 +34,8 @@ impl TikvStore {
         let mut commits = self.committer.commits.lock();
         let rewriting = self.blocks.rewriting.lock();
         self.signals.retry(|| {
-            // Keys that a crash or a rollback has left above the tip may belong to an abandoned branch.
+            // A crash or a rollback may have left keys above the tip. They must not be taken for the blocks of these
+            // heights: a recovery of the federation may since have abandoned their branch.
             for letter in LETTERS {
                 self.tikv
                     .remove_range(range_of_heights(letter, old_height.next()..height.next()))?;
@@ -46,7 +47,7 @@ impl TikvStore {
         draft.finish()?;
         self.signals.retry(|| self.committer.move_tip(&mut commits, &stored, Vec::new()))?;
         self.index.take_draft(&last.header, stored.state)?;
-        // TiKV still has the blocks from before the snapshot, but the new index counts them as absent, and an erasure
+        // TiKV still has the blocks up to `old_height`, but the new index counts them as absent, and an erasure
         // skips absent blocks. So they are indexed before the lock lets an erasure run.
         self.index_stored_blocks()?;
         drop(rewriting);

@@ -2,7 +2,8 @@
 //! the old version in TiKV. So replacing this file commits the new version, and makes the old version unreadable.
 //!
 //! Each rewritten block adds keys. When they crowd the file, they move into the files of [`parts`], so that an erasure
-//! writes little and memory has few of them. The file of a part counts from the moment that it exists.
+//! writes little and memory has few of them. Once the file of a part exists, its keys take precedence over those in
+//! `tikv.keys`, even if a crash has kept that file from naming the part.
 //!
 //! The keyring is a [`KeyTree`] of encryption keys, numbered by height. A [`BlockVersion`] is a block under one such
 //! key; it also derives the keys in TiKV under which that version lies.

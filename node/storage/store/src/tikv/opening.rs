@@ -178,6 +178,7 @@ impl TikvStore {
             committer,
             scrub,
             signals,
+            // `TikvStore::open_wrapped` sets it.
             all_volumes: None,
             deleted_to: Mutex::default(),
             sizes: Mutex::default(),

@@ -3,9 +3,9 @@
 //! A missing or wrong key is written again, because it follows from a certified block; a foreign row is removed. A
 //! missing block is fetched from a peer ([`Scrub::repair`]), and a wrong index is rebuilt.
 //!
-//! A *pass* goes through the blocks in steps of one large block, or of a [batch](super::batch) of small blocks, which
-//! takes four calls to TiKV. [`schedule`] runs passes in the background. A *foreign* row is one whose
-//! [keyed hash](super::authenticated) shows that this validator did not write it.
+//! A *pass* goes through the blocks in steps of one large block, or of a [batch](super::batch) of small blocks. A batch
+//! takes four calls to TiKV: two read it, and two look for *foreign* rows, whose [keyed hash](super::authenticated)
+//! shows that this validator did not write them. [`schedule`] runs passes in the background.
 
 pub(super) mod schedule;
 
@@ -163,6 +163,7 @@ impl Scrub {
         // From protocol 4 on, the state also covers the earlier blocks, its *past*. A pass always computes it, and
         // accepts a root with or without it.
         let state = StateHash::default().with_past(Default::default(), Default::default());
+        // The first block names the id of the chain as its parent.
         let at_genesis = ChainState { parent: BlockId(self.blocks.genesis().chain().0), state };
         let pruned = self.tikv.keyring.pruned_to();
         Pass {
@@ -315,16 +316,16 @@ impl Scrub {
         batch_rows: Option<&HashMap<Vec<u8>, Vec<u8>>>,
         report: &mut ScrubReport,
     ) -> Result<(), StoreError> {
-        let expected = self.signals.retry(|| self.blocks.find_wrong_pairs(block, batch_rows))?;
-        if expected.is_empty() {
+        let corrections = self.signals.retry(|| self.blocks.find_wrong_pairs(block, batch_rows))?;
+        if corrections.is_empty() {
             return Ok(());
         }
-        for (key, _) in &expected {
+        for (key, _) in &corrections {
             let finding = format!("{} was gone or wrong", self.tikv.describe_key(key));
             self.report_finding(report, Problem::WrongRow, finding);
         }
-        report.rewritten += expected.len() as u64;
-        self.signals.retry(|| self.tikv.put_each(expected.clone()))?;
+        report.rewritten += corrections.len() as u64;
+        self.signals.retry(|| self.tikv.put_each(corrections.clone()))?;
         self.findings.mark_repaired(Problem::WrongRow);
         Ok(())
     }
@@ -339,6 +340,7 @@ impl Scrub {
     ) -> Result<Option<ChainState>, StoreError> {
         let height = block.header.height;
         let rows = self.blocks.parse_rows(block)?;
+        // The next state is computed with the index, which has the outputs that the block spends.
         if !self.check_index(&rows, report)? {
             return Ok(None);
         }

@@ -29,7 +29,7 @@ pub(super) struct NewestBlocks {
 }
 
 impl NewestBlocks {
-    /// Includes the blocks from `first` on, of which the new blocks have `bytes`.
+    /// Adds the older blocks from `first` up to `after`, which have `bytes` together.
     fn extend_to(&mut self, first: Height, bytes: u64) {
         assert!(first <= self.after, "the blocks are counted from the newest to the oldest");
         self.after = Height(first.0 - 1);

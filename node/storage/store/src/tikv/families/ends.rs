@@ -1,5 +1,8 @@
-//! The positions of a block's transactions in its pieces, to read one transaction without the others: `e ‖
-//! height → block ‖ first byte ‖ how many ‖ lengths`.
+//! The positions of a block's transactions in its pieces, to read one transaction without the others.
+//!
+//! ```text
+//! e ‖ height → id of the block ‖ offset of the first transaction ‖ count ‖ length of each, with its prefix
+//! ```
 
 use std::ops::Range;
 

@@ -75,7 +75,8 @@ impl Parts {
     pub(super) fn write(&self, part: u64, tree: &KeyTree) -> Result<(), StoreError> {
         if !self.has_directory()? {
             fs::create_dir(&self.directory).map_err(io_error("making", &self.directory))?;
-            sync_directory(&self.directory.with_file_name(""))?;
+            let data_directory = self.directory.with_file_name("");
+            sync_directory(&data_directory)?;
         }
         let written = replace_secret(&self.path(part), &tree.encode());
         // Even a failed write may have replaced the file, so the cached keys go in any case.
