@@ -3,7 +3,7 @@
 //!
 //! The library requests signatures and checks while it processes an input; `handler` answers them at
 //! once. All other effects are collected and returned to the caller, because the library continues
-//! when a handler fails: it would publish a vote that was not logged.
+//! when a handler fails: it would publish a vote that is not in the journal.
 
 mod context;
 mod convert;
@@ -171,7 +171,7 @@ impl Core {
         self.verified = verified;
     }
 
-    /// Sets the proposers for the next [`RulesInput::StartHeight`], round by round.
+    /// Sets the proposers for the next [`RulesInput::StartHeight`], round by round: each validator once.
     pub(crate) fn set_proposers(&mut self, proposers: Arc<[Peer]>) {
         self.voters.proposers = Some(proposers);
     }
@@ -196,7 +196,7 @@ impl Core {
         self.process(input)
     }
 
-    /// Replays the write-ahead log of a height that was just started. Signatures in the log are
+    /// Replays the journal of a height that was just started. Signatures in the journal are
     /// used again instead of new ones.
     ///
     /// # Errors
@@ -209,7 +209,7 @@ impl Core {
             outputs.extend(self.process(input)?);
         }
         self.state.reset_entries_index();
-        // Records from the log need not be written again. But a vote that was not written before
+        // Replayed records need not be written again. But a vote that was not written before
         // the crash was signed just now, and must be written before it is sent.
         outputs.retain(
             |output| !matches!(output, RulesOutput::Record(record) if journal.contains(record)),

@@ -1,4 +1,4 @@
-//! The direct path of protocol 3: how transactions reach a block without depending on the ordered log,
+//! The direct path, from protocol 3 on: how transactions reach a block without depending on the ordered log,
 //! on its leader, or on any one connection.
 //!
 //! A validator signs a *batch* of the transactions that it has accepted, and sends it to all others. It
@@ -26,6 +26,9 @@
 //! | `path` | all of it for one validator |
 //!
 //! # What one liar gains
+//!
+//! An origin's *window* limits its batches that are in no block yet ([`Limits`]). *Steps* measure the work of
+//! checking transactions. A *tick* comes every 250 ms while there is work. The named messages are [`Note`]s.
 //!
 //! | message | gain |
 //! |---|---|

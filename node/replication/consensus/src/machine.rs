@@ -181,7 +181,7 @@ impl Machine {
         }
         let mut effects = Vec::new();
         self.dispatch(input, &mut effects);
-        // The library returns the certificate before this validator's own precommit. The other
+        // The voting rules return the certificate before this validator's own precommit. The other
         // validators wait for that precommit and storing the block takes a while, so storing is the
         // last effect.
         let is_commit =

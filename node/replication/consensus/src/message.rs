@@ -51,7 +51,7 @@ pub struct SignedProposal {
     pub header: Header,
     /// The round of that height, counted from 0.
     pub round: u32,
-    /// The round in which the proposer saw prevotes of two thirds for it, if it is proposed again.
+    /// The round in which the proposer saw a quorum of prevotes for it, if it is proposed again.
     pub valid_round: Option<u32>,
     /// The signer: the proposer of this round. The header contains the first proposer.
     pub validator: Peer,
@@ -170,7 +170,7 @@ pub enum Message {
     Proposal(Box<SignedProposal>),
     /// A prevote or a precommit, of the sender or of another validator.
     Vote(SignedVote),
-    /// Prevotes of two thirds in one message.
+    /// A quorum of prevotes for one block, in one message.
     PolkaCertificate(PolkaCertificate),
     /// Votes that end or skip a round, in one message.
     RoundCertificate(RoundCertificate),

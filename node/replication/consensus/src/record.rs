@@ -1,5 +1,5 @@
-//! The records of the write-ahead log for the height in progress, and which of them are this
-//! validator's own signatures.
+//! The records of the journal, which is the write-ahead log for the height in progress, and which of
+//! them are this validator's own signatures.
 
 use cairn_ledger::{
     block::Header,
@@ -14,7 +14,7 @@ use super::message::{
     take_round_number, take_round_option, take_validator, take_vote,
 };
 
-/// A record of the write-ahead log: an input of the voting rules. Replaying the records in order
+/// A record of the journal: an input of the voting rules. Replaying the records in order
 /// restores the state, and needs no new signatures.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Record {
@@ -45,7 +45,7 @@ pub enum Record {
         /// What the voting rules had waited for.
         step: RoundStep,
     },
-    /// Prevotes of two thirds in one message.
+    /// A quorum of prevotes for one block, in one message.
     PolkaCertificate(PolkaCertificate),
 }
 
@@ -54,9 +54,9 @@ pub enum Record {
 pub enum RoundStep {
     /// The proposal of the round, and the verdict on its block.
     Propose,
-    /// More prevotes, after two thirds voted for anything.
+    /// More prevotes, after a quorum has voted for anything.
     Prevote,
-    /// More precommits, after two thirds voted for anything.
+    /// More precommits, after a quorum has voted for anything.
     Precommit,
 }
 
@@ -134,7 +134,8 @@ impl Record {
         }
     }
 
-    /// The signature of a validator in this record, if there is one.
+    /// The signature of a validator, if this record is its vote or its proposal. Signatures inside a
+    /// certificate are not returned.
     pub fn signed_by(&self, signer: Peer) -> Option<Signed> {
         match self {
             Self::Vote(vote) if vote.validator == signer => Some(Signed {

@@ -18,8 +18,8 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 
-/// A failed turn adds this to the score, and a block takes one off. A validator with a greater score
-/// is passed over: it has failed twice within eight turns.
+/// A failed turn adds this to the score. A decided block takes one off its proposer's score, and leaves at
+/// most this. A validator with a greater score is passed over: it has failed twice within eight turns.
 const FAILURE_SCORE: u8 = 8;
 
 /// The greatest score. A recovery has a fixed mark in place of the scores, and with this limit no scores look like that

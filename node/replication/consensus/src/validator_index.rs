@@ -9,7 +9,8 @@ use cairn_ledger::{
 /// The index of a member of a validator set. Only a lookup in the set makes one, and it is valid for
 /// that set only.
 ///
-/// A [`Peer`] is an address in the mesh, which guests have too, or an index that a message claims.
+/// A [`Peer`] promises less: it is an address in the mesh, or an index that a message claims. *Guests*,
+/// the members that may connect but do not vote, have such an address too.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ValidatorIndex(Peer);
 

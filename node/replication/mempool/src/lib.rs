@@ -81,15 +81,17 @@ impl Default for MempoolLimits {
     }
 }
 
-/// Whether transactions enter and leave the mempool. Each one that leaves takes space on the disks of all validators.
-/// The mempool itself only keeps transactions from leaving: submitters must check [`Mempool::admission_mode`].
+/// Whether the mempool accepts transactions, and whether it sends them on in batches. A validator whose disk fills up
+/// restricts both, because each transaction that is sent takes space on the disks of all validators. The mempool itself
+/// only stops sending: submitters must check [`Mempool::admission_mode`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdmissionMode {
-    /// Transactions enter and leave.
+    /// Transactions are accepted and sent.
     Open,
-    /// No transaction enters, but the pending ones leave.
+    /// No transaction is accepted, but the pending ones are sent.
     Closed,
-    /// No transaction enters or leaves, so the pending ones may expire.
+    /// No transaction is accepted or sent, so the pending ones may expire. This is unrelated to the held members of
+    /// groups.
     Held,
 }
 
@@ -143,8 +145,8 @@ pub type Lookup = Box<dyn Fn(&TransactionId) -> Option<Place> + Send + Sync>;
 pub struct Mempool {
     state: Mutex<MempoolState>,
     /// Computes *fingerprints*: hashes of a transaction's exact bytes, by which [`Mempool::find_admitted`] finds it.
-    /// The hasher must be fast, because each validator hashes every transaction twice. A collision only causes another
-    /// verification.
+    /// The hasher must be fast, because a transaction is hashed at its submission and again at each lookup. A collision
+    /// only causes another verification.
     hasher: foldhash::quality::RandomState,
     /// Notified when a transaction is queued.
     queued: Notify,
@@ -240,8 +242,9 @@ impl Mempool {
         self.enter(Priority::Normal(client), self.submissions(transactions, trace))
     }
 
-    /// Like [`Mempool::submit_each`], for the proofs that this node carries from other ledgers. They leave before the
-    /// transactions of clients, and have room beyond the limits, so load holds up no move that has begun.
+    /// Like [`Mempool::submit_each`], for the proofs that this node carries from other ledgers. They are queued before
+    /// the transactions of clients, and have room beyond the limits, so load holds up no move that has begun. One that
+    /// must be queued again takes its turn as [`ClientId::Node`].
     pub fn submit_first(
         &self,
         transactions: Vec<Arc<Admitted>>,
@@ -249,8 +252,8 @@ impl Mempool {
         self.submit_with_outcomes(Priority::First, transactions, None)
     }
 
-    /// Submits a transaction that a block is expected to refuse. It reserves no output, and the outcome of
-    /// a duplicate is its refusal.
+    /// Submits a transaction that a block is expected to refuse. It reserves no output. If it is a duplicate, the
+    /// outcome is that refusal, where other submitters get the place of the first copy.
     pub fn certify(
         &self,
         client: ClientId,
@@ -310,9 +313,9 @@ impl Mempool {
     /// Sends the outcomes of a stored block's transactions. `ids` has the id of each, if that can be read. `times`
     /// are for traces.
     ///
-    /// A pending transaction that was appended at or before the block's `order_to` and is not in the block is
-    /// appended again, so a faulty log can only delay it. So is one that the block has before a pending input, once
-    /// that input is decided.
+    /// The header's `order_to` is the last position of the log that the block covers. A pending transaction that was
+    /// appended up to there and is not in the block is appended again, so a faulty log can only delay it. One that the
+    /// block refuses because its [`Prerequisite`] is still pending is sent again too, behind that prerequisite.
     pub fn apply_block(&self, block: &Block, ids: &[Option<TransactionId>], times: &DecisionTimes) {
         let effect = self.state.lock().apply_block(block, ids, times, Instant::now());
         let commits = effect.commits;
@@ -327,6 +330,7 @@ impl Mempool {
         for commit in &effect.latencies {
             self.metrics.commit_latency.observe(commit.latency.as_secs_f64());
         }
+        // The slowest transaction becomes the histogram's exemplar.
         if let Some(slowest) = effect.latencies.iter().max() {
             self.metrics.commit_latency.name(slowest.latency.as_secs_f64(), slowest.id.to_string());
         }
@@ -398,8 +402,8 @@ impl Mempool {
         Ok(outcomes)
     }
 
-    /// Finds the groups and the fingerprints before the lock is taken, because a list has up to a megabyte. The first
-    /// transaction gets the trace.
+    /// Finds the groups and the fingerprints before the lock is taken, because that hashes all bytes of the
+    /// transactions. The first transaction gets the trace.
     fn submissions(
         &self,
         transactions: Vec<Arc<Admitted>>,

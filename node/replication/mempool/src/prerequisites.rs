@@ -16,7 +16,7 @@ use cairn_ledger::{
 pub enum Prerequisite {
     /// The transaction that created an input or an asset, or the delivery that proves a move.
     Transaction(TransactionId),
-    /// The declaration of the version of a class with this key.
+    /// The declaration of one version of a class, named by its key in the registry. Such keys have the form of outputs.
     Class(OutputReference),
 }
 

@@ -181,8 +181,8 @@ impl MempoolState {
         Ok(())
     }
 
-    /// The most usage that the submissions can add. A group has its own copy of every member, so it counts whole
-    /// if one entry takes it.
+    /// The most usage that the submissions can add. A submitted group keeps all its members in memory, also those that
+    /// are pending already. So all its bytes count as soon as one member's entry is new, or has no group yet.
     fn measure(&self, submissions: &[Submission]) -> Usage {
         let mut wanted = Usage::default();
         let mut listed_members = HashSet::new();
@@ -254,6 +254,7 @@ impl MempoolState {
         let mut waiters = if group.is_some() { self.held.remove(&id) } else { Vec::new() };
         waiters.extend(waiter);
         if let Some(entry) = self.pending.get_mut(&id) {
+            // Admission has applied the rules to every submission, except to one that is only to be certified.
             let is_checked = certifier.is_none();
             add_waiters(&mut entry.waiters, waiters);
             add_waiters(&mut entry.certifiers, certifier);
@@ -306,8 +307,9 @@ impl MempoolState {
         self.pending.entry_mut(&entry_id).expect("it was found above").turn = turn;
     }
 
-    /// Holds a member of a group, and returns the claims in that group. There are none if the member is
-    /// pending with its group. A copy that is pending alone does not count, because a block will refuse it.
+    /// Holds a member of a group, and returns all held [`Claim`]s to positions in that group. It holds nothing and
+    /// returns none if the member is pending with its group, or if the mempool has stopped. A copy that is pending
+    /// alone does not count, because a block will refuse it.
     pub(crate) fn hold(
         &mut self,
         claim: &Claim,

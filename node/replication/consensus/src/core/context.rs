@@ -210,7 +210,8 @@ impl types::Validator<Context> for Validator {
 pub(crate) struct Voters {
     validators: Arc<[Validator]>,
     total_power: u64,
-    /// The proposers of the height, round by round. Until they are set, all take turns.
+    /// The proposers of the height, round by round; after one round for each validator the order
+    /// repeats. Until they are set, all take turns.
     pub(crate) proposers: Option<Arc<[Peer]>>,
 }
 
@@ -293,8 +294,8 @@ impl types::Context for Context {
     type SigningScheme = Scheme;
 
     fn select_proposer<'a>(&self, set: &'a Voters, height: Height, round: Round) -> &'a Validator {
-        // A nil round has no proposer, but the library may ask for one, and this function must not
-        // panic.
+        // Before a height begins, the library's round is `Round::Nil`. That has no proposer, but the
+        // library may ask for one, and this function must not panic.
         let round = round.as_u32().unwrap_or(0);
         let count = set.validators.len();
         let proposer = match &set.proposers {

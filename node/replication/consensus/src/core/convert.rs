@@ -260,7 +260,7 @@ pub(crate) fn record_to_library(record: Record) -> Input {
     }
 }
 
-/// The record of an input that must survive a crash; `None` for inputs that are not logged.
+/// The record of an input that must survive a crash; `None` for inputs that the journal does not keep.
 pub(crate) fn record_from_library(height: Height, input: &Input) -> Option<Record> {
     Some(match input {
         Input::Vote(signed) => Record::Vote(vote_from_library(signed)),

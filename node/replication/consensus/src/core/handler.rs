@@ -48,9 +48,9 @@ impl EffectHandler<'_> {
                 continuation.resume_with(self.sign_proposal(proposal))
             }
             // Messages were verified when they arrived, and records are this validator's own, so signatures are
-            // not verified again. A commit certificate is verified in the same way as other
-            // validators will do.
+            // not verified again, neither here nor in polka and round certificates.
             Effect::VerifySignature(_, _, continuation) => continuation.resume_with(true),
+            // A commit certificate is stored with its block, so it gets the whole check that its readers will apply.
             Effect::VerifyCommitCertificate(certificate, _, _, continuation) => {
                 continuation.resume_with(self.verify_commit(&certificate))
             }
@@ -165,6 +165,7 @@ fn check_round_certificate(
             }
             check_signers(signers, voters, thresholds.quorum)
         }
+        // `honest` is the library's name for more than a third of the power.
         types::RoundCertificateType::Skip => check_signers(signers, voters, thresholds.honest),
     }
 }

@@ -61,7 +61,7 @@ pub struct Limits {
 }
 
 impl Limits {
-    /// The number of batches in a window.
+    /// The most batches that an origin has sent and not seen in a block, however small they are.
     pub const WINDOW_BATCHES: usize = 32;
 
     /// The least load of a batch.
@@ -76,8 +76,9 @@ impl Limits {
         }
     }
 
-    /// The window of an origin after a block in which the other origins had this load: twice the room that they left.
-    /// A transaction waits behind the whole window, so it would wait for many blocks behind a larger one.
+    /// The window of an origin after a block in which the other origins had this load: twice the room that they left,
+    /// rounded to whole batches, and at most [`Limits::window`]. A new transaction waits behind all batches in the
+    /// window, so with a larger window it would wait for many blocks.
     pub fn window_beside(&self, load_of_others: usize) -> usize {
         let room = BLOCK_BYTES_MAX.saturating_sub(load_of_others);
         let nearest_batches = (room + self.batch / 2) / self.batch;
@@ -204,7 +205,8 @@ impl SignedBatch {
             Content::decode(content).map_err(|_| BatchError::Malformed)?;
         let signer = set.validators().get(usize::from(origin.validator));
         let member_key = signer.ok_or(BatchError::UnknownSigner)?.member_key;
-        // The expiry is for connections: all validators must judge a batch alike, whatever their clocks say.
+        // A delegation's expiry is checked only for connections, and not here: all validators must judge a batch
+        // alike, whatever their clocks say.
         if let Some(delegation) = delegation
             && (delegation.member_key != member_key || !delegation.holds(set.chain()))
         {

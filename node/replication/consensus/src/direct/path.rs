@@ -75,7 +75,8 @@ pub enum Action {
     Check(Arc<SignedBatch>),
     /// Check this batch before the others that wait for their check, because a vote waits for it.
     CheckFirst(BatchId),
-    /// An own batch is in a block or has expired. Its transactions that are still pending need a new one.
+    /// An own batch is in a block, has expired, or was not taken by the pool. Its transactions that are still pending
+    /// need a new one.
     Ended(BatchId),
     /// An own batch takes too many steps, and is dropped. Its transactions need smaller ones.
     Oversized(BatchId),
@@ -204,7 +205,8 @@ impl DirectPath {
     fn is_worth_relaying(&self, slot: SigningSlot, current_round: u32) -> bool {
         let heights_after_tip = slot.height.0.checked_sub(self.pool.tip().0);
         match heights_after_tip {
-            // The height is decided here, but a peer may still lack the votes.
+            // The height is decided here, but a peer may still lack the votes. `current_round` is of the next height,
+            // so the limit is fixed: the first two rounds.
             Some(0) => slot.kind != SignedKind::Proposal && slot.round <= 1,
             // The height in progress.
             Some(1) => slot.round <= current_round + 1,
@@ -287,7 +289,8 @@ impl DirectPath {
         }
     }
 
-    /// Handles the note of a peer. Guests have no batches, so their notes are ignored.
+    /// Handles the note of a peer. A guest, which is a peer but no validator, has no batches, so its notes are
+    /// ignored.
     pub fn receive_note(&mut self, from: Peer, note: Note) {
         if !self.is_other_validator(from) {
             return;
@@ -319,6 +322,7 @@ impl DirectPath {
 
     /// Sends each batch at most once until the next tick or block, however often the peer asks.
     fn send_wanted_batches(&mut self, peer: Peer, mut ids: Vec<BatchId>) {
+        // Unknown ids are not remembered, so that a peer cannot fill `wanted` with invented ones.
         ids.retain(|id| self.pool.knows(id) && self.wanted.insert((peer, *id)));
         // A wanted batch goes to the front of the peer's queue, so the last one is queued first.
         for batch in ids.iter().rev().filter_map(|id| self.pool.get(id)) {
@@ -427,7 +431,8 @@ impl DirectPath {
         erased::as_proposed(block, self.pool.transactions_before(block.header.height))
     }
 
-    /// Drops the batches of the last blocks. A peer that still needs one fetches the block.
+    /// Drops the batches of the last blocks, which are otherwise kept for peers and may hold data that has been erased
+    /// since. A peer that still needs one fetches the block.
     pub fn forget_decided(&mut self) {
         self.pool.forget_decided();
     }

@@ -110,7 +110,7 @@ pub(crate) struct Pool {
     tip: Height,
     /// The tip when this pool began. It has not seen the blocks up to there.
     first_tip: Height,
-    /// The last block of the previous validators, whose batches do not count.
+    /// The last block of the previous validators. A batch that was made before it counts as expired.
     epoch: Height,
     /// The queue of each validator, by its index.
     queues: Vec<Queue>,
@@ -173,7 +173,8 @@ impl Pool {
         self.holds(id) || self.ended.get(id).is_some()
     }
 
-    /// Whether another batch of an origin fits. This validator may be behind the origin by a window. A
+    /// Whether another batch of an origin fits. The room is larger than the origin's window, because this
+    /// validator may be behind the origin, and so still hold batches that the origin has seen in a block. A
     /// batch that a proposal names may take the room of one more block.
     fn has_room(&self, origin: Peer, is_proposed: bool) -> bool {
         let Some(queue) = self.queues.get(usize::from(origin)) else { return false };
@@ -353,6 +354,7 @@ impl Pool {
         earlier.flat_map(|entry| entry.batch.transactions())
     }
 
+    /// Stops serving the batches of the last blocks to peers.
     pub(crate) fn forget_decided(&mut self) {
         self.served.clear();
     }

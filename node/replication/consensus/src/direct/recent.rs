@@ -56,7 +56,7 @@ pub(crate) struct RecentBlocks {
 
 struct RecentBlock {
     height: Height,
-    /// The fingerprints of its transactions.
+    /// The fingerprints of its transactions in ascending order, by which most batches are ruled out quickly.
     sorted: Vec<u64>,
     /// The rolling hash of each prefix of the fingerprints in the block's order, from the empty one on.
     prefixes: Vec<u64>,

@@ -16,13 +16,14 @@ use crate::{direct::Note, record::SigningSlot, reports::RoundTrips, signers::bit
 /// A peer from which nothing came for more ticks is not well connected. Active validators send at each tick.
 const SILENT_TICKS_MAX: u32 = 3;
 
-/// A connection is slow if its round trip exceeds twice that to a quorum by this.
+/// A connection is slow if its round trip is at least this margin plus twice the round trip to a quorum.
 const SLOW_MARGIN: Duration = Duration::from_millis(200);
 
 /// Other peers become the relays after so many ticks, because one may lie or not reach the origin.
 const TICKS_PER_RELAY: usize = 8;
 
-/// Messages are small, so they take two ways. Batches take only the first.
+/// The number of peers that relay for one validator. Proposals and votes are small, so all of them pass those on.
+/// Only the first passes on batches.
 const RELAYS_PER_VALIDATOR: usize = 2;
 
 /// What a peer shall pass on: the fields of a [`Note::Relay`].

@@ -102,6 +102,7 @@ impl Machine {
         certificate: Certificate,
         effects: &mut Vec<Effect>,
     ) {
+        // The block was requested because the peer claims another tip, or the height was decided here meanwhile.
         if header.height == self.tip.height {
             return self.check_fork(from, &header, &certificate, effects);
         }
@@ -195,7 +196,7 @@ impl Machine {
     }
 
     /// Ends the request for a block that is now stored. Requests the next one if a peer is at least two
-    /// blocks ahead.
+    /// blocks ahead. A single missing block is left to the votes, or else to the next status.
     pub(super) fn continue_catching_up(&mut self, effects: &mut Vec<Effect>) {
         if self.fetching_from.take().is_some() {
             effects.push(Effect::Cancel(Timer::Blocks(self.tip.height)));

@@ -71,6 +71,7 @@ impl Machine {
         for vote in votes {
             self.feed_vote(vote, effects);
         }
+        // This certificate may be of a later round than any vote that was kept, and then only it leads there.
         if let Some(certificate) = round_certificate {
             self.feed(RulesInput::RoundCertificate(certificate), effects);
         }
@@ -221,6 +222,7 @@ impl Machine {
             self.has_work = false;
             return;
         };
+        // The machine has no clock. With the header's own time as the present, only the parent's time limits it.
         if let Err(fault) = follows(&self.tip, &header, header.time_ms) {
             let alarm = format!("the block cut here for height {height} is not valid: {fault}");
             effects.push(Effect::Alarm(alarm));

@@ -38,6 +38,7 @@ impl Machine {
         } else if height == tip {
             self.receive_for_previous_height(&message, effects);
         } else if height > tip {
+            // The sender answers a status that is behind with its own, and that starts the catching up.
             self.send_status_once(from, effects);
         }
     }

@@ -31,7 +31,8 @@ pub(super) struct PeerView {
     pub(super) height: Option<Height>,
     /// Whether it was deciding the next height.
     is_deciding: bool,
-    /// Whether it has got an answer since this validator's last status. One is enough.
+    /// Whether it was sent a status or missing messages since this validator's last broadcast status. It gets at most
+    /// one such answer in that time, however much it sends.
     is_answered: bool,
     /// How much longer it is not asked for blocks.
     pub(super) backoff: u32,
@@ -205,6 +206,7 @@ impl Machine {
     /// Whether this validator is the signer, or one of the [`RELAYS`] whose turn it is.
     fn repeats_messages_of(&self, signer: Peer) -> bool {
         let count = self.set.validators().len() as u64;
+        // A node that is no validator has no index, and takes the turns of the first one.
         let own_index = u64::from(self.me.map_or(0, |me| me.peer()));
         let turn = (own_index + self.statuses_sent) % count.max(1);
         self.is_me(signer) || turn < RELAYS

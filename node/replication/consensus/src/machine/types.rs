@@ -20,7 +20,7 @@ use crate::{
 /// An event that the machine handles.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Input {
-    /// The first input: the write-ahead log of the height after the tip, in order.
+    /// The first input: the journal's records of the height after the tip, in order.
     Start {
         /// Replayed before anything else.
         journal: Vec<Record>,
@@ -100,7 +100,7 @@ pub enum Verdict {
     Invalid(String),
     /// Its time is too far ahead of this validator's clock. Either clock may be wrong.
     Untimely,
-    /// The body is neither here nor in the log.
+    /// This validator lacks the block's transactions, so the body must be fetched from a peer.
     Missing,
     /// The body from a peer does not give the header, for this reason. Either may be false, so the body
     /// counts as missing.
@@ -112,7 +112,7 @@ pub enum Verdict {
 /// *durable* in this module once it is appended to the journal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Effect {
-    /// Append a record to the write-ahead log of the height.
+    /// Append a record to the journal.
     Journal(Record),
     /// Send a message to all other validators.
     Broadcast(Message),

@@ -1,4 +1,4 @@
-//! The binary form of messages, and the parts of it that the write-ahead log uses too.
+//! The binary form of messages, and the parts of it that the journal uses too.
 //!
 //! Counts and indexes are checked against the number of validators before memory is allocated,
 //! because the sender may be malicious.
@@ -16,7 +16,8 @@ use super::{
 };
 
 impl Message {
-    /// The bytes that are sent to a peer.
+    /// The bytes that are sent to a peer. The first names the kind. It must stay below that of any
+    /// [`Note`](crate::direct::Note), because notes share the channel.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         match self {
@@ -252,6 +253,7 @@ fn take_status(reader: &mut Reader<'_>, validators: usize) -> Result<Status, Dec
 fn take_bit_set(reader: &mut Reader<'_>, validators: usize) -> Result<u128, DecodeError> {
     let bits = u128::from_be_bytes(reader.array()?);
     let shift = u32::try_from(validators).unwrap_or(u32::MAX);
+    // With 128 validators the shift overflows, and every bit is valid.
     let excess_bits = bits.checked_shr(shift).unwrap_or(0);
     if excess_bits == 0 { Ok(bits) } else { Err(reader.malformed()) }
 }

@@ -3,6 +3,9 @@
 //!
 //! Only a check adds a vote, and a remembered vote stands only for one that equals it in every byte. So each answer
 //! is that of [`cairn_ledger::signature::holds`], whatever is remembered.
+//!
+//! In this file, a *batch* is the signatures that are verified in one call, and a vote's *step* is its height, round
+//! and kind.
 
 use std::{
     collections::VecDeque,

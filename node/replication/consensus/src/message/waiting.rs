@@ -18,7 +18,8 @@ use super::{SignedVote, VerifiedVotes};
 /// No vote waits longer. It is far below the timeouts of a round.
 const WAIT_MAX: Duration = Duration::from_millis(50);
 
-/// The number of votes of one validator that may wait. It limits what a liar adds to a batch.
+/// The number of votes of one validator that may wait. It limits how many false signatures a liar adds to
+/// those that are verified together.
 const VOTES_PER_VALIDATOR_MAX: usize = 3;
 
 /// What the votes of a quorum have in common.
@@ -35,7 +36,7 @@ impl Subject {
         Self { height: vote.height, round: vote.round, kind: vote.kind, block: vote.block }
     }
 
-    /// Whether a vote is of the same step, for any block.
+    /// Whether a vote is of the same *step*: the same height, round and kind, for any block.
     fn has_step_of(&self, vote: &SignedVote) -> bool {
         self.height == vote.height && self.round == vote.round && self.kind == vote.kind
     }

@@ -178,8 +178,8 @@ impl Clocks {
     }
 }
 
-/// The median of the samples, weighted by voting power. Of two medians the earlier one is used, because later
-/// blocks cannot have an earlier time.
+/// The median of the samples, weighted by voting power. Of two medians the earlier one is used: the times
+/// of blocks never go back, so the next block can correct a time that is too early, but not one that is too late.
 fn median(samples: impl Iterator<Item = Sample>) -> Option<Sample> {
     let mut samples: Vec<_> = samples.collect();
     samples.sort_unstable();

@@ -28,14 +28,15 @@ pub struct ReportedPeers {
     clocks: Clocks,
     round_trips: RoundTrips,
     votes: PeerVotes,
-    /// The last report of each peer on its current connection.
+    /// The last report of each peer on its latest connection. It stays until the peer connects again.
     reports: BTreeMap<Peer, Report>,
     /// The height in the last status or report of each connected peer.
     heights: BTreeMap<Peer, Height>,
 }
 
 impl ReportedPeers {
-    /// The peers of validator `me`, or of a guest, without any reports.
+    /// The peers of validator `me`, without any reports. `me` is `None` for a *guest*: a member that is connected but
+    /// no validator.
     pub fn new(set: &ValidatorSet, me: Option<ValidatorIndex>) -> Self {
         let powers: Vec<_> = set.validators().iter().map(|validator| validator.power).collect();
         Self {

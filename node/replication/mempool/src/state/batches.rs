@@ -74,7 +74,7 @@ impl MempoolState {
             let added = entry.members_after(previous_group.as_ref());
             let added_bytes: usize =
                 added.iter().map(|member| member.bytes().len() + limits.overhead_bytes).sum();
-            // Batches have shrunk since this group was admitted, because validators have joined.
+            // Only a group can be too large for any batch: batches shrink when validators join after its admission.
             let fits_no_batch = added.len() > limits.transactions || added_bytes > limits.bytes;
             if fits_no_batch {
                 self.resolve(&entry_id.transaction, &SubmitOutcome::Unknown);

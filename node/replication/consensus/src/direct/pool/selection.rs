@@ -62,7 +62,8 @@ impl Priority {
 }
 
 impl Pool {
-    /// The first batches of an origin that could go into the next block.
+    /// The first batches of an origin that could go into the next block. They end before the first unchecked one,
+    /// because the batches of an origin keep their order.
     fn ready<'q>(&self, queue: &'q Queue) -> impl Iterator<Item = &'q Entry> + use<'q> {
         let tip = self.tip;
         let is_current =
