@@ -262,7 +262,8 @@ pub trait Maintenance {
     }
 
     /// Reads everything at once, and repairs what can be repaired without peers. What cannot is
-    /// reported by [`Maintenance::damaged`]; if [peers can supply it](crate::DamagedBlocks), also after the next opening.
+    /// reported by [`Maintenance::damaged`]; if [peers can supply it](crate::DamagedBlocks), also after the next
+    /// opening.
     ///
     /// # Errors
     /// When that cannot be recorded, or the backend cannot be reached.
