@@ -79,7 +79,8 @@ fn find_in_last_blocks(
 ) -> Option<SignedVote> {
     let tip = store.tip().height.0;
     let searched_after = above.0.max(tip.saturating_sub(BLOCKS_SEARCHED));
-    for height in (searched_after + 1..=tip).rev() {
+    // A faulty validator may have signed a vote for the largest height.
+    for height in (searched_after.saturating_add(1)..=tip).rev() {
         let Some(block) = store.block(Height(height)).ok()? else { continue };
         let Some(validator) = index_at(Height(height)) else { continue };
         let certificate = &block.certificate;

@@ -159,6 +159,17 @@ fn the_newest_signature_is_found_in_messages_certificates_and_blocks() {
 }
 
 #[test]
+fn a_vote_for_the_largest_height_starts_no_search_of_the_blocks() {
+    let federation = Federation::new(4);
+    let store = MemoryStore::new(&federation.genesis);
+    federation.commit(&store, &[]);
+    let last = Message::Vote(vote(federation.genesis.set(), 1, &federation.keys[1], u64::MAX, 0));
+    let newest = NewestSignatures::default();
+    newest.remember(&last);
+    assert_eq!(newest.find(1, &store, &|_| Some(1)), Some(last));
+}
+
+#[test]
 fn duplicates_need_reports_of_more_than_a_third_of_the_power() {
     #[rustfmt::skip]
     let table: [(&[u64], &[Peer], bool, &str); 10] = [
