@@ -1,6 +1,7 @@
-//! Runs the effects of the machine. A [`Chain`] owns machine, executor and journal, and handles one
-//! [`Event`] after the other. It has no thread and no task, and reaches the outside only through a [`Host`] and a
-//! [`Clock`]. So the simulation runs it as it is. In a validator, the module `runtime` gives it a thread.
+//! Runs the effects of the [`Machine`], which is the voting protocol without I/O. A [`Chain`] owns machine, executor
+//! and journal, and handles one [`Event`] after the other. It has no thread and no task, and reaches the outside only
+//! through a [`Host`] and a [`Clock`]. So the simulation runs it as it is. In a validator, the module `runtime` gives
+//! it a thread.
 //!
 //! Read in this order:
 //!
@@ -141,6 +142,7 @@ impl<H: Host> Chain<H> {
         let (signing, key) = SigningState::new(role, &mut start);
         let path = Path::new(&start, me);
         let ChainStart { history, set, tip, executor, clock, metrics, .. } = start;
+        // The previous chain of this process may have reported a duplicate.
         metrics.duplicate_identity.set(0);
 
         let verified = VerifiedVotes::new(set.clone());

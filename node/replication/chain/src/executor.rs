@@ -2,7 +2,9 @@
 //! clock and no network, and waits only for the store and its [`pool`].
 //!
 //! A [`Candidate`] is a transaction after the checks that need no state, whether it has passed them or not. *Steps*
-//! measure the [work](cairn_ledger::work) of executing transactions. The *tip* is the last block.
+//! measure the [work](cairn_ledger::work) of executing transactions. The *tip* is the last block. A *run* is
+//! consecutive blocks that are stored in one write. A *link* is the part of a header that names the federation;
+//! headers of protocol 1 have none.
 //!
 //! The executor handles a block in this order:
 //!

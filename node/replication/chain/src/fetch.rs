@@ -17,7 +17,8 @@ const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
 /// The number of blocks in a request of a caller that needs many.
 pub const MANY_BLOCKS: u16 = 256;
 
-/// The timeout of a request over the mesh whose answer is quick, or is cut short in time.
+/// The timeout of a request over the mesh for an offer, or for blocks, of which a peer reads only as many as it can
+/// send in time.
 const QUICK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of any other request over the mesh.
 const SLOW_TIMEOUT: Duration = Duration::from_secs(20);
@@ -52,7 +53,7 @@ pub trait BlockSource: Send + Sync {
         peer.to_string()
     }
 
-    /// Closes connections that were opened only for these requests.
+    /// Closes all connections. Call it only for a source that was opened for these requests alone.
     async fn close(&self) {}
 
     /// The blocks that a validator sends from a height on. There are none if its response is missing or malformed.

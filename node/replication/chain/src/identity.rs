@@ -1,8 +1,8 @@
 //! One signer for each consensus key, although a data directory can be copied or restored.
 //!
 //! The [journal](super::journal) refuses a second signature of the same kind for a height and round, but
-//! only if it holds the first one. The journal of a copied or restored data directory ends before
-//! signatures that left since. Two rules close that gap.
+//! only if it holds the first one. The journal of a copied or restored data directory lacks the
+//! signatures that were sent after the copy was made. Two rules close that gap.
 //!
 //! # 1. No signature before peers were asked
 //!

@@ -3,7 +3,8 @@
 //!
 //! The file has two *slots*, which are written in turn and hold the signing state, and then the *records* of one
 //! height. The *floor* is the first height at which the key may sign. A *generation* is the records since the journal
-//! last dropped them. A slot *attests* records by stating how many of their bytes were synced.
+//! last dropped them. A slot *attests* records by stating how many of their bytes were synced. Each record
+//! has a *stamp* with its generation, its height, and the size that was synced before it.
 //!
 //! The chain appends the inputs of the voting rules, each own signature together with the
 //! input that led to it. While [`Journal::must_sync`], it calls [`Journal::sync`] before anything leaves the process.
@@ -82,7 +83,8 @@ pub struct Journal {
     must_sync: bool,
     /// The size of the records on the disk. Only [`Journal::sync`] writes records, so all of them are durable.
     synced_bytes: u64,
-    /// The file grows in steps of this size. With `None`, it grows with each write.
+    /// The file grows in steps of this size, so that a sync rarely has to write metadata. With `None`, it grows with
+    /// each write.
     growth_bytes: Option<u64>,
     /// A crash before this start may have lost signatures up to this height. It is the tip of the store if the
     /// journal had reached the tip, and otherwise 0.

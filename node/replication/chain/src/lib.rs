@@ -19,6 +19,8 @@
 //!
 //! A vote is on disk before it is sent: the machine returns the record of a signature before the
 //! message that contains it, and the chain syncs the journal before it sends anything.
+//!
+//! The log targets contain `shell`, an earlier name of these modules, so that the log filters of users still match.
 
 pub mod deterministic;
 pub mod executor;

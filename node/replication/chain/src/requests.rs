@@ -1,7 +1,8 @@
 //! The requests between peers on [`Channel::Blocks`], and their answers. The submodules encode the answers and read
 //! them from a store; the module `runtime` registers the service at the mesh.
 //!
-//! What one liar gains by each request or answer. A guest has no voting power, so none of its claims count.
+//! The table shows what one lying peer gains by each request or answer. A guest has no voting power, so none of its
+//! claims count.
 //!
 //! | request | gain |
 //! |---|---|
@@ -52,7 +53,7 @@ pub enum Request {
     Report,
     /// The newest message that the requesting validator signed, as far as the peer knows.
     OwnSignature,
-    /// The consent of the peer to a protocol.
+    /// The peer's signed statement that its program supports this protocol. An upgrade needs one of each validator.
     Consent(u16),
     /// A request of a validator that joins.
     Snapshot(SnapshotRequest),
@@ -61,7 +62,8 @@ pub enum Request {
 }
 
 impl Request {
-    /// The error with which every release declines a kind of request that it does not know.
+    /// The error with which every release declines a kind of request that it does not know. The reader has then
+    /// read one byte, the kind.
     pub(crate) const UNKNOWN: DecodeError = DecodeError { what: "block request", at: 1 };
 
     /// The bytes that are sent to a peer.

@@ -5,6 +5,9 @@
 //!
 //! The machine also asks for the block at the height of its own tip, if a peer claims another block there. That block
 //! is offered too, but never stored: the machine only checks whether it proves a fork.
+//!
+//! [`Block::decode`] has checked that each certificate is for the header of its block, so only its signatures are left
+//! to verify here.
 
 use std::collections::VecDeque;
 

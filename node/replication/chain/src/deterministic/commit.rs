@@ -166,6 +166,7 @@ impl<H: Host> Chain<H> {
         let federation = &stored.federation;
         self.history.keep(&stored.block, federation);
         let before = Arc::clone(self.history.tip().record());
+        // `has_members_of` compares the protocol too.
         self.is_over =
             is_recovery(&stored.block.header) || !federation.record().has_members_of(&before);
         if !self.is_over {

@@ -53,6 +53,7 @@ impl<H: Host> Chain<H> {
         {
             self.reports.record_vote_route(vote.validator, from, vote.height);
         }
+        // An idle machine has no round, and begins its next height with round 0.
         let receivers = direct.relay(from, message, self.machine.round().unwrap_or(0));
         run_actions(direct, &mut self.host);
         for receiver in receivers {
@@ -121,11 +122,13 @@ impl<H: Host> Chain<H> {
 
     pub(super) fn remove_decided_batches(&mut self, block: &Block) {
         let Path::Direct(direct) = &mut self.path else { return };
+        // A block from a peer may have erased transactions, while the batches here have their originals.
         let body = direct.as_proposed(block);
         for ending in direct.apply_block(block.header.height, &body, self.timers.now()) {
             match ending {
                 Ending::Ordered => self.metrics.batches.with_label_values(&["log"]).inc(),
                 Ending::Direct => self.metrics.batches.with_label_values(&["direct"]).inc(),
+                // The metric counts only the batches that reach a block.
                 Ending::Expired => {}
             }
         }

@@ -31,6 +31,7 @@ impl<H: Host> Chain<H> {
             }
             Effect::Schedule { timer, after } => self.timers.schedule(timer, after),
             Effect::Cancel(timer) => self.timers.cancel(&timer),
+            // This effect means all timers of rounds, and no others.
             Effect::CancelAll => self.timers.cancel_rounds(),
             Effect::BuildBlock { height, round } => self.build_proposal(height, round)?,
             Effect::Examine { header, is_time_accepted } => {
@@ -42,6 +43,7 @@ impl<H: Host> Chain<H> {
             Effect::FetchBody { header, from } => self.host.fetch_body(from, header),
             Effect::FetchBlocks { from, height } => self.fetch_blocks(from, height),
             Effect::Commit { header, certificate } => {
+                // Even a decided block is not stored if it contradicts this node's trust file.
                 self.history.check_trusted(&header)?;
                 self.times.decision.decided = Some(Stopwatch::start());
                 self.begin_commit(header, certificate)?;

@@ -52,7 +52,7 @@ pub enum Event {
     LogEntries(Vec<CheckedEntry>),
 }
 
-/// Something that happened on the direct path.
+/// Something that happened on the [direct path](cairn_consensus::direct).
 #[derive(Debug)]
 pub enum DirectEvent {
     /// A batch of this validator, with its checked transactions.
@@ -61,7 +61,7 @@ pub enum DirectEvent {
     Batch(Peer, Arc<SignedBatch>),
     /// The results of checking batches from peers.
     Checked(Vec<CheckedBatch>),
-    /// The next references of the log.
+    /// The next batches that the ordered log names, in its order.
     Ordered(Vec<BatchId>),
     /// A peer names batches, or asks for a relay.
     Note(Peer, Note),
@@ -70,7 +70,7 @@ pub enum DirectEvent {
 /// The transactions of a batch, after the checks that need no state.
 #[derive(Debug)]
 pub struct CheckedBatch {
-    /// The batch may have left the pool during the check.
+    /// The direct path may have dropped the batch during the check.
     pub id: BatchId,
     /// One for each transaction, in the order of the batch.
     pub candidates: Vec<Candidate>,

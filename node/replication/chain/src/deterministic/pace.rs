@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use cairn_ledger::ids::Height;
 
-/// The maximum interval between proposals.
+/// No proposal is delayed beyond this time after the previous one.
 const INTERVAL_MAX: Duration = Duration::from_millis(60);
 
 /// The interval between proposals, as a multiple of the time that a block took. It includes the block's own time, so

@@ -1,5 +1,7 @@
 //! The clocks, heights and votes of the peers, as their reports and messages show them. The chain decides by them, and
 //! other threads read them for the status.
+//!
+//! A [`Report`] is a node's answer about itself. The module `runtime` asks each peer for one every few seconds.
 
 use std::{
     sync::{
@@ -31,7 +33,7 @@ pub struct PeerReports {
     is_voting: AtomicBool,
     /// The last height at which this validator signed a vote.
     last_voted: AtomicU64,
-    /// The consensus key of this process, if it is no validator.
+    /// The consensus key of this process, if it is no validator. An election of this member must name that key.
     key: OnceLock<PublicKey>,
 }
 

@@ -27,7 +27,8 @@ impl<H: Host> Chain<H> {
                 journal.purge()?;
                 Ok(())
             }
-            // Only while this chain runs is it certain that no epoch begins, which would lock the file.
+            // The chain purges the file for the caller, because no next epoch can begin while this chain runs. That
+            // epoch may open the journal, and must not find it locked by the purge.
             None => Journal::purge_file(&request.journal, tip.chain, tip.height),
         };
         // The caller may have timed out.

@@ -1,4 +1,5 @@
-//! The validators whose votes arrive through others. They count for the quorum without a connection.
+//! The validators whose votes arrive through others. When the node's status says whether a quorum is voting, it counts
+//! them although they have no connection to this node. No decision of the chain depends on them.
 
 use std::{collections::BTreeMap, time::Duration};
 

@@ -218,6 +218,7 @@ impl<H: Host> Chain<H> {
         {
             self.signing.held_key = Some(HeldKey { key: SigningKey::from_seed(seed), signs_from });
         }
+        // The records served only to go on signing at the skipped height.
         self.signing.replay.clear();
         if self.signing.is_active {
             self.replace_machine(None, tip);

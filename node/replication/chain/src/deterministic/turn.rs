@@ -2,7 +2,8 @@
 //!
 //! The *machine* ([`cairn_consensus::machine`]) is the voting protocol without I/O. It takes [`Input`]s and returns
 //! effects, which the module `effects` runs. An effect may queue further inputs, so a turn drains that queue. *Work*
-//! means transactions that are due for a block.
+//! means transactions that are due for a block. *Waiting votes* are votes of peers that cannot change anything yet; the
+//! verifier holds them back briefly, to verify several together.
 
 use std::time::Duration;
 
@@ -116,6 +117,7 @@ impl<H: Host> Chain<H> {
     fn handle_peer_event(&mut self, event: PeerEvent) {
         match event {
             PeerEvent::Connected(peer) => {
+                // The task that asks the peer for its report records the connection in `reports`.
                 self.connected.insert(peer);
                 self.queue_input(Input::PeerConnected(peer));
             }

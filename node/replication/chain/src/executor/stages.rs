@@ -70,6 +70,7 @@ struct StorableParts {
 impl ValidBlock {
     /// Waits for the pool to finish its work on the block.
     pub(super) fn into_decided(self, header: Header, certificate: Certificate) -> DecidedBlock {
+        // `decided` and `end_block` record the block's id, which a proposer has only after it has built the header.
         let federation = self.federation.decided(&header);
         let StorableParts { body, ids, mut changes, outcomes } = self.storable.wait();
         changes.state.end_block(header.id());

@@ -88,7 +88,8 @@ impl Executor {
     ) -> Result<Vec<StoredBlock>, CommitError> {
         let result = self.execute_synced(first, &find_admitted);
         if matches!(result, Err(CommitError::Diverged { .. })) {
-            // The rows of the store may be at fault. If others can change them, its next opening checks them all.
+            // The rows of the store may be at fault. A store that other programs can change, as in TiKV, then checks
+            // all rows at its next opening.
             self.store.report_divergence();
         }
         let mut run = vec![result?];

@@ -44,7 +44,8 @@ impl Journal {
     }
 }
 
-/// An empty file is a corrupt journal too, so its key still never signs.
+/// Removes the bodies from a journal that cannot be opened. An empty file is a corrupt journal too, so its key still
+/// never signs.
 fn truncate(path: &Path) -> io::Result<()> {
     OpenOptions::new().write(true).truncate(true).open(path)?.sync_all()
 }

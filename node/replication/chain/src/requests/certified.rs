@@ -54,7 +54,7 @@ impl CertifiedHeader {
 }
 
 /// The certified header at a height, or the last one if that is lower; no bytes without blocks. A former member gets
-/// none after the last recovery: it only has to learn whether a recovery has abandoned its branch.
+/// no header above that of the last recovery: it only has to learn whether a recovery has abandoned its branch.
 pub(crate) fn answer(
     store: &dyn Store,
     history: &History,

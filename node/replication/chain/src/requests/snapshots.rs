@@ -10,8 +10,8 @@ use cairn_ledger::{
 use cairn_store::{IdRange, Store, StoreError};
 use sha2::{Digest, Sha256};
 
-/// A request of a validator that joins. A node that prunes also asks for `Stored`, and one that lacks the tree over the
-/// blocks for `BlocksRoot` and `BlockIds`.
+/// A request of a validator that joins. A node that prunes also asks for `Stored`, and one that lacks the
+/// [tree over the blocks](cairn_store::BlockTree) for `BlocksRoot` and `BlockIds`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotRequest {
     /// The [`SnapshotOffer`] of the peer.
@@ -117,6 +117,7 @@ impl StoredRange {
     ) -> Result<Self, StoreError> {
         let before = |height: Height| Height(height.0.saturating_sub(1));
         // A store that has begun with a snapshot has the block of that snapshot, but may still lack earlier ones.
+        // `snapshot_height` is `None` once it has them, or has pruned up to the snapshot.
         let after = match store.snapshot_height() {
             Some(snapshot) => before(snapshot),
             None => store.pruned_to(),

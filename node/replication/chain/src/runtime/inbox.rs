@@ -70,7 +70,8 @@ impl Inbox {
     }
 }
 
-/// The number of messages of each peer in the queue. A large note weighs as much as several messages.
+/// The number of messages of each peer in the queue. A large [note](cairn_consensus::direct::Note) of the direct path
+/// weighs as much as several messages.
 #[derive(Default)]
 pub(super) struct QueuedMessages(Mutex<BTreeMap<Peer, usize>>);
 

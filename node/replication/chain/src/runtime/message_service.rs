@@ -1,7 +1,8 @@
 //! Receives proposals, votes and statuses, and the notes of the direct path. Verifies them, and queues them for the
 //! chain.
 //!
-//! What one liar gains by each message. A guest has no voting power, so none of its claims count.
+//! The table shows what one lying peer gains by each kind of message. A guest has no voting power, so none of its
+//! claims count.
 //!
 //! | message | gain |
 //! |---|---|

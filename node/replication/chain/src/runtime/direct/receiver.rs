@@ -51,6 +51,7 @@ impl Service for BatchReceiver {
     async fn answer_payload(&self, from: Peer, request: Payload) -> Result<Bytes, Decline> {
         let room = self.room.get(usize::from(from)).ok_or(RequestError::BatchOfGuest)?;
         let batch = SignedBatch::verify(request.plain, &self.set)?;
+        // The batch keeps its packed form, which the journal and the sending to other peers use again.
         let packed = request.packed.or_else(|| packing::pack(batch.bytes()));
         let batch = batch.with_packed(packed);
         let load = u32::try_from(batch.load()).expect("a batch is far below 4 GiB");

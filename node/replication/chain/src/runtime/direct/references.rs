@@ -63,6 +63,7 @@ pub(super) async fn read(order: Arc<dyn Order>, inbox: Inbox) {
                 let last = entries.last().map_or(end, |entry| entry.position);
                 read_up_to = read_up_to.max(last);
                 let references = entries.iter().flat_map(|entry| &entry.batch.transactions);
+                // Other bytes are skipped: the log is not trusted, and no block depends on it.
                 let batches =
                     references.filter_map(|bytes| BatchId::from_reference(bytes)).collect();
                 inbox.send_with_permit(Event::Direct(DirectEvent::Ordered(batches)), permit);
