@@ -147,7 +147,7 @@ impl UndecidedBatches {
         self.changed.notify_one();
     }
 
-    /// Asks for a batch without transactions. A height that has begun ends only with a block, and a block needs a batch.
+    /// Asks for a batch without transactions. A height that has begun ends only with a block, which needs a batch.
     pub(super) fn request_empty_batch(&self) {
         self.wants_empty_batch.notify_one();
     }
