@@ -4,6 +4,9 @@
 //! pause of writes is unavoidable or approved: `plan/guard.rs` has the rule. [`audit`] checks it again for the finished
 //! plan, with independent code. The rule does not apply to the stops that the spec asks for: `spec.suspend` stops all
 //! validators, and `spec.fencedValidators` stops those that it names.
+//!
+//! A *pass* is one reconciliation of a cluster, and carries out one plan. A *claim* is a validator's
+//! PersistentVolumeClaim.
 
 pub mod audit;
 mod budget;
@@ -136,7 +139,7 @@ pub enum Progress {
 
 impl Plan {
     /// Whether the plan restarts a pod. The pass then plans again with objects read from the API server, because
-    /// the cache may lag.
+    /// the cache may lag. Other steps stop only validators that have no vote, or whose stop the spec asks for.
     #[must_use]
     pub fn is_disruptive(&self) -> bool {
         self.steps.iter().any(|step| matches!(step, PlanStep::RestartPod { .. }))

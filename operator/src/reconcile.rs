@@ -40,6 +40,7 @@ pub async fn reconcile(
     let (checked, plan) = match planned {
         Ok(planned) => planned,
         Err(refusals) => {
+            // A refused spec is no error to retry: it stays refused until the spec or the observed objects change.
             let status = report(&cluster, &observed, &Outcome::Refused(&refusals));
             context.publish(name, &cluster, status).await?;
             return Ok(context.requeue_at_rest());

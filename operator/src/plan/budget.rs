@@ -39,7 +39,8 @@ pub(super) fn missing_votes(checked: &Checked, observed: &Observed) -> MissingVo
         if is_counted && !checked.spec.is_fenced(name) {
             continue;
         }
-        // Kubernetes may count a running pod as ready, so the budget has to keep one more pod for each follower.
+        // A follower is a pod that runs although its vote does not count. Kubernetes may count it as ready, so the
+        // budget has to keep one more pod for each follower.
         if location == Location::Local && health.is_running() && !health.is_terminating() {
             missing.followers.insert(name.to_owned());
         } else {

@@ -1,6 +1,8 @@
 //! The input of a plan, and the questions about validators that all parts of the plan ask.
 //!
-//! A validator is *fenced* if the spec stops it, and *barred* if [`Checked::barred`] forbids changes to it.
+//! A validator is *fenced* if the spec stops it, and *barred* if [`Checked::barred`] forbids changes to it, for
+//! example because its volume is lost.
+//!
 //! *Desired* objects are made from the spec, and *live* ones are those that the API server has.
 
 use std::collections::BTreeMap;

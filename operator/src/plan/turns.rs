@@ -63,6 +63,9 @@ impl Turns {
     ///
     /// By default they do only around a missing vote, whose return would release all waiting drains at once.
     /// Otherwise the budget stays open, so that drains do not depend on a running operator.
+    ///
+    /// The annotation on the live budget is the memory between passes. The first pass that finds all votes back
+    /// replaces "until all vote" by a time, and later passes keep that time.
     pub(super) fn eviction_period(self, checked: &Checked, observed: &Observed) -> Option<String> {
         if checked.spec.availability.pod_disruption_budget == DisruptionBudget::InTurns {
             return Some(ALWAYS.to_owned());

@@ -286,6 +286,7 @@ fn progress_on_delete(input: &PlanInput<'_>, changes: &[PendingChange]) -> Progr
 /// The progress of a cluster in which no change of a validator is due.
 fn progress_without_changes(input: &PlanInput<'_>) -> Progress {
     let checked = input.checked;
+    // A barred validator is one that the operator must not change, for example because its volume is lost.
     if let Some(refusal) = checked.barred.values().next() {
         return waiting(refusal.explanation());
     }
@@ -300,10 +301,12 @@ fn progress_without_changes(input: &PlanInput<'_>) -> Progress {
             return Progress::Starting { waiting_for };
         }
     }
+    // A skipped field of the spec cannot be carried out, but stops nothing else.
     if let Some(explanation) = checked.skipped.first().map(Refusal::explanation) {
         return waiting(explanation);
     }
-    // The validators have an interim order on their way from one log to another. A held change was reported above.
+    // On their way from one log to another, the validators run with the interim order `Direct`. A change of the order
+    // that may not begin yet also sets `interim`, but it is a skipped field, and was reported above.
     if checked.order_change.interim.keys().any(|name| !input.is_fenced(name)) {
         let order = checked.spec.order.kind;
         let message =

@@ -34,8 +34,9 @@ pub(super) fn delete_claims_of_removed(input: &PlanInput<'_>) -> Vec<PlanStep> {
     if !is_requested || !has_elections {
         return vec![];
     }
-    // While no validator answers, `checked.needed` comes from the status, which may be old. So a validator with a
-    // quorum has to have reported who votes. Its chain id also protects the volumes of other chains.
+    // `checked.needed` has the validators whose votes may still be needed. While no validator answers, it comes from
+    // the status, which may be old. So a validator with a quorum has to have reported who votes. Its chain id also
+    // protects the volumes of other chains.
     let witness = input.observed.reports().find(|report| {
         report.ready && report.voting && report.quorum && report.voting_power.is_some()
     });
@@ -95,8 +96,8 @@ pub(super) fn restart_for_new_keys(input: &PlanInput<'_>) -> Vec<PlanStep> {
     steps
 }
 
-/// Annotates the pods whose file of desired members may be old. Without the annotation, their kubelets
-/// would update the file only after a minute or two.
+/// Annotates the pods that may have an old copy of the ConfigMap with the members that the spec wants. Without the
+/// annotation, their kubelets would update the mounted files only after a minute or two.
 pub(super) fn announce_members(input: &PlanInput<'_>) -> Vec<PlanStep> {
     let name = input.checked.name.desired_members();
     let Some(desired) = input.supporting_objects.iter().find(|manifest| manifest.name == name)

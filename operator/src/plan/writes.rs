@@ -45,8 +45,8 @@ pub(super) fn delete_unneeded(input: &PlanInput<'_>) -> Vec<PlanStep> {
     steps
 }
 
-/// Applies an object if it is missing, or differs in more than what admission control changed when it was
-/// applied. An object that is being deleted is created again once it is gone.
+/// Applies an object if it is missing, or differs in more than what Kubernetes' admission control, such as a webhook,
+/// changed when it was applied. An object that is being deleted is created again once it is gone.
 pub(super) fn apply_if_needed(input: &PlanInput<'_>, manifest: &Manifest) -> Option<PlanStep> {
     let is_needed = match input.observed.object(manifest.kind, &manifest.name) {
         None => true,
@@ -86,6 +86,8 @@ pub(super) fn apply_order(step: &PlanStep) -> usize {
     }
 }
 
+/// Whether the object differs exactly as it did when this process last applied the manifest. Applying it again would
+/// change nothing, and would be repeated in every pass.
 fn differs_only_by_admission(input: &PlanInput<'_>, manifest: &Manifest, live: &Value) -> bool {
     let accepted = input.observed.mutations.get(&(manifest.kind, manifest.name.clone()));
     accepted.is_some_and(|accepted| manifest.mutation(live).as_ref() == Some(accepted))
