@@ -1,5 +1,6 @@
 //! The search index: a tantivy index that follows the stored blocks, separately from the commit
-//! path. It has one document for each committed transaction.
+//! path. It has one document for each committed transaction. A *column* has the values of all documents at one path,
+//! such as `asset.price`, for ranges and sorting.
 //!
 //! * The content: [`schema`] builds a document, with the hashes of [`terms`]. [`paths`] gathers its fields, and
 //!   [`columns`] chooses the paths that have a column. [`places`] identifies documents.

@@ -1,4 +1,6 @@
 //! Labels: what the ledger knows of a transaction, unlike the fields that its signer is free to choose.
+//!
+//! Some labels come from the *origin* of the transaction's asset: the kind, class and issuers that its CREATE shows.
 
 use cairn_api_types::{AssetKind, AssetOrigin};
 use cairn_base::text::bare;
@@ -115,8 +117,8 @@ impl Transaction<'_> {
     /// Whether the CREATE of its asset must be read to decide if this later transaction has the `wanted` labels.
     pub(super) fn needs_origin(&self, wanted: &[Label]) -> bool {
         wanted.iter().any(|label| match label {
-            // An asset without shares can only be retired. So any other later transaction is of an ordinary asset,
-            // which is the kind that is assumed without the CREATE.
+            // The other kinds than the ordinary asset, such as a statement, have no shares, and can only be retired.
+            // So any other later transaction is of an ordinary asset, which is the kind assumed without the CREATE.
             Label::Kind(_) => self.terms().retire.is_some(),
             label => matches!(label, Label::Class(_) | Label::Issuer(_)),
         })

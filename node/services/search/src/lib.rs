@@ -115,7 +115,7 @@ impl std::fmt::Debug for Search {
 }
 
 impl Search {
-    /// Searches without an index, by reading all blocks. This is correct and slow.
+    /// Searches without an index, by reading all blocks. This is correct and slow, and serves tests.
     pub fn without_index(store: Arc<dyn StoreReader>) -> Self {
         Self { store, index: None, off: None }
     }
@@ -191,8 +191,8 @@ impl Search {
         matches!(NewestBlocks::read(&*self.store, indexed, height), Ok(Some(_)))
     }
 
-    /// Why the index takes no blocks: the store is unreachable, or the backup is, from which the store has to read the
-    /// CREATE of an old asset that the next block transfers. `None` while neither is the case.
+    /// Why the index takes no blocks, if the store or its backup is unreachable; otherwise `None`. The index needs the
+    /// CREATE of each asset that a block transfers, and a store that has dropped old blocks reads that from a backup.
     pub fn stalled_because(&self) -> Option<String> {
         self.index.as_ref()?.stalled_because()
     }

@@ -79,6 +79,7 @@ fn for_each_committed(
     mut visit: impl FnMut(Place, &Arc<[u8]>) -> Result<(), StoreError>,
 ) -> Result<(), StoreError> {
     for height in (1..=to.0).map(Height) {
+        // Only a height above the tip has no block.
         let Some(block) = store.block(height)? else { break };
         for (index, (bytes, outcome)) in (0..).zip(block.body.iter().zip(&block.outcomes)) {
             if *outcome == Outcome::Committed {

@@ -182,7 +182,7 @@ pub struct Row {
 }
 
 impl Row {
-    /// The output that the row describes; `None` for an asset or a transaction.
+    /// The output that the row describes; `None` for an asset or a transaction. It means nothing for a class.
     pub(crate) fn output_reference(&self) -> Option<OutputReference> {
         self.output.map(|index| OutputReference { transaction: self.transaction, index })
     }

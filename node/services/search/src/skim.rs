@@ -11,6 +11,7 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
     let mut is_transfer = false;
     loop {
         rest = rest.strip_prefix('"')?;
+        // The name ends at the first quote, backslash or control character. Only the quote is accepted.
         let (name, after) = rest.split_at_checked(plain_bytes(rest.as_bytes()))?;
         rest = after.strip_prefix("\":")?;
         // Ascending names also show that no name occurs twice.
@@ -23,6 +24,7 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
         let length = if name == "outputs" || (name == "inputs" && is_transfer) {
             array_length(rest.as_bytes())?
         } else {
+            // The transaction's own object has used one level of depth.
             let (value, length) = json::parse_prefix(rest, JSON_DEPTH_MAX - 1)?;
             if name == "asset" {
                 is_transfer = value.get("id").is_some() && value.get("data").is_none();

@@ -121,7 +121,7 @@ impl TextQuery {
         self.phrases.iter().all(occurs) && !self.excluded_phrases.iter().any(occurs)
     }
 
-    /// Adds the scores of one string. Returns false if it contains an excluded word.
+    /// Adds the scores of one string, by MongoDB's formula. Returns false if it contains an excluded word.
     fn score_string<'q>(
         &'q self,
         string: &LocalizedText<'_>,

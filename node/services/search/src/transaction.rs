@@ -95,6 +95,7 @@ impl<'a> Transaction<'a> {
     /// The data of the asset that it creates. An election creates an asset, and so does a CREATE that is no further
     /// issue, arrival or refund.
     pub(super) fn created_data(&self) -> Option<&Value<'a>> {
+        // A further issue, an arrival and a refund pay out shares of an asset that another CREATE has created.
         if self.terms.paid_asset().is_some() {
             return None;
         }

@@ -133,6 +133,7 @@ pub(super) fn borrowed_words(text: &str, language: Language) -> impl Iterator<It
         let word = to_lowercase(piece, language);
         // No English rule applies to a number. Other stemmers may change one.
         let is_number = language == Language::English && word.bytes().all(|b| b.is_ascii_digit());
+        // Nor does any rule change a long ASCII word: it is no stop word, is not stemmed, and has no diacritics.
         if is_number || (word.len() > STEMMED_BYTES_MAX && word.is_ascii()) {
             return Some(word);
         }

@@ -269,7 +269,7 @@ impl<'t> Parser<'t> {
         is_next
     }
 
-    /// White space is consumed only together with the token.
+    /// Skips white space before the token. If the token is not next, nothing is consumed.
     fn eat_after_space(&mut self, token: &str) -> bool {
         let start = self.offset;
         self.skip_space();
@@ -280,7 +280,7 @@ impl<'t> Parser<'t> {
         is_next
     }
 
-    /// The word may be in any case, and must be complete. White space is consumed only together with it.
+    /// Like [`Self::eat_after_space`], for a word. It may be in any case, and must be complete.
     fn eat_word(&mut self, word: &str) -> bool {
         let start = self.offset;
         self.skip_space();

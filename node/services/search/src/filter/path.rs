@@ -11,7 +11,7 @@ use super::{FilterError, parser};
 pub struct Path {
     pub(crate) root: Root,
     pub(crate) keys: Vec<String>,
-    /// Whether its strings are decimal numbers.
+    /// Whether its strings are decimal numbers. Only a class says so: see [`crate::Selection::compare_decimals`].
     pub(crate) is_decimal: bool,
 }
 

@@ -49,6 +49,7 @@ impl Index {
                 self.build_selection_query(snapshot, selection)?;
             let mut sort_column = None;
             if let SortBy::Field(path) = &selection.sort {
+                // If the path has no column, every document with a sort key is irregular, and only the others remain.
                 sort_column = snapshot.columns.column_name(path);
                 if let Some(irregular) = self.query_builder(snapshot).irregular_query(path)? {
                     clauses.push((Occur::MustNot, irregular));
@@ -167,7 +168,8 @@ impl Index {
         let fields = &self.state.fields;
         let builder = self.query_builder(snapshot);
         let mut clauses = Clauses::new();
-        // On a ledger without later revisions, each record is its CREATE.
+        // A record is an asset whose data changes by revisions, and its row is usually its last revision. The CREATE is
+        // the first revision, so a ledger without later ones needs no clauses for them.
         let follows_records =
             selection.follows_records() && builder.count(terms::LATER_REVISION)? > 0;
         match selection.rows {

@@ -4,7 +4,8 @@
 //! a string is read only for the documents that remain at the end.
 //!
 //! A *segment* is one of the parts of a tantivy index. tantivy runs a [`SegmentFirstCollector`] over the matches in
-//! each, and [`FirstCollector`] merges their results, which tantivy calls *fruits*.
+//! each, and [`FirstCollector`] merges their results, which tantivy calls *fruits*. A *packed place* is a
+//! transaction's position in the chain as one number (see [`super::places`]).
 
 use std::{
     collections::BinaryHeap,
@@ -340,6 +341,7 @@ impl SegmentFirstCollector {
             }
             SortKey::Text(text)
         };
+        // A document stands for a whole transaction, and so names no output.
         Ok(Position { key, place: unpack_place(settings.direct_place(rank.place)), output: 0 })
     }
 }

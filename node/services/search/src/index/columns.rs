@@ -49,7 +49,7 @@ impl Columns {
         Some(Self { assigned, occurrences: HashMap::new() })
     }
 
-    /// The hashes of the paths in the order of their columns, for the watermark.
+    /// The hashes of the paths in the order of their columns. Each commit of the index stores them.
     pub(super) fn encode(&self) -> Vec<String> {
         let mut assigned: Vec<_> = self.assigned.iter().collect();
         assigned.sort_by_key(|(_, Column(number))| *number);

@@ -3,6 +3,9 @@
 //! A document is *irregular* at a path if the path's column does not describe its values there. Whether it matches a
 //! range is unknown until it is read. So there are two queries for a condition: for the documents that may match, and
 //! for those that certainly match. `not` exchanges the two.
+//!
+//! A *term* is a hash by which the index finds documents (see [`super::terms`]). The *ledger's terms* are something
+//! else: the members of `metadata.$cairn`.
 
 use std::ops::Bound;
 
@@ -28,7 +31,7 @@ use crate::{
 };
 
 /// The fields in `metadata.$cairn` whose small numbers most documents have. A search for a number would read them all
-/// in vain.
+/// in vain, because [`Condition::HasNumber`] does not hold for a number within the ledger's terms.
 const COUNTER_FIELDS: [&str; 7] = [
     "class.version",
     "revision.number",
@@ -168,6 +171,7 @@ impl QueryBuilder<'_> {
                 let query: Box<dyn Query> = Box::new(RangeQuery::new(id.clone(), id));
                 clauses.push((Occur::Must, query));
             }
+            // Every other label has a term.
             label => {
                 if let Some(term) = label_term(label) {
                     clauses.push((Occur::Must, self.fields.term_query(term)));
@@ -292,7 +296,8 @@ impl QueryBuilder<'_> {
         Ok(Some(RangeCheck { column, bounds }))
     }
 
-    /// Whether no document has several values of the range's type in the column of its path.
+    /// Whether no document has several values of the range's type in the column of its path. That holds without a
+    /// column too: the documents are irregular then, and are read whatever the range is.
     fn is_single_valued(&self, range: &PathRange<'_>) -> tantivy::Result<bool> {
         let Some(column) = self.columns.column_name(range.path) else { return Ok(true) };
         let column = column_path(column);
@@ -402,6 +407,7 @@ impl QueryBuilder<'_> {
     fn column_query(&self, path: &Path, range: ValueRange) -> Box<dyn Query> {
         let Some(column) = self.columns.column_name(path) else { return Box::new(EmptyQuery) };
         let to_term = |limit: Limit| {
+            // The flag says whether tantivy expands dots. The name of a column has none.
             let mut term = Term::from_field_json_path(self.fields.columns, column, false);
             match limit {
                 Limit::Number(number) => term.append_type_and_fast_value(number),

@@ -237,7 +237,7 @@ impl Feed {
     /// Decides whether to rebuild the index after a failure, and waits with exponential backoff.
     fn recover(&mut self, error: &FeedError) {
         self.log_once(error);
-        // An unreachable store does not lengthen the pause.
+        // An unreachable store is no failure of the index: it neither lengthens the pause nor counts towards a rebuild.
         if !matches!(error, FeedError::Store(StoreError::Unreachable(_))) {
             self.failures += 1;
         }

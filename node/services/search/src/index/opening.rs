@@ -135,6 +135,7 @@ impl UncheckedIndex {
         }
         let documents: u64 =
             metas.segments.iter().map(|segment| u64::from(segment.num_docs())).sum();
+        // The list of files has no checksum, so its counts are checked. Watermarks of earlier versions have no count.
         if watermark.documents.is_some_and(|expected| expected != documents) {
             return Err(unusable(directory, "its list of files is damaged"));
         }

@@ -110,6 +110,7 @@ impl PathCollector {
             if let Some(column) = self.nodes[node].column {
                 column_values.push((column.name(), value));
             } else if let FieldValue::Number(number) = value {
+                // A search for a number in any field knows only the paths with a column, so the others share a term.
                 add_term(number_term(number));
             }
         }
@@ -204,7 +205,7 @@ impl PathNode {
     }
 
     /// Ends the current document at this path: updates `column`, and adds the term that says whether the column
-    /// describes the document.
+    /// describes the document. It does not if the document's sort key, which is its first value, cannot be read from it.
     fn finish(&mut self, columns: &mut Columns, add_term: &mut impl FnMut(TermHash)) {
         let kinds = std::mem::take(&mut self.kinds);
         if !kinds.has_sortable() {
@@ -213,6 +214,7 @@ impl PathNode {
         if self.may_have_column {
             self.column = columns.count_occurrence(&self.hash);
         }
+        // tantivy keeps the numbers and the strings of a column apart, so it forgets which of them came first.
         let is_mixed = kinds.has_numbers && kinds.has_texts;
         if is_mixed || kinds.starts_with_other || self.column.is_none() {
             add_term(self.irregular_term);

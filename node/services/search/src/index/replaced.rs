@@ -45,7 +45,8 @@ type Segments = HashMap<SegmentId, Arc<SegmentRevisions>>;
 struct SegmentRevisions {
     /// Their documents, in ascending order.
     documents: Vec<DocId>,
-    /// For each of those documents, the place of its successor; [`NO_SUCCESSOR`] while none is known.
+    /// For each of those documents, the place of its successor; [`NO_SUCCESSOR`] while none is known. They are
+    /// atomic, because a new segment can bring a successor while other searches read them.
     successors: Vec<AtomicU64>,
     /// Their places, in ascending order.
     by_place: Vec<RevisionPlace>,

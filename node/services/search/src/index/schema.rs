@@ -9,6 +9,8 @@
 //! * `columns`: numbers and strings at the paths that have a column, for ranges and sorting. Strings that are
 //!   decimal numbers are also in a second column, as the nearest doubles.
 //! * `asset_words`, `metadata_words`: the words for text search.
+//!
+//! The index's [`terms`] are hashes. [`Transaction::terms`] is something else: the members of `metadata.$cairn`.
 
 use cairn_api_types::AssetOrigin;
 use cairn_ledger::{block::Place, json::Value};
@@ -73,6 +75,7 @@ impl Fields {
             place: schema.add_u64_field(PLACE_FIELD, FAST),
             short_id: schema.add_u64_field(SHORT_ID_FIELD, FAST),
             terms: schema.add_bytes_field("terms", BytesOptions::default().set_indexed()),
+            // The tokenizer `raw` keeps each string whole.
             columns: schema
                 .add_json_field(COLUMNS_FIELD, JsonObjectOptions::default().set_fast("raw")),
             asset_words: schema.add_text_field("asset_words", words.clone()),
@@ -118,6 +121,7 @@ impl Fields {
             if number > 1 {
                 add_term(terms::LATER_REVISION);
             }
+            // A revision deletes its record by retiring it.
             if transaction.terms().retire.is_some() {
                 add_term(terms::DELETION);
             }

@@ -3,8 +3,8 @@
 //!
 //! Terms are hashes of 8 bytes, and words longer than 9 bytes are hashed. Most documents have
 //! unique terms (ids, numbers, random text), and each byte that differs from the neighbouring terms
-//! takes space in the index. Text without blanks between words has the terms of its characters and of
-//! each two neighbouring ones.
+//! takes space in the index. A *run*, which is text without blanks between words, has the terms of its
+//! characters and of each two neighbouring ones.
 
 use std::borrow::Cow;
 
@@ -71,7 +71,8 @@ pub(super) fn hash_path(path: &Path) -> PathHash {
     path.keys.iter().fold(hash_root(path.root), |parent, key| hash_child(&parent, key))
 }
 
-/// The term of documents with a label. Ids have a column, and the usual kind is the absence of the others.
+/// The term of documents with a label. `None` for an id, which is found in a column, and for the kind of ordinary
+/// assets, which are found by excluding the other kinds.
 pub(super) fn label_term(label: &Label) -> Option<TermHash> {
     Some(match label {
         Label::Kind(AssetKind::Asset) | Label::Id(_) => return None,

@@ -102,7 +102,8 @@ impl Index {
         let field = fields.words(collection);
         let mut query = any_word_query(field, text_query);
         let mut clauses = Clauses::new();
-        // An inexact term could exclude a document without the word. Reading the transactions excludes those words.
+        // A document can have the terms of a long word or of a run without having the word, and must not be excluded
+        // then. Such words are checked only when the transactions are scored.
         for word in text_query.excluded_words.iter().filter(|word| has_exact_term(word)) {
             clauses.push((Occur::MustNot, word_query(field, word, IndexRecordOption::Basic)));
         }

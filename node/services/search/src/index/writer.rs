@@ -1,7 +1,8 @@
 //! Writes documents into segments, on the calling thread.
 //!
-//! tantivy's `IndexWriter::add_document` passes each document to another thread, whose hash table has a
-//! size for the largest segment. Here that writer only lists and merges finished segments.
+//! tantivy's `IndexWriter::add_document` passes each document to another thread, whose hash table is
+//! as large from the start as the largest segment needs. So this file builds the segments, and uses the `IndexWriter`
+//! only to list and merge the finished ones, and to delete documents.
 
 use std::{iter, slice, sync::Arc};
 

@@ -163,7 +163,8 @@ impl<'s> RowReader<'s> {
     }
 
     /// The rows of one transaction that come after the page token, and match all of the selection except `spent`.
-    /// `spent_by` is not set yet. `only_outputs` limits the rows to these outputs, whose owners are not checked.
+    /// `spent_by` is not set yet. `only_outputs` limits the rows to these outputs. Their owners are not checked,
+    /// because they come from the store's list for the selected owner, if there is one.
     pub(super) fn read_rows(
         &mut self,
         place: Place,

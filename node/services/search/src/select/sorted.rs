@@ -32,6 +32,7 @@ impl RowReader<'_> {
             self.explanation.steps.push(format!("the asset has {} transactions", places.len()));
             places.into_iter().map(Candidate::with_all_outputs).collect()
         } else {
+            // A selection with neither an owner nor an asset uses the search index, and does not come here.
             Vec::new()
         };
         Ok(self.read_candidates(&candidates)?)

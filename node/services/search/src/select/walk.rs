@@ -42,6 +42,7 @@ impl RowReader<'_> {
             return self.walk_unspent(list);
         }
         match (selection.owner, selection.asset) {
+            // Such a selection uses the search index, and does not come here.
             (None, None) => Ok(Vec::new()),
             (None, Some(asset)) => self.walk_asset(asset),
             (Some(owner), Some(asset)) if self.is_asset_list_shorter(&asset, &owner)? => {

@@ -1,5 +1,5 @@
 //! A cache of the assets that were transferred recently. The document of a transfer has the data and the origin of
-//! its asset, whose CREATE may be in an old block.
+//! its asset, whose CREATE may be in an old block. The *origin* is the asset's kind, class and issuers.
 
 use std::{collections::HashMap, sync::Arc};
 
@@ -22,7 +22,7 @@ pub(super) struct CachedAsset {
     /// The data as JSON text. A voucher has none.
     pub(super) data: Option<Arc<[u8]>>,
     pub(super) origin: AssetOrigin,
-    /// Whether it is a record, whose data changes.
+    /// Whether it is a record, whose data changes by revisions. The CREATE of a record is its first revision.
     pub(super) is_record: bool,
 }
 

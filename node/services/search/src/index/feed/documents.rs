@@ -52,7 +52,7 @@ impl Feed {
         Ok(documents)
     }
 
-    /// The document of a committed transaction; `None` if the bytes are no transaction.
+    /// The document of a committed transaction; `None` if the bytes are no transaction, which a valid block excludes.
     pub(super) fn build_document(
         &mut self,
         place: Place,
@@ -73,6 +73,7 @@ impl Feed {
             origin = Some(asset.origin);
             if asset.is_record {
                 if let Some(number) = transaction.revision() {
+                    // The CREATE is revision 1, so a later transaction has at least the number 2.
                     replaced = records::revision_place(store, asset_id, number - 1)?;
                 } else {
                     // A transfer of a record has the data of the last revision, and not that of the CREATE.

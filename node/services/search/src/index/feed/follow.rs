@@ -20,8 +20,8 @@ const PAUSE_PER_COMMIT: u32 = 8;
 const STORE_PAUSE: Duration = Duration::from_millis(250);
 
 impl Feed {
-    /// Adds each new block while the command is [`Command::Follow`]. The index has its own loop, because it also wakes
-    /// for purges and for its delayed commits.
+    /// Adds each new block while the command is [`Command::Follow`]. This loop is not shared with the other services
+    /// that follow the store, because it also wakes for purges and for its delayed commits.
     pub(super) fn follow(
         &mut self,
         open: &mut OpenIndex,
@@ -159,6 +159,7 @@ impl Feed {
     /// The time that has to pass between the last commit and the next.
     fn commit_interval(&self, has_waiters: bool) -> Duration {
         if !self.state.is_searchable() {
+            // Searches fail until a commit publishes a snapshot.
             Duration::ZERO
         } else if has_waiters || self.state.needs_commit.load(Relaxed) {
             self.awaited_interval

@@ -3,7 +3,8 @@
 //! One commit replaces the stale documents. tantivy only marks them as deleted, so the policy in
 //! [`crate::index::merges`] has their segments rewritten, and the old files are then removed. Each step follows from
 //! the index and the store alone, so after a crash the same request continues. A document is *stale* if it and the
-//! store disagree on whether its transaction is erased.
+//! store disagree on whether its transaction is erased. A segment and its files are *listed* if tantivy's `meta.json`
+//! names the segment.
 
 use std::{
     collections::BTreeSet,
