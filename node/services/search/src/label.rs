@@ -117,7 +117,7 @@ impl Transaction<'_> {
     /// Whether the CREATE of its asset must be read to decide if this later transaction has the `wanted` labels.
     pub(super) fn needs_origin(&self, wanted: &[Label]) -> bool {
         wanted.iter().any(|label| match label {
-            // The other kinds than the ordinary asset, such as a statement, have no shares, and can only be retired.
+            // Assets of the special kinds, such as statements, have no shares, and can only be retired.
             // So any other later transaction is of an ordinary asset, which is the kind assumed without the CREATE.
             Label::Kind(_) => self.terms().retire.is_some(),
             label => matches!(label, Label::Class(_) | Label::Issuer(_)),

@@ -10,7 +10,7 @@ use crate::Rows;
 
 /// The most blocks that a search reads itself.
 const BLOCKS_MAX: u64 = 256;
-/// The most transactions in those blocks. Reading up to both limits takes about a tenth as long as waiting for the index.
+/// The most transactions in those blocks. Reading so many takes about a tenth as long as waiting for the index.
 const TRANSACTIONS_MAX: usize = 1024;
 /// With more transactions, the index should commit them before further searches read them too.
 const UNCOMMITTED_MAX: usize = 32;

@@ -1,4 +1,4 @@
-//! The revisions of records. The index keeps each of them, so a selection at any height finds the revision of that height.
+//! The revisions of records. The index keeps each of them, so a selection finds the revision of any height.
 //!
 //! A *record* is an asset whose data can change. Its CREATE is revision 1, and each later revision replaces the data or
 //! deletes the record. The registry of the state lists the revisions as a [`Series`].

@@ -62,7 +62,7 @@ pub(super) fn find_page(
     selection.order().sort_rows(&mut rows);
     let has_more = rows.len() > selection.most;
     rows.truncate(selection.most);
-    // A walk that found too few rows for its work ends early, and the next page continues where it has ended.
+    // `walk` ends a page early if few outputs match. The next page then continues at `ended_at`.
     let end =
         if has_more { rows.last().map(|last| &last.position) } else { reader.ended_at.as_ref() };
     let next = end.map(Position::page_token);

@@ -167,8 +167,8 @@ impl LongNumber {
     }
 }
 
-/// A JSON number as a double, with negative zero as zero. Some ledgers contain spellings of NaN,
-/// which cannot be compared.
+/// A JSON number as a double, with negative zero as zero. `None` for other values. The result is never NaN, which
+/// could not be ordered, and which the JSON parser refuses anyway.
 pub(crate) fn number_as_double(value: &Value<'_>) -> Option<f64> {
     let Value::Number(digits) = value else { return None };
     let number: f64 = digits.parse().ok()?;

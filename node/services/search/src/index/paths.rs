@@ -205,7 +205,7 @@ impl PathNode {
     }
 
     /// Ends the current document at this path: updates `column`, and adds the term that says whether the column
-    /// describes the document. It does not if the document's sort key, which is its first value, cannot be read from it.
+    /// describes the document. It does so only if it shows the document's first value, which is the sort key.
     fn finish(&mut self, columns: &mut Columns, add_term: &mut impl FnMut(TermHash)) {
         let kinds = std::mem::take(&mut self.kinds);
         if !kinds.has_sortable() {
