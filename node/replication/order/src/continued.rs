@@ -1,4 +1,5 @@
-//! A log that goes on where an earlier log ended.
+//! A log that goes on where an earlier log ended. Each set of validators has a Raft log of its own, and up to
+//! protocol 2 the blocks name its positions.
 //!
 //! The new log counts its own (*inner*) positions from the start. [`Continued`] adds the last position of the earlier
 //! log to them, so that the (*outer*) positions which the chain sees keep growing.
@@ -22,7 +23,8 @@ pub struct Continued {
 }
 
 impl Continued {
-    /// The positions of `log` are counted from `offset` on. Must be called within a tokio runtime.
+    /// The positions of `log` are counted from `offset` on. `log` must not be [absent](Order::is_absent). Must be
+    /// called within a tokio runtime.
     pub fn after(offset: Position, log: Arc<dyn Order>) -> Self {
         let mut ends = log.end();
         let to_outer = move |end: Position| Position(offset.0 + end.0);

@@ -17,7 +17,7 @@ use super::{AppendError, Batch, NUMBER_MAX, encode_within_limits};
 pub(super) const APPEND_TIMEOUT: Duration = Duration::from_secs(5);
 /// The interval between attempts while there is no leader.
 pub(super) const PAUSE: Duration = Duration::from_millis(50);
-/// The type of a request that contains a batch to append.
+/// The type of a request that contains a batch to append. Both logs use it, and number their own messages around it.
 pub(super) const FORWARD: u8 = 4;
 
 /// The connections between the members of the log.
@@ -233,6 +233,7 @@ impl Forwarder {
             // An unreadable answer does not tell whether the batch was appended.
             Ok(answer) => AppendOutcome::decode(&answer).unwrap_or(AppendOutcome::Unknown),
             Err(AskError::Silent(_)) => AppendOutcome::Unknown,
+            // The request was not sent, or the peer has not acted on it.
             Err(AskError::Disconnected(_) | AskError::Declined { .. }) => {
                 AppendOutcome::Unavailable
             }

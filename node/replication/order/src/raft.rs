@@ -9,7 +9,8 @@
 //!   to that position, and fetches blocks.
 //! * [`succession`] replaces a leader that is gone. openraft's own election timers are off. A
 //!   deposed leader is treated as gone: its requests are declined, and its terms ignored.
-//! * [`divergence`] discards an independent log that the other members have replaced by a new one.
+//! * [`divergence`] discards an independent log that the other members have replaced by a new one. A log is
+//!   *independent* if no block names its positions, which holds from protocol 3 on.
 //! * openraft does not combine concurrent writes: each append is an entry with a sync of its own,
 //!   so callers should gather transactions first. Followers learn of a commit at once: with the
 //!   next entries, or in a message of its own if there are none.
@@ -154,7 +155,7 @@ pub struct Raft {
     service: Arc<RaftService>,
     /// The tasks that ask the other members after the start, stand for election, and supervise.
     tasks: Vec<AbortHandle>,
-    /// The end of the log on a node that is not a member.
+    /// The end of the log on a node that is not a member. It stays at 0.
     end_without_log: watch::Sender<Position>,
 }
 
@@ -223,6 +224,7 @@ impl Raft {
         };
         // The cell is new, so it is empty.
         drop(self.service.member.set(Arc::clone(&member)));
+        // A forwarded batch then waits for a hanging leader only until another leader is elected.
         self.forwarder.transport = Arc::new(UntilReplaced {
             transport: Arc::clone(&config.transport),
             raft: member.raft.clone(),
@@ -325,6 +327,7 @@ impl Order for Raft {
         let Some(member) = &self.member else {
             return Err(ReadError::Unavailable("this node is not a raft member".to_owned()));
         };
+        // An independent log skips what was committed before this start.
         if after.0 < member.read_after {
             return Err(ReadError::Released(Position(member.read_after)));
         }

@@ -3,14 +3,15 @@
 //! A member follows its own appends, one at a time, until they are in its copy of the log. If they
 //! keep failing or take too long, it sends a complaint to all. A member that receives one probes the
 //! leader with an empty batch, and complains too unless that is served. With enough complaints the
-//! leader is *deposed*: for a while the log refuses it as a leader. [`rules`] has the decisions.
+//! leader is *deposed*: for a while the log refuses it as a leader. A validator that is not deposed is
+//! *permitted*. [`rules`] has the decisions.
 //!
 //! # What one liar gains
 //!
 //! | message | gain |
 //! |---|---|
 //! | complaint | Each member appends an empty batch, at most once in three seconds. It counts with the liar's power, so it deposes only a leader that an honest member complains about too. |
-//! | late answer to a measurement | As the leader, two more seconds for each append. |
+//! | late answer to a measurement of the round trip | As the leader, two more seconds for each append. |
 //! | answer to a batch | As the leader, it can delay each batch by up to five seconds, reject batches as long as it takes one in that time, and drop those of members with at most a third of the power. |
 
 use std::{future::Future, pin::Pin, sync::Arc, time::Duration};
@@ -33,7 +34,7 @@ use crate::{AppendError, Batch, forward::Forwarder};
 pub(crate) mod rules;
 
 const LOG_TARGET: &str = "cairn_node::order::supervision";
-/// The type of a message with a complaint. Earlier programs ignore it.
+/// The type of a message with a complaint. Earlier versions of Cairn ignore it.
 pub(crate) const COMPLAINT: u8 = 7;
 /// Waiting is counted in ticks of this length, so that a pause of this process blames no leader.
 const TICK: Duration = Duration::from_millis(250);
@@ -44,13 +45,13 @@ pub(crate) trait Supervised: Send + Sync + 'static {
     /// The leader, if there is one that should be able to serve.
     fn leader(&self) -> Option<Peer>;
 
-    /// Appends a batch without following it.
+    /// Appends a batch, without making the append a [`Trial`].
     async fn append(&self, batch: &Batch) -> Result<Position, AppendError>;
 
     /// The end of this member's copy.
     fn end(&self) -> watch::Receiver<Position>;
 
-    /// The encoded batch at a position of this member's copy; `None` if it was released.
+    /// The encoded batch at a position of this member's copy; `None` if it was released or cannot be read.
     async fn batch_at(&self, position: Position) -> Option<Bytes>;
 }
 
@@ -167,7 +168,7 @@ impl Supervisor {
         Ok(leader)
     }
 
-    /// Measures the round trip with an empty request, which every program declines at once.
+    /// Measures the round trip with an empty request, which every version of Cairn declines at once.
     async fn measure_round_trip(&self, to: Peer) -> Duration {
         let started = Instant::now();
         drop(self.forwarder.transport.ask(to, Bytes::new(), ROUND_TRIP_MAX).await);
@@ -291,7 +292,8 @@ fn follow_append(
         if end.wait_for(|end| *end >= position).await.is_err() {
             return false;
         }
-        // A batch that was released already cannot be compared, and counts as served.
+        // A batch that was released already, or that this member cannot read, is no fault of the leader. It counts as
+        // served.
         log.batch_at(position).await.is_none_or(|stored| stored == batch.encode())
     })
 }

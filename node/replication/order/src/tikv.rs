@@ -18,7 +18,8 @@
 //! * [`messages`]: what the validators send each other. [`other_writers`]: finds validators that write
 //!   another log.
 //!
-//! A *hint* is the writer's message with its term and the end of the log. Logs and the status call a term an *epoch*.
+//! A *hint* is the writer's message with its term and the end of the log. Log messages and the status call a term
+//! an *epoch*.
 //!
 //! A log is *independent* if no block names its positions, which holds from protocol 3 on. Such a log waits
 //! for no block and for no other validator. Its reader begins at the end, damaged slots are skipped, and the writer
@@ -29,7 +30,8 @@
 //!
 //! # What one liar gains
 //!
-//! A guest's messages are ignored, and its batches are declined. A validator gains this:
+//! A *guest* follows the chain without being a validator. Its messages are ignored, and its batches are declined.
+//! A validator gains this:
 //!
 //! | message | gain |
 //! |---|---|

@@ -42,6 +42,7 @@ pub(super) async fn restart_log(member: &Member, term: u64) -> Result<(), RaftEr
     };
     let pointer = Snapshot { meta, snapshot: Box::new(SnapshotPointer) };
     let vote = Vote::new_committed(term + 1, NO_MEMBER);
+    // openraft counts the pointer as committed before it is applied, so `applied_id` must include it from now on.
     member.machine.set_restart_after(Some(last));
     let answer = member.raft.install_full_snapshot(vote, pointer).await?;
     if answer.vote != vote {
@@ -94,6 +95,7 @@ pub(super) async fn install_pointer(
         member.machine.set_restart_after(last);
         let answer = member.raft.install_full_snapshot(vote, snapshot).await?;
         if answer.vote != vote {
+            // This member has a newer vote, so openraft has not installed the pointer.
             member.machine.set_restart_after(None);
         }
         return Ok(answer.vote);

@@ -31,7 +31,7 @@ const MARKER_FILE: &str = "member";
 pub(super) struct OpenedDirectory {
     pub(super) log: RaftLog,
     pub(super) machine: StateMachine,
-    /// Whether the newest entry that the log had is known.
+    /// Whether the member may act as one with a record: it has one, or a missing one does no harm (see [`open`]).
     pub(super) has_record: bool,
     /// The newest entry that the log had, if it lacks that entry now.
     pub(super) lost_entry: Option<LogId>,
@@ -119,6 +119,7 @@ fn find_damaged_small_file(directory: &Path, log: &RaftLog) -> Option<&'static s
     if let Some(name) = log.hard_state().find_damaged_file(directory) {
         Some(name)
     } else if !log.high_water().is_intact(&high_water::path(directory)) {
+        // The record, whose path ends in `.newest`.
         Some("newest")
     } else if !exists(&directory.join(MARKER_FILE)) {
         Some(MARKER_FILE)
@@ -144,7 +145,7 @@ fn exists(path: &Path) -> bool {
     path.try_exists().unwrap_or(false)
 }
 
-/// True if the path cannot be accessed.
+/// True if the path cannot be accessed, so that an error does not pass for a lost log.
 fn may_exist(path: &Path) -> bool {
     path.try_exists().unwrap_or(true)
 }
@@ -220,8 +221,8 @@ fn prepare_log(
         fs::File::create(&marker)?.sync_all()?;
         sync_directory(&config.directory)?;
     }
-    // A single validator with a complete log is the only member that can have entries, so it may keep
-    // leading.
+    // A restarted leader must be elected again, because it may have lost entries whose ids it would use twice. Only a
+    // single validator with a complete log keeps leading: no other member can have entries that it lacks.
     if config.validators > 1 || lost_entry.is_some() {
         log.forget_own_election(node_of(config.me));
     }

@@ -3,6 +3,9 @@
 //! The vote has two slots that are written in turn, so that the previous vote survives a torn write.
 //! The committed position is in a file of its own, which is never synced, so that a torn write of
 //! it cannot damage the vote.
+//!
+//! Damage to one of them is no error at the start. A leader sends the committed position again, and
+//! [`super::directory`] restores a newer vote from the [high-water mark](super::high_water).
 
 use std::{
     fs::{self, File, OpenOptions},

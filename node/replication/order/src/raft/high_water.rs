@@ -79,13 +79,13 @@ pub(crate) fn read(path: &Path, chain: &ChainId) -> Option<HighWater> {
 }
 
 impl HighWaterMark {
-    /// Opens the record for writing. Its content stays until the first change. A file or link at the path that cannot
-    /// be opened is replaced.
+    /// Opens the record for writing. Its content is not read, and the first change replaces all of it, so the caller
+    /// sets the vote, the lost entry and the last entry. A file or link at the path that cannot be opened is replaced.
     pub(crate) fn open(path: &Path, chain: ChainId) -> io::Result<Self> {
         let open = || File::options().write(true).create(true).truncate(false).open(path);
         let file = match open() {
             Ok(file) => file,
-            // The file may be intact, and only unreadable for this user. Replacing it would lose the record.
+            // The file may be intact, and only closed to this user. Replacing it would lose the record.
             Err(error) if error.kind() == io::ErrorKind::PermissionDenied => {
                 return Err(in_file(path)(error));
             }

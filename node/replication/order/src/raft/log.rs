@@ -160,7 +160,7 @@ impl RaftLog {
     }
 
     /// The last entry that is known to be committed. After a power loss it may be an older entry,
-    /// because it is not synced. It lies beyond the end only in a log that has lost entries.
+    /// because its file is not synced. In a log that has lost committed entries, it is the last entry.
     pub(crate) fn committed(&self) -> Option<LogId> {
         let last = self.last();
         self.0.hard_state.committed().min(last)

@@ -149,7 +149,6 @@ fn read_append(reader: &mut Reader<'_>) -> Result<AppendEntriesRequest<TypeConfi
     let leader_commit = read_optional_log_id(reader)?;
     let count = reader.count(ENTRIES_MAX)?;
     let mut entries: Vec<Entry> = Vec::new();
-    // Untrusted input: the index may be close to the largest number.
     let first = prev_log_id.map_or(0, |id| id.index.saturating_add(1));
     for expected in (first..).take(count) {
         let log_id = read_log_id(reader)?;
@@ -274,6 +273,7 @@ impl PeerClient {
         decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<T, Unreachable> {
         let Some(target) = self.target else {
+            // The error needs an index, and no validator has this one.
             return Err(Unreachable::new(&AskError::Disconnected(Peer::MAX)));
         };
         let request = request.encode(&self.chain);

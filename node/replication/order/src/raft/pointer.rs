@@ -1,4 +1,5 @@
-//! The file with the snapshot pointer: openraft's metadata of the last snapshot, as JSON.
+//! The file with the snapshot pointer: openraft's metadata of the last snapshot, as JSON. A snapshot has no data
+//! here, and only names the entry after which the log goes on; see [`super::machine`].
 
 use std::{
     fs::{self, File},

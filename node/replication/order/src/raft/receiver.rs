@@ -3,9 +3,9 @@
 //!
 //! # What one liar gains
 //!
-//! A guest gains nothing: all its requests are declined. No lie changes a block, because the validators
-//! check every entry and vote on the result. A validator can delay or stop the log, until
-//! [`crate::supervision`] deposes it:
+//! A *guest*, which follows the chain without being a validator, gains nothing: all its requests are declined. No lie
+//! changes a block, because the validators check every entry and vote on the result. A validator can delay or stop the
+//! log, until [`crate::supervision`] deposes it:
 //!
 //! | message | gain |
 //! |---|---|
@@ -90,6 +90,7 @@ async fn answer_vote(
     }
     let answer = member.raft.vote(request).await?;
     if answer.vote_granted {
+        // The candidate counts as the leader, so that this member does not stand against it at once.
         member.leader_contact.record(from);
     }
     Ok(answer)

@@ -155,6 +155,8 @@ impl<E: Copy + Ord> Recovery<E> {
     /// The oldest last entry that a candidate may have. The rule of Raft applies as well, which
     /// compares with the last entry of this member's log.
     pub fn required(&self) -> Option<E> {
+        // After the wait a member relies on its record. The logs of the others (source 3) count only until then, in
+        // case the record is an old one.
         if self.has_record && self.has_waited {
             return self.newest_had;
         }

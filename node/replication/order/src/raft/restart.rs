@@ -147,7 +147,7 @@ impl Inquiry {
         MutexGuard::try_map(state, |state| state.recovery.as_mut()).ok()
     }
 
-    /// Sends a request to all other members. A member that has answered may have lost entries since.
+    /// Asks all other members, also those that have answered before, because they may have lost entries since.
     async fn ask_all(&self) {
         let mut asking = self.others.ask_all(&RaftRequest::Recover);
         while let Some(joined) = asking.join_next().await {

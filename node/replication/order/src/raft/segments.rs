@@ -179,7 +179,8 @@ impl Segment {
         Some(SegmentRecord { id: log_id(term, node, index), kind, offset, synced, payload })
     }
 
-    /// Reads a record from the disk; `None` if it is missing or damaged.
+    /// Reads the record with a payload of `length` bytes from the disk; `None` if it is missing or damaged. The field
+    /// `offset` of the result is 0.
     pub(crate) fn read(&self, offset: usize, length: usize) -> io::Result<Option<SegmentRecord>> {
         let mut bytes = vec![0; RECORD_HEADER_BYTES + length];
         self.file.read_exact_at(&mut bytes, offset as u64)?;

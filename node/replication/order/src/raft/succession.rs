@@ -92,8 +92,8 @@ impl LeaderContact {
         }
     }
 
-    /// Whether a candidate has to wait for the leader's lease. A leader that stands for election
-    /// again was restarted, so its own lease is short.
+    /// Whether a candidate has to wait for the leader's lease. If the candidate is that leader, it was
+    /// restarted and leads no more, so it waits only as long as openraft would reject its vote.
     fn is_led(&self, candidate: Peer) -> bool {
         let Some(contact) = *self.last.lock() else { return false };
         let lease = if contact.leader == candidate { OPENRAFT_LEASE + MARGIN } else { LEASE };

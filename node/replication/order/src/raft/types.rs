@@ -20,7 +20,9 @@ openraft::declare_raft_types!(
 );
 
 pub(crate) type Entry = openraft::Entry<TypeConfig>;
+/// The term and node of the leader that wrote an entry, and the entry's index. Ids compare in this order.
 pub(crate) type LogId = openraft::LogId<u64>;
+/// A term and a candidate. A vote is *committed* if the candidate has won that election.
 pub(crate) type Vote = openraft::Vote<u64>;
 pub(crate) type StoredMembership = openraft::StoredMembership<u64, EmptyNode>;
 pub(crate) type SnapshotMeta = openraft::SnapshotMeta<u64, EmptyNode>;

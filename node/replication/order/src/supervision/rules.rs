@@ -1,5 +1,7 @@
 //! Decides when a member complains about the leader of the log, and when complaints depose it. It
 //! reads no clock: times are durations since the log was opened.
+//!
+//! A deposed validator has a *ban*: it may not lead until the ban ends. Every other validator is *permitted*.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -76,7 +78,8 @@ impl Complaints {
         if leader.is_some_and(|leader| !self.is_deposed(leader, now)) {
             self.last_led = now;
         } else if now >= self.last_led + LEADERLESS_MAX {
-            // The others may be down, use another order, or lack entries.
+            // Perhaps only a deposed validator can lead: the others may be down, be configured with another `order`,
+            // or lack entries.
             for ban in self.bans.values_mut() {
                 ban.until = ban.until.min(now);
             }

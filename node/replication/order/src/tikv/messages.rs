@@ -70,6 +70,7 @@ impl Service for TikvService {
             }
         };
         let writer = shared.writer();
+        // The hint is about another log if a different validator is renewing the lease of this one.
         let is_renewed = shared.has_lease_changed_within(shared.tuning.lease);
         let live_writer = if is_renewed { writer.holder } else { None };
         shared.other_writers.lock().record(from, live_writer, Instant::now());

@@ -2,7 +2,7 @@
 //!
 //! Up to protocol 2 the [slots](super::slot) hold whole transactions; later slots hold only *references*, the ids of
 //! batches. A writer deletes old slots (see [`super::retention`]), but an upgraded chain may not use the log any more,
-//! and then has no writer.
+//! and then has no writer. Its slots would keep copies of erased transactions for ever.
 
 use std::sync::Arc;
 
@@ -30,6 +30,7 @@ pub(super) async fn delete_transactions(
     loop {
         let page = keys.scan(from, slot::key(NUMBER_MAX), SLOTS_PER_READ).await?;
         let Some((last, _)) = page.last() else { return Ok(()) };
+        // The least key after the page.
         from = [&last[..], &[0]].concat();
         for (key, value) in page {
             let slot =

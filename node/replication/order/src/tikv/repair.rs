@@ -8,7 +8,7 @@ use super::slot::{self, Slot, SlotError};
 /// What was under the key of a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SlotState {
-    /// A slot of this chain and position.
+    /// A slot of this chain and position, or one that another version of Cairn has written.
     Intact,
     /// Any other value. It has been deleted.
     Damaged,

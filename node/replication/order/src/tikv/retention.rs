@@ -3,8 +3,8 @@
 //! than two thirds have: the others fetch blocks from their peers. The *floor* is the position up to
 //! which slots were deleted.
 //!
-//! In an independent log no position is published, because validators with another order would never
-//! advance theirs. Its writer deletes what it has read itself.
+//! In an independent log no position is published, because validators that are configured with another
+//! `order` would never advance theirs. Its writer deletes what it has read itself.
 
 use std::{collections::VecDeque, sync::Arc};
 
@@ -169,7 +169,8 @@ fn released_key(validator: Peer) -> Vec<u8> {
     key
 }
 
-/// A missing or invalid position counts as 0, so that more than necessary is kept.
+/// A missing or invalid position counts as 0. For a released position, more than necessary is then kept. For the
+/// floor, deleted slots then count as missing.
 fn decode_position(value: Option<&Vec<u8>>) -> u64 {
     value.and_then(|bytes| bytes.as_slice().try_into().ok()).map_or(0, u64::from_be_bytes)
 }

@@ -61,7 +61,7 @@ pub(super) struct SharedState {
     pub(super) other_writers: Mutex<OtherWriters>,
     pub(super) stopping: watch::Sender<bool>,
     writer: Mutex<KnownWriter>,
-    /// When the lease was last seen to change.
+    /// When the lease was last seen to change, which each renewal does. `None` before it was first read.
     lease_changed_at: Mutex<Option<Instant>>,
     last_hint: Mutex<Hint>,
     /// The error of the last call to TiKV; `None` if the call succeeded.

@@ -15,6 +15,7 @@ impl Supervised for SharedState {
     /// serve then.
     fn leader(&self) -> Option<Peer> {
         let holder = self.writer().holder?;
+        // Half a lease is two intervals of renewal.
         let is_renewed = self.has_lease_changed_within(self.tuning.lease / 2);
         (is_renewed && self.problem().is_none()).then_some(holder)
     }

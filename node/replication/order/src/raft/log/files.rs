@@ -74,7 +74,7 @@ impl LogFiles {
 }
 
 impl LogInner {
-    /// Writes and syncs records, and applies them to the index.
+    /// Writes and syncs records. They are in the index before the sync, so that replication need not wait for it.
     pub(super) fn write(&self, files: &mut LogFiles, records: Vec<LogRecord>) -> io::Result<()> {
         let mut buffer = Vec::new();
         for LogRecord { id, kind, payload } in records {
@@ -256,7 +256,7 @@ fn replay_segments(
     Ok(end)
 }
 
-/// The end of `segment`, according to the header of the `next` segment.
+/// The end of `segment`, according to the header of the `next` segment. That header *seals* it: no record follows.
 fn read_sealed_end(
     segment: &Segment,
     next: &Segment,

@@ -98,7 +98,8 @@ impl EntryIndex {
         }
     }
 
-    /// Applies a record of a segment. Returns false if an entry before it is missing.
+    /// Applies a record of a segment. Returns false if an entry before it is missing. An empty index takes any entry,
+    /// because the record of the purge before that entry may come later.
     pub(super) fn apply(&mut self, segment: &Arc<Segment>, record: &SegmentRecord) -> bool {
         match record.kind {
             RecordKind::Truncate => self.truncate(record.id.index),

@@ -98,6 +98,7 @@ impl RaftLogStorage<TypeConfig> for RaftLog {
 
     async fn read_vote(&mut self) -> Result<Option<Vote>, StorageError> {
         let Some(mut vote) = self.0.hard_state.vote() else { return Ok(None) };
+        // A committed vote is an election that was won. See `RaftLog::forget_own_election`.
         if self.0.unelected_node.get() == Some(&vote.leader_id.node_id) {
             vote.committed = false;
         }
