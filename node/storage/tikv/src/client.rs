@@ -147,6 +147,7 @@ impl Client {
         self.shared.connection.tasks()
     }
 
+    /// Begins a call that writes `bytes` bytes, and whose keys lie in `key_range`. See [`Call::begin`].
     pub(crate) async fn begin_call(
         &self,
         kind: CallKind,

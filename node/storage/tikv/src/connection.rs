@@ -47,7 +47,8 @@ pub(crate) struct Connection {
 impl Connection {
     async fn open(pd: &Pd) -> ConnectResult {
         let leader = pd.leader_url().await?;
-        // `tikv-client` takes an unknown keyspace for an outage, and uses a disabled one.
+        // Checks the keyspace first, because `tikv-client` would take an unknown one for an outage, and would use a
+        // disabled one.
         pd.keyspace().await?;
         let mut config = pd.settings().config();
         config.keyspace.clone_from(&pd.settings().keyspace);

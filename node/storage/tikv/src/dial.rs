@@ -56,6 +56,7 @@ async fn poll_until_silent<F: Future>(
         if let Poll::Ready(output) = future.as_mut().poll(context) {
             return Poll::Ready(Some(output));
         }
+        // Unless the timer has caused this poll, the future has made progress, and the silence begins anew.
         if !silence.is_elapsed() {
             silence.as_mut().reset(Instant::now() + SILENCE_MAX);
         }

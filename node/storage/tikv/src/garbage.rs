@@ -183,7 +183,7 @@ impl Claim {
         [self.ms.to_be_bytes(), self.logical.to_be_bytes()].concat()
     }
 
-    /// Whether this claim replaces the `stored` claim, of which only the time is required.
+    /// Whether this claim replaces the `stored` claim. Earlier versions of Cairn stored only its milliseconds.
     fn replaces(self, stored: Option<&[u8]>, interval: Duration) -> bool {
         let Some(stored_ms) = stored.and_then(<[u8]>::first_chunk) else { return true };
         let interval_ms = i64::try_from(interval.as_millis()).unwrap_or(i64::MAX);

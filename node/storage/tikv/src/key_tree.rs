@@ -11,7 +11,8 @@ use std::{collections::BTreeMap, ops::Range};
 
 use ring::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 
-/// The versions of the encoded tree: without moved subtrees, and with them.
+/// The versions of the encoded tree: without moved subtrees, and with them. A program that knows only the first
+/// can read a tree until a subtree is moved out.
 const FORMAT: u8 = 1;
 const FORMAT_WITH_MOVED: u8 = 2;
 /// First leaf, level, kind, seed.

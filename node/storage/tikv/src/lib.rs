@@ -20,6 +20,8 @@
 //! Inserts, rows and replacements use one-phase commit, which TiKV offers for transactions that fit
 //! into one request. Async commit is never used, because the locks of a dead writer would remain.
 //!
+//! For the values that go to TiKV, [`pack`] compresses, and [`KeyTree`] has encryption keys that can be destroyed.
+//!
 //! `docs/internals/tikv.md` lists what this crate assumes of TiKV, PD and `tikv-client`.
 
 mod call;

@@ -3,6 +3,7 @@
 //!
 //! PD, the placement driver, is the coordinator of a TiKV cluster. A *region* is a range of keys that is replicated
 //! as a unit. A *safe point* is a time before which a service no longer reads; see [`crate::garbage`].
+//! A *keyspace* is a named part of the keys, which a TiKV with API version 2 keeps apart from those of other clients.
 
 mod messages;
 

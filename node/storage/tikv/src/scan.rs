@@ -81,6 +81,7 @@ impl Client {
         if let Some(cached) = self.shared.boundaries.get(range) {
             return Ok(cached);
         }
+        // `tikv-client` does not offer this request, so its client stays unused.
         call.retry_at_pd(|_| {
             let shared = Arc::clone(&self.shared);
             let range = range.clone();

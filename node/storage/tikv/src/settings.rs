@@ -85,7 +85,7 @@ impl Settings {
         self.attempt_timeout * 2 / 3
     }
 
-    /// The configuration of `tikv-client`, without the keyspace.
+    /// The configuration of `tikv-client`. It lacks the keyspace, because garbage collection needs a client for all.
     pub(crate) fn config(&self) -> Config {
         let config = Config::default()
             .with_timeout(self.request_timeout())

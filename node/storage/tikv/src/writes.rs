@@ -94,7 +94,7 @@ impl Client {
     ///
     /// `decide` must recognise its own writes: when the answer to a commit is lost, it is called
     /// again and may see the values that it wrote. A panic in `decide` counts as a failed attempt.
-    /// Log and store only compare and set, or raise to a maximum, so a second call changes nothing.
+    /// A `decide` that compares and sets, or that raises a number to a maximum, is safe to call again.
     ///
     /// # Errors
     /// As [`Client::write`]. After [`CallError::Unreachable`] the writes may have succeeded; a

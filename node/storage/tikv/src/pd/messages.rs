@@ -1,4 +1,6 @@
 //! The fields of PD's gRPC messages that Cairn uses. `tikv-client` keeps its own types private.
+//!
+//! The tags are those of `pdpb.proto` and `keyspacepb.proto` in TiKV's kvproto.
 
 use prost::Message;
 
