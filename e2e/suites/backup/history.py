@@ -39,6 +39,12 @@ VARYING = re.compile(rb'"request_id":"\w+"|,"time_ms":\d+,"signature":"\w+"')
 ENVIRONMENT = s3_server.environment(S3_PORT) | {"CAIRN_URL": f"http://127.0.0.1:{PORT}"}
 s3 = ExitStack()
 running: dict[str, subprocess.Popen[bytes]] = {}
+# The ids of the transactions that `a_client_writes` has committed.
+acknowledged: list[str] = []
+
+
+class CommandError(Exception):
+    """`cairn` has ended with an exit code other than 0."""
 
 
 def start(name: str, *command: str) -> None:
@@ -54,11 +60,12 @@ def stop(name: str) -> None:
     running.pop(name).wait()
 
 
-def start_s3() -> None:
+def start_s3() -> SlowBucket:
     s3.enter_context(s3_server.serving(Path("s3"), S3_PORT + 1))
     bucket = s3.enter_context(SlowBucket(S3_PORT + 1, S3_PORT))
     threading.Thread(target=bucket.serve_forever, daemon=True).start()
     s3.callback(bucket.shutdown)
+    return bucket
 
 
 def start_ready(name: str) -> None:
@@ -76,6 +83,18 @@ def fetch(port: int, path: str) -> tuple[int, bytes]:
         return error.code, VARYING.sub(b"", error.read())
 
 
+def first_answer(path: str) -> tuple[int, bytes]:
+    """The validator's first answer other than 503."""
+    answers = []
+
+    def has_answered() -> bool:
+        answers.append(fetch(PORT, path))
+        return answers[-1][0] != 503
+
+    until(f"the validator answers {path}", has_answered)
+    return answers[-1]
+
+
 def status(name: str) -> Any:
     return json.loads(fetch(PORTS[name] + 2, "/status")[1])
 
@@ -87,7 +106,8 @@ def cairn(line: str) -> Any:
         env=ENVIRONMENT,
         check=False,
     )
-    assert ran.returncode == 0, (line, ran.stderr)
+    if ran.returncode != 0:
+        raise CommandError(line, ran.stderr)
     return json.loads(ran.stdout)
 
 
@@ -102,6 +122,10 @@ def downloaded_bytes(name: str) -> int:
     metrics = fetch(PORTS[name] + 2, "/metrics")[1]
     found = re.search(rb"\ncairn_history_read_bytes_total (\d+)", metrics)
     return int(found[1]) if found else 0
+
+
+def has_read_history(name: str) -> bool:
+    return b"\ncairn_history_reads_total" in fetch(PORTS[name] + 2, "/metrics")[1]
 
 
 def back_up() -> None:
@@ -188,22 +212,54 @@ def bucket_has(text: bytes) -> bool:
     )
 
 
+def until_next_write() -> None:
+    count = len(acknowledged)
+    until("the client commits a write", lambda: len(acknowledged) > count)
+
+
 @contextmanager
-def a_client_writes() -> Iterator[None]:
-    """Fails if one of its writes does."""
+def a_client_writes(*, may_fail: bool = False) -> Iterator[None]:
+    """Enters after the first write. A failed write fails the test, unless `may_fail` is set."""
     is_done = threading.Event()
 
     def write() -> None:
         while not is_done.wait(0.05):
-            cairn(f'asset create --data={{"a":"{secrets.token_hex(8)}"}} --key=bob.key')
+            data = f'{{"a":"{secrets.token_hex(8)}"}}'
+            try:
+                created = cairn(f"asset create --data={data} --key=bob.key")
+                acknowledged.append(created["transaction_id"])
+            except CommandError:
+                if not may_fail:
+                    raise
 
     with ThreadPoolExecutor(1) as pool:
         client = pool.submit(write)
         try:
+            until_next_write()
             yield
         finally:
             is_done.set()
-        client.result()
+            client.result()
+
+
+def read_part_of_a_file(asset: str) -> None:
+    """An old transaction costs a range of its file. The validator's cache must be empty."""
+    with a_client_writes():
+        assert first_answer(f"/api/v2/transactions/{asset}")[0] == 200
+    (file,) = Path("s3/backups/history/blocks").glob("*.gz")
+    downloaded = downloaded_bytes(VALIDATOR)
+    assert 0 < downloaded < file.stat().st_size / 2, downloaded
+
+
+def lose_block_tree(bucket: SlowBucket, asset: str) -> None:
+    """No other node sends the validator ids, so it takes them from the bucket while it commits."""
+    stop(VALIDATOR)
+    Path(f"dev/{VALIDATOR}/data/block-tree").unlink()
+    bucket.before["GET /backups/history/blocks/"] = until_next_write
+    start_ready(VALIDATOR)
+    with a_client_writes():
+        compare(VALIDATOR, [f"/api/v1/transactions/{asset}", "/api/v1/blocks/2"])
+    assert not bucket.before, "the validator has read no file of the bucket"
 
 
 def read_beside_writes(asset: str) -> None:
@@ -219,6 +275,34 @@ def read_beside_writes(asset: str) -> None:
         start_ready(LATE)
         until_pruned(LATE, new["height"])
         compare(LATE, [*fixed, "/api/v1/blocks/2"])
+
+
+def lose_index(asset: str) -> None:
+    """The only validator rebuilds its index from the bucket and from the newer blocks, which the bucket lacks."""
+    first = len(acknowledged)
+    with a_client_writes(may_fail=True):
+        running[VALIDATOR].kill()
+        running.pop(VALIDATOR).wait()
+        manifest = Path(f"dev/{VALIDATOR}/data/index/manifest")
+        damaged = bytearray(manifest.read_bytes())
+        damaged[60] ^= 1
+        manifest.write_bytes(damaged)
+        start_ready(VALIDATOR)
+        until_next_write()
+    # The erased data does not return either.
+    for transaction in (asset, *acknowledged[first:]):
+        code, body = first_answer(f"/api/v1/transactions/{transaction}")
+        assert code == 200 and b"Quillfeather" not in body, (code, body)
+
+
+def erase_after_a_start(asset: str) -> None:
+    """The start repeats no finished erasure, so the validator reads no pruned block."""
+    stop(VALIDATOR)
+    start_ready(VALIDATOR)
+    with a_client_writes():
+        # The validator confirms an erasure only after it has searched all earlier blocks for erasures.
+        cairn(f"erase --asset={asset} --key=alice.key --yes --wait")
+    assert not has_read_history(VALIDATOR)
 
 
 def main() -> None:
@@ -270,25 +354,17 @@ def main() -> None:
     start_ready(VALIDATOR)
     coin = 'asset create --class=coin --data={"name":"New"} --key=alice.key'
     new = cairn(coin)["asset_id"]
-    assert b"\ncairn_history_reads_total" not in fetch(PORT + 2, "/metrics")[1]
+    assert not has_read_history(VALIDATOR)
     assert fetch(PORT, f"/api/v2/transactions/{new}")[0] == 200
     code, body = fetch(PORT, f"/api/v2/transactions/{asset}")
     assert code == 503 and b"backup" in body, (code, body)
     since = "/api/v2/transactions/count?since=2020-01-01"
     until("the search for a time needs no bucket", lambda: fetch(PORT, since)[0] == 200)
-    start_s3()
-    until(
-        "the bucket is back",
-        lambda: fetch(PORT, f"/api/v2/transactions/{asset}")[0] == 200,
-    )
-    (file,) = Path("s3/backups/history/blocks").glob("*.gz")
-    assert 0 < downloaded_bytes(VALIDATOR) < file.stat().st_size / 2
+    bucket = start_s3()
+    read_part_of_a_file(asset)
     compare(VALIDATOR, before)
 
-    # No other node sends the validator ids.
-    stop(VALIDATOR)
-    Path(f"dev/{VALIDATOR}/data/block-tree").unlink()
-    start_ready(VALIDATOR)
+    lose_block_tree(bucket, asset)
     compare(VALIDATOR, before)
 
     # The bucket keeps the erased data until the next backup. No node serves it, also after a restart.
@@ -303,10 +379,16 @@ def main() -> None:
             not in fetch(PORTS[name], f"/api/v1/transactions/{asset}")[1]
         )
     assert bucket_has(b"Quillfeather")
+    erased_by = status(VALIDATOR)["height"]
     back_up()
     assert not bucket_has(b"Quillfeather")
 
     read_beside_writes(asset)
+    lose_index(asset)
+    compare(VALIDATOR, paths(asset, alice, erasure))
+    until_pruned(VALIDATOR, erased_by)
+    erase_after_a_start(cairn(coin.replace("New", "Newer"))["asset_id"])
+
     height = cairn("asset create --data={} --key=bob.key")["height"]
     until("all are level", lambda: all(status(it)["height"] >= height for it in PORTS))
 
