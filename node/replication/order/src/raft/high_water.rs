@@ -79,8 +79,8 @@ pub(crate) fn read(path: &Path, chain: &ChainId) -> Option<HighWater> {
 }
 
 impl HighWaterMark {
-    /// Opens the record for writing. Its content is not read, and the first change replaces all of it, so the caller
-    /// sets the vote, the lost entry and the last entry. A file or link at the path that cannot be opened is replaced.
+    /// Opens the record for writing. Its vote and its entry stay until each is set, so that a kill between the two
+    /// hides no loss. A file or link at the path that cannot be opened is replaced.
     pub(crate) fn open(path: &Path, chain: ChainId) -> io::Result<Self> {
         let open = || File::options().write(true).create(true).truncate(false).open(path);
         let file = match open() {
@@ -94,7 +94,8 @@ impl HighWaterMark {
                 open()?
             }
         };
-        Ok(Self { chain, file, state: Mutex::default() })
+        let newest = read(path, &chain).unwrap_or_default();
+        Ok(Self { chain, file, state: Mutex::new(MarkState { newest, lost: None }) })
     }
 
     /// Records that the log lost an entry, until the log has a newer entry or the entry is given up.
@@ -160,6 +161,8 @@ mod tests {
         );
         mark.set_entry(entry(3, 4)).unwrap();
         assert_eq!(had().unwrap().entry, entry(3, 4), "a leader may replace entries");
+        HighWaterMark::open(&path, chain).unwrap().set_vote(Vote::new(4, 2)).unwrap();
+        assert_eq!(had().unwrap().entry, entry(3, 4), "the first write of a start keeps it");
         assert_eq!(read(&path, &ChainId([8; 32])), None, "of another chain");
         fs::write(&path, [0; 20]).unwrap();
         assert_eq!(had(), None, "damaged");
