@@ -191,6 +191,7 @@ impl StoreLocation {
         let opened = opened.map_err(|error| {
             let validators = History::last_validators(&self.genesis, &self.path);
             let advice = match validators.map(|set| set.validators().len()) {
+                Some(1) if self.backup.is_some() => "no other validator has the blocks of this chain: start again when `retention.backup` names a backup that can be read and has the lost blocks, or put the file back from a copy; or make a new data directory with `cairn backup restore` or `cairn import`, which lacks the blocks after that backup or export",
                 Some(1) => "no other validator has the blocks of this chain: put the file back from a copy, or name a backup with the lost blocks in `retention.backup`; or make a new data directory with `cairn backup restore` or `cairn import`, which lacks the blocks after that backup or export",
                 _ => "start the validator: it fetches what is damaged from the others",
             };
