@@ -47,7 +47,8 @@ pub(super) fn label_pods(input: &PlanInput<'_>) -> Vec<PlanStep> {
     let mut additions = Vec::new();
     let mut removals = Vec::new();
     for Candidate { validator, fitness, is_ready } in candidates {
-        // A member that restarts keeps the label, so that its readiness alone brings it back.
+        // A member that is not ready keeps or gets the label, like a new pod, so that its readiness alone brings it
+        // back. It still catches up first: the Service skips a pod that is not ready, and one far behind is not ready.
         let is_restarting_member = fitness != Fitness::NoMember && !is_ready;
         if fitness >= best || is_restarting_member {
             additions.extend(set_component(input, validator, COMPONENT_VALIDATOR));

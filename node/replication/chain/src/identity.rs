@@ -33,12 +33,14 @@
 //! signs nothing. A process that peers with more than a third of the voting power have notified stops
 //! signing ([`is_more_than_a_third`]): one of these peers is honest.
 //!
-//! When the notices have expired, the process begins its epoch again, with the journal read from the disk
-//! and with rule 1. That is as safe as a restart. To pass rule 1, each of the two processes needs a quorum,
-//! and the two quorums share more than a third of the voting power. The duplicated validator is in both. If
-//! it and the faulty validators together have less than a third, the quorums also share an honest peer, and
-//! that peer answers only the process that has its connection. Every epoch begins with rule 1, so a new
-//! epoch need not know of earlier notices either.
+//! Each attempt of the newer process to connect renews the notices, so they expire some seconds after one of
+//! the two has ended. The other then restarts its chain in the same epoch, with the journal read from the disk
+//! and with rule 1. That is as safe as a restart of the process.
+//!
+//! To pass rule 1, each of the two processes needs a quorum, and the two quorums share more than a third of
+//! the voting power. The duplicated validator is in both. If it and the faulty validators together have less
+//! than a third, the quorums also share an honest peer, and that peer answers only the process that has its
+//! connection. Every epoch begins with rule 1, so a new epoch need not know of earlier notices either.
 //!
 //! This module has the decisions. The tasks that ask and wait are in `runtime/identity.rs`.
 

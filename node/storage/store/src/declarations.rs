@@ -15,8 +15,11 @@ use crate::{
     snapshot::read_ranges,
 };
 
-/// The blocks among `heights` that have committed a declaration whose id has this first byte. Each erasure is one.
-/// It reads a 256th of the state.
+/// The blocks among `heights` that have committed a declaration whose id has this first byte. Each erasure is a
+/// declaration.
+///
+/// A call reads a 256th of the state. To find all such blocks, call it with each of the 256 bytes. The search is split
+/// so that the caller can do other work between the calls.
 ///
 /// # Errors
 /// [`StoreError::Foreign`] for a store without snapshots.

@@ -9,8 +9,11 @@ use cairn_consensus::direct::SignedBatch;
 use cairn_ledger::block::Body;
 use cairn_mesh::packing;
 
-/// The packed bytes for the first transactions of a body. A transaction has none if the batches have
-/// another one in its place: a liar may have named them.
+/// The packed bytes of a body's transactions, by index. The result is shorter than the body if the last batches are
+/// missing here. The journal packs each transaction that has no bytes in the result.
+///
+/// `batches` are those that a peer has listed as the block's contents, and the list may be false. So a transaction gets
+/// no bytes if the batches have another one in its place.
 pub(super) fn find_prepacked<'a>(
     batches: &'a [Arc<SignedBatch>],
     body: &Body,

@@ -7,8 +7,8 @@
 //! | message | gain |
 //! |---|---|
 //! | proposal | its own rounds fail. Two different ones are evidence |
-//! | vote, certificate of votes | one vote: every signature is verified. Two different ones are evidence. A forged one makes the votes that wait with it twice as expensive |
-//! | status | it is asked for blocks for its share of the time, until it fails to serve them; statuses are sent more often; one line in the log for each height. Its height counts only with those of more than a third of the power |
+//! | vote, certificate of votes | one vote: every signature is verified. Two different ones are evidence. Votes [wait](cairn_consensus::message::WaitingVotes) to be verified together. A forged one makes that check fail, so they are verified again one by one |
+//! | status | with a height that is too great, it is asked for blocks until it fails to serve them, and gets no more time than other peers that are ahead. With a false height or round, statuses are sent more often. With a false block, it causes one line in the log for each height. Its height counts only with those of more than a third of the power |
 //! | note, batch | see [`cairn_consensus::direct`] |
 //! | many messages | it fills its own share of the queue |
 

@@ -121,7 +121,8 @@ impl MempoolState {
     }
 
     /// Removes the transactions that are no longer pending from a batch. It adds none, because the batch must still
-    /// fit into the log: a member that has joined its group meanwhile stays alone.
+    /// fit into the log. So a member of a group that was taken alone stays alone, even if its whole group has been
+    /// submitted since. A block refuses such a copy as `GroupIncomplete`.
     pub(crate) fn retain_pending(&self, taken: &mut TakenBatch) {
         taken.entry_ids.retain(|entry_id| self.pending.has_entry(entry_id));
         // The batch shares its bytes with the entries, so their addresses identify them.

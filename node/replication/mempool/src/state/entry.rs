@@ -64,7 +64,8 @@ pub(super) struct Entry {
     pub(super) is_checked: bool,
     /// The client that submitted it first, and to whose quota it counts.
     pub(super) client: ClientId,
-    /// The bytes that count for it. They are 0 if it has arrived in its group, which counts for all members.
+    /// The bytes that it takes of the mempool's limit and of its client's share. They are 0 if it has arrived in its
+    /// group: [`PendingEntries`](super::pending::PendingEntries) counts a group's bytes once, for all members.
     pub(super) bytes: usize,
     /// Whether it was queued behind another member of its group, which bears the cost of all.
     pub(super) follows_member: bool,

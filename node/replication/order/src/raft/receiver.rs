@@ -9,14 +9,14 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election, unless it is deposed. A leader can drop batches until it is deposed, or give members different entries. By contradicting an independent log, or by stopping openraft, it has that log discarded and opened again, once in ten minutes. |
+//! | `Append`, `Snapshot` | With a higher term it is followed as the leader, without an election, unless it is deposed. A leader can drop batches until it is deposed, or give members different entries. It can have an independent log discarded and opened again, once in ten minutes: by contradicting that log, or by an impossible request that [`plausible`] misses, at which openraft stops. |
 //! | `Vote` | A higher term ends the leader's term, unless the sender is deposed. One request raises the term by at most [`TERM_JUMP_MAX`]. |
 //! | `WouldVote`, `Recover` | None: they change nothing. |
 //! | `Forward` | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
 //! | answer to `Append` | Entries count as replicated that it has not stored. They are lost only with other disks. |
 //! | answer to `Vote`, `WouldVote` | One vote, also twice in a term; a higher term ends the asking member's term, unless the liar is deposed. |
 //! | answer to `Recover` | It can keep a restarted member waiting for entries that nobody has. |
-//! | answer to `Forward` | A false position or leader delays a batch, and counts as not served. |
+//! | answer to `Forward` | A false position or leader delays a batch. The sender's supervision does not find the batch in its log, and counts the wait towards a complaint about the leader. |
 
 use std::sync::{Arc, OnceLock};
 
@@ -51,8 +51,8 @@ pub(super) struct RaftService {
     pub(super) validators: u16,
     /// Empty until the log is open, and on a node that is not a member.
     pub(super) member: OnceLock<Arc<Member>>,
-    /// The last contact with the leader, on a node that is not a member. Leaders send entries to it
-    /// nevertheless.
+    /// The last contact with the leader, on a node that is not a member. The group's configuration lists every
+    /// validator, so leaders send entries to this node too. It declines them, but learns from them who leads.
     pub(super) leader_contact: LeaderContact,
 }
 

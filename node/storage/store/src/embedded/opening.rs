@@ -121,6 +121,8 @@ impl Opened {
 }
 
 fn index_directory_in(directory: &Directory, genesis: &Genesis) -> IndexDirectory {
+    // This ends the message of `IndexDirectory::irreplaceable`, which first advises to put the index's files back or to
+    // start with the backup.
     let remedy = "otherwise a node with peers joins again at its next start; `cairn backup restore` \
                   would lose the blocks after the backup";
     IndexDirectory {
@@ -228,6 +230,8 @@ impl Opening<'_> {
         Rebuild { directory: index_directory, limits, genesis, pruned_to, findings }.run(
             lost,
             || {
+                // The old index only says how far the log must reach. The new one needs every block, so `unread` is
+                // empty: a block after `pruned_to` that was never fetched counts as lost.
                 let saved =
                     Progress { height: index_directory.saved_height(), ..Progress::default() };
                 let (log, _) = self.open_log(&saved, pruned_to, NO_RESET)?;
