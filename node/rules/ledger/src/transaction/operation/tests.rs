@@ -172,9 +172,9 @@ fn only_a_validator_election_has_a_proposal() {
     assert!(proposal(&sound(Operation::ValidatorElection)).is_ok());
     assert!(proposal(&sound(Operation::ChainMigrationElection)).is_err());
     for data in [json!({"kind": "bicycle"}), json!({"public_key": VALUE})] {
-        let mut create = sound(Operation::Create);
-        create["asset"]["data"] = data;
-        assert!(proposal(&sealed(create)).is_err());
+        let shares = [Share::to(member().public(), 1)];
+        let create = build::create(&data.to_string(), "null", &shares, &member()).unwrap();
+        assert!(proposal(&serde_json::from_slice(&create).unwrap()).is_err());
     }
 }
 
