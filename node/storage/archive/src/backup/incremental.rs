@@ -102,7 +102,7 @@ impl<'a> Reader<'a, '_> {
     fn verify(&self, now_ms: u64, full_every_ms: Option<u64>) -> Result<Checked<'a>, Stop> {
         let manifest = self.backup.manifest();
         let last = manifest.incremental.filter(|_| manifest.verified > 0);
-        let last = last.ok_or(Stop::Doubt("no earlier run has passed"))?;
+        let last = last.ok_or(Stop::Doubt("no earlier run with --incremental has passed"))?;
         let since_full_ms = now_ms.abs_diff(last.full_time_ms);
         if full_every_ms.is_some_and(|it| since_full_ms >= it - it / EARLY_SHARE) {
             return Err(Stop::Doubt("a full verification is due"));
