@@ -13,8 +13,12 @@ use cairn_mempool::{AdmissionMode, Mempool};
 use cairn_telemetry::metrics::{Metrics, value_of};
 use tokio::time::MissedTickBehavior;
 
-/// How often the size is measured, which reads the names of all files.
+/// The shortest pause between two measurements of the size.
 const SIZE_INTERVAL: Duration = Duration::from_secs(15);
+
+/// A measurement examines every file, and a node that prunes has one for each erasure. So the pause grows with the
+/// files, and an old ledger takes no larger share of a core than a young one.
+const PAUSE_PER_FILE: Duration = Duration::from_millis(1);
 
 /// How often the free space is measured. At full speed, the node fills the reserve in a few seconds.
 const FREE_SPACE_INTERVAL: Duration = Duration::from_millis(250);
@@ -27,14 +31,13 @@ const _: () = assert!(ENOUGH_BYTES == 80 << 20, "the text `DISK_FULL` names this
 
 /// Keeps the metric of the size of the data directory up to date.
 pub(crate) async fn keep_measuring(data: PathBuf, metrics: Arc<Metrics>) {
-    let mut ticks = tokio::time::interval(SIZE_INTERVAL);
     loop {
-        ticks.tick().await;
         let data = data.clone();
-        let Ok(size) = tokio::task::spawn_blocking(move || directory_bytes(&data)).await else {
+        let Ok(size) = tokio::task::spawn_blocking(move || DirectorySize::of(&data)).await else {
             return;
         };
-        metrics.data_bytes.set(value_of(size));
+        metrics.data_bytes.set(value_of(size.bytes));
+        tokio::time::sleep(size.pause()).await;
     }
 }
 
@@ -59,17 +62,39 @@ pub(crate) async fn watch_free_space(data: PathBuf, mempool: Arc<Mempool>, metri
     }
 }
 
-/// The size of all files below a directory. Files that are created or removed meanwhile may be missed.
-fn directory_bytes(directory: &Path) -> u64 {
-    let Ok(entries) = fs::read_dir(directory) else { return 0 };
-    entries
-        .flatten()
-        .map(|entry| match entry.file_type() {
-            Ok(kind) if kind.is_dir() => directory_bytes(&entry.path()),
-            Ok(kind) if kind.is_file() => entry.metadata().map_or(0, |file| file.len()),
-            Ok(_) | Err(_) => 0,
-        })
-        .sum()
+/// The files below a directory.
+#[derive(Debug, Default, PartialEq, Eq)]
+struct DirectorySize {
+    bytes: u64,
+    files: u32,
+}
+
+impl DirectorySize {
+    /// Files that are created or removed meanwhile may be missed.
+    fn of(directory: &Path) -> Self {
+        let mut size = Self::default();
+        size.add(directory);
+        size
+    }
+
+    fn add(&mut self, directory: &Path) {
+        let Ok(entries) = fs::read_dir(directory) else { return };
+        for entry in entries.flatten() {
+            match entry.file_type() {
+                Ok(kind) if kind.is_dir() => self.add(&entry.path()),
+                Ok(kind) if kind.is_file() => {
+                    self.bytes += entry.metadata().map_or(0, |file| file.len());
+                    self.files = self.files.saturating_add(1);
+                }
+                Ok(_) | Err(_) => {}
+            }
+        }
+    }
+
+    /// The time until the next measurement.
+    fn pause(&self) -> Duration {
+        SIZE_INTERVAL.max(PAUSE_PER_FILE * self.files)
+    }
 }
 
 #[cfg(test)]
@@ -84,8 +109,15 @@ mod tests {
         fs::create_dir_all(directory.join("a/b")).unwrap();
         fs::write(directory.join("one"), [0; 100]).unwrap();
         fs::write(directory.join("a/b/two"), [0; 23]).unwrap();
-        assert_eq!(directory_bytes(&directory), 123);
+        assert_eq!(DirectorySize::of(&directory), DirectorySize { bytes: 123, files: 2 });
         fs::remove_dir_all(&directory).unwrap();
-        assert_eq!(directory_bytes(&directory), 0);
+        assert_eq!(DirectorySize::of(&directory), DirectorySize::default());
+    }
+
+    #[test]
+    fn ten_times_the_files_are_measured_a_tenth_as_often() {
+        let pause = |files| DirectorySize { bytes: 0, files }.pause();
+        assert_eq!(pause(100), SIZE_INTERVAL);
+        assert_eq!(pause(200_000), 10 * pause(20_000));
     }
 }
