@@ -13,7 +13,7 @@ fn certificate(directory: &Path) {
     let made = Command::new("openssl").current_dir(directory).args([
         "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
         "-days", "30", "-subj", "/CN=cairn", "-addext", "subjectAltName=IP:127.0.0.1",
-        "-addext", "basicConstraints=critical,CA:FALSE",
+        "-extensions", cairn_testing::END_ENTITY_EXTENSIONS,
         "-out", "tls.crt", "-keyout", "tls.key",
     ]).output();
     let made = made.expect("this test needs openssl: a package of that name has it");

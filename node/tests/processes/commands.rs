@@ -463,7 +463,7 @@ fn a_ca_file_and_an_api_key_give_access_to_a_closed_validator() {
     let made = Command::new("openssl")
         .args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes"])
         .args(["-days", "2", "-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost"])
-        .args(["-addext", "basicConstraints=critical,CA:FALSE"])
+        .args(["-extensions", cairn_testing::END_ENTITY_EXTENSIONS])
         .args(["-out", "tls.pem", "-keyout", "tls.key"])
         .current_dir(&shell.home)
         .output()

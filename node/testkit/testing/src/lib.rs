@@ -50,6 +50,10 @@ pub fn closed_address() -> SocketAddr {
     RESERVED.local_addr().expect("the socket is bound")
 }
 
+/// The section of OpenSSL's configuration for a certificate with `CA:FALSE`, which rustls demands of a server.
+/// With `-addext`, OpenSSL 1.1 would write that extension beside its default `CA:TRUE`, and rustls refuses duplicates.
+pub const END_ENTITY_EXTENSIONS: &str = "usr_cert";
+
 /// What `openssl` makes: certificates and the keys that others sign tokens with.
 pub fn openssl(arguments: &[&str]) -> Vec<u8> {
     let ran = std::process::Command::new("openssl").args(arguments).output();

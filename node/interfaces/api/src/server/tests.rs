@@ -27,7 +27,7 @@ use tokio_rustls::TlsConnector;
 
 use super::*;
 use crate::body::BodyBudget;
-use cairn_testing::openssl;
+use cairn_testing::{END_ENTITY_EXTENSIONS, openssl};
 
 /// Much longer than any test takes: a test that reaches this timeout has failed.
 const FOREVER: Duration = Duration::from_secs(60);
@@ -312,7 +312,7 @@ impl Certificate {
         openssl(&[
             "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes",
             "-days", days, "-subj", "/CN=localhost", "-addext", "subjectAltName=DNS:localhost",
-            "-addext", "basicConstraints=critical,CA:FALSE",
+            "-extensions", END_ENTITY_EXTENSIONS,
             "-out", &text(&files.certificates), "-keyout", &text(&files.key),
         ]);
         let der = CertificateDer::from_pem_file(&files.certificates).unwrap();
