@@ -73,6 +73,19 @@ pub fn in_file(path: &Path) -> impl Fn(io::Error) -> io::Error {
     move |error| io::Error::new(error.kind(), format!("{}: {}", path.display(), advise(error)))
 }
 
+/// Whether a file or directory exists. Use it instead of [`Path::exists`] wherever a missing file is created, replaced
+/// or done without.
+///
+/// # Errors
+/// When the system cannot tell, as after a disk error.
+pub fn exists(path: &Path) -> io::Result<bool> {
+    match path.try_exists() {
+        // A file is in the place of a parent directory.
+        Err(error) if error.kind() == io::ErrorKind::NotADirectory => Ok(false),
+        answer => answer,
+    }
+}
+
 /// Opens a file to check it. Linux drops the file's cached pages, so that the bytes come from the disk. macOS only
 /// caches no further pages.
 ///
@@ -108,6 +121,16 @@ pub fn sync_directory_of(file: &Path) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_failed_stat_is_not_absence() {
+        let file = std::env::current_exe().unwrap();
+        assert!(exists(&file).unwrap());
+        assert!(!exists(&file.with_file_name("missing")).unwrap());
+        assert!(!exists(&file.join("below")).unwrap());
+        // A name that is too long makes `stat` fail, also for root.
+        assert!(exists(&file.with_file_name("x".repeat(5000))).is_err());
+    }
 
     #[test]
     fn an_error_says_once_what_to_do_and_keeps_its_kind() {

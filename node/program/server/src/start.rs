@@ -16,7 +16,7 @@ mod store;
 mod tikv;
 mod trust;
 
-use std::{io::ErrorKind, path::Path};
+use std::path::Path;
 
 use cairn_base::{
     exit::{ExitCode, Failure},
@@ -80,12 +80,8 @@ pub fn run(config: Config) -> Result<(), Failure> {
 /// Whether a file or directory exists. Unlike [`Path::exists`], it fails when the system cannot tell, because a node
 /// makes new keys, files or a new store where it takes them for missing, and starts if it finds no record of a fork.
 pub(crate) fn exists(path: &Path) -> Result<bool, Failure> {
-    match path.try_exists() {
-        Ok(is_there) => Ok(is_there),
-        // A file is in the place of a parent directory.
-        Err(error) if error.kind() == ErrorKind::NotADirectory => Ok(false),
-        Err(error) => Err(Failure::new(ExitCode::StorageFailed, in_file(path)(error))),
-    }
+    cairn_base::files::exists(path)
+        .map_err(|error| Failure::new(ExitCode::StorageFailed, in_file(path)(error)))
 }
 
 /// Refuses the data directory of an import or a restore that has not ended. Those move `store.json` there last.

@@ -78,11 +78,7 @@ pub(super) fn damaged_path<'a>(error: &'a StoreError, directory: &'a Path) -> &'
 /// Whether a file or directory exists. Unlike [`Path::exists`], it fails when the system cannot tell, because callers
 /// create, replace or delete files that they take for missing.
 pub(super) fn exists(path: &Path) -> Result<bool, StoreError> {
-    match path.try_exists() {
-        // A file is in the place of a parent directory.
-        Err(error) if error.kind() == io::ErrorKind::NotADirectory => Ok(false),
-        answer => answer.map_err(io_error("looking at", path)),
-    }
+    cairn_base::files::exists(path).map_err(io_error("looking at", path))
 }
 
 /// Syncs a directory, which makes the names of its files durable.
