@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 
 use super::{serving::settled, set, simulation::Simulation};
 
+const LUA: &str = "lua5.1";
 const HEALTH: &str = include_str!("../../../examples/argo-cd/health.lua");
 
 fn edit(simulation: &mut Simulation, pointer: &str, value: &str) {
@@ -53,6 +54,13 @@ const TABLE: &[Row] = &[
 
 #[test]
 fn flux_and_argo_cd_tell_waiting_from_failure() {
+    let has_lua = Command::new(LUA).arg("-v").output().is_ok();
+    if !has_lua {
+        cairn_testing::report_skip(
+            "the health check for Argo CD",
+            "Lua is missing: apt-get install lua5.1",
+        );
+    }
     for (row, (happens, for_flux, for_argo)) in TABLE.iter().enumerate() {
         let mut simulation = settled();
         happens(&mut simulation);
@@ -62,29 +70,24 @@ fn flux_and_argo_cd_tell_waiting_from_failure() {
             .map(|it| [&*it.type_, &*it.reason].join(" "))
             .collect();
         assert_eq!(abnormal, *for_flux, "row {row}");
-        if let Some(health) = health(&json!(simulation.cluster)) {
+        if has_lua {
+            let health = health(&json!(simulation.cluster));
             assert!(health.starts_with(for_argo), "row {row}: {health}");
         }
     }
 }
 
-/// Runs the health check without the libraries that Argo CD leaves out. `None` without Lua.
-fn health(object: &Value) -> Option<String> {
-    let lua = Command::new("lua5.1").arg("-").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
-    let Ok(mut lua) = lua else {
-        cairn_testing::report_skip(
-            "the health check for Argo CD",
-            "Lua is missing: apt-get install lua5.1",
-        );
-        return None;
-    };
+/// Runs the health check without the libraries that Argo CD leaves out.
+fn health(object: &Value) -> String {
+    let lua = Command::new(LUA).arg("-").stdin(Stdio::piped()).stdout(Stdio::piped()).spawn();
+    let mut lua = lua.expect("Lua runs");
     let program = format!(
         "local health = setfenv(function()\n{HEALTH}\nend, {{ obj = {}, ipairs = ipairs }})()
          print(health.status .. ' ' .. health.message)",
         literal(object)
     );
     lua.stdin.take().expect("Lua runs").write_all(program.as_bytes()).expect("Lua runs");
-    Some(String::from_utf8(lua.wait_with_output().expect("Lua runs").stdout).expect("Lua runs"))
+    String::from_utf8(lua.wait_with_output().expect("Lua runs").stdout).expect("Lua runs")
 }
 
 /// A value in Lua's notation.
