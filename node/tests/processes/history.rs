@@ -292,7 +292,7 @@ fn a_single_validator_takes_lost_ids_from_its_backup_and_needs_none_for_a_time()
     let home = federation.scratch.0.clone();
     let shell = Shell::offline(&home);
     let validator = &mut federation.nodes[0];
-    let doctor = format!("doctor --config {}", validator.config().display());
+    let config = validator.config().display().to_string();
     let tree = validator.data().join("block-tree");
     let flip = || {
         let mut bytes = fs::read(&tree).unwrap();
@@ -303,7 +303,11 @@ fn a_single_validator_takes_lost_ids_from_its_backup_and_needs_none_for_a_time()
         validator.stop();
         damage();
         fs::rename(home.join("backup"), home.join("away")).unwrap();
-        let found = run(&shell, &doctor)["needs_attention"].to_string();
+        let doctor = shell.run(&["doctor", "--output", "json", "--config", &config]);
+        assert_eq!(doctor.status.code(), Some(1));
+        let report: Value = serde_json::from_slice(&doctor.stdout).unwrap();
+        assert_eq!(report["can_start"], true);
+        let found = report["needs_attention"].to_string();
         assert!(
             found.contains("`block-tree`") && found.contains("cannot read blocks 1 to"),
             "{found}"

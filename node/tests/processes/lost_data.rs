@@ -62,7 +62,8 @@ fn a_lone_validator_that_prunes_loses_no_write_with_its_index() {
     node.start();
     assert_eq!(node.ended().code(), Some(15));
     fs::rename(&aside, &rows).unwrap();
-    shell.says(&doctor);
+    let said = shell.fails(1, &doctor);
+    assert!(said.contains("cannot read blocks 1 to"), "{said}");
     fs::rename(home.join("away"), home.join("backup")).unwrap();
 
     flip_bit(node, "index/manifest", 60);

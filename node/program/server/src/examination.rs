@@ -99,7 +99,8 @@ pub struct Examined {
     pub not_voting_because: Option<String>,
     /// What will need a person after the start, as far as its files show that.
     pub needs_attention: Vec<Attention>,
-    /// Damage that neither a peer nor the backup repairs. The reads that meet it fail.
+    /// A fault that the validator cannot repair, in its store or in the backup with its history. The reads that meet
+    /// it fail.
     pub irreparable: Option<Failure>,
 }
 
@@ -135,7 +136,7 @@ fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotS
         findings.others.add(Problem::Certificate(expiry), &tls.files().certificates, "");
     }
     let store = &opened.store;
-    let irreparable = scrub_store(config, &opened, &findings.store)?;
+    let store_damage = scrub_store(config, &opened, &findings.store)?;
     let height = store.tip().height;
     let damaged = store.damaged();
     if config.search_off.is_none() && store.pruned_to().0 == 0 {
@@ -187,7 +188,10 @@ fn check(config: &Config, findings: &FindingsByPart) -> Result<Examined, CannotS
         }
         Some(why) => why,
     };
-    let needs_attention = needs_attention(config, &opened);
+    let unreadable_because = crate::tiered::unreadable_because(config, &*opened.store);
+    let needs_attention = needs_attention(config, &opened, unreadable_because.clone());
+    // Not `ExitCode::Corrupt`, because the data directory is intact, and the backup may only be out of reach.
+    let irreparable = store_damage.or(unreadable_because.map(Failure::general));
     store.stop();
     let absent = store.snapshots().map_or(0, Snapshots::absent_count);
     Ok(Examined { height, damaged, absent, not_voting_because, needs_attention, irreparable })
@@ -228,7 +232,11 @@ fn lost_blocks(config: &Config, opened: &OpenedNode) -> Option<Failure> {
     (!lost.is_empty()).then(|| Failure::new(ExitCode::Corrupt, why))
 }
 
-fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {
+fn needs_attention(
+    config: &Config,
+    opened: &OpenedNode,
+    unreadable_because: Option<String>,
+) -> Vec<Attention> {
     let is_full = Space::at(&config.data).is_some_and(|space| space.free < RESERVE_BYTES);
     let query = Query::new(opened.store.clone(), opened.genesis.clone());
     let frozen = query.in_registry(|registry, view| {
@@ -239,10 +247,9 @@ fn needs_attention(config: &Config, opened: &OpenedNode) -> Vec<Attention> {
             .collect::<Vec<_>>()
     });
     let ids = cairn_pruning::lacks_ids_because(&*opened.store);
-    let blocks = crate::tiered::unreadable_because(config, &*opened.store);
     // The registry cannot be read while a block of it is damaged, which is a finding already.
     ids.into_iter()
-        .chain(blocks)
+        .chain(unreadable_because)
         .map(|why| Attention::new(Cause::HistoryAtRisk, why))
         .chain(is_full.then(Attention::disk_full))
         .chain(frozen.unwrap_or_default())
