@@ -16,7 +16,7 @@ mod tests;
 use std::{sync::Arc, time::Duration};
 
 use cairn_api_types::{HistoryHolders, PruningStatus};
-use cairn_archive::backup::unreadable_by;
+use cairn_archive::backup::{describe_damage, unreadable_by};
 use cairn_base::clock::{self, Stopwatch};
 use cairn_chain::requests::StoredRange;
 use cairn_history::History;
@@ -197,9 +197,12 @@ impl Pruner {
                 None => format!("this node lacks the blocks up to {pruned_to}, too few validators have them, and it knows no backup: {REMEDY}"),
             })
         });
-        let unreadable_because = self.unreadable_because(facts, &copies);
+        let backup_fault = match self.unreadable_because(facts, &copies) {
+            None if at_risk_because.is_some() => self.backup_damage(),
+            unreadable_because => unreadable_because,
+        };
         let reasons = [
-            unreadable_because,
+            backup_fault,
             damaged_because(facts, &*self.store),
             at_risk_because,
             lacks_ids_because(&*self.store),
@@ -244,6 +247,11 @@ impl Pruner {
         let unsure = why
             .map(|why| format!("this node may be unable to read blocks 1 to {pruned_to}: {why}"));
         listed.or_else(|| facts.unreadable_because.clone()).or(unsure)
+    }
+
+    fn backup_damage(&self) -> Option<String> {
+        let manifest = self.backup.as_ref()?.manifest()?;
+        describe_damage(&manifest)
     }
 
     fn set_cut_off(&self, because: Option<String>) {

@@ -60,8 +60,8 @@ pub use self::{
     source::{Backup, Blocks, Until},
     survey::{Exclusion, LeftOut},
     tiered::{
-        BackupAccess, BackupEvent, TieredParts, TieredStore, TreeRepair, unreadable_by,
-        unreadable_in,
+        BackupAccess, BackupEvent, TieredParts, TieredStore, TreeRepair, describe_damage,
+        unreadable_by, unreadable_in,
     },
     upstream::{AdminPort, Upstream},
     verify::Verified,

@@ -43,7 +43,7 @@ use self::{
 };
 pub use self::{
     tree_repair::TreeRepair,
-    unreadable::{unreadable_by, unreadable_in},
+    unreadable::{describe_damage, unreadable_by, unreadable_in},
 };
 
 /// How long [`TieredStore::fill`] works at a time.
@@ -192,7 +192,7 @@ impl TieredStore {
         self.erasures.scrub()
     }
 
-    /// Which dropped blocks failed reads have shown to be unreadable, and why. It names no path.
+    /// Which dropped blocks failed reads have shown to be unreadable, and why. It does not name the place.
     pub fn unreadable_because(&self) -> Option<String> {
         self.failures.describe(&self.files, self.store.pruned_to())
     }

@@ -293,6 +293,11 @@ impl Files {
         self.state.lock().file_with(height).map(|it| it.first..=it.last)
     }
 
+    /// The file that has a block, by the last manifest that was read.
+    pub(super) fn file_with(&self, Height(height): Height) -> Option<BlocksFile> {
+        self.state.lock().file_with(height).cloned()
+    }
+
     /// Reports a block that has failed a check. Its file is downloaded again, because a backup may repair it.
     pub(super) fn reject(&self, file: &Arc<CachedBlocks>, why: &str) -> Fault {
         self.report(BackupEvent::Failed(&format!("{}: {why}", file.file.name)));

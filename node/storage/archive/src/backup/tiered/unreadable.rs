@@ -10,7 +10,7 @@ use super::files::{Fault, Files};
 use crate::{
     Error,
     backup::{
-        BlocksFile, Manifest, Place, damage::mark_visible, findings::Findings,
+        BlocksFile, Manifest, Place, damage::mark_visible, findings::Findings, manifest::GENESIS,
         manifest_file::ManifestFile,
     },
 };
@@ -24,6 +24,8 @@ const FAILURES_MAX: usize = 16;
 /// The number of ranges of blocks that a text names.
 const RANGES_MAX: usize = 4;
 
+const REPAIR: &str = "run `cairn backup create` against a node with all blocks, or with `--repair-from` and another backup";
+
 /// Why a backup cannot give all blocks up to a height, as far as its manifest and the sizes of its files show that.
 /// It writes nothing. The text may name paths.
 pub fn unreadable_in(place: &Path, chain: ChainId, to: Height) -> Option<String> {
@@ -33,23 +35,45 @@ pub fn unreadable_in(place: &Path, chain: ChainId, to: Height) -> Option<String>
     }
 }
 
-/// The same by a manifest alone. The text names no path.
+/// Why a backup cannot give all blocks up to a height, by its manifest alone. The text does not name the place.
 pub fn unreadable_by(manifest: &Manifest, chain: ChainId, Height(to): Height) -> Option<String> {
     if manifest.chain_id != chain.to_string() {
         return Some(because(1, to, &Fault::OtherChain));
     }
     let files = manifest.damaged.iter().filter_map(|name| BlocksFile::named(name, 0));
+    let files = Vec::from_iter(files.filter(|file| file.first <= to));
     let mut ranges: Vec<RangeInclusive<u64>> = Vec::new();
-    for file in files.filter(|it| it.first <= to) {
+    for file in &files {
         let before = ranges.pop_if(|it| it.end() + 1 == file.first);
         ranges.push(before.map_or(file.first, |it| *it.start())..=file.last.min(to));
     }
     let named = ranges.iter().take(RANGES_MAX).map(|it| format!("{} to {}", it.start(), it.end()));
     let more = (ranges.len() > RANGES_MAX).then(|| "later ones".to_owned());
-    let damaged = named.chain(more).reduce(|all, next| all + " and " + &next);
-    let damaged = damaged.map(|blocks| blocks_because(&blocks, &Fault::Damaged));
+    let blocks = Vec::from_iter(named.chain(more)).join(" and ");
+    let damaged = files.first().map(|first| {
+        let cause = damage_and_remedy(&first.name, files.len() - 1);
+        format!("this node cannot read blocks {blocks}, because {cause}")
+    });
     let missing = (manifest.height < to).then(|| because(manifest.height + 1, to, &Fault::Missing));
     damaged.into_iter().chain(missing).reduce(|all, next| all + "; " + &next)
+}
+
+/// Names the first damaged file of a backup, and the remedy. The text does not name the place.
+pub fn describe_damage(manifest: &Manifest) -> Option<String> {
+    // Clients see the text, so it repeats only well-formed names.
+    let is_valid =
+        |name: &&String| name.as_str() == GENESIS || BlocksFile::named(name, 0).is_some();
+    let mut names = manifest.damaged.iter().filter(is_valid);
+    let first = names.next()?;
+    Some(damage_and_remedy(first, names.count()))
+}
+
+fn damage_and_remedy(file: &str, more_files: usize) -> String {
+    let subject = match more_files {
+        0 => format!("the backup's file {file} is"),
+        more => format!("the backup's file {file} and {more} more are"),
+    };
+    format!("{subject} missing or damaged: {REPAIR}")
 }
 
 /// The manifest with the damage that is visible. A merge or an erasure may remove files during the comparison.
@@ -126,8 +150,18 @@ impl Failures {
         let height = first.height;
         let fault = first.fault.clone();
         drop(all);
+        if matches!(fault, Fault::Damaged)
+            && let Some(file) = files.file_with(height)
+        {
+            let last = dropped_to.min(file.last);
+            let cause = damage_and_remedy(&file.name, 0);
+            return Some(format!(
+                "this node cannot read blocks {} to {last}, because {cause}",
+                file.first
+            ));
+        }
         let blocks = match fault {
-            Fault::Damaged => files.blocks_beside(height).unwrap_or(height.0..=height.0),
+            Fault::Damaged => height.0..=height.0,
             Fault::Missing => height.0..=dropped_to,
             _ => 1..=dropped_to,
         };
@@ -136,9 +170,7 @@ impl Failures {
 }
 
 fn because(first: u64, last: u64, fault: &Fault) -> String {
-    blocks_because(&format!("{first} to {last}"), fault)
-}
-
-fn blocks_because(blocks: &str, fault: &Fault) -> String {
-    format!("this node cannot read blocks {blocks}: one must come from the backup, {fault}")
+    format!(
+        "this node cannot read blocks {first} to {last}: one must come from the backup, {fault}"
+    )
 }

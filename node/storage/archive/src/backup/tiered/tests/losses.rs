@@ -115,7 +115,8 @@ fn the_files_beside_a_gap_are_served_unless_it_may_hide_an_erasure() {
         let store = world.open(0);
         while store.fill().is_ok_and(|has_more| has_more) {}
         let named = format!("cannot read blocks {} to {}", lost.first, lost.last);
-        assert!(store.unreadable_because().unwrap().contains(&named));
+        let why = store.unreadable_because().unwrap();
+        assert!(why.contains(&named) && why.contains(&lost.name), "{why}");
         if has_erasure {
             fails(&store, 1, "first searches all blocks for erasures");
             continue;
@@ -135,15 +136,20 @@ fn a_manifest_shows_exactly_which_dropped_blocks_cannot_be_read() {
     }
     let mut manifest = world.back_up();
     assert_eq!(unreadable_by(&manifest, chain, Height(6)), None);
+    assert_eq!(describe_damage(&manifest), None);
     for at in [1, 2, 4] {
         manifest.mark_damaged(&manifest.files[at].name.clone());
     }
     for (to, named) in
-        [(2, "blocks 2 to 2:"), (6, "blocks 2 to 3 and 5 to 5:"), (9, "blocks 7 to 9:")]
+        [(2, "blocks 2 to 2,"), (6, "blocks 2 to 3 and 5 to 5,"), (9, "blocks 7 to 9:")]
     {
         let why = unreadable_by(&manifest, chain, Height(to)).unwrap();
         assert!(why.contains(named), "{why}");
+        assert!(why.contains(&manifest.files[1].name), "{why}");
+        assert!(why.contains("`cairn backup create`"), "{why}");
     }
+    let damage = describe_damage(&manifest).unwrap();
+    assert!(damage.contains(&format!("{} and 2 more are", manifest.files[1].name)), "{damage}");
     assert_eq!(unreadable_by(&manifest, chain, Height(1)), None);
 }
 
