@@ -133,12 +133,12 @@ fn list(from: &Path, context: &Context) -> Result<Printed, Failure> {
     let place = open_place(from)?;
     let Listing { manifest, seen } = backup::list(&place).map_err(failure)?;
     let printed = report::printed("backup", &manifest, &place, &seen);
-    if manifest.damaged.is_empty() {
+    let Some(damage) = report::summarize_damage(&manifest.damaged, &seen) else {
         return Ok(printed);
-    }
+    };
     out(&printed.text(context.output))?;
     let remedy = format!(
         "cairn backup create --destination {place} repairs it from a validator, or with --repair-from from another backup"
     );
-    Err(Failure::general(format!("{place} is damaged")).advise(&remedy))
+    Err(Failure::general(format!("{place}/{damage}")).advise(&remedy))
 }

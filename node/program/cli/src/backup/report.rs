@@ -1,5 +1,7 @@
 //! What the commands for backups print: notices, and the summary of a manifest.
 
+use std::collections::BTreeSet;
+
 use cairn_archive::{
     backup::{LeftOut, Manifest, Notice, Place},
     error::Damage,
@@ -140,10 +142,7 @@ pub(super) fn printed(
         fields
             .push(("erased data", format!("{more} more, which the manifest lists as superseded")));
     }
-    let damaged = manifest.damaged.iter().map(|name| {
-        let why = seen.iter().find(|it| it.file == *name).map(|it| it.defect.to_string());
-        harmless(&format!("{name} {}", why.as_deref().unwrap_or("has failed its last check")))
-    });
+    let damaged = manifest.damaged.iter().map(|name| describe_file(name, seen));
     fields.extend(damaged.take(DAMAGED_SHOWN).map(|line| ("damaged", line)));
     if let count @ 1.. = manifest.damaged.len() {
         let files = if count == 1 { "this file".to_owned() } else { format!("{count} files") };
@@ -153,4 +152,42 @@ pub(super) fn printed(
         ));
     }
     Printed::fields(&fields, json(manifest, place))
+}
+
+/// Names the first damaged file with its defect, and counts the others. `None` without damage.
+pub(super) fn summarize_damage(damaged: &BTreeSet<String>, seen: &[Damage]) -> Option<String> {
+    let first = describe_file(damaged.first()?, seen);
+    Some(match damaged.len() {
+        1 => first,
+        count => format!("{first} (the first of {count} damaged files)"),
+    })
+}
+
+fn describe_file(name: &str, seen: &[Damage]) -> String {
+    let line = match seen.iter().find(|damage| damage.file == name) {
+        Some(damage) => format!("{name} {}", damage.defect),
+        None => format!("{name} has failed its last check"),
+    };
+    harmless(&line)
+}
+
+#[cfg(test)]
+mod tests {
+    use cairn_archive::error::Defect;
+
+    use super::*;
+
+    #[test]
+    fn the_summary_of_damage_names_the_first_file_and_its_defect() {
+        let seen = [Damage { file: "blocks/b".to_owned(), blocks: None, defect: Defect::Missing }];
+        let mut damaged = BTreeSet::new();
+        assert_eq!(summarize_damage(&damaged, &seen), None);
+        damaged.insert("blocks/b".to_owned());
+        assert_eq!(summarize_damage(&damaged, &seen).unwrap(), "blocks/b is missing");
+        damaged.insert("blocks/a".to_owned());
+        assert_eq!(
+            summarize_damage(&damaged, &seen).unwrap(),
+            "blocks/a has failed its last check (the first of 2 damaged files)"
+        );
+    }
 }
