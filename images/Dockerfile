@@ -13,6 +13,7 @@ COPY . .
 ARG REVISION=unknown
 ARG SECONDS=0
 ARG PROFILE=dist
+ARG REPOSITORY=cairndb/cairn
 ENV REVISION=$REVISION SOURCE_DATE_EPOCH=$SECONDS
 RUN images/build.py --profile "$PROFILE" --folder --out /images
 

@@ -6,7 +6,8 @@ versions of Rust and Debian, not on the folder.
 
   --out FOLDER       where to write NAME.tar and NAME.cdx.json, the SBOM (default target/images)
   --registry PREFIX  start of the references (default ghcr.io/cairndb)
-  --repository NAME  the repository on GitHub, for the label `source` (default $REPOSITORY, or cairndb/cairn)
+  --repository NAME  the repository on GitHub, for the label `source` and links to runbooks
+                     (default $REPOSITORY, or cairndb/cairn)
   --arch ARCH        amd64 or arm64 (default: this machine's); the other one needs Debian's cross compiler
   --version VERSION  tag of the references (default: the workspace's version)
   --profile PROFILE  Cargo's profile (default dist; release builds faster, and debug or dev fastest)
@@ -119,6 +120,7 @@ def compiled(asked, name, image):
     """Builds a program with Cargo and returns its path."""
     target = os.path.abspath(asked.target_dir)
     flags, environment = reproducible(target)
+    environment["RUNBOOKS_REPOSITORY"] = asked.repository
     command = ["cargo", "build", *flags, "--locked", "--profile", asked.profile, "--package", image["package"], "--bin", name]
     if asked.cross_target:
         linker = f"target.{asked.cross_target}.linker='{tool('gcc', asked.machine)}'"

@@ -26,8 +26,11 @@ mod write;
 pub use promtool::{Interval, tests};
 pub use write::{file, table, value};
 
-/// The folder of the runbooks, with one page per alert.
-pub const RUNBOOKS: &str = "https://github.com/cairndb/cairn/blob/main/docs/runbooks";
+/// The repository on GitHub that has the runbooks. `images/build.py` sets it for the operator of a release.
+const REPOSITORY: &str = match option_env!("RUNBOOKS_REPOSITORY") {
+    Some(repository) => repository,
+    None => "cairndb/cairn",
+};
 
 /// How urgent an alert is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -76,7 +79,7 @@ impl Alert {
     /// The URL of the runbook.
     #[must_use]
     pub fn runbook(&self) -> String {
-        format!("{RUNBOOKS}/{}.md", self.name)
+        format!("https://github.com/{REPOSITORY}/blob/main/docs/runbooks/{}.md", self.name)
     }
 }
 
