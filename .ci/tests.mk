@@ -1,36 +1,59 @@
 # `make test`, the lints, and the measurements. The other suites are in suites.toml.
 
-SIMULATION_SEEDS ?= 100
-# `make test` runs what `cargo test` runs, except these tests, which need TiKV's servers.
+# The suite `sim` runs more seeds.
+SIMULATION_SEEDS ?= 10
+# `make test` runs what `cargo test` runs, except for two lists. The tests of the suite `tikv` need TiKV's servers.
 export TIKV_TESTS := tikv::tests::cluster:: same_run_in_tikv a_key_is_replaced_in_four_round_trips
-# It adds these tests of the program `processes`. The suite `outages` runs the others.
+# Those of the suite `long` try thousands of cases, or large ones.
+export LONG_TESTS := \
+  a_changed_receipt_proves_no_other_fact \
+  a_filter_means_the_same_in_other_spellings \
+  a_journal_gives_only_records_that_were_written \
+  a_random_table_gives_its_values_or_stops \
+  all_agree_while_validators_join_and_leave \
+  an_added_row_changes_no_earlier_asset \
+  any_sequence_of_events_ends_in_a_settled_cluster \
+  every_damaged_file_is_repaired \
+  json_is_read_as_by_serde_and_only_signed_transactions_are_admitted \
+  no_block_takes_too_many_steps \
+  no_changed_byte_of \
+  no_schedule_loses_doubles_or_reorders \
+  random_edits_end_ready \
+  registers_hold_under_stale_clients \
+  the_largest_block_is_stored_and_read \
+  the_requests_after_an_erasure_do_not_follow_the_age_of_the_backup \
+  values_that_resemble_keys_and_digits_come_back
+# `make test` adds these tests of the program `processes`. The suite `outages` runs the others.
 export QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
-  everyday:: joining:: machines:: members:: payments:: released:: restores:: tables::
+  everyday:: joining:: machines::members_found members:: old_machines::an_old_quorum payments::a_ released:: \
+  restores:: tables::
 
 # With this as the path of the servers, a test that starts them and is not listed fails on every machine.
 NO_TIKV := CAIRN_TIKV_DEV=add-this-test-to-TIKV_TESTS-in-tests.mk
 SKIP_TIKV := $(addprefix --skip ,$(TIKV_TESTS))
+SKIP_LONG := $(addprefix --skip ,$(LONG_TESTS))
+# macOS allows 256 open files by default, which is too few.
+MORE_FILES = [ "$$(ulimit -n)" != 256 ] || ulimit -Sn 4096
 # Cargo's --all-targets leaves out the test programs with `test = false`.
 ALL_TARGETS := --lib --bins --examples --benches --test '*'
 
-# macOS allows 256 open files by default, which is too few.
 .PHONY: test-quick test-units test-processes test-crate
 test-quick: compilers
 	@openssl genpkey -algorithm ED25519 >/dev/null 2>&1 || \
 	  { echo "the tests make keys with OpenSSL: apt-get install openssl, or brew install openssl" >&2; exit 1; }
 	cargo test --workspace --locked --no-run
-	@[ "$$(ulimit -n)" != 256 ] || ulimit -Sn 4096; $(MAKE) --no-print-directory --jobs=2 test-units test-processes
+	@$(MORE_FILES); $(MAKE) --no-print-directory --jobs=2 test-units test-processes
 	@echo "make test: all passed"
 
 test-units:
-	@$(NO_TIKV) CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --no-fail-fast -- $(SKIP_TIKV)
+	@$(NO_TIKV) CAIRN_SIM_SEEDS=$(SIMULATION_SEEDS) $(TEST) --no-fail-fast -- $(SKIP_TIKV) $(SKIP_LONG)
 
 test-processes:
 	$(TEST) --test processes -- $(QUICK_PROCESSES)
 	BASE_PORT=25984 e2e/demo.sh "$(DEBUG_CAIRN)"
 
 test-crate:
-	$(NO_TIKV) cargo test --locked --package cairn-$(CRATE) --package cairn-features --lib -- $(SKIP_TIKV) $(FILTER)
+	@$(MORE_FILES); $(NO_TIKV) cargo test --locked --package cairn-$(CRATE) --package cairn-features --lib -- $(SKIP_TIKV) $(FILTER)
 
 # Builds all programs and tests. SKIP_BUILD=1 uses the programs as they are.
 .PHONY: debug
@@ -53,7 +76,7 @@ test-rest:
 
 # The Rust tests that `make test` leaves out.
 test-rust:
-	@.ci/suites.py all kubernetes node-bugs node-seeds outages tikv-federation tikv tools
+	@.ci/suites.py all kubernetes long node-bugs node-seeds outages sim tikv-federation tikv tools
 
 .PHONY: lint clippy
 lint:
