@@ -30,7 +30,7 @@ sample: program ## Runs a ledger with sample data and the explorer, until Ctrl-C
 
 test: $(if $(CRATE),test-crate,test-quick) ## Runs unit tests, the simulation and real processes; CRATE=api [FILTER=] tests one crate
 
-test-all: ## Runs that and all suites: lints, outages, TiKV, Kubernetes' API, clients, drivers
+test-all: ## Runs that and the suites: lints, outages, TiKV, Kubernetes' API, clients, drivers
 	@$(MAKE) --no-print-directory needs test test-rest
 	@echo "make test-all: all passed"
 

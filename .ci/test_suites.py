@@ -29,6 +29,12 @@ class Suites(unittest.TestCase):
         self.assertNotEqual(made.returncode, 0)
         self.assertIn(b"there is no suite new", made.stderr)
 
+    def test_a_filter_that_matches_no_test_is_an_error(self):
+        command = ["make", "test", "CRATE=cairn-keys", "FILTER=nomatch"]
+        made = subprocess.run(command, cwd=ROOT, capture_output=True, check=False)
+        self.assertNotEqual(made.returncode, 0)
+        self.assertIn(b"cairn-keys has no unit test whose name contains", made.stderr)
+
     def test_ci_can_choose_each_test_program_that_cargo_leaves_out(self):
         scripts = " ".join(it.get("run", "") for it in TABLE.values() if "paths" in it)
         workspace = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]

@@ -52,8 +52,14 @@ test-processes:
 	$(TEST) --test processes -- $(QUICK_PROCESSES)
 	BASE_PORT=25984 e2e/demo.sh "$(DEBUG_CAIRN)"
 
+PACKAGE = cairn-$(CRATE:cairn-%=%)
+TEST_PACKAGE = cargo test --locked --package $(PACKAGE) --package cairn-features --lib
+# Cargo reports success when no test matches.
 test-crate:
-	@$(MORE_FILES); $(NO_TIKV) cargo test --locked --package cairn-$(CRATE) --package cairn-features --lib -- $(SKIP_TIKV) $(FILTER)
+	$(TEST_PACKAGE) --no-run
+	@$(TEST_PACKAGE) --quiet -- --list $(SKIP_TIKV) $(FILTER) | grep ': test$$' >/dev/null || \
+	  { echo "$(PACKAGE) has no unit test$(if $(FILTER), whose name contains $(FILTER),)" >&2; exit 1; }
+	@$(MORE_FILES); $(NO_TIKV) $(TEST_PACKAGE) -- $(SKIP_TIKV) $(FILTER)
 
 # Builds all programs and tests. SKIP_BUILD=1 uses the programs as they are.
 .PHONY: debug
