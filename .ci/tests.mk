@@ -32,8 +32,8 @@ export QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_
 NO_TIKV := CAIRN_TIKV_DEV=add-this-test-to-TIKV_TESTS-in-tests.mk
 SKIP_TIKV := $(addprefix --skip ,$(TIKV_TESTS))
 SKIP_LONG := $(addprefix --skip ,$(LONG_TESTS))
-# macOS allows 256 open files by default, which is too few.
-MORE_FILES = [ "$$(ulimit -n)" != 256 ] || ulimit -Sn 4096
+# macOS allows 256 open files by default, which is too few. A proxy cannot reach the tests' servers.
+PREPARE_SHELL = [ "$$(ulimit -n)" != 256 ] || ulimit -Sn 4096; unset {ALL,HTTP,HTTPS}_PROXY {all,http,https}_proxy
 # Cargo's --all-targets leaves out the test programs with `test = false`.
 ALL_TARGETS := --lib --bins --examples --benches --test '*'
 
@@ -42,7 +42,7 @@ test-quick: compilers
 	@openssl genpkey -algorithm ED25519 >/dev/null 2>&1 || \
 	  { echo "the tests make keys with OpenSSL: apt-get install openssl, or brew install openssl" >&2; exit 1; }
 	cargo test --workspace --locked --no-run
-	@$(MORE_FILES); $(MAKE) --no-print-directory --jobs=2 test-units test-processes
+	@$(PREPARE_SHELL); $(MAKE) --no-print-directory --jobs=2 test-units test-processes
 	@echo "make test: all passed"
 
 test-units:
@@ -59,7 +59,7 @@ test-crate:
 	$(TEST_PACKAGE) --no-run
 	@$(TEST_PACKAGE) --quiet -- --list $(SKIP_TIKV) $(FILTER) | grep ': test$$' >/dev/null || \
 	  { echo "$(PACKAGE) has no unit test$(if $(FILTER), whose name contains $(FILTER),)" >&2; exit 1; }
-	@$(MORE_FILES); $(NO_TIKV) $(TEST_PACKAGE) -- $(SKIP_TIKV) $(FILTER)
+	@$(PREPARE_SHELL); $(NO_TIKV) $(TEST_PACKAGE) -- $(SKIP_TIKV) $(FILTER)
 
 # Builds all programs and tests. SKIP_BUILD=1 uses the programs as they are.
 .PHONY: debug

@@ -2,11 +2,12 @@
 //!
 //! Callers add their own timeouts. Buckets, webhooks and the operator have asynchronous clients, and say why.
 
-use std::{fs, io, path::Path, time::Duration};
+use std::{fs, io, net::IpAddr, path::Path, time::Duration};
 
 use ureq::{
     Agent,
     config::ConfigBuilder,
+    http::Uri,
     tls::{Certificate, PemItem, RootCerts, TlsConfig, parse_pem},
     typestate::AgentScope,
 };
@@ -51,6 +52,18 @@ pub fn settings(tls: TlsConfig) -> ConfigBuilder<AgentScope> {
         .tls_config(tls)
 }
 
+/// Settings for requests to these URLs. If all are on this machine, they bypass the proxy, because a proxy would
+/// connect to its own machine.
+pub fn settings_for(urls: &[String], tls: TlsConfig) -> ConfigBuilder<AgentScope> {
+    if urls.iter().all(|url| is_loopback(url)) { settings(tls).proxy(None) } else { settings(tls) }
+}
+
+fn is_loopback(url: &str) -> bool {
+    let Ok(uri) = url.parse::<Uri>() else { return false };
+    let host = uri.host().unwrap_or_default().trim_matches(['[', ']']);
+    host.eq_ignore_ascii_case("localhost") || host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+}
+
 /// Settings for admin ports, which are reached without a proxy. The timeout covers a whole request.
 pub fn admin_settings(tls: TlsConfig, timeout: Duration) -> ConfigBuilder<AgentScope> {
     settings(tls).proxy(None).timeout_global(Some(timeout))
@@ -88,4 +101,19 @@ pub fn parse_authorities(pem: &[u8]) -> Result<Authorities, AuthoritiesFault> {
         }
     }
     if found.is_empty() { Err(AuthoritiesFault::Empty) } else { Ok(found) }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_this_machine_is_loopback() {
+        for url in ["http://127.0.0.1:9984", "https://LocalHost/ledger", "http://[::1]:9984"] {
+            assert!(is_loopback(url), "{url}");
+        }
+        for url in ["http://localhost.example", "http://10.0.0.1", "http://a/127.0.0.1", ""] {
+            assert!(!is_loopback(url), "{url}");
+        }
+    }
 }

@@ -182,7 +182,8 @@ impl Source {
         }
         let url = source_url(url).map_err(|why| Failure::new(ExitCode::Usage, why))?;
         let settings = context.profile.settings(connection)?;
-        let config = http::settings(client::tls(settings.ca.as_deref())?)
+        let tls = client::tls(settings.ca.as_deref())?;
+        let config = http::settings_for(std::slice::from_ref(&url), tls)
             .max_redirects(http::REDIRECTS_MAX)
             .timeout_global(Some(TIMEOUT));
         Ok(Self { agent: config.build().into(), url })

@@ -128,7 +128,7 @@ impl Builder {
         if urls.is_empty() {
             return Err(SettingsError::NoUrl.into());
         }
-        let config = cairn_base::http::settings(tls::config(&authorities)?)
+        let config = cairn_base::http::settings_for(&urls, tls::config(&authorities)?)
             .timeout_connect(Some(self.connect_timeout))
             .max_idle_connections(self.idle_connections)
             .max_idle_connections_per_host(self.idle_connections)

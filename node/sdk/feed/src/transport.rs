@@ -126,7 +126,9 @@ impl Remotes {
     pub fn transports(&self) -> Result<Vec<Arc<dyn Transport>>, SinkError> {
         let authorities = self.ca.clone().map_or(Authorities::Public, Authorities::File);
         let tls = tls::config(&authorities).map_err(SinkError::config)?;
-        let config = cairn_base::http::settings(tls).timeout_connect(Some(CONNECT_TIMEOUT)).build();
+        let config = cairn_base::http::settings_for(&self.urls, tls)
+            .timeout_connect(Some(CONNECT_TIMEOUT))
+            .build();
         let open = |url: &String| {
             let (root, key, key_file) = match url.rsplit_once("/key/") {
                 Some((root, key)) => (root, Some(key.to_owned().into()), None),
