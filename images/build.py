@@ -169,6 +169,9 @@ def build(asked, name, image, common):
             if file.read() == made_of:
                 print(f"{reference}: is up to date")
                 return
+    # Only a finished archive with its own SBOM has a stamp.
+    if os.path.exists(stamp):
+        os.remove(stamp)
     program = os.path.join(asked.out, name)
     without_symbols(built, program)
     listed = os.path.join(asked.out, f"{name}.cdx.json")
@@ -189,8 +192,9 @@ def build(asked, name, image, common):
     os.remove(program)
     if not asked.folder and not asked.built and asked.profile == "dist" and os.path.getsize(out) > FETCH_MIB_MAX << 20:
         sys.exit(f"build.py: {out} is larger than {FETCH_MIB_MAX} MiB")
-    with open(stamp, "w") as file:
-        file.write(made_of)
+    if not asked.folder:
+        with open(stamp, "w") as file:
+            file.write(made_of)
 
 
 def rehearse(asked: argparse.Namespace, name: str, image: dict, common: dict[str, str]) -> None:
@@ -221,6 +225,9 @@ def main():
     parser.add_argument("--folder", action="store_true")
     parser.add_argument("names", nargs="*")
     asked = parser.parse_args()
+    settings = os.environ | {"REGISTRY": asked.registry, "REPOSITORY": asked.repository}
+    if subprocess.call(["bash", os.path.join(ROOT, "packages/settings.sh")], env=settings) != 0:
+        sys.exit(1)
     asked.machine = machines[asked.arch]
     asked.cross_target = None if asked.machine == os.uname().machine else f"{asked.machine}-unknown-linux-gnu"
     common, listed = images()

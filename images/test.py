@@ -191,6 +191,19 @@ class Build(unittest.TestCase):
         self.assertEqual((result.returncode, result.stdout), (1, ""))
         self.assertIn("strip", result.stderr)
 
+    def test_does_not_compile_for_an_invalid_registry(self) -> None:
+        result = self.build("--registry=registry.example/Acme/")
+        self.assertEqual((result.returncode, result.stdout), (1, ""))
+        self.assertIn("lower case", result.stderr)
+
+    def test_a_folder_does_not_make_an_old_archive_current(self) -> None:
+        shutil.copy(shutil.which("true"), self.folder / "cairn")
+        built = f"--built={self.folder}"
+        self.build(built, "--registry=old.example")
+        self.build(built, "--registry=new.example", "--folder")
+        self.build(built, "--registry=new.example")
+        self.assertTrue(b"new.example/cairn" in (self.folder / "out/cairn.tar").read_bytes())
+
     def test_names_the_remedy_for_an_old_python_and_for_macos(self) -> None:
         for change, remedy in [("version_info = (3, 10)", "Python 3.11"), ("platform = 'darwin'", "Dockerfile")]:
             script = f"import sys; sys.{change}; import build"

@@ -1,4 +1,4 @@
-# The repository on GitHub and the registry that a release is built for and published to. Sourced, not run.
+# The repository on GitHub and the registry that a release is built for and published to. Fails if one is invalid.
 # shellcheck shell=bash disable=SC2034
 DEFAULT_REPOSITORY=cairndb/cairn
 DEFAULT_REGISTRY=ghcr.io/cairndb
