@@ -1,6 +1,8 @@
 # The targets for people; `make` alone lists them. It must work with GNU Make 3.81, which macOS has.
 SHELL := /bin/bash
 .DEFAULT_GOAL := help
+# With it, `cd` in scripts would print the folder.
+unexport CDPATH
 
 TARGET := $(or $(CARGO_TARGET_DIR),target)
 export DEBUG_CAIRN := $(TARGET)/debug/cairn

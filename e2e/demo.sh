@@ -3,6 +3,7 @@
 # Usage: demo.sh PATH/TO/cairn
 # BACKEND=tikv stores the log and the state in TiKV (PD and three stores are started), and also kills a store.
 set -euo pipefail
+unset CDPATH
 cairn=$(cd "$(dirname "$1")" && pwd)/$(basename "$1")
 backend=${BACKEND:-embedded}
 returned=
@@ -21,7 +22,8 @@ fail() { printf '\n%s✘ %s%s\n' "$red" "$*" "$plain" >&2; exit 1; }
 
 finish() {
   status=$?
-  trap - EXIT INT TERM
+  trap - EXIT
+  trap '' INT TERM
   for process in $returned $federation; do
     kill -TERM "$process" 2>/dev/null || true
     wait "$process" 2>/dev/null || true

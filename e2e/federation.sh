@@ -1,6 +1,9 @@
 # Sourced by scripts that need a federation of four: `start_federation PORT` runs $cairn until the script ends.
 # It sets $data, a directory of the script's own, and returns when the federation is ready.
 
+# The exit code of `cairn` for a port that is taken.
+port_busy=13
+
 start_federation() {
   data=$(mktemp -d)
   federation=
@@ -11,9 +14,10 @@ start_federation() {
 # For a user's machine: it takes BASE_PORT or the first free ports, and sets $base. It drops the user's settings, so
 # that no later command reaches another ledger. Its arguments go to `cairn dev`.
 start_private_federation() {
-  local name status port_busy=13
+  local name status
   for name in ${!CAIRN_*}; do [ "$name" = CAIRN_TIKV_DEV ] || unset "$name"; done
-  data=$(mktemp -d)
+  # TMPDIR may be a relative path.
+  data=$(cd "$(mktemp -d)" && pwd)
   federation=
   trap end_federation EXIT
   export CAIRN_PROFILE=$data/profile.toml
@@ -34,15 +38,24 @@ launch_federation() { # PORT FLAG...
   : >"$log"
   "$cairn" dev --data "$data/federation" --base-port "$@" >"$log" 2>&1 &
   federation=$!
-  until grep -qx ready "$log"; do
-    kill -0 "$federation" 2>/dev/null || { wait "$federation" || return; return 1; }
-    sleep 0.1
-  done
+  until grep -qx ready "$log" || ! kill -0 "$federation" 2>/dev/null; do sleep 0.1; done
+  # Another program can take a port after `cairn dev` has checked it.
+  if grep -q "ended with exit status: $port_busy" "$log"; then
+    stop_federation
+    return "$port_busy"
+  fi
+  grep -qx ready "$log" || { wait "$federation" || return; return 1; }
+}
+
+stop_federation() {
+  kill -TERM "$federation" 2>/dev/null || true
+  wait "$federation" 2>/dev/null || true
 }
 
 end_federation() {
-  kill -TERM "$federation" 2>/dev/null || true
-  wait "$federation" 2>/dev/null || true
+  # A second Ctrl-C must not leave the files behind.
+  trap '' INT TERM
+  stop_federation
   rm -rf "$data"
 }
 

@@ -3,6 +3,7 @@
 # Usage: sample.sh PATH/TO/cairn
 # shellcheck disable=SC1091,SC2154 # federation.sh sets base, data and federation
 set -euo pipefail
+unset CDPATH
 programs=$(cd "$(dirname "$1")" && pwd)
 examples=$(cd "$(dirname "$0")" && pwd)
 export PATH=$programs:$PATH

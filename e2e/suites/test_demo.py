@@ -4,8 +4,10 @@ import os
 import signal
 import socket
 import subprocess
+import time
 import unittest
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -28,6 +30,16 @@ class Demo(unittest.TestCase):
         ran = demo()
         self.assertEqual(ran.returncode, 0, ran.stderr)
         self.assertEqual(ran.stdout.splitlines()[-1].strip(), "make sample")
+
+    def test_the_demo_bypasses_a_proxy_and_ignores_cdpath(self):
+        # The server on the taken port never answers.
+        ran = demo(ALL_PROXY="http://127.0.0.1:9984", NO_PROXY="", CDPATH=".")
+        self.assertEqual(ran.returncode, 0, ran.stderr)
+
+    def test_two_demos_at_once_do_not_share_ports(self):
+        with ThreadPoolExecutor(2) as pool:
+            for ran in pool.map(lambda _: demo(), range(2)):
+                self.assertEqual(ran.returncode, 0, ran.stderr)
 
     def test_a_chosen_port_that_is_taken_is_an_error(self):
         ran = demo(BASE_PORT="9984")
@@ -55,7 +67,9 @@ class Demo(unittest.TestCase):
         )
         self.assertIn("committed", printed)
 
-        sample.send_signal(signal.SIGTERM)
+        while sample.poll() is None:
+            sample.send_signal(signal.SIGTERM)
+            time.sleep(0.05)
         self.assertEqual(sample.wait(), 0)
         self.assertFalse(Path(printed.splitlines()[-1]).exists())
         self.assertRaises(OSError, urllib.request.urlopen, url)
