@@ -79,15 +79,28 @@ kubernetes() {
   pack "cairn-dashboards-$version" --directory "$work/sources" dashboards
 }
 
+# Unpacks a gzipped archive into the working folder, and applies the settings to it.
+unpack_with_settings() { # ARCHIVE FOLDER-IN-IT
+  tar --extract --gzip --file "$1" --directory "$work"
+  apply_settings "$work/$2"
+}
+
 clients() {
   local venv
   venv=$(clients/python/tests/environment.sh)
+  cp -R clients/python "$work"
+  apply_settings "$work/python"
   "$venv/bin/pip" --quiet --disable-pip-version-check \
-    wheel --no-index --no-build-isolation --no-deps --wheel-dir "$out" clients/python
+    wheel --no-index --no-build-isolation --no-deps --wheel-dir "$out" "$work/python"
+
   mkdir "$work/npm"
   clients/typescript/project.sh "$work/npm" >/dev/null
-  cp "$work"/npm/checkout/clients/typescript/*.tgz "$out"
-  mv "$(packages/crate.sh "$work")" "$out/cairn-client-rust-$version.tar.gz"
+  unpack_with_settings "$work/npm/checkout/clients/typescript/cairn-client-$version.tgz" package
+  pack "cairn-client-$version" --directory "$work" package
+  mv "$out/cairn-client-$version".{tar.gz,tgz}
+
+  unpack_with_settings "$(packages/crate.sh "$work/crates")" cairn-client-rust
+  pack "cairn-client-rust-$version" --directory "$work" cairn-client-rust
 }
 
 manual() {

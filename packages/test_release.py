@@ -9,6 +9,7 @@ import sys
 import tarfile
 import tempfile
 import unittest
+import zipfile
 from pathlib import Path
 
 import version
@@ -118,6 +119,17 @@ class Folder(unittest.TestCase):
         ]:
             named = re.findall(r"//github\.com/([^/]+/[\w.-]+)", text)
             self.assertEqual(set(named), {REPOSITORY})
+
+    def test_the_clients_name_the_repository(self) -> None:
+        wheel = self.release / f"cairn_client-{VERSION}-py3-none-any.whl"
+        metadata = zipfile.Path(wheel, f"cairn_client-{VERSION}.dist-info/METADATA")
+        rust_readme = "cairn-client-rust/cairn-client/README.md"
+        for readme in [
+            metadata.read_text(),
+            self.read(f"cairn-client-{VERSION}.tgz", "package/README.md"),
+            self.read(f"cairn-client-rust-{VERSION}.tar.gz", rust_readme),
+        ]:
+            self.assertIn(f"https://github.com/{REPOSITORY}", readme)
 
     def test_publishing_pushes_images_and_charts_and_attaches_all_files(self) -> None:
         variables = stubs(
