@@ -3,6 +3,8 @@
 
 # The exit code of `cairn` for a port that is taken.
 port_busy=13
+# A folder that reserves ports while a federation starts. Two that start together would both find them free.
+port_lock=
 
 start_federation() {
   data=$(mktemp -d)
@@ -14,22 +16,36 @@ start_federation() {
 # For a user's machine: it takes BASE_PORT or the first free ports, and sets $base. It drops the user's settings, so
 # that no later command reaches another ledger. Its arguments go to `cairn dev`.
 start_private_federation() {
-  local name status
+  local name status=$port_busy
   for name in ${!CAIRN_*}; do [ "$name" = CAIRN_TIKV_DEV ] || unset "$name"; done
   # TMPDIR may be a relative path.
   data=$(cd "$(mktemp -d)" && pwd)
   federation=
   trap end_federation EXIT
   export CAIRN_PROFILE=$data/profile.toml
-  touch "$CAIRN_PROFILE"
+  touch "$CAIRN_PROFILE" "$data/dev.log"
   for base in ${BASE_PORT:-$(seq 9984 200 13984)}; do
-    launch_federation "$base" ${1+"$@"} && return || status=$?
+    [ -n "${BASE_PORT:-}" ] || lock_ports "$base" || continue
+    launch_federation "$base" ${1+"$@"} && status=0 || status=$?
+    unlock_ports
     [ "$status" = "$port_busy" ] || break
     rm -rf "$data/federation"
   done
+  [ "$status" != 0 ] || return 0
   cat "$data/dev.log" >&2
   [ "$status" != "$port_busy" ] || echo "set BASE_PORT to the first of 40 free ports" >&2
   exit 1
+}
+
+lock_ports() { # PORT
+  local folder
+  folder=$(dirname "$data")/cairn-ports-$1
+  mkdir "$folder" 2>/dev/null && port_lock=$folder
+}
+
+unlock_ports() {
+  [ -z "$port_lock" ] || rmdir "$port_lock"
+  port_lock=
 }
 
 # Fails with the exit code of `cairn dev`.
@@ -38,9 +54,10 @@ launch_federation() { # PORT FLAG...
   : >"$log"
   "$cairn" dev --data "$data/federation" --base-port "$@" >"$log" 2>&1 &
   federation=$!
-  until grep -qx ready "$log" || ! kill -0 "$federation" 2>/dev/null; do sleep 0.1; done
-  # Another program can take a port after `cairn dev` has checked it.
-  if grep -q "ended with exit status: $port_busy" "$log"; then
+  # Another program can take a port after `cairn dev` has checked it. The other validators may then wait for ever.
+  local lost_port="ended with exit status: $port_busy"
+  until grep -qE "^ready$|$lost_port" "$log" || ! kill -0 "$federation" 2>/dev/null; do sleep 0.1; done
+  if grep -q "$lost_port" "$log"; then
     stop_federation
     return "$port_busy"
   fi
@@ -56,6 +73,7 @@ end_federation() {
   # A second Ctrl-C must not leave the files behind.
   trap '' INT TERM
   stop_federation
+  unlock_ports
   rm -rf "$data"
 }
 

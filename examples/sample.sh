@@ -14,6 +14,7 @@ source "$examples/../e2e/federation.sh"
 # The user's own settings would lead the printed commands to another ledger.
 settings=${!CAIRN_*}
 
+trap 'exit 130' INT
 echo "starting four validators ..."
 start_private_federation
 export CAIRN_URL=http://127.0.0.1:$base

@@ -4,6 +4,7 @@ import os
 import signal
 import socket
 import subprocess
+import tempfile
 import time
 import unittest
 import urllib.request
@@ -13,10 +14,17 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 CAIRN = os.environ["DEBUG_CAIRN"]
 SETTINGS = os.environ | {"CAIRN_SHARDS": "/absent", "CAIRN_PROFILE": "/absent"}
+# A stand-in for `cairn`: in the first federation, a validator loses its port, and the rest keep running.
+LOSES_A_PORT_ONCE = f"""#!/bin/sh
+mkdir "$0.started" 2>/dev/null || exec "{Path(CAIRN).resolve()}" "$@"
+echo "validator-1 ended with exit status: 13"
+trap 'touch "$0.stopped"; exit' TERM
+for tenth in $(seq 600); do sleep 0.1; done
+"""
 
 
-def demo(**variables):
-    command = [ROOT / "e2e/demo.sh", CAIRN]
+def demo(program=CAIRN, **variables):
+    command = [ROOT / "e2e/demo.sh", program]
     return subprocess.run(
         command, env=SETTINGS | variables, capture_output=True, text=True, check=False
     )
@@ -40,6 +48,15 @@ class Demo(unittest.TestCase):
         with ThreadPoolExecutor(2) as pool:
             for ran in pool.map(lambda _: demo(), range(2)):
                 self.assertEqual(ran.returncode, 0, ran.stderr)
+
+    def test_a_federation_that_loses_a_port_is_stopped_and_started_elsewhere(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        program = folder / "cairn"
+        program.write_text(LOSES_A_PORT_ONCE)
+        program.chmod(0o755)
+        ran = demo(program)
+        self.assertEqual(ran.returncode, 0, ran.stderr)
+        self.assertTrue((folder / "cairn.stopped").exists())
 
     def test_a_chosen_port_that_is_taken_is_an_error(self):
         ran = demo(BASE_PORT="9984")
@@ -67,6 +84,7 @@ class Demo(unittest.TestCase):
         )
         self.assertIn("committed", printed)
 
+        # Like an impatient user, this repeats the signal during the clean-up.
         while sample.poll() is None:
             sample.send_signal(signal.SIGTERM)
             time.sleep(0.05)
