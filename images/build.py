@@ -5,7 +5,7 @@ versions of Rust and Debian, not on the folder.
   build.py [options] [NAME...]       builds these images, or all
 
   --out FOLDER       where to write NAME.tar and NAME.cdx.json, the SBOM (default target/images)
-  --registry PREFIX  start of the references (default ghcr.io/cairndb)
+  --registry PREFIX  start of the references (default $REGISTRY, or ghcr.io/cairndb)
   --repository NAME  the repository on GitHub, for the label `source` and links to runbooks
                      (default $REPOSITORY, or cairndb/cairn)
   --arch ARCH        amd64 or arm64 (default: this machine's); the other one needs Debian's cross compiler
@@ -214,7 +214,7 @@ def main():
         sys.exit("build.py: images can be built only on x86-64 and ARM64")
     parser = argparse.ArgumentParser(usage=__doc__, add_help=False)
     parser.add_argument("--out", default=os.path.join(ROOT, "target/images"))
-    parser.add_argument("--registry", default="ghcr.io/cairndb")
+    parser.add_argument("--registry", default=os.environ.get("REGISTRY") or "ghcr.io/cairndb")
     parser.add_argument("--repository", default=os.environ.get("REPOSITORY") or "cairndb/cairn")
     parser.add_argument("--arch", choices=machines, default=MACHINES[os.uname().machine])
     parser.add_argument("--version", default=version())

@@ -11,7 +11,7 @@ REUSES_DEBUG := $(if $(ARCH),,$(filter debug,$(PROFILE)))
 # Builds the images of validator and operator as OCI archives with their SBOMs, without Docker.
 .PHONY: images
 images: $(if $(REUSES_DEBUG),debug)
-	@images/build.py $(if $(REGISTRY),--registry $(REGISTRY)) --out $(IMAGES) $(if $(ARCH),--arch $(ARCH)) \
+	@images/build.py --out $(IMAGES) $(if $(ARCH),--arch $(ARCH)) \
 	  $(if $(REUSES_DEBUG),--built $(TARGET)/debug,--profile $(PROFILE))
 
 # Builds a Debian package with the command and a systemd unit.
@@ -26,10 +26,11 @@ krew:
 	@cargo build --profile dist --locked --package cairn-node --package cairn-operator --bin cairn --bin kubectl-cairn
 	@packages/krew.sh $(TARGET)/dist $(PACKAGES)
 
-# TAG=v1.2.3 must be the version. That is checked first, because the rest takes long.
+# TAG=v1.2.3 must be the version. That and the settings are checked first, because the rest takes long.
 .PHONY: release-files
 release-files:
 	@packages/version.py $(TAG) >/dev/null
+	@bash packages/settings.sh
 	@$(MAKE) --no-print-directory --silent $(if $(filter debug,$(PROFILE)),debug) kubernetes-build $(MDBOOK)
 	@packages/release.sh $(RELEASE_FOLDER) $(MDBOOK) $(if $(filter debug,$(PROFILE)),$(TARGET)/debug)
 
