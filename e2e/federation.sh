@@ -44,7 +44,7 @@ lock_ports() { # PORT
 }
 
 unlock_ports() {
-  [ -z "$port_lock" ] || rmdir "$port_lock"
+  [ -z "$port_lock" ] || rm -rf "$port_lock"
   port_lock=
 }
 
