@@ -23,8 +23,13 @@ export LONG_TESTS := \
   the_largest_block_is_stored_and_read \
   the_requests_after_an_erasure_do_not_follow_the_age_of_the_backup \
   values_that_resemble_keys_and_digits_come_back
-# `make test` adds these tests of the program `processes`. The suite `outages` runs the others.
-export QUICK_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
+# `make test` adds one test of each kind from the program `processes`.
+export QUICK_PROCESSES := access::only_clients backups::a_backup_grows bigchaindb::a_network_moves \
+  commands::assets_are_created crashes::three_of elections::a_change_that_others everyday::several_people \
+  machines::members_found payments::a_payment_with_a_key released::protocol_4_upgrades restores::a_restore_lists \
+  tables::an_import_shows
+# The suite `everyday` runs the rest of these, and the suite `outages` all others.
+export EVERYDAY_PROCESSES := access:: backups:: bigchaindb:: commands:: crashes::a_killed crashes::three_of elections:: \
   everyday:: joining:: machines::members_found members:: old_machines::an_old_quorum payments::a_ released:: \
   restores:: tables::
 
@@ -82,7 +87,7 @@ test-rest:
 
 # The Rust tests that `make test` leaves out.
 test-rust:
-	@.ci/suites.py all kubernetes long node-bugs node-seeds outages sim tikv-federation tikv tools
+	@.ci/suites.py all everyday kubernetes long node-bugs node-seeds outages sim tikv-federation tikv tools
 
 .PHONY: lint clippy
 lint:
