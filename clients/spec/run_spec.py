@@ -31,6 +31,9 @@ def scenarios(options: argparse.Namespace) -> dict[str, Step]:
     found = tomllib.loads("\n".join(it.read_text() for it in sorted(HERE.glob("scenarios/*.toml"))))
     assert exceptions().keys() <= found.keys(), "the table of exceptions names an unknown scenario"
     assert all(set(it.get("on", KINDS)) <= KINDS.keys() for it in found.values()), "an unknown ledger"
+    for name, scenario in found.items():
+        prunes = any(step.get("do") == "prune" for step in scenario["steps"])
+        assert scenario.get("alone") or not prunes, f"{name} prunes what other scenarios need: set alone = true"
     for seed in options.seeds:
         found[f"random-{seed}"] = {"steps": Model(seed).scenario(), "gateway": Model(seed, splits=False).scenario()}
     return {name: it for name, it in found.items() if re.search(options.only, name)}
