@@ -2,6 +2,7 @@
 
 import json
 import os
+import select
 import signal
 import subprocess
 from collections.abc import Iterator
@@ -110,7 +111,11 @@ class Ledger:
     def kill(self, port: int) -> None:
         """Kill the validator of a federation that has this port."""
         self.killed.append(port)
-        os.kill(int((self._home(port) / "pid").read_text()), signal.SIGKILL)
+        process = os.pidfd_open(int((self._home(port) / "pid").read_text()))
+        signal.pidfd_send_signal(process, signal.SIGKILL)
+        # Until it has ended, it holds the lock of its data directory, and a restart is refused.
+        select.select([process], [], [])
+        os.close(process)
 
     def restart_killed(self) -> None:
         while self.killed:
