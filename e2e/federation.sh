@@ -3,7 +3,8 @@
 
 # The exit code of `cairn` for a port that is taken.
 port_busy=13
-# A folder that reserves ports while a federation starts. Two that start together would both find them free.
+# A folder that reserves ports while a federation starts. Two that start together would take each other's ports, and
+# both fail.
 port_lock=
 
 start_federation() {
@@ -54,13 +55,7 @@ launch_federation() { # PORT FLAG...
   : >"$log"
   "$cairn" dev --data "$data/federation" --base-port "$@" >"$log" 2>&1 &
   federation=$!
-  # Another program can take a port after `cairn dev` has checked it. The other validators may then wait for ever.
-  local lost_port="ended with exit status: $port_busy"
-  until grep -qE "^ready$|$lost_port" "$log" || ! kill -0 "$federation" 2>/dev/null; do sleep 0.1; done
-  if grep -q "$lost_port" "$log"; then
-    stop_federation
-    return "$port_busy"
-  fi
+  until grep -qx ready "$log" || ! kill -0 "$federation" 2>/dev/null; do sleep 0.1; done
   grep -qx ready "$log" || { wait "$federation" || return; return 1; }
 }
 

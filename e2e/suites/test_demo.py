@@ -9,25 +9,27 @@ import time
 import unittest
 import urllib.request
 from concurrent.futures import ThreadPoolExecutor
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
+from subprocess import PIPE
+from threading import Thread
 
 ROOT = Path(__file__).resolve().parents[2]
 CAIRN = os.environ["DEBUG_CAIRN"]
 SETTINGS = os.environ | {"CAIRN_SHARDS": "/absent", "CAIRN_PROFILE": "/absent"}
-# A stand-in for `cairn`: in the first federation, a validator loses its port, and the rest keep running.
-LOSES_A_PORT_ONCE = f"""#!/bin/sh
-mkdir "$0.started" 2>/dev/null || exec "{Path(CAIRN).resolve()}" "$@"
-echo "validator-1 ended with exit status: 13"
-trap 'touch "$0.stopped"; exit' TERM
-for tenth in $(seq 600); do sleep 0.1; done
-"""
 
 
-def demo(program=CAIRN, **variables):
-    command = [ROOT / "e2e/demo.sh", program]
+def demo(**variables):
+    command = [ROOT / "e2e/demo.sh", CAIRN]
     return subprocess.run(
         command, env=SETTINGS | variables, capture_output=True, text=True, check=False
     )
+
+
+class AlwaysReady(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200)
+        self.end_headers()
 
 
 class Demo(unittest.TestCase):
@@ -49,14 +51,32 @@ class Demo(unittest.TestCase):
             for ran in pool.map(lambda _: demo(), range(2)):
                 self.assertEqual(ran.returncode, 0, ran.stderr)
 
-    def test_a_federation_that_loses_a_port_is_stopped_and_started_elsewhere(self):
-        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        program = folder / "cairn"
-        program.write_text(LOSES_A_PORT_ONCE)
-        program.chmod(0o755)
-        ran = demo(program)
-        self.assertEqual(ran.returncode, 0, ran.stderr)
-        self.assertTrue((folder / "cairn.stopped").exists())
+    def test_cairn_dev_fails_if_a_port_is_taken_after_its_check(self):
+        data = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        # Opening a named pipe waits for a reader, so no validator starts before this test reads.
+        first_log = data / "validator-0/node.log"
+        first_log.parent.mkdir()
+        os.mkfifo(first_log)
+        command = [CAIRN, "dev", "--data-dir", data, "--base-port", "10184"]
+        dev = self.enterContext(
+            subprocess.Popen(command, stdout=PIPE, stderr=PIPE, text=True)
+        )
+        self.addCleanup(dev.kill)
+        while dev.poll() is None and not (data / "genesis.json").exists():
+            time.sleep(0.05)
+        self.assertIsNone(dev.poll())
+
+        second_admin_port = ("127.0.0.1", 10196)
+        stranger = self.enterContext(HTTPServer(second_admin_port, AlwaysReady))
+        Thread(target=stranger.serve_forever).start()
+        self.addCleanup(stranger.shutdown)
+        Thread(target=first_log.read_bytes, daemon=True).start()
+
+        self.assertEqual(dev.stdout.readline(), "")
+        self.assertEqual(dev.wait(), 13)
+        notes = dev.stderr.read()
+        self.assertIn("a port of validator-1; --base-port", notes)
+        self.assertNotIn("validator-1 is ready", notes)
 
     def test_a_chosen_port_that_is_taken_is_an_error(self):
         ran = demo(BASE_PORT="9984")
@@ -66,7 +86,7 @@ class Demo(unittest.TestCase):
     def test_the_commands_of_the_sample_work_and_it_leaves_nothing(self):
         command = [ROOT / "examples/sample.sh", CAIRN]
         sample = self.enterContext(
-            subprocess.Popen(command, env=SETTINGS, stdout=subprocess.PIPE, text=True)
+            subprocess.Popen(command, env=SETTINGS, stdout=PIPE, text=True)
         )
         self.addCleanup(sample.terminate)
         indented = []

@@ -4,12 +4,17 @@ use std::{
     fs::{self, File},
     io,
     os::unix::process::CommandExt,
+    path::PathBuf,
     process::{Child, Command, ExitStatus, Stdio},
     time::Duration,
 };
 
 use cairn_api_types::status::NodeStatus;
-use cairn_base::{clock::Stopwatch, exit::Failure, http};
+use cairn_base::{
+    clock::Stopwatch,
+    exit::{ExitCode, Failure},
+    http,
+};
 use cairn_ledger::quorum::is_quorum;
 use rustix::process::{Pid, Signal, kill_process};
 use tokio::{
@@ -36,13 +41,32 @@ struct RunningValidator<'a> {
     child: Child,
     ready: bool,
     ended: bool,
+    /// It has ended because another program has one of its ports.
+    lost_port: bool,
+}
+
+impl RunningValidator<'_> {
+    fn pid_file(&self) -> PathBuf {
+        self.home.directory.join("pid")
+    }
+
+    /// A validator writes this file after it has bound all its ports.
+    fn has_written_pid_file(&self) -> bool {
+        let own_id = self.child.id().to_string();
+        fs::read_to_string(self.pid_file()).is_ok_and(|text| text.trim() == own_id)
+    }
+
+    /// Until the validator has its ports, an answer at its admin port can come from another program.
+    async fn is_ready(&self) -> bool {
+        self.has_written_pid_file() && ask_admin(self.home, "/readyz").await.is_some()
+    }
 }
 
 /// Runs the validators until SIGINT or SIGTERM. Calls `ready` once, when all running validators are
 /// ready, with the nodes that are.
 ///
 /// # Errors
-/// If a process cannot be started, too few start for a quorum, or all of them have exited.
+/// If a process cannot be started or finds a port taken, too few start for a quorum, or all of them have exited.
 pub(super) fn supervise(
     homes: &[ValidatorHome],
     ready: impl AsyncFnOnce(&[&ValidatorHome]) -> Result<(), Failure>,
@@ -118,7 +142,7 @@ fn start(home: &ValidatorHome) -> Result<RunningValidator<'_>, Failure> {
     };
     let child = launch()
         .map_err(|error| Failure::general(format!("cannot start {}: {error}", home.label())))?;
-    Ok(RunningValidator { home, child, ready: false, ended: false })
+    Ok(RunningValidator { home, child, ready: false, ended: false, lost_port: false })
 }
 
 async fn watch(
@@ -130,6 +154,7 @@ async fn watch(
     let started = Stopwatch::start();
     loop {
         report_ended(children);
+        check_no_port_lost(children)?;
         if children.iter().all(|running| running.ended || running.home.is_observer) {
             return Err(Failure::general(
                 "no validator runs any more; DIR/NAME/node.log has the reason",
@@ -138,7 +163,7 @@ async fn watch(
         if ready.is_some() {
             let settled = async {
                 for running in children.iter_mut().filter(|r| !r.ready && !r.ended) {
-                    running.ready = ask_admin(running.home, "/readyz").await.is_some();
+                    running.ready = running.is_ready().await;
                     if running.ready {
                         note!("{} is ready", running.home.label());
                     }
@@ -193,6 +218,16 @@ async fn stop_awaiting_lost_volumes(children: &mut [RunningValidator<'_>]) {
     }
 }
 
+/// Another program can take a port after `cairn dev` has checked it. Clients would then reach that program.
+fn check_no_port_lost(children: &[RunningValidator<'_>]) -> Result<(), Failure> {
+    let Some(failed) = children.iter().find(|running| running.lost_port) else {
+        return Ok(());
+    };
+    let label = failed.home.label();
+    let why = format!("another program has taken a port of {label}; --base-port chooses others");
+    Err(Failure::new(ExitCode::PortBusy, why))
+}
+
 fn check_quorum(ledger: &[RunningValidator<'_>]) -> Result<(), Failure> {
     let validators = ledger.iter().filter(|it| !it.home.is_observer);
     let running = validators.clone().filter(|it| !it.ended).count();
@@ -214,6 +249,7 @@ fn report_ended(children: &mut [RunningValidator<'_>]) {
     for running in children.iter_mut().filter(|running| !running.ended) {
         if let Ok(Some(status)) = running.child.try_wait() {
             running.ended = true;
+            running.lost_port = status.code() == Some(ExitCode::PortBusy as i32);
             let log = running.home.directory.join("node.log");
             note!("{} ended with {status}{}", running.home.label(), last_log_line(&log, status));
         }
@@ -271,10 +307,8 @@ async fn end(children: &mut [RunningValidator<'_>]) {
     // A validator removes its pid file, unless it was killed. If another process was started since,
     // the file is that one's and stays.
     for running in children {
-        let pid = running.home.directory.join("pid");
-        let own = running.child.id().to_string();
-        if fs::read_to_string(&pid).is_ok_and(|text| text.trim() == own) {
-            let _ = fs::remove_file(pid);
+        if running.has_written_pid_file() {
+            let _ = fs::remove_file(running.pid_file());
         }
     }
 }
