@@ -251,7 +251,8 @@ impl Scrub {
         }
         if batch.blocks.is_empty() {
             bytes += self.check_alone(pass)?;
-            // Consecutive damaged blocks share a scan for foreign rows, and the response of a peer.
+            // A step takes consecutive damaged blocks together, so that they share one scan for foreign rows. They are
+            // also marked together, so that the repair can ask a peer for all of them at once.
             let last = last.min(Height(first.0 + DAMAGED_PER_STEP_MAX));
             while pass.next <= last && pass.was_last_block_damaged() {
                 bytes += self.check_alone(pass)?;
@@ -409,6 +410,7 @@ impl Scrub {
             }
             report.removed += foreign.len() as u64;
             if !foreign.is_empty() {
+                // This is not retried: a commit may replace such a row meanwhile. A repeated step scans again first.
                 self.tikv.remove_each(foreign)?;
                 self.findings.mark_repaired(Problem::WrongRow);
             }
