@@ -123,7 +123,7 @@ pub fn propose_change(
     sign_validator_election(change, seed, Some(chain), voters, proposer)
 }
 
-/// Like [`propose_change`], but the election names no chain. Only protocol 2 accepts it.
+/// Like [`propose_change`], but the election names no chain. From protocol 3 on, the rules refuse it.
 pub fn validator_election(
     change: &Member,
     seed: &str,
@@ -142,6 +142,7 @@ fn sign_validator_election(
 ) -> Result<Vec<u8>, BuildError> {
     let Member { validator, address } = change;
     let Validator { name, consensus_key, member_key, power } = validator;
+    // BigchainDB's schema fixes the members of the data, so all else about the validator goes into the metadata.
     let key = hex::encode_upper(consensus_key.0);
     let data = format!(
         r#"{{"node_id":"{name}","power":{power},"public_key":{{"type":"ed25519-base16","value":"{key}"}},"seed":"{seed}"}}"#

@@ -2,8 +2,8 @@
 //!
 //! Blocks record the first refusal, so each function makes its checks in the order of the protocol that it stands for.
 //!
-//! A function returns `None` as soon as a check fails that all protocols share: the parser has then reported the same
-//! fault.
+//! The two functions for protocols 1 and 2 return `None` as soon as a check fails that all protocols share: the parser
+//! has then reported the same fault.
 
 use super::{
     free_form,
@@ -27,8 +27,8 @@ pub(crate) fn refusal_in_protocol_1(bytes: &[u8]) -> Option<Refusal> {
     free_form::check_languages(&value).err()
 }
 
-/// The refusal that a chain without the reserved name `$cairn` has for these bytes in place of the result of
-/// [`super::parse`]. `None` if that result applies.
+/// The refusal that protocols 1 and 2, which do not reserve the name `$cairn`, have for these bytes in place of the
+/// result of [`super::parse`]. `None` if that result applies, as it does to all bytes without that name.
 pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
     let Document { value, canonical, .. } = Document::read(bytes, Strictness::Strict).ok()?;
     reserved::member(&value)?;
@@ -41,7 +41,8 @@ pub(crate) fn refusal_without_reserved_name(bytes: &[u8]) -> Option<Refusal> {
     free_form::check_names(&value).err()
 }
 
-/// The refusal of these bytes by a parser that knows only the terms of `protocol`.
+/// The refusal of these bytes by a parser that knows only the terms of `protocol`, which is 3 or later. `None` if that
+/// parser accepts them.
 pub(crate) fn refusal_of_terms(bytes: &[u8], protocol: Protocol) -> Option<Refusal> {
     parse_without_scanner(bytes, Strictness::Strict, protocol).err()
 }
@@ -67,8 +68,8 @@ mod tests {
         },
     };
 
-    /// A CREATE whose id and signature are over `data` as it is written. `change` replaces a text
-    /// before it is signed. Key 1 is the owner.
+    /// A CREATE whose id and signature are over `data` as it is written. Before it is signed, the first text of
+    /// `change` is replaced by the second. Key 1 is the owner, so the signature is valid only if `signer` is 1.
     fn created(data: &str, change: (&str, &str), signer: u8) -> String {
         let owner = key(1).public();
         let condition = Condition::Ed25519(owner);
@@ -86,7 +87,8 @@ mod tests {
         text(&format!("{id:?}"), &fulfillment)
     }
 
-    /// The outcome of the last transaction of a block in protocol 1 and 2: its code, or nothing.
+    /// The outcome of the last transaction of a block in protocols 1 and 2: the code of its refusal, or an empty text
+    /// if it is committed.
     fn outcomes(body: &[Arc<[u8]>]) -> [&'static str; 2] {
         [1, 2].map(|protocol| {
             let mut ledger = Ledger::of(Electorate::of(&founders_of(protocol, &[1; 4]).0));

@@ -64,8 +64,8 @@ pub(super) fn check_names(transaction: &Value<'_>) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// Checks the key names as [`check_names`] does, except the reserved member of the metadata. With `has_schemas`, the
-/// names in `asset.data` may be those of JSON Schema, such as `$ref`.
+/// Checks the key names as [`check_names`] does, except the reserved member of the metadata. With `has_schemas`,
+/// `asset.data` declares a class, and only NUL is forbidden in its names, because JSON Schema has names such as `$ref`.
 pub(super) fn check_unreserved_names(
     transaction: &Value<'_>,
     has_schemas: bool,

@@ -2,7 +2,7 @@
 //!
 //! The hash of a member is the SHA3-256 of its canonical JSON with `id`, all fulfillments and
 //! `metadata.$cairn.group.hash` null. The hash of the group is the SHA3-256 of the members' hashes in their order,
-//! each as 64 hexadecimal digits. So each signer signs all members.
+//! each as 64 hexadecimal digits. Every member has this hash in its metadata, so its signatures cover all members.
 
 use std::{borrow::Cow, iter::once};
 
@@ -77,8 +77,8 @@ pub(super) fn member_hash(transaction: &Value<'_>) -> Hash {
 }
 
 /// The refusal of a member whose id covers its numbers as they were sent, and not in their canonical spelling. The hash
-/// of a member always covers the canonical spelling. So two transactions with different bodies could be the same
-/// member, of which one is committed and the other expires.
+/// of a member always covers the canonical spelling. So without this refusal, two transactions with different bodies
+/// could be the same member, of which one is committed and the other expires.
 pub(super) fn respelled_member_refusal() -> Refusal {
     let message = "`metadata.$cairn.group` needs numbers spelled as Python does, such as 1e-07: send others as strings";
     Refusal::Schema { fault: SchemaFault::Value, message: message.to_owned() }

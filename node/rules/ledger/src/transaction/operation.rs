@@ -182,6 +182,7 @@ pub(super) fn proposed_power(transaction: &Value<'_>) -> Option<u64> {
     Some(if *digits == "-0" { 0 } else { digits.parse().unwrap_or(u64::MAX) })
 }
 
+/// The pattern of a condition's URI in the schemas of elections and votes. Only the message of a refusal uses it.
 const URI_PATTERN: &str = "^ni:///sha-256;([a-zA-Z0-9_-]{0,86})[?](fpt=ed25519-sha-256(&)?|cost=[0-9]+(&)?|subtypes=ed25519-sha-256(&)?){2,3}$";
 
 /// Checks that no output of an election or a VOTE has a threshold, because votes belong to single keys. The common
@@ -201,7 +202,7 @@ fn check_uris(outputs: &Value<'_>) -> CheckResult {
 pub(super) fn proposed_key(data: &Value<'_>) -> Result<[u8; 32], Refusal> {
     let key = required_field(data, "public_key");
     let text = |name| key.get(name).and_then(Value::as_str).expect("the shape was checked before");
-    // `check_key_shape` has refused every other `type`, so the default never applies to an election.
+    // `check_key_shape` has refused every other `type`, so the default never applies.
     let encoding = KeyEncoding::from_name(text("type")).unwrap_or(BASE64);
     let bytes = encoding.decode(text("value").as_bytes()).ok_or(Refusal::ProposedKeyEncoding)?;
     bytes.try_into().map_err(|_| Refusal::ProposedKeySize)
@@ -251,6 +252,7 @@ impl KeyEncoding {
         let digit_value = |character: &u8| alphabet.iter().position(|digit| digit == character);
         let digits: Vec<usize> = text.iter().map_while(digit_value).collect();
         let bits = digits.len() * bits_per_digit;
+        // The last digit must add bits to a whole byte. Otherwise no bytes have this text as their encoding.
         let has_unused_digit = bits % 8 >= bits_per_digit;
         let padding = &text[digits.len()..];
         let is_padded = text.len().is_multiple_of(group_length)

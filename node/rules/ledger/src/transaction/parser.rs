@@ -68,6 +68,7 @@ pub fn operation_of(bytes: &[u8]) -> Option<Operation> {
 /// the id identifies them to their submitter.
 #[doc(hidden)]
 pub fn claimed_id(bytes: &[u8]) -> Option<TransactionId> {
+    // The bytes may be an erased form, which can be longer than any transaction.
     if bytes.len() > STORED_TRANSACTION_BYTES_MAX {
         return None;
     }

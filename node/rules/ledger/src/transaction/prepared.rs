@@ -34,7 +34,7 @@ pub enum PreparedError {
     /// Not JSON.
     #[error("not JSON: {0}")]
     Json(JsonError),
-    /// All inputs have their fulfillments already.
+    /// The `id` is not null, and a transaction gets its id only after all signatures.
     #[error("this transaction is signed already: it can be sent")]
     Signed,
     /// A field is missing or has another form.
@@ -348,7 +348,8 @@ mod tests {
         SigningKey::from_seed([seed; 32])
     }
 
-    /// Two outputs: one of Alice, one that two of Alice, Bob and Carol can spend.
+    /// A transfer that spends two outputs: one of Alice (key 1), and one that needs two of Alice, Bob (key 2) and Carol
+    /// (key 3).
     fn prepared(amount: u64) -> Prepared {
         let spend = |index, condition: Condition| Spend {
             output: OutputReference { transaction: TransactionId([7; 32]), index },

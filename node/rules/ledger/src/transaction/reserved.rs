@@ -127,7 +127,9 @@ impl Reserved {
         if reserved.terms.payout().is_some() {
             links::check_no_data(tree, data)?;
         }
-        // A CREATE gets its body hash from `add_created_body`, once the parser has computed its signed message.
+        // A body with a deadline is committed at most once, however it is signed. So the refusal `EXPIRED` proves that
+        // no copy of it was committed. A CREATE gets its body hash from `add_created_body`, once the parser has
+        // computed its signed message.
         if reserved.terms.until.is_some() && transaction.operation != Operation::Create {
             reserved.body_hash = Some(signing.body_hash());
         }

@@ -183,6 +183,7 @@ fn check_input(input: &Value<'_>) -> CheckResult {
     if !is_valid {
         return Err(none_of_the_schemas(SchemaFault::Type, fulfillment));
     }
+    // The common schema does not require `fulfills`. That of each operation does, and is checked later.
     match input.get("fulfills") {
         None | Some(Value::Null) => Ok(()),
         Some(fulfills) if is_output_reference(fulfills) => Ok(()),
@@ -221,12 +222,12 @@ fn check_public_keys(value: &Value<'_>) -> CheckResult {
 /// characters from a superset of base58 that includes `^`. `body` decodes the key, and refuses what is not one.
 fn key_fault(value: &Value<'_>) -> Option<SchemaFault> {
     let Some(text) = value.as_str() else { return Some(SchemaFault::Type) };
-    let is_digit =
+    let is_in_pattern =
         |byte: u8| matches!(byte, b'1'..=b'9') | byte.is_ascii_alphabetic() | (byte == b'^');
-    let longest_run = if all_bytes(text, is_digit) {
+    let longest_run = if all_bytes(text, is_in_pattern) {
         text.len()
     } else {
-        text.as_bytes().split(|byte| !is_digit(*byte)).map(<[u8]>::len).max().unwrap_or(0)
+        text.as_bytes().split(|byte| !is_in_pattern(*byte)).map(<[u8]>::len).max().unwrap_or(0)
     };
     (longest_run < KEY_CHARACTERS_MIN).then_some(SchemaFault::Key)
 }

@@ -106,12 +106,12 @@ mod tests {
         },
     };
 
-    /// A transaction whose signer spells numbers in this way. It arrives with the spelling `sent`.
-    fn signed(data: &str, signed: Spelling, sent: Spelling) -> Vec<u8> {
+    /// A transaction whose id covers its numbers in the spelling `hashed`, and whose text has the spelling `sent`.
+    fn signed(data: &str, hashed: Spelling, sent: Spelling) -> Vec<u8> {
         let key = SigningKey::from_seed([1; 32]);
         let made = create(data, "null", &[Share::to(key.public(), 1)], &key).unwrap();
         let value = json::parse(&made, Strictness::Strict).unwrap();
-        let id = Canonical::with_spelling(&value, signed).hash().id.to_string();
+        let id = Canonical::with_spelling(&value, hashed).hash().id.to_string();
         let fulfillment = value.get("inputs").unwrap().as_array().unwrap()[0].get("fulfillment");
         let fulfillment = fulfillment.unwrap().as_str().unwrap().to_owned();
         Canonical::with_spelling(&value, sent).fill(Some(&id), &[Some(fulfillment)])

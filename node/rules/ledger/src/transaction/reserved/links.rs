@@ -98,7 +98,8 @@ impl Reserved {
         Ok(Declaration::Delivery(Box::new(delivery)))
     }
 
-    /// Adds the entries, the tally and the notice of a lock, an arrival or a refund.
+    /// Adds the entries and the tally of a lock, an arrival or a refund. Only a lock and an arrival also state a notice
+    /// to the other ledger.
     pub(super) fn add_move(&mut self, transaction: &Parsed) {
         // A lock, an arrival and a refund were checked to have `chain`, so a transaction without it has no move.
         let Terms { chain: Some(chain), lock, arrival, refund, .. } = &self.terms else { return };
@@ -123,6 +124,7 @@ impl Reserved {
             }
             self.notices.push(Notice::Arrived(arrival.record.clone()));
         } else if let Some(refund) = refund {
+            // The lock of a counted move has added the shares to the outward tally. The refund balances that.
             add_step(Slot::Refund, &refund.record, Direction::In, refund.tally);
         }
     }

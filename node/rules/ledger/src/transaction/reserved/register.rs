@@ -119,7 +119,8 @@ fn check_register_members(field: Field<'_>, operation: Operation) -> Result<(), 
     check_members(field, &rules)
 }
 
-/// Whether the `owners_before` of each input are the keys that sign it.
+/// Whether the `owners_before` of each input are the keys that sign it. If the authority or an editor signs in place of
+/// the owners, `owners_before` names those signers, and the term names the owners: see `RegisterTerms::former_owners`.
 fn lists_signers_as_owners(transaction: &Parsed) -> bool {
     transaction.inputs.iter().enumerate().all(|(index, input)| {
         let has_signed = |key| transaction.signers(index).any(|signer| signer == key);
@@ -169,8 +170,8 @@ impl Reserved {
         named_class(&self.terms, self.register.as_deref())
     }
 
-    /// Checks the free-form data that the terms demand. Returns the asset's data: that of a CREATE, or the document of a
-    /// revision. A deletion has none.
+    /// Checks the free-form data that the terms demand. `data` is `asset.data`, which is null in a TRANSFER. Returns
+    /// the document if the transaction is a revision, `None` if it is a deletion, and otherwise `data`.
     pub(super) fn read_document<'v>(
         &self,
         transaction: &'v Value<'v>,

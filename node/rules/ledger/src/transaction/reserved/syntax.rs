@@ -64,6 +64,7 @@ pub(super) fn read_terms(
     transaction: &Parsed,
     register_terms: Option<&RegisterTerms>,
 ) -> Result<Terms, Refusal> {
+    // The members that the terms `arrival` and `refund` may have.
     const ARRIVAL: &[&str] = &["move", "delivery", "tally", "first", "keeps_class"];
     const REFUND: &[&str] = &["move", "delivery", "tally"];
     // A register that says how it compares unique values has a wider syntax for the names in `class.unique`.
