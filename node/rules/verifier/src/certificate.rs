@@ -61,7 +61,7 @@ pub(crate) fn check(
             return Err(VerifyError::field(&field(position, "validator"), wanted));
         }
         next_index = index + 1;
-        // The voters in a receipt may have any power until their signatures are checked.
+        // The sum saturates, because a forged receipt can list voters with any power.
         signers.power = signers.power.saturating_add(signer.power);
         signers.names.push(validator.clone());
         keys.push(signer.key_for(header));
@@ -127,6 +127,7 @@ mod tests {
 
     use super::*;
 
+    /// Whether a signature is valid. Panics if this crate and the validators disagree on that.
     fn agreed(key: [u8; 32], message: &[u8], signature: [u8; 64]) -> bool {
         let ours = holds(&key, message, &signature);
         let claim = signature::Claim { key: PublicKey(key), message, signature };
@@ -178,6 +179,7 @@ mod tests {
             prop_assert!(agreed(key.public().0, &message, signature));
             signature[at] ^= 1_u8 << bit;
             prop_assert!(!agreed(key.public().0, &message, signature));
+            // The seed serves as a random key, which may not be a point at all. Only the agreement is asserted.
             agreed(seed, &message, signature);
         }
     }

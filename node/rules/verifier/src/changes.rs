@@ -3,6 +3,9 @@
 //! The verifier trusts one set of validators at a time: first that of the checkpoint, or else of the
 //! genesis. A header counts if its signers hold more than two thirds of that set, whichever changes lie
 //! between. A change in the receipt is such a header, and names the next set to trust.
+//!
+//! A header names that set through the hash of the federation's *record*, which has two parts: the validators, and the
+//! rest, such as open elections and observers.
 
 use sha2::{Digest, Sha256};
 
@@ -77,6 +80,7 @@ pub(crate) fn follow(
             continue;
         }
         let field = |name: &str| format!("{path}[{index}].{name}");
+        // A change has no list of its voters, so its certificate is checked against the trusted validators alone.
         certificate::check(&change.certificate, header, &trusted, &field("certificate"))?;
         let record_hash = Sha256::new()
             .chain_update(TAG)
@@ -106,8 +110,8 @@ pub(crate) fn check_signers(
         return certificate::check(&decision.certificate, header, &trusted, &path);
     };
 
-    // Precommits of former validators do not make a decision: the voters of the block must be a
-    // quorum too.
+    // From protocol 3 on, the header names its voters, and the signers must be a quorum of two sets. The first is these
+    // voters, because precommits of former validators do not decide a block.
     let voters = match &decision.voters {
         Some(bytes) if lineage.voters == *Sha256::digest(bytes) => decode_validators(bytes),
         _ => None,
@@ -115,7 +119,8 @@ pub(crate) fn check_signers(
     let voters = voters.ok_or_else(|| other_validators(&format!("{file}.voters")))?;
     let signers = certificate::check(&decision.certificate, header, &voters, &path)?;
 
-    // A signer counts with its trusted power, and only if it has signed with its trusted key.
+    // The second is the trusted validators, because a forged header can name any voters. Here a signer counts with its
+    // trusted power, and only if it has signed with its trusted key.
     let mut have = 0_u64;
     for name in &signers.names {
         if let Some((_, trusted_validator)) = trusted.find(name)

@@ -214,7 +214,7 @@ impl Trust {
         let CheckedDecision { change_headers, signers } =
             self.check_decision("digest", decision, header)?;
         check_root(file)?;
-        // This is last, so that only an otherwise valid file asks for a confirmation.
+        // This is last, because its error sends the user to the members, which only an otherwise valid file should do.
         let recoveries =
             recoveries::check_confirmed(&change_headers, header, "digest", "changes", self)?;
         Ok(CertifiedDigest {
@@ -265,14 +265,16 @@ impl CertifiedDigest {
     }
 }
 
-/// Checks that the header commits to the earlier blocks, and gives the digest's root together with them.
+/// Checks that the header commits to the earlier blocks in `path`, and that the tree over these blocks and the header's
+/// own block has the digest's root.
 fn check_root(file: &CertifiedFile) -> Result<(), VerifyError> {
     let CertifiedFile { digest, header, state_hash, path, .. } = file;
     if header.height != digest.size {
         let wanted = format!("its size must be {}, the height of the header", header.height);
         return Err(VerifyError::field("digest.digest", wanted));
     }
-    // The length matters: a shorter path can give the same root of the earlier blocks.
+    // This checks the length of the path, which `root_before_last` does not: it gives the same root if the first two
+    // hashes are replaced by their parent.
     let Some(root) = root_from_block(header, digest.size, path) else {
         return Err(VerifyError::field("digest.path", "has the wrong length for this size"));
     };

@@ -10,13 +10,14 @@ use crate::{VerifyError, header::Header, json::Field};
 
 /// Domain tag of the binary record.
 const TAG: &[u8] = b"cairn/genesis/1";
-/// The versions of the file and of the binary record. Chains of later protocols have format 3.
+/// The versions of the file and of the binary record. The format is the protocol with which the chain begins. A chain
+/// that begins with protocol 5 or later has format 3, so that released verifiers can read its genesis.
 const FORMATS: std::ops::RangeInclusive<u16> = 1..=4;
 /// Maximum length of a name, in bytes.
 const NAME_BYTES_MAX: usize = 63;
 /// Maximum number of validators.
 const VALIDATORS_MAX: usize = 128;
-/// Maximum total voting power.
+/// Maximum total voting power. The validators apply the same limit, to keep their sums from overflowing.
 const POWER_TOTAL_MAX: u64 = u64::MAX / 4;
 
 /// The genesis that the verifying party trusts.
@@ -51,7 +52,8 @@ impl Validator {
 }
 
 impl Validators {
-    /// Validators that the federation has checked, in their order.
+    /// Takes the validators that a header commits to, in their order. The limits of [`read_validators`] are not checked
+    /// here, so the total power saturates.
     pub(crate) fn new(list: Vec<Validator>) -> Self {
         let total_power =
             list.iter().fold(0, |sum: u64, validator| sum.saturating_add(validator.power));
@@ -134,7 +136,7 @@ pub(crate) fn read_validators(list: Field) -> Result<Validators, VerifyError> {
         }
         let consensus_key = read_key(&consensus)?;
         let member_key = read_key(&member)?;
-        // Validators that share a key are one party.
+        // Validators with the same key would be one party that counts twice.
         for (field, key) in [(&consensus, consensus_key), (&member, member_key)] {
             if !keys.insert(key) {
                 return Err(field.wrong("this key is there already: every key must differ"));

@@ -10,7 +10,7 @@ const TAG: &[u8; 14] = b"cairn/header/1";
 const TAG_2: &[u8; 14] = b"cairn/header/2";
 /// Domain tag of a header from protocol 3 on, where it also has a [`Lineage`].
 const TAG_3: &[u8; 14] = b"cairn/header/3";
-/// The extension in the header of a recovery.
+/// From protocol 2 on, a header has 16 bytes called its *extension*. This value of them marks a recovery.
 const RECOVERY: &[u8; 16] = b"cairn/recovery/1";
 
 /// The fields of a header that a receipt needs.
@@ -80,9 +80,9 @@ impl Header {
         let mut next_federation = None;
         let mut is_recovery = false;
         if version >= 2 {
-            let _current = take::<32>(rest)?;
+            let _current_federation = take::<32>(rest)?;
             next_federation = Some(take::<32>(rest)?);
-            let _changed = take::<8>(rest)?;
+            let _last_change_height = take::<8>(rest)?;
             is_recovery = take(rest)? == *RECOVERY;
         }
         let lineage = match version {

@@ -46,6 +46,7 @@ impl Field {
         // Windows editors write a byte-order mark.
         match serde_json::from_slice(text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text)) {
             Ok(value) => Ok(Self { path: name.to_owned(), value: Some(value) }),
+            // These errors come from `JsonVisitor`: the text exceeds a limit, or repeats a field.
             Err(error) if error.is_data() => Err(VerifyError::field(name, error.to_string())),
             Err(error) => Err(VerifyError::Syntax { file: name, why: error.to_string() }),
         }

@@ -124,8 +124,8 @@ impl Trust {
         // 5. The transaction's id counts only when the federation has checked it.
         let transaction_id = receipt::checked_id(&receipt.transaction, &receipt.outcome)?;
 
-        // 6. The trust file names the recoveries on the way. This is last, so that only an otherwise
-        // valid receipt asks for a confirmation.
+        // 6. The trust file names the recoveries on the way. This is last, because its error sends the user to the
+        // members to confirm a recovery, which only an otherwise valid receipt should do.
         let recoveries =
             recoveries::check_confirmed(&change_headers, &header, "receipt", "changes", self)?;
         Ok(Proven {
@@ -156,6 +156,7 @@ impl Trust {
         Err(VerifyError::field(field, wanted))
     }
 
+    /// Checks that the header is of the trusted chain, and that the trust file names no other block at its height.
     fn check_header(&self, field: &str, header: &Header) -> Result<(), VerifyError> {
         self.check_chain(field, header.chain_id)?;
         let Some(named) = self.conflicting_block(header.reference()) else { return Ok(()) };

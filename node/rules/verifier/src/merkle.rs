@@ -31,7 +31,8 @@ pub(crate) fn leaf(index: u32, transaction: &[u8], outcome: &Outcome) -> [u8; 32
     finish(leaf.chain_update(length_prefix(transaction)).chain_update(transaction), outcome)
 }
 
-/// The leaf hash from protocol 2 on: prefix, tag, index, the hashes of the parts, outcome.
+/// The leaf hash from protocol 2 on: prefix, tag, index, the hashes of the parts, outcome. `rest` is the transaction
+/// without its free-form data, and `data_hash` is the hash of that data: see [`crate::parts`].
 pub(crate) fn leaf_of_parts(
     index: u32,
     rest: &[u8],
@@ -110,6 +111,7 @@ pub(crate) fn root_before_last(path: &[[u8; 32]]) -> [u8; 32] {
 
 /// Whether the `new` tree begins with the leaves of the `old` one (RFC 9162 §2.1.4.2).
 pub(crate) fn is_consistent(old: TreeHead, new: TreeHead, path: &[[u8; 32]]) -> bool {
+    // The steps below need an old tree that has leaves, and fewer than the new one. Otherwise only equal trees pass.
     if old.size == 0 || old.size >= new.size {
         return old == new && path.is_empty();
     }
@@ -167,8 +169,8 @@ mod tests {
                     merkle::path(&leaves, index as usize).iter().map(|hash| hash.0).collect();
                 assert_eq!(root_from_path(leaf, index, count, &path), Some(root));
 
-                // In RFC 6962 trees the path alone does not always reveal a wrong count. The header
-                // therefore commits to the count.
+                // Only wrong indexes are tried, because a path does not always reveal a wrong count. The header
+                // commits to the count for that reason.
                 for other in 0..count + 3 {
                     if other != index {
                         assert_ne!(root_from_path(leaf, other, count, &path), Some(root));

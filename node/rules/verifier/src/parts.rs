@@ -20,7 +20,8 @@ pub(crate) fn leaf(receipt: &Receipt) -> Result<[u8; 32], VerifyError> {
     let Parts { rest, data } = Parts::split(transaction, outcome);
     let hash = match data_hash {
         None => Sha256::digest(data).into(),
-        // Otherwise the receipt could show data that nobody has signed.
+        // With `data_hash`, the leaf does not cover data that is left in the transaction. So without this check, a
+        // receipt could show data that nobody has signed.
         Some(_) if rest != *transaction => {
             let wanted = "must have null as asset.data and metadata, or be empty if it was refused, because data_hash stands for the data";
             return Err(VerifyError::field("receipt.transaction", wanted));
@@ -69,6 +70,7 @@ impl Parts {
         if *outcome != Outcome::Committed {
             return Self { rest: Vec::new(), data: transaction.to_vec() };
         }
+        // A forged receipt may have any bytes here. If they do not parse, both values count as missing.
         let FreeForm { asset, metadata } = serde_json::from_slice(transaction).unwrap_or_default();
         let values = [asset.data, metadata].map(|Member(value)| value.unwrap_or_default());
         let data =

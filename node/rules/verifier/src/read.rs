@@ -1,9 +1,10 @@
 //! Certified reads: offline proofs that a question to the API had a result after a block, and that this
-//! block was the latest at a time. `docs/reference/certified-reads.md` describes the checks in words.
+//! block was the latest at a time. `docs/reference/trust.md` describes the checks in words.
 //!
-//! The result needs more than a third of the power, because one correct signer suffices for it. The time
-//! needs a quorum: a correct validator may be cut off, and former validators keep their keys. A quorum
-//! shares a correct validator with the one that decides the next block.
+//! The result needs signatures of more than a third of the power, because one correct signer suffices for it. The time
+//! needs confirmations of a quorum: a single correct validator may be cut off and miss later blocks, and former
+//! validators keep their keys. A quorum that confirms the time shares a correct validator with the quorum that decides
+//! the next block.
 
 mod expected;
 mod file;
@@ -88,8 +89,8 @@ impl Trust {
         })
     }
 
-    /// Checks that the read is of this chain, and not from before a block that the trust file names. Validators that
-    /// the trust file knows to be replaced must not sign.
+    /// Checks that the read is of this chain, and not from before a block that the trust file names. A read from before
+    /// such a block may be signed by validators that have been replaced since.
     fn check_latest(&self, claim: &ReadClaim) -> Result<(), VerifyError> {
         let ReadClaim { chain_id, latest, .. } = claim;
         if *chain_id != self.genesis.chain_id() {
@@ -113,6 +114,7 @@ impl Trust {
     }
 
     fn check_recoveries(&self, file: &ReadFile) -> Result<(), VerifyError> {
+        // The last header is that of the latest block, and the others are those of changes. An empty chain has none.
         let Some((last, before)) = file.headers.split_last() else { return Ok(()) };
         recoveries::check_confirmed(before, last, "read", "blocks", self)?;
         Ok(())
@@ -120,7 +122,7 @@ impl Trust {
 }
 
 impl ProvenRead {
-    /// Whether the result is no later page of a list.
+    /// Whether the question has no cursor: the result is the first page of a list, or no list at all.
     pub fn is_first_page(&self) -> bool {
         self.claim.question.parameter("cursor").is_none()
     }
@@ -165,8 +167,8 @@ pub fn read_verdict(read: &[u8], trust: &[u8], expected: &[u8]) -> String {
     }
 }
 
-/// Checks that validators with more than so many thirds of the power signed. Returns their power. `path` names `list`
-/// in errors.
+/// Checks that the signers in `list` hold more than `thirds`/3 of the voting power, and returns their power. `path`
+/// names `list` in errors.
 fn check_signed<T>(
     path: &str,
     list: &[SignedBy<T>],

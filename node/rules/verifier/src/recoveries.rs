@@ -1,5 +1,5 @@
-//! Recoveries: blocks that members signed with their member keys. Those keys are copied and never
-//! retired, so their signatures do not suffice: the trust file must name each recovery.
+//! Recoveries: blocks that members signed with their member keys. Member keys are copied and never retired, so
+//! thieves could have signed a recovery. It counts only if the trust file names it too.
 
 use sha2::{Digest, Sha256};
 
@@ -25,8 +25,8 @@ pub(crate) fn check_confirmed(
 ) -> Result<Vec<BlockReference>, VerifyError> {
     let mut named = trust.recoveries.clone();
     named.retain(|recovery| recovery.height <= header.height);
-    // The chain of the file has passed the recoveries that the file shows. A file need not show the part of the chain
-    // before the checkpoint, so the recoveries there count as passed too.
+    // `passed` has the recoveries on the file's branch of the chain, and `named` those of the trust file. A file need
+    // not show the blocks up to the checkpoint, so the named recoveries among them count as passed.
     let mut passed = named.clone();
     passed.retain(|recovery| recovery.height <= trust.checkpoint_height());
     let shown = change_headers.iter().chain([header]);

@@ -55,6 +55,7 @@ impl Trust {
     /// # Errors
     /// When a field is invalid.
     pub fn read(text: &[u8]) -> Result<Self, VerifyError> {
+        // Only a trust file has a member `genesis`. Until that is found, errors call the file a genesis.
         let file = Field::read("genesis", text)?;
         if !file.has("genesis") {
             return Genesis::from_field(file).map(Self::from);
@@ -125,7 +126,8 @@ impl Trust {
             return VerifyError::field("trust.checkpoint", wanted);
         }
         let VerifyError::Field { field, wanted } = &error else { return error };
-        // Commands that fetch a digest take the checkpoint from the trust file.
+        // A server includes only the changes that lead from the genesis to the signers, unless the request names a
+        // checkpoint. A receipt needs a flag for that, and commands that fetch a digest take it from the trust file.
         let how = match file {
             "receipt" => format!("with `--checkpoint {from}`"),
             _ => "with this trust file".to_owned(),

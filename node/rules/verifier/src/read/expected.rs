@@ -52,6 +52,7 @@ impl Expected {
             expected.max_age = Some(MaxAge { ms: max_age_ms.number()?, now_ms: now_ms.number()? });
         }
         if let Some(allows_past) = allows_past.optional() {
+            // The flag is a number, because `Field` reads no booleans.
             expected.allows_past = allows_past.number::<u64>()? == 1;
         }
         Ok(expected)

@@ -26,7 +26,8 @@ pub struct SignedBy<T> {
 }
 
 impl ReadClaim {
-    /// The file of a certified read. Both lists must be in the order of the validators.
+    /// The file of a certified read. `signatures` and `confirmations` must be in the order of the validators. `blocks`
+    /// is the JSON list of the changes of the validators, followed by the latest block in the same form.
     pub fn to_file(
         &self,
         signatures: &[SignedBy<()>],
@@ -70,6 +71,8 @@ pub(super) struct ReadFile {
     pub(super) claim: ReadClaim,
     pub(super) signatures: Vec<SignedBy<()>>,
     pub(super) confirmations: Vec<SignedBy<Confirmation>>,
+    /// The changes of the validators, and then the latest block in the form of a change. Empty on a chain without
+    /// blocks.
     pub(super) blocks: Vec<Change>,
     /// The header of each of the `blocks`.
     pub(super) headers: Vec<Header>,
@@ -88,6 +91,7 @@ impl ReadFile {
         }
         let chain_id = chain_id.bytes()?;
         let blocks = read_list(blocks, read_change)?;
+        // The list ends with the latest block itself, so no later block limits the heights.
         let headers = changes::read_headers(&blocks, "read.blocks", chain_id, u64::MAX)?;
         let genesis = BlockReference { height: 0, block_id: chain_id };
         let claim = ReadClaim {
