@@ -75,7 +75,7 @@ pub(super) enum Condition {
     Not(Box<Condition>),
     Exists(Path),
     Compare(Path, Comparison),
-    /// Any field within the root, outside the terms, has a number. The grammar lacks this condition: only
+    /// Some field within the root, outside `$cairn`, equals a given number. The grammar lacks this condition: only
     /// [`Filter::number_in`] creates it.
     HasNumber {
         root: Root,
@@ -107,6 +107,7 @@ impl Filter {
 
     /// Finds a number in any field of the data of an asset, or of metadata. `None` if the text is no JSON number.
     pub fn number_in(collection: Collection, text: &str) -> Option<Self> {
+        // The text is parsed as the literal of a comparison. The path `asset` only completes the syntax.
         let condition = parser::parse_filter(&format!("asset = {text}")).ok()?;
         let Condition::Compare(_, equals) = condition else { return None };
         let nearest = match &equals {
@@ -140,7 +141,7 @@ impl Filter {
 }
 
 impl Condition {
-    /// Makes each comparison exact at whose path the class has decimal strings.
+    /// Where the class declares a path as decimal, makes the comparisons at that path compare exact numbers.
     pub(super) fn compare_decimals(&mut self, class: &Class) {
         match self {
             Self::Any(conditions) | Self::All(conditions) => {

@@ -7,7 +7,7 @@
 //! * Writing: [`feed`] is the thread that indexes blocks, through [`writer`]. It shares its [`state`] with the
 //!   searches, and has [`options`].
 //! * Checks: [`opening`] compares the [`watermark`] with the store, and the [`files`] with their checksums. [`scrub`]
-//!   repeats that comparison, and [`merges`] makes it before a merge.
+//!   verifies the checksums again periodically, and [`merges`] does so before a merge.
 //! * Searching: [`text`] finds words, and [`candidates`] the documents of a selection. [`conditions`] translates
 //!   filters to queries, with the [`ranges`] of their values. [`collector`] keeps the first documents in an order, and
 //!   [`replaced`] finds the documents of earlier revisions.

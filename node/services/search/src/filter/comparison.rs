@@ -160,7 +160,8 @@ impl LongNumber {
         if order.is_ne() || !is_whole(digits) {
             return Some(order);
         }
-        // The doubles are equal, so both numbers have the same sign.
+        // The doubles are equal, so both numbers have the same sign. JSON has no leading zeros, so the longer text has
+        // the greater magnitude.
         let by_length = digits.len().cmp(&self.digits.len());
         let magnitude = by_length.then_with(|| digits.as_bytes().cmp(self.digits.as_bytes()));
         Some(if self.nearest < 0.0 { magnitude.reverse() } else { magnitude })

@@ -45,7 +45,8 @@ impl Path {
         Self { root: Root::Asset, keys, is_decimal: false }
     }
 
-    /// `asset.a` for `asset.data.a`, and `None` for other paths.
+    /// `asset.a` for `asset.data.a`, and `None` for other paths. `asset` already stands for the asset's data, so the
+    /// search suggests the shorter path if the longer one finds nothing.
     pub(crate) fn without_data(&self) -> Option<Self> {
         let (first, rest) = self.keys.split_first()?;
         if self.root != Root::Asset || first != "data" || rest.is_empty() {

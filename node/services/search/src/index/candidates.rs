@@ -49,7 +49,8 @@ impl Index {
                 self.build_selection_query(snapshot, selection)?;
             let mut sort_column = None;
             if let SortBy::Field(path) = &selection.sort {
-                // If the path has no column, every document with a sort key is irregular, and only the others remain.
+                // If the path has no column, every document with a sort key is irregular. Only the documents without a
+                // key remain then.
                 sort_column = snapshot.columns.column_name(path);
                 if let Some(irregular) = self.query_builder(snapshot).irregular_query(path)? {
                     clauses.push((Occur::MustNot, irregular));
@@ -189,6 +190,7 @@ impl Index {
             Rows::Outputs | Rows::Classes | Rows::Transactions => {}
         }
         if follows_records {
+            // Only the revision that is the last at this height stands for a record, and a deleted record has no row.
             let as_of = selection.as_of.min(snapshot.height);
             clauses.push((Occur::MustNot, self.revisions.replaced_query(&builder, as_of)?));
             clauses.push((Occur::MustNot, fields.term_query(terms::DELETION)));

@@ -56,8 +56,8 @@ pub(crate) struct FirstDocuments {
     pub(crate) matched: u64,
 }
 
-/// The position of a document within its segment. A smaller rank comes first: for a descending order, the bits of a
-/// field are inverted.
+/// The position of a document within its segment. A smaller rank comes first. For a descending order, the bits of `key`
+/// are inverted, and those of `place` if the documents are sorted by the chain.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 struct Rank {
     /// Orders numbers, strings and missing keys.
@@ -103,7 +103,7 @@ struct Batch {
 }
 
 impl FirstCollector {
-    /// Numbers come before strings, or after them in descending order.
+    /// The [`Rank::key_type`] of a number. Numbers come before strings, or after them in descending order.
     fn number_type(&self) -> u8 {
         u8::from(self.descending)
     }
@@ -257,6 +257,8 @@ impl SegmentFirstCollector {
         if let Some(texts) = &self.texts {
             read_column(texts.ords(), &batch.documents, &mut batch.ordinals);
         }
+        // Without a sort column, the place alone orders the documents. If the segment has places outside the requested
+        // ones, the place decides whether a document matches at all.
         let needs_all_places = self.settings.sort_column.is_none() || self.has_other_places;
         if needs_all_places {
             read_column(&self.places, &batch.documents, &mut batch.places);
@@ -267,6 +269,7 @@ impl SegmentFirstCollector {
             let place = if needs_all_places {
                 batch.places[index]
             } else if self.is_after_heap(number, ordinal) {
+                // No document in the heap comes before `from`, so this later one does not either, and counts.
                 self.matched += 1;
                 continue;
             } else {

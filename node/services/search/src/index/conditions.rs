@@ -111,7 +111,8 @@ impl QueryBuilder<'_> {
                 return Ok(FilterQuery { query, range_checks: Vec::new() });
             }
         };
-        // For a few documents, checking each is cheaper than scanning a whole column.
+        // A selective `=` leaves few documents. Checking a range for each of them, in the collector, is cheaper than a
+        // query that scans the range's whole column.
         let mut operands = self.split_operands(conditions)?;
         let mut range_checks = Vec::new();
         let mut scanned = Vec::new();
@@ -260,9 +261,9 @@ impl QueryBuilder<'_> {
         Ok(false)
     }
 
-    /// Separates the ranges from the other operands of an `and`. The cost of a range is that of the documents
-    /// within it, so the ranges of one path are intersected. That is possible only if no document
-    /// has several values, of which each could match one of the ranges.
+    /// Separates the ranges from the other operands of an `and`. A range takes time for each document within it, so
+    /// the ranges of one path, such as `a > 1 and a < 5`, are intersected. That is right only if no document has
+    /// several values there: `[0, 9]` matches both of these ranges, but not their intersection.
     fn split_operands<'c>(&self, conditions: &'c [Condition]) -> tantivy::Result<Operands<'c>> {
         let mut ranges: Vec<PathRange<'c>> = Vec::new();
         let mut others = Vec::new();
@@ -429,6 +430,7 @@ impl QueryBuilder<'_> {
         Box::new(BooleanQuery::union(queries))
     }
 
+    /// The number of documents that [`Self::irregular_query`] finds, counted as in [`Self::count`].
     fn count_irregular(&self, path: &Path) -> tantivy::Result<u64> {
         let path_hash = hash_path(path);
         if !path.is_decimal {

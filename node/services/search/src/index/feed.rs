@@ -46,8 +46,8 @@ const LOG_TARGET: &str = "cairn_node::search::index::feed";
 /// disk.
 const FREE_BYTES_MIN: u64 = 256 * 1024 * 1024;
 
-/// The greatest nice value of the threads that merge segments. It is lower than that of indexing, because an erasure
-/// waits for merges.
+/// The nice value of the threads that merge segments, unless [`Options::nice`] is smaller. It gives merges a higher
+/// priority than indexing, because an erasure waits for them.
 const MERGE_NICE: i32 = 3;
 
 /// The pause after repeated failures grows up to this multiple of the first one.
@@ -178,12 +178,13 @@ impl Feed {
         self.publish_if_complete(&open);
         open.remove_unlisted(&self.state.directory)?;
         let mut writer = Writer::new(&open.index, Arc::clone(&self.state))?;
-        // Indexing runs on a further thread, with its lower priority. This thread could not raise its own again, and
-        // the merging threads of the next writer would inherit it.
+        // Indexing has a lower priority, so it runs on a further thread. If this thread lowered its own priority, it
+        // could not raise it again, and the merging threads of the next writer would inherit the low one.
         let nice = self.options.nice;
         let followed = run_with_nice("search", nice, || self.follow(&mut open, &mut writer));
         followed.map_err(TantivyError::from)??;
-        // Merging threads write to the directory, which may be opened again immediately.
+        // Unless the thread is stopping, `run` opens the directory again at once, so the merging threads must have
+        // finished writing to it.
         if self.options.finish_merges || !self.state.is_stopping() {
             writer.wait_for_merges()?;
         }
@@ -221,8 +222,9 @@ impl Feed {
             self.state.findings.add(IndexProblem::Unusable, &path, &why);
             self.logged_errors.insert(why);
         }
-        // The metric counts only damage. At the start, a missing list of files means a new or restored ledger, and a
-        // defect of the whole directory means another layout or chain. Neither is counted.
+        // The metric is for damage, so it counts a defect of an index that was in use, or of a segment's file. Other
+        // defects at the start usually have harmless causes: a new or restored ledger has no `META_FILE`, and an index
+        // of another layout or chain is reported with the path of its directory.
         let was_in_use = self.committed > Height(0);
         let concerns_segment = path != self.state.directory && !path.ends_with(META_FILE);
         if was_in_use || concerns_segment {

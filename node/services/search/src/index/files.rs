@@ -17,7 +17,7 @@ pub(super) const META_FILE: &str = "meta.json";
 pub(super) const PIECE_BYTES: usize = 256 * 1024;
 
 // In tantivy's format, a file consists of its content, a footer with the checksum, the length of the footer, and a
-// magic number.
+// magic number. Both constants repeat those of tantivy.
 const FOOTER_MAGIC: u32 = 1337;
 const FOOTER_BYTES_MAX: u32 = 50_000;
 
@@ -57,6 +57,7 @@ pub fn remove_index(directory: &Path) -> io::Result<()> {
 /// Creates the directory, or removes the index from it. An existing directory is kept, because it
 /// may be a link or a mounted volume, and so are other files in it.
 pub(super) fn clear_directory(directory: &Path) -> io::Result<()> {
+    // A file that has the directory's name would keep it from being created.
     if directory.is_file() {
         fs::remove_file(directory)?;
     }
@@ -104,7 +105,8 @@ pub(super) fn unlisted_files(directory: &Path, index: &Index) -> tantivy::Result
     Ok(files)
 }
 
-/// Reads a file and compares it with its checksum. `should_continue` is called before each piece.
+/// Reads a file and compares it with its checksum. `open` decides whether the bytes may come from the page cache.
+/// `should_continue` is called before each piece.
 ///
 /// The file is read and not mapped, because a disk error in a mapped file would end the process.
 pub(super) fn check_file(

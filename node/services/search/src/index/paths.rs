@@ -147,6 +147,7 @@ impl PathCollector {
             Value::Number(_) => {
                 if let Some(number) = number_as_double(value) {
                     path.kinds.has_numbers = true;
+                    // Unlike a string, a number is kept even where there is no column: `finish` then adds its term.
                     self.values.push(NodeValue { node, value: FieldValue::Number(number) });
                     add_term(equals_term(&path.hash, &Scalar::Number(number)));
                 }
@@ -167,6 +168,7 @@ impl PathCollector {
             }
             None => path.kinds.has_non_decimal = true,
         }
+        // The flags cover this value and all earlier ones at the path, so none of them was a number or a string.
         if !path.kinds.has_sortable() {
             path.kinds.starts_with_other = true;
         }
@@ -204,8 +206,9 @@ impl PathNode {
         }
     }
 
-    /// Ends the current document at this path: updates `column`, and adds the term that says whether the column
-    /// describes the document. It does so only if it shows the document's first value, which is the sort key.
+    /// Ends the current document at this path, and updates `column`. The document's first value is its sort key, so the
+    /// document gets the irregular term unless a column shows that value first. A regular document whose values are all
+    /// decimal strings gets the decimal term.
     fn finish(&mut self, columns: &mut Columns, add_term: &mut impl FnMut(TermHash)) {
         let kinds = std::mem::take(&mut self.kinds);
         if !kinds.has_sortable() {

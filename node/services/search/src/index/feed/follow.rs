@@ -16,7 +16,7 @@ use crate::index::{Command, opening::OpenIndex, paths::PathCollector, writer::Wr
 /// The pause after a commit, as a multiple of the commit's duration. On a busy machine commits are
 /// slow, and a few large ones cost less than many small ones, whose files are merged repeatedly.
 const PAUSE_PER_COMMIT: u32 = 8;
-/// The pause before a failed read of a block is repeated.
+/// The pause before a block is read again after a transient error, such as a lack of disk space.
 const STORE_PAUSE: Duration = Duration::from_millis(250);
 
 impl Feed {
@@ -45,8 +45,8 @@ impl Feed {
                 let until_commit =
                     self.commit_interval(has_waiters).saturating_sub(self.since_commit.elapsed());
                 if !until_commit.is_zero() {
-                    // New blocks do not end this pause. It is short, so that they are read while the store still has
-                    // them in its cache.
+                    // New blocks do not end this pause. So the pause is kept short even if the commit is far off, and
+                    // the loop reads those blocks while the store still has them in its cache.
                     let pause = until_commit.min(self.options.awaited_interval);
                     self.runtime.block_on(async {
                         tokio::select! {
@@ -60,7 +60,7 @@ impl Feed {
                 self.commit(open, writer)?;
             }
 
-            // All blocks are searchable.
+            // All added blocks are committed, so the thread waits for further work.
             self.runtime.block_on(async {
                 tokio::select! {
                     _ = tips.changed() => {}
@@ -110,6 +110,7 @@ impl Feed {
         writer: &mut Writer,
         paths: &mut PathCollector,
     ) -> Result<(), FeedError> {
+        // An index that is being built must leave disk space for blocks, so the space is checked before each batch.
         let starts_batch_of_rebuild =
             self.uncommitted.documents == 0 && !self.state.is_searchable();
         let read = if starts_batch_of_rebuild && !has_free_space(&self.state.directory) {

@@ -64,7 +64,7 @@ struct Purge {
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum PurgeStage {
     Requested,
-    /// The documents are replaced.
+    /// The stale documents are replaced, and the purge waits until their segments are rewritten.
     Merging,
     /// No listed segment has a deleted document. These files were unlisted then. Each has to vanish, or to become
     /// listed if it belongs to a segment that was still being written.
@@ -94,7 +94,8 @@ impl PurgeRequests {
         self.current.lock().as_ref().is_some_and(|purge| purge.stage != PurgeStage::Done)
     }
 
-    /// Does nothing if a later request has replaced the purge, even one with equal places.
+    /// Does nothing if a later request has replaced the purge. That request needs all steps from the start even if its
+    /// places are equal, so the sets are compared by their addresses.
     fn set_stage(&self, places: &PlaceSet, stage: PurgeStage) {
         if let Some(purge) = &mut *self.current.lock()
             && Arc::ptr_eq(&purge.places.packed, &places.packed)
@@ -136,7 +137,7 @@ impl Feed {
     ) -> Result<PurgeStage, FeedError> {
         // The cache may have the data of an erased asset.
         self.assets.clear();
-        // Only committed documents can be found.
+        // `find_stale` searches the index, and so finds only documents that are committed to it.
         self.commit(open, writer)?;
         let stale = match self.find_stale(places, open) {
             Ok(packed) => PlaceSet { packed: Arc::new(packed) },
@@ -171,8 +172,8 @@ impl Feed {
         Ok(PurgeStage::Merging)
     }
 
-    /// The packed places of the documents that differ from the store in whether they are erased. The later
-    /// transactions of an asset have its data, so they are stale with its CREATE, or with a revision.
+    /// The packed places of the documents that differ from the store in whether they are erased. The documents of an
+    /// asset's transfers have a copy of its data. So if its CREATE or a revision is stale, all its documents are.
     fn find_stale(&self, places: &PlaceSet, open: &OpenIndex) -> Result<BTreeSet<u64>, FeedError> {
         let searcher = open.reader.searcher();
         let erased_in_index = places.find_erased(&searcher, &self.state.fields)?;
@@ -215,7 +216,8 @@ impl Feed {
             }
             return Ok(PurgeStage::Merging);
         }
-        // After this commit, searches release the old segments, and the open segment is listed.
+        // This commit publishes a snapshot without the old segments, so that searches release their files. It also
+        // finishes the segment that is being written, whose files would otherwise count as unlisted.
         self.commit(open, writer)?;
         let files = unlisted_files(&self.state.directory, &open.index)?;
         self.check_removal(&files, open, writer)
