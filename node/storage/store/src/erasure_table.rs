@@ -10,7 +10,7 @@
 //! | `S` ‖ slot | the id |
 //! | `T` ‖ target | the slots of the erasures that name it, in order |
 //!
-//! The owner may add rows whose keys begin with a small letter.
+//! The owner may add rows whose keys begin with a lower-case letter.
 
 use std::{collections::HashMap, ops::RangeInclusive, path::PathBuf, sync::Arc};
 
@@ -113,7 +113,7 @@ impl ErasureTable {
         *cache = Cache::default();
     }
 
-    /// Returns whether the erasure is new. After an error nothing is added.
+    /// Adds an erasure, and returns whether it is new. After an error nothing is added.
     pub fn add(&self, erasure: &CommittedErasure) -> Result<bool, StoreError> {
         let slot = Slot { height: erasure.mark.height, index: erasure.index };
         if self.rows.get(&slot_key(b'S', slot))?.is_some() {
@@ -126,7 +126,7 @@ impl ErasureTable {
             slots.insert(slots.partition_point(|earlier| *earlier < slot), slot);
             target_rows.push((id_key(b'T', &target.transaction), slots));
         }
-        // In this order a reader finds each row to which another one refers.
+        // Readers run meanwhile, so each row is written before the rows that refer to it.
         let id = erasure.mark.erasure;
         let text = serde_json::to_vec(&StoredErasure::new(erasure)).expect("it has plain fields");
         self.rows.put(id_key(b'E', &id), text);
@@ -146,6 +146,7 @@ impl ErasureTable {
 
     /// The erasure with an id, from the cache if it was read lately.
     pub fn get(&self, id: &TransactionId) -> Result<Option<Arc<CommittedErasure>>, StoreError> {
+        // The lock is held during the read, so that no erasure from before a `clear` enters the cache after it.
         let mut cache = self.cache.lock();
         if let Some(erasure) = cache.erasures.get(id) {
             return Ok(Some(Arc::clone(erasure)));

@@ -159,9 +159,9 @@ pub(super) fn set_aside(path: &Path) -> Result<PathBuf, StoreError> {
 #[derive(Debug)]
 pub struct Directory {
     path: PathBuf,
-    /// Both stores of a directory share it.
+    /// During a change of the store, the old and the new store share it.
     pub(super) block_tree: Arc<BlockTree>,
-    /// The blocks that its stores have pruned.
+    /// The backup that has the pruned blocks, from which a lost index is rebuilt.
     pub(super) backup: Option<BackupBlocks>,
     /// The file stays locked while it is open.
     _lock: File,
@@ -186,7 +186,7 @@ fn parse_format(label: &[u8]) -> Option<u32> {
 impl Directory {
     /// Locks the directory for this process and this chain, and creates it if necessary.
     /// `is_of_chain` returns whether the stored data belongs to the chain, or `None` without data.
-    /// With it, a missing or damaged label is written again.
+    /// Its answer decides whether a label that is missing, damaged or of another chain is written again.
     pub(super) fn claim(
         path: &Path,
         chain: ChainId,
@@ -341,6 +341,7 @@ mod tests {
         assert!(matches!(exists(&directory.join("loop")), Err(StoreError::Io { .. })));
         assert!(matches!(directory.remove(&["loop"]), Err(StoreError::Io { .. })));
         assert!(exists(&directory.join("lock")).unwrap());
+        // A path below a regular file gives another error than "not found", and counts as missing too.
         assert!(!exists(&directory.join("lock/below")).unwrap());
         directory.remove(&["missing"]).unwrap();
     }

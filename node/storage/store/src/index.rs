@@ -87,7 +87,8 @@ pub(crate) struct Index {
     salt: u64,
     rows: File,
     tables: RwLock<Tables>,
-    /// What is on the disk; `None` once the directory is replaced. It is locked before `tables`, while files are made.
+    /// The manifest on the disk; `None` once another index has taken the directory. Code that creates files
+    /// there holds this lock, and checks for `None`. It is locked before `tables`.
     saved: Mutex<Option<Manifest>>,
     unspent: UnspentLists,
     is_damaged: AtomicBool,
@@ -223,6 +224,7 @@ impl Index {
     /// Records that it is damaged, also for the next start. Returns whether that is new.
     fn note_damage(&self) -> bool {
         let is_new = !self.is_damaged.swap(true, Relaxed);
+        // A replaced index writes no note, because the next start would discard its successor.
         if is_new && self.saved.lock().is_some() {
             // Ignore errors: without the note, the damage is found again.
             let _ = fs::write(self.directory.damage_note(), b"");
@@ -237,7 +239,7 @@ impl Index {
     }
 }
 
-/// Writes and syncs bytes in pieces, so that the sync of a vote never waits for more than one.
+/// Writes and syncs bytes in pieces, so that the sync of a vote on the same disk never waits for more than one piece.
 fn write_synced(file: &File, bytes: &[u8], mut at: u64) -> io::Result<()> {
     for piece in bytes.chunks(PIECE_BYTES) {
         file.write_all_at(piece, at)?;

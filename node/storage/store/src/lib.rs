@@ -22,6 +22,7 @@
 //! | damaged block | a block that the store should have, and cannot read |
 //! | snapshot | the state after a block, which a validator that joins installs instead of executing all blocks |
 //! | absent block | a block before such a snapshot that the store has not fetched yet |
+//! | query index | the index, as logs and errors call it |
 //! | scrub | a pass over all stored data, which finds damage while it can still be repaired |
 //! | the past | the part of the state's hash that protocol 4 adds: see [`add_past`] |
 //!

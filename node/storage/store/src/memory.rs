@@ -38,7 +38,7 @@ pub struct MemoryStore {
 /// The faults that a [`MemoryStore`] reports.
 #[derive(Debug, Default)]
 pub struct StoreFaults {
-    /// Reads of the state fail.
+    /// [`StoreReader::view`] fails. Other calls still succeed.
     pub is_unreachable: bool,
     /// The blocks that it lists as damaged.
     pub damaged: Vec<Height>,
@@ -293,6 +293,7 @@ impl Maintenance for MemoryStore {
         for height in heights {
             let Some(stored) = self.maps.read().blocks.get(height).cloned() else { continue };
             if let Some(block) = apply_edit(&stored, edit)? {
+                // A block that was pruned meanwhile must not return.
                 self.maps.write().blocks.entry(*height).and_modify(|kept| *kept = Arc::new(block));
             }
         }

@@ -123,8 +123,8 @@ pub(crate) fn unpack(packed: &[u8]) -> Option<Vec<u8>> {
         let length = encode_number(block.len() - start);
         block[start - 4..start].copy_from_slice(&length);
     }
-    let outcomes = decode_number(packed.get(layout.front.end + 4 * layout.count..)?)?;
-    block.extend_from_slice(packed.get(outcomes..)?);
+    let outcomes_start = decode_number(packed.get(layout.front.end + 4 * layout.count..)?)?;
+    block.extend_from_slice(packed.get(outcomes_start..)?);
     Some(block)
 }
 

@@ -22,7 +22,7 @@ impl PrunedTo {
         }
     }
 
-    /// Fails for a pruned block.
+    /// Fails for a pruned block. Height 0 is the genesis, which is no stored block.
     pub(super) fn check(self, height: Height) -> Result<(), StoreError> {
         self.require(height == Height(0) || height > self.0)
     }
@@ -35,6 +35,8 @@ impl PrunedTo {
         places: Vec<Place>,
     ) -> Result<Vec<Place>, StoreError> {
         let is_kept = |place: &Place| place.height > self.0;
+        // Newest first, a part is whole if it is full before it reaches the pruned blocks. Oldest first, it must begin
+        // after them.
         let avoids_pruned_blocks = if range.newest_first {
             places.len() == range.most && places.iter().all(is_kept)
         } else {
@@ -47,7 +49,7 @@ impl PrunedTo {
         Ok(places)
     }
 
-    /// Checks the last transaction of an asset.
+    /// Checks the last transaction that the index has of an asset. If it is pruned, a later pruned one may be missing.
     pub(super) fn check_last_transaction(
         self,
         last: Option<Place>,

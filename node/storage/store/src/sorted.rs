@@ -92,7 +92,7 @@ pub fn lacks_resources(error: &io::Error) -> bool {
     lacks_descriptors || kinds.contains(&error.kind()) || is_full(error)
 }
 
-/// The size of a read.
+/// A file is hashed in reads of this size.
 const PIECE_BYTES: usize = 256 * 1024;
 
 /// A file of a tree that is never changed, only removed.

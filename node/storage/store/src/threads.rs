@@ -46,8 +46,9 @@ impl Workers {
     }
 }
 
-/// The requests to the threads, and a signal for each change of these requests or of the store's state. Code that
-/// needs both locks takes the monitor's before that of the state.
+/// The requests to the threads, and a signal for each change of these requests. The signal also announces changes of
+/// *state* under other locks, such as the index. A thread reads that state while it holds the monitor's lock, so the
+/// monitor's lock is always taken first.
 #[derive(Debug, Default)]
 pub(super) struct Monitor<W> {
     work: Mutex<W>,

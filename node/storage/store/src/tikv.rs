@@ -12,7 +12,7 @@
 //! A commit writes the pieces of its blocks and moves the tip: at the same time for one block, and in this order for
 //! several. Then the validator pins that tip, and only then do reads see the blocks. A start compares the two tips, and
 //! so detects a rollback of TiKV ([`tip_selection`]). [`remote`] has the calls to TiKV, and [`fault_injection`] the
-//! faults for the simulation. [`install`] begins with a snapshot, and [`backfill`] is the history before it. [`batch`]
+//! faults for the simulation. [`install`] installs a snapshot, and [`backfill`] stores the blocks before it. [`batch`]
 //! reads blocks, and [`sizes`] adds up their bytes.
 //!
 //! A *row* in this module is a key with its value in TiKV, unless it is called a row of the index. The keys of a store
@@ -305,13 +305,15 @@ impl TikvStore {
         height: Height,
         read: impl FnOnce() -> Result<Option<T>, StoreError>,
     ) -> Result<Option<T>, StoreError> {
+        // A block stays distrusted when it is pruned, but no peer is asked for it then. So it must not fail as damaged.
         if height > self.pruned_to() && self.blocks.is_distrusted(height) {
             return Err(StoreError::Damaged { height });
         }
         self.read_if_stored(height, read)
     }
 
-    /// Runs a read of a block, if the store has that height. A damaged block is fetched from a peer.
+    /// Runs a read of a block, if the store has that height. If the read finds damage, the block is listed for a
+    /// repair, and the error is [`StoreError::Damaged`].
     fn read_if_stored<T>(
         &self,
         height: Height,

@@ -14,7 +14,7 @@ use crate::{
     tikv::TikvStore,
 };
 
-/// Its name in the data directory. If a command is killed, the next command or the conversion removes it.
+/// The name of the copy in the data directory. If a command is killed, the next copy or the conversion removes it.
 pub(super) const NAME: &str = ".reading";
 
 /// A directory for [`Embedded::open`] that is removed when this is dropped. The original is locked until then.
@@ -28,7 +28,8 @@ pub struct TemporaryCopy {
 }
 
 impl TemporaryCopy {
-    /// Copies the store in a data directory. `None` unless it is of an earlier version and has no part in TiKV.
+    /// Copies the embedded store in a data directory. `None` unless it is of an earlier version. Also `None` if the
+    /// directory has a store in TiKV, because the copy has only the files of the embedded store.
     ///
     /// # Errors
     /// [`StoreError::InUse`], or when a file cannot be copied.

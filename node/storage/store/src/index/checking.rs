@@ -13,7 +13,7 @@ use crate::{
 /// How far a check has come. The default is its beginning.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct CheckedTo {
-    /// The salt of the index, so that the check of another one begins anew.
+    /// The salt of the index that was checked. The check of an index with another salt begins anew.
     salt: u64,
     /// The offset of the next row.
     row_bytes: u64,
@@ -78,14 +78,16 @@ impl Index {
             let has_failed_at_once =
                 checked.is_err() && position.get().row_bytes == start.row_bytes;
             if has_failed_at_once && start.row_bytes > 0 {
-                // After the index was put back from a copy, the position may be inside a row.
+                // After the index was put back from a copy, the position may be inside a row, which is no damage.
+                // A check of all rows decides. It ignores the pace, and records no position.
                 checked = check_from(0, &|_, _| true);
             }
-            // The files of an index that was replaced meanwhile are removed.
+            // An error is no damage if the index was replaced meanwhile, because its files are removed then.
             if checked.is_err() && self.saved.lock().is_some() {
                 return checked;
             }
         }
+        // A new run has a higher number, so in this order one number says where a check continues.
         manifest.runs.sort_by_key(|info| info.number);
         for info in manifest.runs.into_iter().filter(|info| info.number >= start.run) {
             if !should_continue.get() {
@@ -96,7 +98,7 @@ impl Index {
                 Run::check(&self.directory.path, info, self.salt, first, &|pages, bytes| {
                     has_read(CheckedTo { run: info.number, pages, ..start }, bytes)
                 });
-            // A run that was merged into another is removed.
+            // An error is no damage if the run was merged meanwhile, because its file is removed then.
             if checked.is_err()
                 && self.saved.lock().as_ref().is_some_and(|saved| saved.runs.contains(&info))
             {

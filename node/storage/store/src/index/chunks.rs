@@ -91,6 +91,7 @@ struct ChunkRows {
 
 impl ChunkRows {
     fn add_transaction(&mut self, status: CommitStatus, row: &TransactionRow) {
+        // A transaction that came with a snapshot may have two rows. Its outputs must count only once in `step_bytes`.
         self.committed.insert(row.id, status);
         for (at, output) in row.outputs() {
             if !self.spent.contains_key(&at)

@@ -151,7 +151,8 @@ impl IndexDirectory {
         })
     }
 
-    /// Removes the index. It is renamed first, so that a crash never leaves a part of it to be read.
+    /// Removes the index and its damage note. The index is renamed first, so that a crash never leaves a part of it to
+    /// be read.
     pub(crate) fn remove(&self) -> Result<(), StoreError> {
         let removed = self.removed();
         remove_tree(&removed)?;
@@ -177,13 +178,15 @@ impl IndexDirectory {
         self.resolve_drafts(Height(u64::MAX))
     }
 
-    /// After a crash, takes a draft that is complete and not above `tip`, and removes any other.
+    /// After a crash, takes a draft that is complete and not above `tip`, and removes any other. The store in TiKV
+    /// finishes a draft before it moves its tip, so a draft above the tip is of a snapshot that was not installed.
     pub(crate) fn resolve_drafts(&self, tip: Height) -> Result<(), StoreError> {
         // Ignore errors: leftovers only waste space.
         let _ = remove_tree(&self.removed());
         let _ = self.renewal().remove();
         let draft = self.draft();
         match Manifest::read(&draft) {
+            // The manifest of an incomplete draft has height 0.
             Ok(manifest) if (Height(1)..=tip).contains(&manifest.progress.height) => {
                 self.take(&draft)
             }

@@ -88,6 +88,7 @@ impl DraftIndex {
     /// Adds the block of the snapshot. The manifest names it only after [`DraftIndex::finish`].
     fn add_last_block(&self, last: &Block, state: &StateHash) -> Result<(), StoreError> {
         self.add(EncodedRows::encode(&Rows::from_block(last).map_err(refused)?))?;
+        // The rows are flushed before the progress names the block, so `finish` has only the manifest left to write.
         self.index.flush()?;
         let height = last.header.height;
         self.index.update(|progress| {
@@ -129,7 +130,7 @@ impl DraftIndex {
         self.index.flush_above(self.limits.flush_weight)
     }
 
-    /// Sets the blocks that it has.
+    /// Sets which blocks the draft has. The manifest names them after [`DraftIndex::finish`].
     pub(super) fn set_progress(&self, progress: Progress) {
         self.index.update(|own| *own = progress);
     }

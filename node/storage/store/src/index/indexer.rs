@@ -227,7 +227,7 @@ impl Indexer {
             let foreign = |why| StoreError::Foreign(format!("block {height} {why}"));
             self.add_rows(&index, &Rows::from_block(block).map_err(foreign)?);
         }
-        // The thread may wait for this block.
+        // The thread may be waiting for the repair of this block, to continue a rebuild of the index.
         self.wake();
         Ok(())
     }
@@ -240,13 +240,14 @@ impl Indexer {
         }
     }
 
-    /// Flushes if earlier blocks have filled the memtable. It is called before each of them is stored or added.
+    /// Flushes if the memtables weigh more than [`Limits::weight_max`]. A store calls it before it adds blocks below
+    /// the tip, because [`Self::wait_for_capacity`] bounds the memory only for commits.
     pub(crate) fn flush_if_full(&self) -> Result<(), StoreError> {
         let index = self.index();
         if index.weight() > self.limits.weight_max { self.flush(&index) } else { Ok(()) }
     }
 
-    /// Adds a stored block that the index has not read, while the store is opened.
+    /// Adds a stored block that the index has not read, at a start or after the installation of a snapshot.
     pub(crate) fn add_stored_block(&self, height: Height) -> Result<(), StoreError> {
         let index = self.index();
         let rows = self.blocks.read_rows(height)?.rows;
@@ -255,8 +256,8 @@ impl Indexer {
         Ok(())
     }
 
-    /// See [`crate::StoreWriter::set_past`]. It is saved at once, because a store that prunes could not compute it
-    /// during a replay.
+    /// See [`crate::StoreWriter::set_past`]. The state is saved at once, because a store that prunes could not compute
+    /// the past during a replay.
     pub(crate) fn set_past(&self, state: StateHash) -> Result<(), StoreError> {
         let head = &mut *self.head.write();
         // The hash has its past already.
@@ -266,6 +267,7 @@ impl Indexer {
         // An index below the tip gets the state of the head when it has caught up.
         if head.index.height() == head.tip.height {
             head.index.update(|progress| progress.state = Some(state.clone()));
+            // A flush may be repeated, and `RetryingStore` repeats a call that fails with `Unreachable`.
             head.index.flush().map_err(|error| StoreError::Unreachable(error.to_string()))?;
         }
         head.tip.state_root = state.root();
@@ -310,7 +312,8 @@ impl Indexer {
         DraftIndex::from_snapshot(&self.directory, self.limits, last, state_root, tree, parts)
     }
 
-    /// Continues with the finished draft. Receivers of tips are notified by [`Indexer::announce_tip`].
+    /// Continues with the finished draft. It does not notify the receivers of tips: the store first adds the earlier
+    /// blocks that it has, and then calls [`Indexer::announce_tip`].
     pub(crate) fn take_draft(&self, last: &Header, state: StateHash) -> Result<(), StoreError> {
         let mut work = self.work.lock();
         let head = &mut *self.head.write();
@@ -338,7 +341,7 @@ impl Indexer {
 
     /// Records that an index is damaged. The one in use is rebuilt, unless it is irreplaceable.
     pub(crate) fn report_damage(&self, index: &Arc<Index>, error: &StoreError) {
-        // Locked first, so that a second finder does not return before the repair has been requested.
+        // Locked first, so that another thread with the same damage returns only after the repair is requested.
         let mut work = self.work.lock();
         if !Arc::ptr_eq(index, &self.index()) || !index.note_damage() {
             return;
@@ -377,21 +380,22 @@ impl Indexer {
     /// Continues a scrub from a position, which it advances.
     pub(crate) fn scrub_from(&self, position: &Cell<CheckedTo>, pace: &Pace<'_>) {
         let index = self.index();
-        // Another error shows no damage of the files, and the next pass reads them again.
+        // Other errors do not mean that the files are damaged, and the next pass reads them again.
         if let Err(error @ StoreError::Corrupt { .. }) = index.check_files(position, pace) {
             self.report_damage(&index, &error);
         }
     }
 
-    /// Waits until the index is whole, or lacks a block that has to come from a peer.
+    /// Waits until the index is whole, or its rebuild has failed, or needs a block that has to come from a peer.
     ///
     /// # Errors
-    /// When it is damaged and cannot be rebuilt.
+    /// When the index of a pruned store is still damaged then.
     pub(crate) fn wait_for_repairs(&self) -> Result<(), StoreError> {
         let mut work = self.work.lock();
         while self.is_repairing(&work) {
             self.work.wait(&mut work);
         }
+        // A successful rebuild removes the damage note.
         if self.is_pruned() && exists(&self.directory.damage_note())? {
             return Err(self.directory.irreplaceable(&"a part of it cannot be read"));
         }

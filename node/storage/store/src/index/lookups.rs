@@ -37,7 +37,7 @@ pub(super) struct Lookup<'a> {
     tables: &'a Tables,
 }
 
-/// Who has spent an output, or the value of an entry of the registry.
+/// The transaction that has spent an output, or the value of an entry of the registry.
 pub(super) struct Spending {
     pub(super) spender: TransactionId,
     /// The block that has added it.
@@ -177,6 +177,7 @@ impl Lookup<'_> {
         let Some(row) = self.tables.cache.get(output_key(at)) else { return Ok(None) };
         Ok(match self.row(Family::Transactions, id_key(&at.transaction), row)? {
             Row::Transaction(row) if row.id == at.transaction => row.output(at.index),
+            // The cached output is of another transaction with the same key.
             _ => None,
         })
     }

@@ -120,14 +120,15 @@ impl EncodedRows {
         self.entries.len()
     }
 
-    /// The keys of the outputs that the rows spend.
+    /// The keys of the outputs that the rows spend, and of their entries of the registry.
     pub(super) fn spent(&self) -> impl Iterator<Item = u64> {
         let spenders = self.entries.iter().filter(|(family, _)| *family == Family::Spenders);
         spenders.map(|(_, entry)| entry.key)
     }
 }
 
-/// The asset in the row of a transfer without unspent outputs, which a snapshot does not name.
+/// Stands for the asset of a transfer that came with a snapshot, and has no unspent output. A snapshot names an asset
+/// only in unspent outputs.
 pub(super) const UNKNOWN_ASSET: TransactionId = TransactionId([0; 32]);
 
 #[derive(Debug)]

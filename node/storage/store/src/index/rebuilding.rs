@@ -1,7 +1,7 @@
 //! Rebuilds the index of a pruned store from the backup and the kept blocks together.
 //!
 //! The backup is not trusted. Each block must have the Merkle root of its header, and name the block and the state before
-//! it. The last block is the store's own, so its id proves all others. The old index stays until then.
+//! it. The last block is the store's own, so its id proves all others. The old index stays until that block is checked.
 
 use std::fs;
 
@@ -98,7 +98,7 @@ impl Rebuild<'_> {
         let mut progress = ProgressLog::start("reading blocks", last.0);
         let origin = BlockOrigin { chain: self.genesis.chain(), path: &self.directory.path };
         let mut state = StateHash::default();
-        // The past, until protocol 4 makes it a part of the state.
+        // The two parts of the past. They are added up here until protocol 4 begins, and from then on in `state`.
         let mut sum = RowSum::default();
         let mut frontier = Frontier::default();
         for height in (1..=last.0).map(Height) {

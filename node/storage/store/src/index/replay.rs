@@ -38,6 +38,7 @@ impl Index {
     ) -> Result<(), StoreError> {
         let BlockOrigin { chain, .. } = origin;
         let height = header.height;
+        // The first block names the chain id as its parent.
         let parent = if height == Height(1) {
             BlockId(chain.0)
         } else {
@@ -58,6 +59,7 @@ impl Index {
             };
             *state = extended;
         }
+        // The block is added first, because it may spend its own outputs, which `apply_to_state` looks up.
         self.push(header, EncodedRows::encode(rows), None);
         if !self.apply_to_state(state, rows)? {
             return Err(origin.diverged(height, "spends what is not there"));

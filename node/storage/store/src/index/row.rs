@@ -160,7 +160,7 @@ impl Output {
     }
 }
 
-/// The encoded outputs of a row. A payout may have hundreds, and a lookup decodes only the one that it needs.
+/// The encoded outputs of a row. A transaction may have hundreds, and a lookup decodes only the one that it needs.
 #[derive(Debug)]
 struct Outputs(Vec<u8>);
 
@@ -183,6 +183,7 @@ impl Outputs {
                 amount_bytes + 1 + size_of::<PublicKey>()
             } else {
                 let mut reader = Reader::new("output in the index", bytes);
+                // Only the length of the output is needed, so any asset will do.
                 Output::read(&mut reader, TransactionId::default()).ok()?;
                 reader.at()
             };

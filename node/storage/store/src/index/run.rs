@@ -59,7 +59,7 @@ fn path_of(directory: &Path, number: u64) -> PathBuf {
     directory.join(format!("{number}.run"))
 }
 
-/// Removes the runs that a crash has left, as far as that is possible.
+/// Removes all runs in a directory except `kept`. It ignores errors: a leftover run only wastes space.
 pub(super) fn remove_others(directory: &Path, kept: &[RunInfo]) {
     let Ok(files) = fs::read_dir(directory) else { return };
     for path in files.flatten().map(|file| file.path()) {
@@ -116,7 +116,7 @@ impl Run {
         // This drops the file from the page cache. A missing file is found below.
         let _ = open_uncached(&path_of(directory, info.number));
         let run = Self::open(directory, info, salt)?;
-        // The read of a page verifies its checksum, and ends at the first greater key.
+        // The read of a page verifies its checksum. No entry is needed, and these bounds end the decoding early.
         let few_entries = position_bounds(0, 0..=0);
         for page in first_page..info.pages {
             run.read_page(page, &few_entries, &mut Vec::new())?;
@@ -174,6 +174,7 @@ impl Run {
     /// The pages that may have entries within bounds.
     fn pages(&self, family: Family, bounds: &Bounds) -> Range<u64> {
         let FamilySection { first_page, fences, .. } = &self.sections[family as usize];
+        // The last page that begins before the bounds may reach into them.
         let first = fences.partition_point(|fence| fence < bounds.start()).saturating_sub(1);
         let end = fences.partition_point(|fence| fence <= bounds.end());
         first_page + first as u64..first_page + end as u64

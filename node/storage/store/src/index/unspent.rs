@@ -54,11 +54,12 @@ const BACKLOG_MAX: usize = 1024;
 
 #[derive(Debug)]
 pub(super) struct UnspentLists {
-    /// It is locked before the tables of the index, and never together with its manifest.
+    /// It is locked before [`Index::tables`], and never together with [`Index::saved`].
     lists: RwLock<Lists>,
-    /// The entries of the index that they have not seen. It is at least [`BACKLOG_MAX`] while other work is due.
+    /// The number of entries that the index has got since the thread last advanced the lists. To request any other
+    /// work, such as a build or a merge, [`Self::request_work`] raises it to at least [`BACKLOG_MAX`].
     backlog: AtomicUsize,
-    /// The cancelled entries that reads have passed since all runs were merged.
+    /// The pairs of cancelled entries that reads have passed since all runs were merged.
     passed: AtomicU64,
 }
 
@@ -71,7 +72,7 @@ struct Lists {
     /// While they are built, the first key of the transactions that they lack.
     unscanned: Option<u64>,
     runs: Vec<Arc<Run>>,
-    /// Which outputs the runs have without `recent`; `None` until a run is saved.
+    /// How far the lists had come when their last run was saved, as their manifest records it; `None` before that.
     saved: Option<Reached>,
     /// The number of the last run that was begun.
     last_run: u64,
@@ -134,6 +135,7 @@ impl UnspentLists {
         let lists = saving::load(&index.join(DIRECTORY), salt, height);
         Self {
             lists: RwLock::new(lists),
+            // The lists may be unbuilt or behind the index, so the thread looks at them at once.
             backlog: AtomicUsize::new(BACKLOG_MAX),
             passed: AtomicU64::new(0),
         }

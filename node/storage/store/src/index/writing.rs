@@ -49,6 +49,7 @@ impl Index {
         progress.block = block;
         progress.header = Some(header.clone());
         progress.state = state;
+        // Outputs are inserted before any is removed, because a block may spend its own.
         for output in &rows.created {
             tables.cache.insert(CachedOutput { key: output.key, row: offset + output.row });
         }
@@ -59,7 +60,8 @@ impl Index {
         tables.active.add(rows);
     }
 
-    /// Adds an earlier block, if it is unread. Its rows take precedence over those of a snapshot.
+    /// Adds an earlier block, if it is unread. Its rows take precedence over those of a snapshot. The cache and the
+    /// lists of unspent outputs stay as they are, because the state includes the block already.
     pub(crate) fn add_earlier(&self, height: Height, rows: EncodedRows) {
         let tables = &mut *self.tables.write();
         if tables.progress.is_unread(height) {
@@ -83,7 +85,7 @@ impl Index {
     pub(crate) fn flush(&self) -> Result<Progress, StoreError> {
         let mut saved = self.saved.lock();
         let saved = saved.as_mut().ok_or_else(replaced_error)?;
-        // An earlier flush may have failed.
+        // A flush that has failed has left its memtable frozen.
         let unwritten = self.tables.read().frozen.clone();
         if let Some(frozen) = unwritten {
             self.write_frozen(saved, &frozen)?;
@@ -186,6 +188,7 @@ impl Index {
             filter_keys: runs.iter().map(|run| run.count(family)).sum(),
             entries: entries_to_merge(runs, family, should_continue),
         });
+        // This check comes before a failed run is removed. After a replacement, `path` may be a run of the new index.
         let mut saved = self.saved.lock();
         let saved = saved.as_mut().ok_or_else(replaced_error)?;
         let mut all = self.tables.read().runs.clone();
@@ -199,8 +202,8 @@ impl Index {
         Ok(())
     }
 
-    /// Flushes and merges if the memtable has this weight. It is for an index that is being built. Runs stay as they
-    /// are if the disk has no room for their merge.
+    /// Flushes and merges if the memtable has this weight. It is for code that adds many blocks or rows itself, as in a
+    /// replay or a draft. Runs stay as they are if the disk has no room for their merge.
     pub(crate) fn flush_above(&self, weight: usize) -> Result<(), StoreError> {
         if self.weight() < weight {
             return Ok(());
@@ -241,6 +244,8 @@ pub(super) fn entries_to_merge<'a>(
         if number % STEP_ENTRIES != 0 || should_continue() {
             entry
         } else {
+            // The merge may also have given way to a failed flush or a renewal. The thread logs no `Unreachable` of a
+            // merge, so this text is never shown.
             Err(StoreError::Unreachable("the process is about to end".to_owned()))
         }
     }))

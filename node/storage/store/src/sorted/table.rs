@@ -266,6 +266,7 @@ impl Table {
         let tree = match existing {
             Some(tree) => tree,
             None => {
+                // A crash or a failed `clear` may have left a tree that the file does not refer to.
                 remove_tree(&path)?;
                 Tree::open(&path).map_err(|error| super::store_error("creating", &path, error))?
             }
@@ -366,7 +367,8 @@ fn checked_fields(file: &[u8]) -> Option<&[u8]> {
     rest.strip_prefix(TAG)
 }
 
-/// Adds a tree, whose last save is `in_tree`, to the content of a file. `None` if the file needs another tree.
+/// Adds a tree, whose last [`Save`] is encoded in `in_tree`, to the content of a file. `None` if the tree is of
+/// another table, or older than the file needs.
 fn with_tree(
     mut progress: SaveProgress,
     mut content: Content,
@@ -422,6 +424,7 @@ mod tests {
         [&[1][..], &number.to_be_bytes()].concat()
     }
 
+    /// Adds a row of about 100 bytes for each number, and saves with the end of the range as the state.
     fn add(table: &Table, numbers: Range<u32>) {
         numbers.clone().for_each(|it| table.put(key(it), vec![7; 100]));
         table.save(numbers.end.to_string().into_bytes()).unwrap();
@@ -451,12 +454,14 @@ mod tests {
         table.scrub().unwrap();
         table.put(key(4999), vec![8]);
         add(&table, 5000..5001);
+        // The file has only the two rows since the tail has moved.
         assert!(fs::metadata(&path).unwrap().len() < 300);
         let last = table.range(key(0)..=key(u32::MAX), true, 3).unwrap();
         let last: Vec<_> = last.into_iter().map(|it| (it.key, it.value[0])).collect();
         assert_eq!(last, [(key(5000), 7), (key(4999), 8), (key(4998), 7)]);
         drop(table);
 
+        // A save without a change does not replace the file, so its inode stays.
         let written = fs::metadata(&path).unwrap().ino();
         let table = Table::open(path.clone()).unwrap();
         add(&table, 5000..5001);
@@ -477,8 +482,9 @@ mod tests {
             let listed = fs::read_dir(files.swap_remove(at)).unwrap();
             files.extend(listed.map(|it| it.unwrap().path()));
         }
-        // The journal is empty, and long.
+        // The tree's journal is skipped: the file is long, and has no rows.
         files.retain(|it| it.extension().is_none_or(|it| it != "jnl"));
+        // Damage 0 to 3 flips a bit, from the first byte to the last. 4 halves the file, and 5 removes it.
         for (file, damage) in files.iter().flat_map(|file| (0..6).map(move |it| (file, it))) {
             let copy = Scratch::copy_of(&scratch.0);
             let file = copy.0.join(file.strip_prefix(&scratch.0).unwrap());
@@ -533,7 +539,8 @@ mod tests {
             fs::read(&path).unwrap()
         });
         drop(table);
-        // A crash before the file is written leaves an earlier one.
+        // A crash before the file is written leaves an earlier file. The first one refers to no tree, so it counts by
+        // itself. With the others, the newer save of the tree counts.
         for (file, rows) in files.iter().zip([10, 2000, 2000, 2000]) {
             fs::write(&path, file).unwrap();
             assert_eq!(found(&path), (rows.to_string(), rows));

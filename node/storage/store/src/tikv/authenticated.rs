@@ -32,7 +32,8 @@ pub(super) const MAC_BYTES: usize = 16;
 /// The context for the derivation of the MAC key.
 const MAC_KEY_CONTEXT: &str = "cairn 2026 rows of a store in TiKV";
 
-/// The secret of a validator, from which all keys are derived.
+/// The secret of a validator's volume. The MAC key and the volume's prefix in TiKV are derived from it. The keys that
+/// encrypt blocks are not: they are in the [`Keyring`].
 #[derive(Clone)]
 pub(super) struct Secret([u8; 32]);
 
@@ -104,7 +105,7 @@ impl AuthenticatedKeys {
         Self { remote, name, keyring, mac_key, damage_note, findings }
     }
 
-    /// The binding for the index of these blocks.
+    /// The values that bind the index to the blocks under these keys.
     pub(super) fn binding(&self) -> IndexBinding {
         let key = blake3::derive_key("cairn 2026 names of rows in TiKV", &self.mac_key);
         let label = blake3::derive_key("cairn 2026 label of a register of rows", &self.mac_key);
@@ -132,7 +133,7 @@ impl AuthenticatedKeys {
         Ok(pairs)
     }
 
-    /// The keys of a range, including keys with foreign values.
+    /// The first keys of a range, including keys with foreign values.
     pub(super) fn scan_all(
         &self,
         range: Range<Vec<u8>>,

@@ -1,5 +1,5 @@
-//! The file `pruned` has the last block that was dropped on purpose: height (u64) ‖ CRC-32. The query
-//! index has that height too, so that the loss of either is noticed.
+//! The file `pruned` has the last pruned block: height (u64) ‖ CRC-32. The index has that height too, so that the
+//! loss of either is noticed.
 //!
 //! A pruned store that loses its index is *reset*: it begins at height 0, and no block counts as pruned. Until its
 //! index has reached the earlier height again, the file `pruned-before` has that height, so that the blocks up to it
@@ -24,12 +24,12 @@ use crate::{
 const NAME: &str = "pruned";
 const BEFORE: &str = "pruned-before";
 
-/// Reads the file; 0 if it is missing or damaged.
+/// Reads the file `pruned`; 0 if it is missing or damaged.
 pub(in crate::embedded) fn read(directory: &Path) -> Height {
     read_file(&directory.join(NAME))
 }
 
-/// Records that a store which had pruned up to a height begins at height 0.
+/// Records that a store which had pruned up to the height `from` begins at height 0.
 pub(in crate::embedded) fn reset(directory: &Path, from: Height) -> Result<(), StoreError> {
     replace(&directory.join(BEFORE), |file| file.write_all(&encode(from)))?;
     write(directory, Height(0)).map(drop)
@@ -56,7 +56,7 @@ fn read_file(path: &Path) -> Height {
     height.filter(|height| encode(*height) == bytes).unwrap_or_default()
 }
 
-/// Writes the file and returns its path; `None` if it has this height already.
+/// Writes the file `pruned` and returns its path; `None` if it has this height already.
 pub(in crate::embedded) fn write(
     directory: &Path,
     to: Height,
@@ -87,6 +87,7 @@ impl Log {
 
     /// Forgets the records up to a height. Their bytes stay until their segments are compacted.
     pub(in crate::embedded) fn set_pruned(&self, to: Height) {
+        // This waits for each reader that has found its block kept, and has not opened the segment yet.
         let _names = self.names.write();
         self.pruned_to.store(to.0, Ordering::SeqCst);
         self.places.write().set_pruned(to);

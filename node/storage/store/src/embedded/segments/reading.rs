@@ -37,7 +37,8 @@ pub(in crate::embedded) fn binary_form(mut payload: Vec<u8>) -> Option<Vec<u8>> 
     Some(payload)
 }
 
-/// The offset of the block in a payload of an earlier version that begins with these bytes.
+/// The offset of the block in a payload of an earlier version that begins with these bytes; 0 if the
+/// payload has no list of ends.
 fn block_at(front: &[u8]) -> usize {
     match front.strip_prefix(ENDS_TAG).and_then(decode_number) {
         Some(count) => ENDS_TAG.len() + 4 + 4 * count,
@@ -75,7 +76,7 @@ impl Log {
 }
 
 impl OpenRecord {
-    /// Whether an earlier version has written it.
+    /// Whether the record is not packed, because an earlier version has written it.
     pub(in crate::embedded) fn is_plain(&self) -> Result<bool, StoreError> {
         Ok(Layout::read(&self.part(0..packed_block::HEAD_BYTES)?).is_none())
     }
@@ -85,6 +86,7 @@ impl OpenRecord {
         let header = match (Layout::read(&head), block_at(&head)) {
             (Some(layout), _) => block::front(&head[layout.front.start..]),
             (None, 0) => block::front(&head),
+            // The list of ends may be longer than `head`, so the block after it needs a read of its own.
             (None, at) => block::front(&self.part(at..at + Block::HEAD_BYTES)?),
         };
         header.map_err(|error| corrupt(&self.path, self.span.offset(), error.to_string()))

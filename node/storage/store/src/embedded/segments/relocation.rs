@@ -40,7 +40,7 @@ struct LostPlaces {
 }
 
 impl LostPlaces {
-    /// Notes the damaged ones among the next entries.
+    /// Notes the damaged entries, whose span is `None`. The entries must come in the order of their heights.
     fn add(&mut self, entries: impl IntoIterator<Item = (Height, Option<Span>)>) {
         for (height, span) in entries {
             match span {
@@ -74,7 +74,7 @@ impl Segments<'_> {
         Some(u128::from_be_bytes(bytes.try_into().ok()?))
     }
 
-    /// Makes the places fit the segments at a start. Returns the height up to which its checkpoint says that no kept
+    /// Makes the places fit the segments at a start. Returns the height up to which their checkpoint says that no kept
     /// block is missing, or `None` if all entries had to be read.
     pub(super) fn check(self, places: &mut Places) -> Result<Option<Height>, StoreError> {
         let pruned_to = places.pruned_to();
@@ -102,6 +102,7 @@ impl Segments<'_> {
             return Ok(None);
         }
         let is_unchanged = digest(&self.fingerprints(saved.segment)?) == saved.digest;
+        // The digest does not cover the segments that were begun after the checkpoint.
         let is_later_compacted = segment_lengths(self.directory)?
             .into_iter()
             .any(|(segment, length)| segment > saved.segment && is_compacted(length));
@@ -109,7 +110,8 @@ impl Segments<'_> {
         Ok(is_valid.then_some(saved))
     }
 
-    /// Gives each lost block a place: that of an intact record if there is one.
+    /// Gives each lost block a place: that of an intact record if there is one. Pruned blocks are not searched for, and
+    /// get a place without a record.
     fn search(
         self,
         lost: LostPlaces,
@@ -140,7 +142,7 @@ impl Segments<'_> {
                 }
             }
         }
-        // If one of these is the last block, `Scan::run` begins at its place. From `near` on, it need not read the
+        // If the last block has no record, `Scan::run` begins at its place. From `near` on, it need not read the
         // whole log.
         for height in unplaced.iter() {
             place(height, Span { segment: near, ..Span::default() });
@@ -156,15 +158,15 @@ impl Segments<'_> {
         }
     }
 
-    /// Corrects the places in segments that were compacted after these were recorded. A block that
-    /// is not found there has no record.
+    /// Corrects the places that were recorded before their segment was compacted. A block that is not found in that
+    /// segment has no record.
     fn relocate(self, places: &mut Places) -> Result<(), StoreError> {
         let lengths = segment_lengths(self.directory)?;
         let is_current = self.compare_hashes(places, &lengths);
         if is_current.is_empty() {
             return Ok(());
         }
-        // Only the segments of one page are in memory.
+        // To bound memory, a walked segment is kept only while consecutive pages of places refer to it.
         let mut walked = BTreeMap::<u32, BTreeMap<Height, Span>>::new();
         for page in pages(Height(1)..=places.height()) {
             let mut walked_before = std::mem::take(&mut walked);
@@ -289,7 +291,7 @@ impl Log {
             let _names = self.names.write();
             let _moving = self.moving.lock();
             let places = &mut *self.places.write();
-            // A draft is no new damage: it lacks the file's name only because it could not be saved yet.
+            // A draft is a new file of places that could not be saved under its final name yet. That is no new damage.
             self.has_lost_places.fetch_or(!places.is_draft(), Relaxed);
             places.copy_to_draft().map_err(io_error("writing", &path))?;
             // An older copy of the file may have been written over it, with places from before a compaction.

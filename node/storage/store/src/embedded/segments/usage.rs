@@ -12,7 +12,7 @@ use crate::StoreError;
 /// The part of a segment's file that blocks use.
 #[derive(Clone, Copy, Debug, Default)]
 pub(in crate::embedded) struct Usage {
-    /// The length of the file.
+    /// The length of the file. Only [`Log::usage`] sets it: it is 0 in the usage of a record or a page.
     pub(in crate::embedded) length: u64,
     /// The size of the records in use.
     pub(in crate::embedded) bytes: u64,
@@ -32,8 +32,8 @@ impl Usage {
 }
 
 impl Log {
-    /// The usage of each segment that has a file. A file that a gap separates from the end of the log is no segment:
-    /// to compact it, the log would first create all segments before it.
+    /// The usage of each segment that has a file. Files after the end of the log count only while their numbers are
+    /// consecutive. To compact a stray file with a higher number, the log would first create all segments before it.
     pub(in crate::embedded) fn usage(&self) -> Result<BTreeMap<u32, Usage>, StoreError> {
         let lengths = segment_lengths(&self.directory)?;
         let mut last = self.last_segment();

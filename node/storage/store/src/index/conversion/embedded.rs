@@ -46,7 +46,8 @@ pub(crate) struct EmbeddedTree<'a> {
 #[derive(Default)]
 struct Partition {
     committed: BTreeMap<TransactionId, CommitStatus>,
-    /// `None` for what a block after the saved state has spent.
+    /// The spender of each output. `None` if a block after the saved state has spent it: the output is unspent in that
+    /// state, so the tree's spender must be ignored.
     spent: BTreeMap<OutputReference, Option<TransactionId>>,
 }
 
@@ -90,8 +91,8 @@ impl<'a> EmbeddedTree<'a> {
         reader.finish()
     }
 
-    /// Replaces it by an index with the saved state. `blocks` are all those after the tree's height or the state's,
-    /// whichever is lower.
+    /// Replaces the earlier index by one with the saved state. `blocks` has the rows of all blocks after the tree's
+    /// height or the state's, whichever is lower.
     pub(crate) fn convert(
         self,
         saved: &SavedState,
@@ -105,8 +106,8 @@ impl<'a> EmbeddedTree<'a> {
         let mut draft = DraftIndex::create(directory, limits)?;
         for rows in blocks {
             let rows = rows?;
-            let is_saved = rows.height <= height;
-            if is_saved {
+            let is_in_state = rows.height <= height;
+            if is_in_state {
                 for Committed { id, index, asset } in &rows.committed {
                     let status =
                         CommitStatus { place: rows.place(*index), creates_asset: id == asset };
@@ -115,7 +116,7 @@ impl<'a> EmbeddedTree<'a> {
             }
             for (at, spender) in rows.spenders() {
                 let partition = &mut partitions[usize::from(at.transaction.0[0])];
-                partition.spent.insert(*at, is_saved.then_some(*spender));
+                partition.spent.insert(*at, is_in_state.then_some(*spender));
             }
         }
         let mut progress = ProgressLog::start("converting the earlier index", 256);
@@ -131,6 +132,7 @@ impl<'a> EmbeddedTree<'a> {
             let outputs = saved
                 .outputs(byte)
                 .map_err(read_error(&directory.path.with_file_name("snapshot"), 0))?;
+            // `Foreign` means that the rows contradict each other. They are from this volume, so that is damage.
             draft.add_state(height, &rows, &outputs).map_err(|error| match error {
                 StoreError::Foreign(why) => self.tree.malformed(&why),
                 other => other,
@@ -150,6 +152,7 @@ impl<'a> EmbeddedTree<'a> {
             unread: Progress::unread_before(height.next()),
             pruned_to,
         });
+        // The tree is closed before its directory is replaced.
         drop(self);
         complete(draft, directory)
     }

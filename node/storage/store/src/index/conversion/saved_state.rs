@@ -78,6 +78,7 @@ impl SavedState {
         let mut paths: Vec<PathBuf> =
             fs::read_dir(directory)?.map(|entry| Ok(entry?.path())).collect::<io::Result<_>>()?;
         paths.retain(|path| path.extension().is_some_and(|extension| extension == "delta"));
+        // The heights in the names are padded with zeros, so the files sort by height.
         paths.sort();
         // The first partition is the oldest, so the deltas must continue it without a gap.
         let mut reached = heights[0];
@@ -114,7 +115,7 @@ impl SavedState {
         for _ in 0..PARTITIONS {
             let section = sections.skip()?.ok_or(io::ErrorKind::UnexpectedEof)?;
             let mut height = [0; 8];
-            // Its checksum is verified together with the outputs.
+            // The height is not verified here. `Self::outputs` compares the whole section with its checksum.
             sections.file.read_exact_at(&mut height, section.at)?;
             heights.push(Height(u64::from_be_bytes(height)));
             partitions.push(section);

@@ -1,4 +1,5 @@
-//! Reads the earlier index of the store in TiKV. The lists follow from the rows of its transactions.
+//! Reads the earlier index of the store in TiKV. Only the rows below are read: the new index computes the lists of
+//! owners and assets from the rows of the transactions.
 //!
 //! ```text
 //! "born"  → 3 ‖ label                      t ‖ id → height ‖ index ‖ (0 | 1 ‖ asset) ‖ outputs
@@ -44,6 +45,7 @@ pub(in crate::index) fn hashed_id(key: &[u8; 32], id: &TransactionId) -> Transac
 
 /// Reads the row "base". Returns the height of the snapshot, or 0 if the index has the rows of all blocks before it.
 /// The blocks up to `filled_to` were fetched after the snapshot, unless `has_skipped` says that some were pruned first.
+/// The block of the snapshot itself came with it, so the history is complete one block earlier.
 fn decode_snapshot(base: &[u8]) -> Result<Height, DecodeError> {
     let mut reader = Reader::new("snapshot of the index", base);
     let snapshot = reader.u64()?;
@@ -78,7 +80,7 @@ impl<'a> TikvTree<'a> {
         Ok(Self { directory, rows, tree, height, snapshot })
     }
 
-    /// Replaces it by a new index. `block` is the one at its height.
+    /// Replaces the earlier index by a new one. `block` is the id of the block at [`Self::height`].
     pub(crate) fn convert(
         self,
         block: BlockId,
@@ -115,6 +117,7 @@ impl<'a> TikvTree<'a> {
             unread,
             pruned_to,
         });
+        // The tree is closed before its directory is replaced.
         drop(self);
         complete(draft, directory)
     }

@@ -204,6 +204,7 @@ impl Indexer {
         self.read_list(|index, pruned_to| {
             let place = match index.transactions_along(asset, &last)?.pop() {
                 Some(place) => Some(place),
+                // A voucher has no CREATE, and a snapshot may have left its transactions without their asset.
                 None => first_place(index, asset)?,
             };
             pruned_to.check_last_transaction(place)
@@ -304,6 +305,7 @@ impl Indexer {
     }
 }
 
+/// Why lists cannot be read yet: they lack blocks before the snapshot that are not pruned, and are still to be fetched.
 fn incomplete_because(index: &Index, pruned_to: Height) -> Option<String> {
     index.progress(|progress| {
         progress.unlisted_after(pruned_to)?;
@@ -316,7 +318,7 @@ fn incomplete_because(index: &Index, pruned_to: Height) -> Option<String> {
     })
 }
 
-/// The place of an asset's CREATE, or of the first transaction of a voucher, which has none.
+/// The place of an asset's CREATE, or of the first transaction of a voucher, which has no CREATE.
 fn first_place(index: &Index, asset: &TransactionId) -> Result<Option<Place>, StoreError> {
     if let Some(place) = index.creation(asset)? {
         return Ok(Some(place));

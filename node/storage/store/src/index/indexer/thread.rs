@@ -176,6 +176,7 @@ impl Indexer {
 
     /// Flushes the index, and saves its lists of unspent outputs if that is due.
     fn flush_with_lists(&self, index: &Index) -> Result<(), StoreError> {
+        // The lists are copied before the flush, so that the index is durable up to the height of the copy.
         let unsaved = index.unsaved_lists();
         self.flush(index)?;
         if let Some(unsaved) = unsaved {
@@ -195,7 +196,8 @@ impl Indexer {
         index.merge_lists(&|| self.do_urgent_work())
     }
 
-    /// Logs the error of a task, and begins a repair if it needs one. `had_failed` is about the attempt before.
+    /// Logs the error of a task, and begins a repair if it needs one. `had_failed` says whether its previous attempt
+    /// has failed too.
     fn report(
         &self,
         task: Task,
@@ -277,6 +279,7 @@ impl Indexer {
         index: &Index,
         ParsedBlock { header, rows }: ParsedBlock,
     ) -> Result<(), StoreError> {
+        // An empty index has no block that the header could name.
         let follows = index
             .progress(|progress| progress.height == Height(0) || progress.block == header.parent);
         if !follows {
@@ -311,6 +314,7 @@ impl Indexer {
         // `Ok(true)` ends the renewal. Without a source of the pruned blocks it ends without a new index.
         let added = if self.is_irreplaceable() { Ok(true) } else { self.add_blocks(renewal) };
         let next = match &added {
+            // The new index is kept. At a damaged block it continues once a peer has supplied that block.
             Ok(false) | Err(StoreError::Damaged { .. }) => {
                 renewal.as_ref().map(|renewal| renewal.index.height().next())
             }
@@ -318,7 +322,7 @@ impl Indexer {
                 *renewal = None;
                 // Ignore errors: the next renewal or start removes it too.
                 let _ = self.directory.renewal().remove();
-                // After an error it begins again.
+                // After an error the renewal begins again at the first block.
                 if added.is_err() { Some(Height(1)) } else { None }
             }
         };
@@ -334,6 +338,7 @@ impl Indexer {
     /// the index in use. Returns whether it has.
     fn add_blocks(&self, renewal: &mut Option<Renewal>) -> Result<bool, StoreError> {
         let directory = self.directory.renewal();
+        // The room is measured in the parent, because the new directory may not exist yet.
         check_room(&directory.path.with_file_name(""), BUILD_RESERVE_BYTES)
             .map_err(io_error("making", &directory.path))?;
         let renewal = match renewal {

@@ -63,7 +63,8 @@ impl Index {
         self.advance_lists_to(height)
     }
 
-    /// Returns whether one step has reached the height. The lock is released after each block.
+    /// Takes one step towards a height, and returns whether it is reached. The lock of the lists is released after each
+    /// block.
     fn advance_lists_to(&self, height: Height) -> Result<bool, StoreError> {
         let mut changes = 0;
         loop {
@@ -91,8 +92,8 @@ impl Index {
         }
     }
 
-    /// Adds the unspent outputs of the next transactions in the order of their ids, which are spread evenly. It reads
-    /// them without the lock. Returns whether the lists are built.
+    /// Adds the unspent outputs of the next transactions in the order of their ids. It reads them without the lock of
+    /// the lists. Returns whether the lists are built.
     fn scan(&self) -> Result<bool, StoreError> {
         let mut lists = self.unspent.lists.write();
         // The first step of a build fixes the height as of which all steps scan.
@@ -108,6 +109,7 @@ impl Index {
         if first == 0 && steps > 1 {
             tracing::info!(target: "cairn_node::store::index", height = height.0, "builds the lists of unspent outputs");
         }
+        // Ids are hashes, so equal ranges of keys have about equally many transactions.
         let last = ID_KEY_MAX.min(first + ID_KEY_MAX / steps);
         let mut unscanned = (last < ID_KEY_MAX).then_some(last + 1);
         // A set, because a transaction that came with a snapshot may have two rows, and equal entries would cancel.
@@ -116,7 +118,7 @@ impl Index {
         let mut previous_key = first;
         for entry in self.entries(Family::Transactions, key_bounds(first..=last), FORWARDS) {
             let entry = entry?;
-            // A step ends only between two keys, because the next one begins with a whole key.
+            // A step ends only between two keys, because the next step reads all entries of its first key.
             if unspent.len() + scanned >= STEP_CHANGES && entry.key != previous_key {
                 unscanned = Some(entry.key);
                 break;
@@ -170,6 +172,7 @@ impl Index {
     }
 
     fn changes_of(&self, height: Height) -> Result<BlockChanges, StoreError> {
+        // This error names the directory of the lists, so that they are built again, and not the whole index.
         let mismatch = || {
             corrupt(&self.lists_directory(), 0, format!("block {height} does not follow its lists"))
         };

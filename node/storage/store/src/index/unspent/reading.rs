@@ -78,6 +78,7 @@ impl Index {
             return Ok(None);
         }
         let lists = self.unspent.lists.read();
+        // The height may be too old. The lists may also have been discarded since they were prepared.
         if lists.unscanned.is_some() || !(lists.oldest..=lists.height).contains(&range.as_of) {
             return Ok(None);
         }
@@ -93,6 +94,7 @@ impl Index {
         let key = list_key(&range.list);
         let backwards = range.newest_first;
         let (first, last) = positions_of(range).into_inner();
+        // `BTreeSet::range` panics on a reversed range.
         if first > last {
             return Box::new(std::iter::empty());
         }
@@ -149,6 +151,7 @@ impl Index {
                 (Family::Owners, owner_key(owner))
             }
             UnspentList::Asset(asset) => {
+                // The family of assets has no entry for an asset's CREATE.
                 creation = self.with_lookup(|lookup| lookup.transaction(asset))?;
                 (Family::Assets, id_key(asset))
             }

@@ -43,8 +43,8 @@ const TAG: &[u8] = b"cairn/unspent/1";
 
 /// Lists with fewer changes are not saved, because a start repeats these in some milliseconds.
 const SAVED_CHANGES_MIN: usize = 16 * 1024;
-/// All runs are merged once reads have passed so many cancelled entries, and more than the runs have. The merge then
-/// takes no longer than those reads did.
+/// All runs are merged once reads have passed so many cancelled pairs, and at least as many as the runs have entries.
+/// The merge then takes no longer than those reads did.
 const PASSED_MIN: u64 = 256 * 1024;
 
 /// A copy of the entries in memory.
@@ -101,8 +101,8 @@ pub(super) fn remove_runs(directory: &Path) {
 }
 
 impl Index {
-    /// Whether the lists should be saved before the next flush of the index: they take much memory, a long build has
-    /// ended, or reads pass many cancelled entries.
+    /// Whether the lists should be saved now, without waiting for the next flush of the index: they take much memory,
+    /// a long build has ended, or reads pass many cancelled entries.
     pub(in crate::index) fn lists_need_saving(&self) -> bool {
         let lists = self.unspent.lists.read();
         let is_build_saved = lists.saved.is_some_and(|saved| saved.unscanned.is_none());
@@ -138,8 +138,9 @@ impl Index {
         }
     }
 
-    /// Writes a run. The index must be durable up to its height, or the next start discards the lists. Their manifest
-    /// names no block, so only the index vouches for them: a restore may have replaced the blocks above its height.
+    /// Writes a copy of the lists as a run. The index must be durable up to the height of the copy, or the next start
+    /// discards the lists. Their manifest has no block id, and a restore may have replaced the blocks that are above
+    /// the index on the disk.
     pub(in crate::index) fn save_lists(&self, unsaved: &UnsavedLists) -> Result<(), StoreError> {
         // Reads work without the lists, so a build leaves the rest of the disk to the blocks.
         let is_building = unsaved.reached.unscanned.is_some();
@@ -165,6 +166,7 @@ impl Index {
             lists.changes -= unsaved.changes;
             lists.saved = Some(unsaved.reached);
         }
+        // The new run may make a merge due.
         self.unspent.request_work();
         self.write_lists_manifest()
     }
