@@ -1,11 +1,12 @@
 //! Access control: authentication, authorization and rate limits.
 //!
-//! [`Access::admit`] applies the checks, the cheapest first. Read its parts in this order:
+//! [`Access::admit`] checks the rate of the address, the key or token, the rate of that credential, the right, and
+//! last the number of concurrent requests. Read its parts in this order:
 //!
 //! * `rights` defines the right that a request needs.
 //! * `credentials` finds the key or token in a request.
 //! * `keys` checks API keys.
-//! * `tokens` checks the tokens of an issuer, whose keys `issuer` fetches.
+//! * `tokens` checks the tokens of an issuer, whose keys `issuer` fetches. `signatures` has the cryptography.
 //! * `address` finds the client's address.
 //! * `rates` limits requests and transactions.
 //! * `origins` implements CORS.
@@ -192,8 +193,8 @@ struct AdmittedClient {
     identity: ClientIdentity,
 }
 
-/// Counts transactions towards the client's rate limits. Requests that did not pass
-/// [`Access::admit`], as in tests of single routes, have no limits.
+/// Counts transactions towards the client's rate limits. A request without a socket has no limits, nor has one that did
+/// not pass [`Access::admit`], as in tests of single routes.
 pub(super) fn charge_transactions(
     extensions: &Extensions,
     transactions: usize,
@@ -213,8 +214,8 @@ pub(super) fn admitted_credential(extensions: &Extensions) -> Option<Credential>
     }
 }
 
-/// The client in whose turn the transactions of a request wait: its key or token, or else its address. A request
-/// without a socket comes from this process.
+/// Identifies the client of a request in the queues of admission and the mempool, where clients take turns: by its key
+/// or token, or else by its address. A request without a socket comes from this process.
 pub(super) fn client_id(request: &Request) -> ClientId {
     let Some(client) = request.extensions().get::<AdmittedClient>() else {
         return ClientId::Node;
@@ -278,8 +279,8 @@ impl Access {
             self.charge_request_to_address(address)?;
         }
 
-        // The token always leaves the query, because routes reject unknown parameters and logs
-        // must not contain it.
+        // A stream's token leaves the query even if a header has a credential too, because routes reject unknown
+        // parameters, and logs must not contain the token.
         let mut fallback_credential = credentials::take_token_from_query(request);
         if fallback_credential.is_none()
             && let Some(pages) = pages

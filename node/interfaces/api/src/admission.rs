@@ -143,7 +143,8 @@ impl Admission {
         if !provisional.is_empty() {
             let lag = self.catch_up_and_assess().await?;
             if self.state_version() != checked_version {
-                // The whole list is checked again, because each transaction may spend an earlier one.
+                // The whole list is checked again, because each transaction may spend an earlier one. Only the
+                // provisional rejections take the new result, so a transaction that was admitted stays admitted.
                 let new_results =
                     self.run_check(client, Items::List(transactions), WITHOUT_GATHERING).await?;
                 for rejection in &provisional {
@@ -221,14 +222,15 @@ impl Admission {
         let state = self.catch_up().await?;
         let LastChange { height, changed } = self.query.last_change();
         let status = self.status.borrow();
-        // A stored block has changed the federation, but admission still applies the rules from before it.
+        // Both `changed` are the height of the last block that changed the federation. If the store has a later one
+        // than the history, admission still applies the rules from before that block.
         let is_epoch_changing = self.query.history().tip().changed() < changed;
         let knows_no_later_block = status.voting && status.best_peer <= height.0;
         let protocol = if is_epoch_changing {
             Some(Behind::EpochChanging)
         } else if state == Some(Behind::NoQuorum) && knows_no_later_block {
-            // Nothing hints at an upgrade, so the refusal stands. Clients learn from it that the chain's protocol
-            // takes no salt, and they need that answer also while the chain has no quorum.
+            // Nothing hints at an upgrade, so the refusal stands. A client sends a transaction with salt to learn
+            // whether the chain's protocol has that term, and needs the refusal also while the chain has no quorum.
             None
         } else {
             state
@@ -280,7 +282,7 @@ struct AdmissionRequest {
     reply: oneshot::Sender<Result<Vec<AdmissionResult>, ApiError>>,
 }
 
-/// Identifies the state that a check reads. A second check against the same version has the same result.
+/// Identifies the stored state and the rules that a check reads. A transaction is checked again only if this changes.
 #[derive(PartialEq)]
 struct StateVersion {
     height: Height,

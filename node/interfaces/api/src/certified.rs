@@ -2,6 +2,9 @@
 //!
 //! The ordinary handlers compute these results. They take their default height from [`Api::latest_height`],
 //! which is pinned meanwhile, so that validators with different tips get the same bytes.
+//!
+//! A *question* is the path and query of a read. Its *result* is the body of the answer, or the absence that a 404
+//! reports.
 
 use std::{cell::Cell, sync::Arc};
 
@@ -79,7 +82,8 @@ tokio::task_local! {
 struct PinnedHeights {
     /// The block after which the result is computed.
     latest: Height,
-    /// The height that the question has selected. It is kept here, because the body of a 404 does not have it.
+    /// The height that the question names, as with `as_of`, or else `latest`. It is kept here, because the body of a
+    /// 404 does not have it.
     selected: Cell<Height>,
 }
 
@@ -263,13 +267,15 @@ fn is_certifiable(request: &Request) -> bool {
     request.method() == Method::GET && ROUTES.contains(&route.as_str().trim_end_matches('/'))
 }
 
-/// `requested` has all parameters of the request. Validators sign only some of them.
+/// `requested` has all parameters of the request. Validators sign it without `certified`, `checkpoint` and
+/// `min_height`.
 async fn certify_read(api: &Arc<Api>, requested: &Question) -> Result<Response, ApiError> {
     if !api.query.history().rules().certifies_reads() {
         return Err(invalid_certified("needs protocol 3: upgrade the chain"));
     }
     let question = requested.signed();
     let checkpoint = height_parameter(requested, "checkpoint")?;
+    // A question that no validator would sign fails here, before the wait.
     signable_uri(&question)?;
     let min_height = height_parameter(requested, "min_height")?;
     wait_until_stored(api, min_height.max(checkpoint)).await?;
@@ -299,6 +305,7 @@ fn signable_uri(question: &Question) -> Result<Uri, ApiError> {
     if text.len() > QUESTION_BYTES_MAX {
         return Err(invalid_certified("needs a path and query of at most 16 KiB"));
     }
+    // A peer's question could still have parameters that are never signed.
     if *question != question.signed() {
         return Err(malformed_query());
     }

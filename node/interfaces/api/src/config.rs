@@ -267,7 +267,7 @@ impl LimitsSection {
                 defaults.connections,
                 1..=1_000_000,
             )?,
-            // hyper rejects smaller values. With much larger ones, idle connections use more memory
+            // hyper rejects a limit below 8192. With a limit far above 1 MiB, idle connections would use more memory
             // than request bodies.
             head_bytes: check_range(
                 "limits.head_bytes",
@@ -398,6 +398,7 @@ impl RateSection {
 
 fn parse_proxies(texts: Vec<String>) -> Result<Vec<Network>, String> {
     let mut networks = Vec::new();
+    // The set removes duplicates.
     for text in BTreeSet::from_iter(texts) {
         let network = text.parse::<Network>();
         networks.push(network.map_err(|error| format!("api.trusted_proxies: {text:?}: {error}"))?);

@@ -28,7 +28,8 @@ use crate::{
     event_source, pruned, v1,
 };
 
-/// The labels of the routes whose responses do not depend on the height of the ledger.
+/// The labels of the routes that skip [`check_ledger_is_current`], and so answer also while this node is behind. Most
+/// do not depend on the height of the ledger. The validators and the status are those that this node knows.
 const ROUTES_WITHOUT_HEIGHT: &[&str] = &[
     "root",
     "other",
@@ -82,6 +83,7 @@ pub(crate) async fn not_found(State(api): ApiState, request: Request) -> Respons
 /// Answers a request whose route does not have its method.
 pub(crate) async fn method_not_allowed(State(api): ApiState, request: Request) -> Response {
     let path = request.uri().path();
+    // Such a client probably tries to create or change something, so the failure says where transactions go.
     let is_write = request.method() == Method::POST && path.starts_with("/api/v2/");
     let failure = if is_write { ApiError::NotWritable } else { ApiError::MethodNotAllowed };
     Interface::from_path(&api, path).failure_response(&api, &failure)
@@ -136,7 +138,7 @@ async fn check_ledger_is_current(api: &Api, route: &str) -> Result<(), ApiError>
     if let Some(reason) = api.quorum_height.lacks_blocks_because() {
         return Err(ApiError::NotCurrent(reason));
     }
-    // Readers of the feed verify its blocks, and compare several sources.
+    // An observer that is behind still serves its feed, whose readers verify the blocks and compare several sources.
     if route != "v2/feed"
         && let Some(reason) = api.quorum_height.stale_because().await
     {

@@ -323,7 +323,7 @@ impl ApiError {
         }
     }
 
-    /// The failure as the reason in a report.
+    /// The failure as the `reason` in the report on one transaction.
     pub(super) fn reason(&self) -> Reason {
         Reason { code: self.code(), message: self.detail(), field: self.field() }
     }
@@ -332,6 +332,7 @@ impl ApiError {
     fn field(&self) -> Option<String> {
         match self {
             Self::Refused(Refusal::Rule { field, .. }) => Some(field.clone()),
+            // These refusals are recorded as a number and a text, so `Reason::of` finds the field in the text.
             Self::Refused(refusal @ Refusal::Certified(_)) => Reason::of(&refusal.record()).field,
             Self::RefusedInBlock(_, refusal) => Reason::of(refusal).field,
             _ => None,

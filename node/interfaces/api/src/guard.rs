@@ -69,7 +69,8 @@ impl Exchange<'_> {
     }
 
     /// Checks credential, rates and rights, and then reads a body of at most `bytes_max` bytes. `GET` and `HEAD` need
-    /// the right to read, and other methods the right to write.
+    /// the right to read, and other methods the right to write. The API's exceptions in `access::rights` apply too, so
+    /// `GET /` needs no right.
     ///
     /// # Errors
     /// The failure to respond with.

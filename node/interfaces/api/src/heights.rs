@@ -53,7 +53,7 @@ pub(crate) async fn wait_for_federation(api: &Api) -> Result<Height, ApiError> {
 }
 
 /// The height for searches without `as_of`. It is the ledger's height, so that clients find what they just
-/// committed, unless the index is far behind.
+/// committed. If the index is far behind, or does not catch up in time, it is the height of the index.
 pub async fn newest_searchable_height(api: &Arc<Api>) -> Result<Height, ApiError> {
     api.require_search()?;
     let tip = api.query.height();

@@ -20,7 +20,8 @@
 //! * `websocket`: event streams over WebSockets.
 //! * `stream_stop`: when the server ends its streams.
 //! * `event_source`: keeps the event streams of browsers alive during an outage.
-//! * `admin`: the admin port.
+//! * `pruned`: rejects reads that need blocks or a search index that this node does not keep.
+//! * `admin`: the admin port, with its routes `blocks` and `recovery`.
 //! * `error`: maps failures to responses; [`codes`] lists the stable codes.
 //!
 //! # The HTTP server
@@ -33,7 +34,7 @@
 //! * **Access** is checked in this order: the rate of the address, the key or token, the rate of the key,
 //!   and the right.
 //! * **Admission** parses transactions and checks signatures. All requests share one queue. The requests
-//!   that arrive while a batch is checked form the next batch, because a signature in a batch of a hundred
+//!   that arrive during one check are verified together in the next, because a signature among a hundred
 //!   costs a third of one alone. Under load, single transactions also wait shortly for others
 //!   (`docs/internals/consensus.md`).
 //! * **Errors** have one table that maps each cause to an answer in both API versions.
@@ -148,7 +149,7 @@ impl Default for ApiSettings {
             height_timeout: Duration::from_secs(2),
             input_timeout: Duration::from_secs(1),
             commit_timeout: Duration::from_secs(30),
-            // The log elects a leader in less time.
+            // The ordered log elects a leader in less time, so a mere change of leader fails no request.
             outage_timeout: Duration::from_secs(5),
             access: Access::for_everyone(),
             streams: StreamLimits::default(),
@@ -157,7 +158,8 @@ impl Default for ApiSettings {
     }
 }
 
-/// Asks the other validators for the height of the chain.
+/// Finds out whether this node is behind: asks the other validators for the height of the chain, and reports why this
+/// node's own blocks must not be served.
 #[async_trait::async_trait]
 pub trait QuorumHeight: std::fmt::Debug + Send + Sync {
     /// A height at or above every block that was reported to a client before this call; `None`
@@ -236,8 +238,8 @@ pub struct Api {
 /// The state as routes receive it.
 pub type ApiState = State<Arc<Api>>;
 
-/// A path segment. One that is not valid UTF-8 is read as empty, so that each version of the API
-/// responds with its own format of errors.
+/// A path segment. One that is not valid UTF-8 is read as empty. So the handler rejects it in the format of its version
+/// of the API, where axum would answer with plain text.
 pub struct PathSegment(pub String);
 
 impl<S: Send + Sync> FromRequestParts<S> for PathSegment {
@@ -382,7 +384,8 @@ pub fn openapi() -> String {
     v2::openapi::document_text()
 }
 
-/// Adds a route with and without a trailing slash, as BigchainDB does.
+/// Adds a route with and without a trailing slash, as BigchainDB does. A request with `certified=true` that cannot be
+/// certified is stopped before the handler.
 pub fn add_route(
     router: Router<Arc<Api>>,
     path: &str,

@@ -10,7 +10,8 @@ use cairn_query::StoreError;
 use crate::{Api, error::ApiError};
 
 tokio::task_local! {
-    /// The API that answers the current request. The text of a failure has no other access to it.
+    /// The API that answers the current request. `ApiError`'s `Display` takes no arguments, so it reads the nodes that
+    /// have the history from here.
     pub(crate) static CURRENT_API: Arc<Api>;
 }
 
@@ -34,6 +35,7 @@ impl Api {
         let Some(mut search_off) = self.search.off().cloned() else {
             return self.require_history();
         };
+        // If the configuration names no place to search, the failure names the validators that keep the history.
         if search_off.nodes.is_empty() && search_off.url.is_none() {
             search_off.nodes = self.history_holders().validators;
         }

@@ -26,10 +26,11 @@ use crate::{
 /// The target of the two lines at level debug, so that they can be enabled separately.
 const LOG_TARGET: &str = "cairn::requests";
 
-/// A request that submits transactions.
+/// The log and the trace of a request that submits transactions, with the values of its head that `submit` needs.
 pub(super) struct SubmissionTrace {
     pub(super) client: ClientId,
-    /// The header `Cairn-Group-Members`, which is read only if a member of a group comes alone.
+    /// The header `Cairn-Group-Members`, with the hashes of all members. It is not traced: `submit` reads it when a
+    /// member of a group comes alone.
     pub(super) group_members: Option<HeaderValue>,
     context: Arc<RequestContext>,
     trace: Option<Arc<TransactionTrace>>,

@@ -89,6 +89,7 @@ pub(super) fn check_accepts_transactions(api: &Api) -> Result<(), ApiError> {
     if is_excluded(&api.status.borrow()) {
         return Err(ApiError::NotAValidator);
     }
+    // Only a lack of disk space restricts the mode, and the mempool leaves this check to its callers.
     if api.mempool.admission_mode() != AdmissionMode::Open {
         return Err(ApiError::StorageFull);
     }
@@ -104,8 +105,11 @@ pub(super) fn validator_count(api: &Api) -> usize {
 /// transactions from it. An observer is never a validator, and does not count as excluded.
 fn is_excluded(status: &NodeStatus) -> bool {
     let NodeStatus { voting_power, validator, .. } = status;
-    // An empty map says nothing about who is a validator.
+    // `is_unlisted` looks for this node's configured name. An empty map says nothing about who is a validator.
     let is_unlisted = !voting_power.is_empty() && !voting_power.contains_key(validator);
+    // A member keeps its name when it replaces its member key. Until the new key is elected, only
+    // `member_key_unelected` shows that this node is no validator. A member that was voted out meets both conditions.
+    // `is_unlisted` alone holds only if the chain lists the member key under another name than the configured one.
     status.observer.is_none() && (status.member_key_unelected || is_unlisted)
 }
 
@@ -126,6 +130,7 @@ async fn hold_for_group(
     let validators = validator_count(api);
     let client = submission.client;
     let hashes = submission.group_members.as_ref().map(parse_member_hashes).transpose()?;
+    // `hold` searches the held members for the whole group, which may take milliseconds.
     let holding =
         tokio::task::spawn_blocking(move || mempool.hold(client, &member, hashes, validators));
     holding.await.map_err(|_| ApiError::Stopping)?.map_err(ApiError::Group)

@@ -9,9 +9,9 @@
 //! * Bodies are compact JSON, and transactions are returned byte for byte as they were submitted;
 //!   `POST` returns the request's body.
 //! * A transaction that is pending already is accepted again (202) with the same outcome, so that a
-//!   client that lost the response can retry. With `mode=commit` it is not, while another request
-//!   waits for it. Tendermint responds with 500, or 400 `Tx already
-//!   exists in cache`.
+//!   client that lost the response can retry. Only a request with `mode=commit` is refused, while
+//!   another such request waits for the transaction. BigchainDB responds with 500, or with 400
+//!   `Tx already exists in cache`.
 //! * For invalid JSON, and JSON that is not an object, the response (400) has the position of the
 //!   error, instead of a general message or 500.
 //! * The response for an unknown route is the JSON of every other 404, not an HTML page.

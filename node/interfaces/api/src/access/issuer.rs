@@ -30,7 +30,7 @@ const LOG_TARGET: &str = "cairn_node::api::access::issuer";
 /// Minimum time between two fetches that tokens with unknown keys trigger.
 const FETCH_INTERVAL_MIN: Duration = Duration::from_secs(10);
 
-/// Pause after a failed fetch.
+/// Pause after a failed fetch, unless the ordinary interval is shorter.
 const RETRY_PAUSE: Duration = Duration::from_secs(30);
 
 /// How long keys are valid after the last successful fetch.
@@ -187,7 +187,8 @@ impl Issuer {
         is_valid.then(|| Arc::clone(&cached.keys))
     }
 
-    /// Triggers a fetch and waits for it, unless the last one was a moment ago. Returns whether a fetch has ended.
+    /// Triggers a fetch and waits for it, unless the last one ended within [`FETCH_INTERVAL_MIN`]. Returns whether a
+    /// fetch has ended.
     async fn fetch_early(&self) -> bool {
         if self.has_key_file {
             return false;
@@ -233,6 +234,7 @@ async fn fetch_periodically(
             }
         };
         *fetches.last_ended_at.lock() = Some(issuer.uptime.elapsed());
+        // The task must not keep the issuer alive during the pause.
         drop(issuer);
         fetches.ended.send_modify(|count| *count += 1);
         tokio::select! {

@@ -176,8 +176,7 @@ impl RequestLog {
         Arc::clone(&self.context)
     }
 
-    /// Counts the response and adds the request's id. The line is logged once the response was
-    /// sent.
+    /// Counts the response and adds the request's id. The line is logged when the body of the response is dropped.
     pub(crate) fn end(mut self, mut response: Response, metrics: &Metrics) -> Response {
         let status = response.status();
         let RequestContext { id, route, since_arrival, trace, .. } = &*self.context;
@@ -187,6 +186,7 @@ impl RequestLog {
         if let Ok(id) = HeaderValue::from_str(id) {
             response.headers_mut().insert(REQUEST_ID, id);
         }
+        // Only the line and the trace need to observe the body.
         if !self.is_enabled && trace.get().is_none() {
             return response;
         }

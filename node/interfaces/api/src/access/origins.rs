@@ -24,8 +24,9 @@ pub enum Origins {
     Only(Vec<String>),
 }
 
-/// Whether the text is an origin as browsers spell it: scheme, host, a port unless it is the
-/// default, and no trailing slash.
+/// Whether the text has the form in which browsers send an origin: scheme, host in lower case, optional port, and no
+/// trailing slash. Only scheme and characters are checked. So a default port such as `:443` passes, although browsers
+/// omit it, so that no page matches such an origin.
 pub fn is_origin(text: &str) -> bool {
     let Some(authority) = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"))
     else {
@@ -121,7 +122,7 @@ mod tests {
             ("POST", Some("http://ledger.example:1"), false, false, "another port is another origin"),
             ("POST", None,                           false, true,  "no page at all"),
         ];
-        for (method, origin, upgrade, fine, why) in table {
+        for (method, origin, upgrade, is_allowed, why) in table {
             let mut request = Request::builder().method(method).header("host", "ledger.example");
             if let Some(origin) = origin {
                 request = request.header("origin", origin);
@@ -130,7 +131,7 @@ mod tests {
                 request = request.header("upgrade", "websocket");
             }
             let request = request.body(axum::body::Body::empty()).unwrap();
-            assert_eq!(only.check(&request).is_ok(), fine, "{why}");
+            assert_eq!(only.check(&request).is_ok(), is_allowed, "{why}");
             assert!(Origins::Any.check(&request).is_ok(), "{why}");
         }
     }
@@ -147,14 +148,14 @@ mod tests {
             (&only,         Some("null"),                None,                        true,  "a page from nowhere"),
             (&only,         None,                        None,                        true,  "no page at all"),
         ];
-        for (origins, asks, allowed, varies, why) in table {
+        for (origins, page_origin, allowed, varies, why) in table {
             let mut headers = HeaderMap::new();
-            origins.add_headers(asks.map(HeaderValue::from_static).as_ref(), &mut headers);
-            let said = headers.get(header::ACCESS_CONTROL_ALLOW_ORIGIN);
-            assert_eq!(said.map(|value| value.to_str().unwrap()), allowed, "{why}");
+            origins.add_headers(page_origin.map(HeaderValue::from_static).as_ref(), &mut headers);
+            let value = headers.get(header::ACCESS_CONTROL_ALLOW_ORIGIN);
+            assert_eq!(value.map(|value| value.to_str().unwrap()), allowed, "{why}");
             assert_eq!(headers.contains_key(header::VARY), varies, "{why}");
         }
-        for (text, fine) in [
+        for (text, is_valid) in [
             ("https://app.example", true),
             ("http://localhost:3000", true),
             ("https://app.example/", false),
@@ -162,7 +163,7 @@ mod tests {
             ("app.example", false),
             ("*", false),
         ] {
-            assert_eq!(is_origin(text), fine, "{text}");
+            assert_eq!(is_origin(text), is_valid, "{text}");
         }
     }
 }

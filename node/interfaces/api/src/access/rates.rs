@@ -48,7 +48,7 @@ impl Rate {
 /// Minimum time between two removals of the full buckets.
 const SWEEP_INTERVAL_NS: u64 = 1_000_000_000;
 
-/// The buckets of many clients. Full buckets are removed, because a new one is full too.
+/// The buckets of many clients. Once there are `clients_max`, the full ones are removed, because a new one is full too.
 #[derive(Debug)]
 pub(crate) struct Buckets<K> {
     clients_max: usize,

@@ -149,7 +149,7 @@ pub(super) fn check_token(
     if !rules.algorithms.contains(&header.alg) {
         return Err(InvalidToken::Because("the token's signature algorithm is not supported"));
     }
-    // The token requires an extension, and none is supported.
+    // `crit` lists extensions that a reader must understand, and none is supported.
     if header.crit.is_some() {
         return Err(unreadable);
     }
@@ -202,7 +202,7 @@ fn describe_error(kind: &ErrorKind) -> &'static str {
     }
 }
 
-/// The token's subject; the client id if there is no user.
+/// The token's subject; the client id if there is no user. Tokens with neither share one name, and so one rate limit.
 fn subject(claims: &Map<String, Value>) -> String {
     let subject = ["sub", "client_id", "azp"].iter().find_map(|name| claims.get(*name)?.as_str());
     subject.unwrap_or("unnamed").to_owned()

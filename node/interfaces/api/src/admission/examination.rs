@@ -34,7 +34,7 @@ use super::{
 /// order.
 ///
 /// Each client gets the steps of one block, so that it cannot hold up the others. Its further transactions get no
-/// result.
+/// result, and their request queues them again.
 pub(super) fn examine(
     query: &Query,
     mempool: &Mempool,
@@ -139,7 +139,7 @@ impl Examination<'_, '_, '_> {
                 continue;
             }
             if let Some(first) = first.signed() {
-                // The steps of a whole group count for its first member.
+                // The mempool limits its batches by these steps. Those of a whole group count for its first member.
                 first.note_steps(self.checks.steps());
             }
             for admitted in unit.iter().filter_map(Item::signed) {

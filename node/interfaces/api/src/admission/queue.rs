@@ -50,6 +50,7 @@ impl RequestQueue {
             // Clients get equal shares of transactions, not of requests.
             let cost = request.items.as_slice().len();
             self.load += load_of(request.items.as_slice());
+            // The default turn means that the request need not follow one of another client.
             self.requests.push(request.client, cost, Turn::default(), request);
         }
     }

@@ -25,8 +25,8 @@ pub(super) struct UndecidedTransactions<'a> {
     /// Admitted transactions that are not in `admitted` yet. Most checks never need that map.
     unindexed: Vec<Arc<Admitted>>,
     admitted: HashMap<Prerequisite, Arc<Admitted>>,
-    /// The registry entries that this check's moves between ledgers and deliveries write. A later move needs them,
-    /// because it continues the running total, the *tally*, of an earlier one.
+    /// The registry entries that the moves and the deliveries of this check write. A later move needs them, because it
+    /// continues the tally of an earlier one.
     move_entries: HashMap<OutputReference, TransactionId>,
 }
 
@@ -128,6 +128,7 @@ fn assume_committed(view: &mut View, provider: &Admitted) {
     for (index, output) in (0..).zip(provider.outputs()) {
         let reference = OutputReference { transaction: id, index };
         if let Some(state @ OutputState::Unknown) = view.outputs.get_mut(&reference) {
+            // An output that the provider retires, or locks for a move, can never be spent.
             *state = if provider.withdrawn() == Some(reference) {
                 OutputState::Spent(id)
             } else {
@@ -138,7 +139,7 @@ fn assume_committed(view: &mut View, provider: &Admitted) {
     // An entry whose value is the provider's id says that the provider has taken a key, such as an idempotency key or a
     // unique value. These entries are left out: the refusal for a taken key tells the client that the other transaction
     // is committed, so only a block may decide such a conflict. The exceptions are the entries that dependent
-    // transactions must find: the provider's class, and below its revision of a record.
+    // transactions must find: the class that the provider declares and, in the second loop, its revision of a record.
     let declared_class = Prerequisite::declared_by(provider);
     for (key, value) in provider.entries() {
         if *value != id || declared_class == Some(Prerequisite::Class(*key)) {

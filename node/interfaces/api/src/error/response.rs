@@ -110,6 +110,7 @@ impl ApiError {
                 v1_refusal_message(&Refusal::SignatureInvalid)
             }
             Self::RefusedInBlock(_, refusal) => {
+                // A block records a refusal as `Class: reason`, with the name of BigchainDB's exception as the class.
                 let (class, reason) = refusal.text.split_once(": ").unwrap_or(("", &refusal.text));
                 format!("Invalid transaction ({class}): {reason}")
             }
@@ -193,7 +194,7 @@ impl ApiError {
     }
 }
 
-/// BigchainDB's text around a refusal's reason.
+/// BigchainDB's text around a refusal's reason. Invalid JSON gets none: its message has only the error of the parser.
 fn v1_refusal_message(refusal: &Refusal) -> String {
     if matches!(refusal, Refusal::Json(_)) {
         return refusal.to_string();

@@ -46,7 +46,8 @@ pub(crate) async fn check_filters(
 }
 
 /// [`ApiError::NotAnAsset`] if the id is that of a later transaction of an asset. A transaction that is pruned or
-/// damaged here gives `None`, so that its asset stays spendable.
+/// damaged here gives `None` and no error. Otherwise a request for the unspent outputs of its asset would fail,
+/// although the state has them and a client needs them to spend.
 pub(crate) fn later_transaction_error(
     query: &Query,
     id: TransactionId,

@@ -189,7 +189,8 @@ pub struct HistoryPage {
 
 /// Reads a page of an asset's transactions; `None` if there is no such asset.
 ///
-/// The page has at most `range.most - 1` transactions, because the last place only shows that there are more.
+/// The page has at most `range.most - 1` transactions, because the last place only shows that there are more. So
+/// `range.most` must be at least 2.
 pub fn read_history(
     query: &Query,
     id: &TransactionId,
@@ -257,6 +258,7 @@ impl<'a> HistoryReader<'a> {
         let decided = decision_time(self.query, place)?;
         let spenders = self.query.spenders(stored.references(), self.as_of)?;
         let asset = stored.asset();
+        // Only the ledger's parser yields the record of a move, so these transactions are parsed a second time.
         let moved = match Action::of(&stored.terms) {
             Some(Action::Move | Action::Arrive | Action::Refund) => {
                 parsed_at(self.query, place)?.moved().cloned()
@@ -272,6 +274,7 @@ impl<'a> HistoryReader<'a> {
             };
             let (amount, owners) = match spent {
                 Some(OutputSummary { amount, owners }) => (Some(amount), owners),
+                // An input that creates shares spends no output. It lists the issuers.
                 None => (None, Owners::all_of(&owners_before)),
             };
             inputs.push((StepInput { owners_before, fulfills, amount }, owners));

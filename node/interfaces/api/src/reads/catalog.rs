@@ -48,8 +48,8 @@ pub fn class_at(query: &Query, row: &Row, as_of: Height) -> Result<ClassVersion,
     class.ok_or_else(|| unreadable(row.place, "it declares no class"))
 }
 
-/// The votes for the policy of a row with [`Label::Vote`]. Each vote for a policy is a row, so all rows but the vote
-/// of the first member give `None`.
+/// The votes for the policy of a row with [`Label::Vote`]. Each vote is a row, but a policy must be listed once.
+/// So only the row with the vote of the first member that has voted gives the votes, and the others give `None`.
 pub fn proposal_at(
     query: &Query,
     row: &Row,

@@ -20,7 +20,7 @@ use serde_json::value::{RawValue, to_raw_value};
 
 use super::{catalog::parsed_at, stored::StoredTransaction};
 
-/// Makes the entries for the first movements. It ends early when it has read more than `bytes_max` bytes.
+/// Makes an entry for each movement, in order. It leaves out the rest once it has read more than `bytes_max` bytes.
 pub fn complete_movements(
     query: &Query,
     movements: &[Movement],
@@ -38,14 +38,16 @@ pub fn complete_movements(
         bytes += stored.size_bytes;
         let mut entry = StatementEntry::from(movement.clone());
 
-        // A lock can also pay keys of this ledger, which have no part in the move.
+        // A lock can also pay keys of this ledger, which have no part in the move. So it counts as a move only for a
+        // key that has lost shares in one of its four amounts: own, joint, or in escrow as receiver or sender.
         let has_lost_shares = <[i128; 4]>::from(movement.net).iter().any(|amount| *amount < 0);
         let has_locked = stored.terms.lock.is_some() && has_lost_shares;
         if (has_locked || stored.terms.payout().is_some())
             && let Some(record) = parsed_at(query, place)?.moved()
         {
             entry.moved = Some(MoveReference::from(record));
-            // Only signers count as payers, and those of an arrival are on the other ledger.
+            // A lock gets its receivers on the other ledger as counterparties. An arrival gets no payers, because only
+            // signers count as payers, and the lock was signed on the other ledger.
             if has_locked {
                 cairn_accounts::add_counterparties(&mut entry.movement, record.receiver.keys());
             }
@@ -117,6 +119,7 @@ pub(crate) fn complete_escrow(
     escrow: OpenEscrow,
     as_of: Height,
 ) -> Result<EscrowEntry, StoreError> {
+    // `complete_balance` reads only the asset of a balance, so the amounts may be zero.
     let balance = Balance { asset_id: escrow.asset_id, home: escrow.home, amounts: [0; 4].into() };
     let BalanceEntry { decimals, mut frozen_by, expires_ms, .. } =
         complete_balance(query, escrow.sender, balance, as_of)?;

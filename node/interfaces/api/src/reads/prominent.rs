@@ -35,8 +35,8 @@ impl<T> Default for Prominent<T> {
 }
 
 impl<T> Prominent<T> {
-    /// Takes the classes in the order of their first statements, so that later ones displace none. `search`
-    /// returns `None` if it has to give up.
+    /// Finds the classes in the order of their oldest statements, so that statements of new classes cannot push an
+    /// earlier class beyond the limit. `search` returns `None` if it has to give up.
     pub fn find<E>(
         class_of: fn(&T) -> String,
         search: impl Fn(Search<'_>) -> Result<Option<Vec<T>>, E>,
@@ -64,7 +64,8 @@ impl<T> Prominent<T> {
             let newest =
                 search(Search { filter: &filter, newest_first: true, most: NEWEST_PER_CLASS + 1 })?;
             let mut statements = newest.unwrap_or_default();
-            // The last statement is the oldest, or else the oldest replaces it.
+            // The search has asked for one statement more than is shown. Its last result is either the oldest or
+            // surplus, so the oldest replaces it in both cases.
             statements.pop();
             statements.push(oldest);
             classes.push((class, statements));

@@ -34,6 +34,8 @@ pub fn revision_at(
         None => stored.terms.class.take(),
     };
     record.class_version = named_class.as_ref().map_or(0, |class| class.version);
+    // `class` has the version with which the record was created. That can differ from the named version only in a later
+    // revision, and only if the class has more than one version.
     record.class = match named_class {
         Some(class) if number > 1 && class.version > 1 => {
             class_at_creation(query, record.id, place)?
@@ -62,7 +64,8 @@ fn class_at_creation(
     record: TransactionId,
     revision: Place,
 ) -> Result<Option<AssetClass>, StoreError> {
-    // The state has the first version too, but reading it there reads the whole class.
+    // The state has this version too, but reading it there reads the whole class. So the creation is read instead,
+    // while its block is in this node's own store.
     if let Some(creation) = query.committed_at(&record, revision.height)?
         && creation.height > query.dropped_to()
     {

@@ -72,6 +72,7 @@ impl StateReader {
             let figures = query.in_registry(|registry, view| registry.figures(view, asset.id))?;
             state.expires_ms = figures.expires_ms;
         }
+        // The withdrawal of a record is a revision, which the next step reads.
         if !rules.records && rules.grants(Power::Withdraw) {
             state.withdrawn_by = last_withdrawal(query, asset.id, as_of)?;
         }
@@ -171,7 +172,8 @@ impl StateReader {
     }
 }
 
-/// The id of the freeze that stops an asset. It reads the asset's standing, and so its class, only if there is a freeze.
+/// The id of the freeze that stops an asset. A freeze counts only if the asset's rules grant that power, which its
+/// standing checks. That reads the whole class, so it is done only if there is a freeze.
 pub(crate) fn freeze_in_force(
     query: &Query,
     asset: TransactionId,

@@ -173,7 +173,7 @@ impl StoredTransaction {
         self.asset.data
     }
 
-    /// The public keys that signed its inputs, each once, in order.
+    /// The public keys that signed its inputs, each once, in the order of the inputs and of their `owners_before`.
     pub fn signers(&self) -> Vec<String> {
         let mut keys: Vec<String> = Vec::new();
         for Input { fulfillment, owners_before, .. } in &self.inputs {

@@ -18,7 +18,7 @@ pub(crate) struct WithDecimals<T> {
 }
 
 /// Whether an answer may have fields that earlier releases lack. Validators must give the same bytes for a certified
-/// read, and before protocol 5 some of them may run such a release.
+/// read, and before protocol 5 (`has_living_registers`) some of them may run such a release.
 pub(crate) fn may_add_fields(api: &Api, is_certified: bool) -> bool {
     !is_certified || api.query.history().rules().has_living_registers()
 }

@@ -45,6 +45,8 @@ pub fn list_by_asset(
 ) -> Result<AssetOutputs, StoreError> {
     let UnspentPart { mut outputs, next, .. } =
         read_newest(query, UnspentList::Asset(asset), as_of, limit + 1)?;
+    // One output more than the limit shows that there are more. At an old height the read may also end early, which
+    // only `next` shows.
     let is_complete = outputs.len() <= limit && next.is_none();
     outputs.truncate(limit);
     Ok(AssetOutputs { outputs: describe_outputs(query, outputs)?, is_complete })

@@ -110,8 +110,8 @@ impl ConnectionHandler {
         if self.serve_requests(socket, router).await == ConnectionEnd::Evicted {
             return;
         }
-        // The client may still be sending the request that was answered, or a message that is too long. The socket
-        // returns its transport when it is dropped, which for a WebSocket is only when its stream ends.
+        // The client may still be sending a request that was answered early, or a WebSocket message that is too long.
+        // The socket returns its transport when it is dropped, which for a WebSocket is only when its stream ends.
         let closing = async {
             if let Ok(transport) = transport_receiver.await {
                 transport.close_gracefully().await;
@@ -138,7 +138,8 @@ impl ConnectionHandler {
         });
         let connection = http1::Builder::new()
             .timer(TokioTimer::new())
-            // The socket limits the time for a head after its first byte.
+            // hyper starts this timer when it begins to wait for a request, so it is the idle timeout. `Socket` limits
+            // the time for a head after its first byte.
             .header_read_timeout(limits.idle_timeout)
             .max_headers(limits.headers)
             .max_buf_size(limits.head_bytes)
@@ -203,5 +204,5 @@ async fn route_request(
     Ok(response.map(|body| observe_body(body, active)))
 }
 
-/// The body of a response owns its request, so that the connection stays busy until the body is dropped.
+/// The body of a response owns the `ActiveRequest`, so that the connection stays busy until the body is dropped.
 impl BodyObserver for ActiveRequest {}

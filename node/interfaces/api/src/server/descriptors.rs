@@ -4,7 +4,7 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
 const LOG_TARGET: &str = "cairn_node::api::server::descriptors";
 
-/// File descriptors for segments, the index, the mesh and the log.
+/// File descriptors that connections must leave for the store, the search index, the mesh and the ordered log.
 const RESERVED_DESCRIPTORS: usize = 1024;
 
 /// Raises the limit for this process as far as allowed. Returns how many of the `wanted_connections` fit.
@@ -61,8 +61,8 @@ mod tests {
             (16_384,  1_024,        768, "very few"),
             (    10,      0,          1, "none: accepting says so itself"),
         ];
-        for (asked, have, fit, why) in table {
-            assert_eq!(possible_connections(asked, have), fit, "{why}");
+        for (wanted, descriptors, possible, why) in table {
+            assert_eq!(possible_connections(wanted, descriptors), possible, "{why}");
         }
     }
 

@@ -187,7 +187,7 @@ mod tests {
         }
     }
 
-    fn asked(slot: &ConnectionSlot) -> bool {
+    fn is_evicted(slot: &ConnectionSlot) -> bool {
         now_or_never(slot.eviction()).is_some()
     }
 
@@ -199,13 +199,16 @@ mod tests {
         // The second connection had a request since, so the third has been idle for longer.
         drop(second.begin_request());
         assert!(now_or_never(slots.take()).is_none());
-        assert!(!asked(&first) && !asked(&second) && asked(&third));
+        assert!(!is_evicted(&first) && !is_evicted(&second) && is_evicted(&third));
         drop(third);
         let fourth = now_or_never(slots.take()).unwrap();
         let others = [second.begin_request(), fourth.begin_request()];
         assert!(now_or_never(slots.take()).is_none(), "all are busy");
         drop(busy);
-        assert!(asked(&first), "a connection that becomes idle while another one waits is closed");
+        assert!(
+            is_evicted(&first),
+            "a connection that becomes idle while another one waits is closed"
+        );
         drop((others, first));
         assert!(now_or_never(slots.take()).is_some());
         assert_eq!(slots.metrics.http_connections_evicted.get(), 2);
@@ -218,7 +221,7 @@ mod tests {
         let idle = [(); 2].map(|()| now_or_never(slots.take()).unwrap());
         assert!(now_or_never(slots.take()).is_none());
         assert_eq!(slots.metrics.http_connections_evicted.get(), 1);
-        assert!(asked(&idle[0]) && !asked(&idle[1]));
+        assert!(is_evicted(&idle[0]) && !is_evicted(&idle[1]));
     }
 
     #[test]

@@ -62,8 +62,8 @@ impl AwaitedTransactions {
         if is_new {
             return Ok(Some(Registration { awaited: self, key }));
         }
-        // The parties to a group have each other's members. One that sends another's member first must not make the
-        // request of that party fail.
+        // Each party to a group may have the signed members of the others. If one party sends another party's member
+        // first, that party's own request must still succeed.
         let parsed = transaction::parse(bytes.into(), Strictness::Strict);
         let is_group_member = parsed.is_ok_and(|parsed| parsed.group().is_some());
         if is_group_member { Ok(None) } else { Err(AlreadyAwaited(key.id)) }

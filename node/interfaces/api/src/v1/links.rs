@@ -213,7 +213,7 @@ mod tests {
 
     use super::*;
 
-    fn reported(settings: &ApiSettings, uri: &str, headers: &[(&str, &str)]) -> String {
+    fn short_url(settings: &ApiSettings, uri: &str, headers: &[(&str, &str)]) -> String {
         let builder = Request::get(uri);
         let add = |builder: axum::http::request::Builder, (name, value): &(&str, &str)| {
             builder.header(*name, *value)
@@ -250,11 +250,11 @@ mod tests {
             (&[host(""), ("x-forwarded-proto", "gopher")],         "ws://localhost:9985/…",   "nor a scheme that is none"),
         ];
         for (headers, wanted, why) in table {
-            assert_eq!(&reported(&settings, "/", headers), wanted, "{why}: {headers:?}");
+            assert_eq!(&short_url(&settings, "/", headers), wanted, "{why}: {headers:?}");
         }
         let long = "a".repeat(HOST_BYTES_MAX + 1);
-        assert_eq!(reported(&settings, "/", &[host(&long)]), "ws://localhost:9985/…");
-        let whole = reported(&settings, "http://a.example:9984/", &[host("b.example")]);
+        assert_eq!(short_url(&settings, "/", &[host(&long)]), "ws://localhost:9985/…");
+        let whole = short_url(&settings, "http://a.example:9984/", &[host("b.example")]);
         assert_eq!(whole, "ws://a.example:9985/…", "a whole address in the first line wins");
     }
 
@@ -265,10 +265,10 @@ mod tests {
             advertised_streams_url: Some(advertised.clone()),
             ..ApiSettings::default()
         };
-        assert_eq!(reported(&chosen, "/", &[("x-forwarded-host", "a.example")]), advertised);
+        assert_eq!(short_url(&chosen, "/", &[("x-forwarded-host", "a.example")]), advertised);
         let with_tls = ApiSettings { tls: true, ..ApiSettings::default() };
         assert_eq!(
-            reported(&with_tls, "/", &[("host", "a.example:9984")]),
+            short_url(&with_tls, "/", &[("host", "a.example:9984")]),
             "wss://a.example:9985/…"
         );
     }

@@ -79,6 +79,7 @@ impl V1Parameters {
     }
 
     pub(super) fn text(&self, name: &'static str) -> Result<Option<String>, ApiError> {
+        // Every text is valid, so the message is never used.
         self.parse_value(name, REQUIRED, |text| Some(text.to_owned()))
     }
 
@@ -106,8 +107,8 @@ impl V1Parameters {
         })
     }
 
-    /// An address, or a key that matches BigchainDB's expression. The inner value is `None` if it is not a valid
-    /// public key, which therefore owns nothing.
+    /// An address, or a text that matches BigchainDB's regular expression for keys: 43 or 44 characters of base58. The
+    /// inner value is `None` if such a text is no valid public key. It then owns nothing.
     pub(super) fn public_key(
         &self,
         name: &'static str,
@@ -138,7 +139,7 @@ impl V1Parameters {
         let mut bytes = 0;
         for (name, _) in &self.0 {
             let name = name.as_str();
-            // Names that are too long for the message need not be collected.
+            // The message is cut after `ECHO_BYTES_MAX` bytes, so further names need not be collected.
             if bytes <= ECHO_BYTES_MAX && !known.contains(&name) && !unknown.contains(&name) {
                 bytes += name.len() + ", ".len();
                 unknown.push(name);

@@ -73,8 +73,8 @@ async fn get_block(api: &Arc<Api>, height: &str) -> Result<Response, ApiError> {
     let At { height: as_of, found: block } = api.read(move |query| query.block(height)).await?;
     let transactions = match block {
         Some(transactions) => transactions,
-        // BigchainDB stores no blocks without transactions, and returns an empty one for every height up to the
-        // last, including that of the genesis.
+        // BigchainDB returns a block for every height up to the last, also an empty one for 0. Here 0 is the height of
+        // the genesis, which is no block.
         None if height == Height(0) => Vec::new(),
         None => return Err(ApiError::NotFound),
     };

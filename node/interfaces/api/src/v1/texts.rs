@@ -72,6 +72,7 @@ async fn search_words(
 struct Documents {
     /// An array of documents.
     json: Vec<u8>,
+    /// False if the search or the size of the array has reached a limit.
     is_complete: bool,
 }
 

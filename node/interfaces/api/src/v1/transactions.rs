@@ -62,7 +62,8 @@ async fn submit_body(
         Mode::Async | Mode::Sync => Wait::Accepted,
         Mode::Commit => Wait::Committed(timeout),
     };
-    // While a registration lives, a second request that waits for the same transaction fails, as in BigchainDB.
+    // While a registration lives, a second request that waits for the same transaction fails, as in BigchainDB. The
+    // bytes are registered now, and the id only once admission has checked it: see `awaited`.
     let _bytes_registration = if mode == Mode::Commit {
         api.awaited.register_bytes(&bytes).map_err(|awaited| duplicate_error(awaited, &bytes))?
     } else {

@@ -135,7 +135,7 @@ struct BalanceRow {
 #[derive(Serialize)]
 struct HoldingDetails {
     asset: Option<AssetOrigin>,
-    /// `None` at an old height.
+    /// The number of the asset's unspent outputs that list the key. `None` at an old height.
     outputs: Option<usize>,
 }
 
@@ -157,7 +157,8 @@ impl BalanceRow {
     }
 }
 
-/// An [`AccountStatement`] with whole entries. The items of that released type cannot get further fields.
+/// An [`AccountStatement`] whose items are [`StatementEntry`], which adds fields to [`Movement`]. The released type
+/// cannot change its items.
 #[derive(Serialize)]
 struct StatementPage {
     #[serde(flatten)]
@@ -208,7 +209,8 @@ async fn get_account_statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<R
     let parameters = &request.parameters;
     let is_open_ended =
         parameters.has("since") && !parameters.has("until") && !parameters.has("as_of");
-    // Without a block in the period, the next block can still fall before its beginning.
+    // The period has no block yet. So the next block may still have a time before `since`, and change the opening
+    // balance.
     if is_open_ended && opening_height == cutoff.as_of {
         cutoff.is_final = false;
     }
@@ -227,6 +229,7 @@ async fn get_account_statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<R
     let IndexedStatement { opening, mut movements, closing } = reading.await?;
     let completing = api.read_blocking(move |query| {
         let items = entries::complete_movements(query, &movements.items, PAGE_BYTES_MAX)?;
+        // If the limit of bytes has ended the page early, this moves the cursor back to the first omitted movement.
         movements.truncate(items.len());
         let next_cursor = request.next_cursor(movements.next);
         Ok(StatementPage { cutoff, opening_height, opening, closing, items, next_cursor })
@@ -364,7 +367,8 @@ async fn get_supply(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, Api
     Ok(with_height(cutoff.as_of, Json(WithDecimals { item, decimals })))
 }
 
-/// Fails for an id that is no asset's, so that a typing error is not answered with zero.
+/// Fails for an id that is no asset's, so that a typing error is not answered with zero. It looks at the latest height:
+/// at a requested height before its creation, an asset has no shares, which is no error.
 async fn check_asset_exists(api: &Api, id: TransactionId) -> Result<(), ApiError> {
     let height = api.latest_height();
     api.read_blocking(move |query| match creation_place(query, &id, height)? {

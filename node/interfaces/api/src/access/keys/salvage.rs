@@ -23,6 +23,7 @@ pub(super) fn read_lossy(path: &Path) -> io::Result<String> {
     let mut bytes = Vec::new();
     File::open(path)?.take(FILE_BYTES_MAX).read_to_end(&mut bytes)?;
     let is_truncated = bytes.len() as u64 == FILE_BYTES_MAX;
+    // `decode` also handles byte-order marks and old line ends, as for a valid file, but fails on invalid bytes.
     let lossy = String::from_utf8_lossy(&bytes).into_owned();
     let mut text = cairn_base::text::decode(bytes).unwrap_or(lossy);
     if is_truncated {
@@ -35,6 +36,7 @@ pub(super) fn read_lossy(path: &Path) -> io::Result<String> {
 /// Parses each entry of an invalid file alone. `last_valid` has the entries of the last valid file.
 pub(super) fn valid_entries(text: &str, last_valid: &KeyEntries) -> KeyEntries {
     let sections = split_by_name(text);
+    // A line `rights = …` outside of any table was probably meant for a key, and it is unknown for which.
     let has_stray_rights = sections.contains_key("rights");
     let mut entries = KeyEntries::new();
     let mut duplicates = HashSet::new();
