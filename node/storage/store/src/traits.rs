@@ -26,8 +26,8 @@ pub trait Store: StoreReader + StoreWriter + Maintenance {
         None
     }
 
-    /// Computes the hash of the state in protocol 4, which also covers the past. It reads all rows. To store the result
-    /// too, call [`crate::add_past`] instead.
+    /// Computes the hash of the state in protocol 4, which also covers the *past*: the rows that never change, and the
+    /// tree over all blocks. It reads all rows. To store the result too, call [`crate::add_past`] instead.
     fn state_with_past(&self) -> Result<StateHash, StoreError> {
         crate::past::compute_state_with_past(self)
     }
@@ -93,8 +93,8 @@ pub trait StoreReader: Send + Sync + 'static {
     /// The block at a height; `None` at height 0 and above the tip.
     fn block(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError>;
 
-    /// The block at a height, for indexes that follow the store and may be far behind. It skips
-    /// checks of data that a checksum covers, and does not displace newer blocks in the cache.
+    /// The block at a height, for indexes that follow the store and may be far behind. A store may then skip checks of
+    /// data that a checksum covers, and keep the block out of its cache of newer blocks.
     fn block_to_index(&self, height: Height) -> Result<Option<Arc<Block>>, StoreError> {
         self.block(height)
     }
@@ -239,8 +239,8 @@ pub trait StoreWriter {
     fn commit(&self, block: &Arc<Block>, changes: &Changes) -> Result<(), StoreError>;
 
     /// Stores the next blocks, of a few MiB together. In TiKV that takes about as long as one commit. After an
-    /// error, the store may have the first ones. The errors that allow to repeat a commit allow to repeat this call
-    /// for the blocks above the tip.
+    /// error, the store may have the first blocks. After an error that allows a commit to be repeated, this call may be
+    /// repeated with the blocks above the tip.
     fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
         for BlockWithChanges { block, changes } in blocks {
             self.commit(block, changes)?;
@@ -261,9 +261,8 @@ pub trait Maintenance {
         DamageCounts::default()
     }
 
-    /// Reads everything at once, and repairs what can be repaired without peers. What cannot is
-    /// reported by [`Maintenance::damaged`]; if [peers can supply it](crate::DamagedBlocks), also after the next
-    /// opening.
+    /// Reads everything at once, and repairs what can be repaired without peers. [`Maintenance::damaged`] reports the
+    /// blocks that stay damaged, also after the next opening with [`crate::DamagedBlocks::Fetch`].
     ///
     /// # Errors
     /// When that cannot be recorded, or the backend cannot be reached.
@@ -271,8 +270,8 @@ pub trait Maintenance {
         Ok(())
     }
 
-    /// From now on, reads everything that is stored once in each period, or as fast as it may, and
-    /// repairs what is damaged. Call it only once.
+    /// From now on, reads everything that is stored once in each period, and repairs what is damaged. A pass takes
+    /// longer if the limit on its rate requires that. Call it only once.
     ///
     /// # Errors
     /// When no thread can be started.
@@ -291,11 +290,12 @@ pub trait Maintenance {
     }
 
     /// Replaces a block of [`Maintenance::damaged`] by the copy of a peer, or adds a block from before the
-    /// snapshot that the store began with. Other blocks are ignored.
+    /// snapshot that the store began with. The embedded store ignores other blocks. The store in TiKV writes an intact
+    /// block again, and rejects a block above its tip.
     ///
     /// # Errors
-    /// [`StoreError::Foreign`] when the certificate is not valid for the block, or another block
-    /// was stored at its height.
+    /// [`StoreError::Foreign`] when the certificate is not valid for the block, or the block does not fit between its
+    /// stored neighbours. The store in TiKV compares the neighbours only for blocks from before the snapshot.
     fn repair(&self, _block: &Block) -> Result<(), StoreError> {
         Ok(())
     }
@@ -334,7 +334,7 @@ pub trait Maintenance {
     /// store that began with a snapshot, the absent blocks up to that height count as pruned, and are not fetched.
     ///
     /// # Errors
-    /// When what must outlive the blocks cannot be written now. The call may be repeated.
+    /// When the data that outlives the blocks, such as the index, cannot be written now. The call may be repeated.
     fn prune(&self, _to: Height) -> Result<Height, StoreError> {
         Err(StoreError::Foreign("this store cannot prune".to_owned()))
     }

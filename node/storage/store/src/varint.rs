@@ -1,4 +1,5 @@
-//! Encodes numbers in as few bytes as possible (unsigned LEB128), for the rows and runs of the index.
+//! Encodes numbers in as few bytes as possible (unsigned LEB128), for the rows and runs of the index, and for the
+//! positions of transactions in TiKV.
 
 use cairn_ledger::encoding::{DecodeError, Reader, Writer};
 

@@ -281,7 +281,7 @@ impl Call {
             answer = shared.runtime.timeout_at(attempt_deadline, work) => answer,
         };
         let result = answer.unwrap_or_else(|| {
-            // After a short time limit, a timeout does not show that the connection is stale.
+            // If the call's deadline has cut the attempt short, its timeout does not show that the connection is stale.
             let action = if timeout >= self.attempt_timeout {
                 RetryAction::Reconnect
             } else {

@@ -123,6 +123,7 @@ impl Client {
             let _ = sender.send(task.await);
         });
         let receive = || receiver.recv().expect("the runtime lives as long as its client");
+        // `block_in_place` hands the worker's other tasks to another thread, but panics on a single-threaded runtime.
         let blocks_a_worker = Handle::try_current()
             .is_ok_and(|handle| handle.runtime_flavor() == RuntimeFlavor::MultiThread);
         let result = if blocks_a_worker { tokio::task::block_in_place(receive) } else { receive() };

@@ -90,7 +90,8 @@ pub(crate) async fn commit_transaction(
         Ok(None) => return Err(AttemptError::new(RetryAction::Reconnect, "a commit has no time")),
         Err(error) => error,
     };
-    // Two phases for a single key leave no lock when they fail.
+    // A single key is not locked if its first phase fails. After `OnePcFailure` it is: TiKV has locked it instead of
+    // committing it.
     let may_hold_locks = key_count > 1 || matches!(error, tikv_client::Error::OnePcFailure);
     if failed_before_commit(&error)
         && may_hold_locks

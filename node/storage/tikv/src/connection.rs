@@ -40,7 +40,7 @@ pub(crate) struct Connection {
     client: TransactionClient,
     runtime: OwnedRuntime,
     opened_at: Instant,
-    /// Whether a call has succeeded.
+    /// Whether an attempt on this connection has succeeded.
     has_worked: AtomicBool,
 }
 
@@ -201,7 +201,7 @@ impl ConnectionManager {
         tracing::info!(why, "reconnecting to TiKV");
     }
 
-    /// Drops the current connection.
+    /// Drops the current connection, the last proven connection, and the connection to PD.
     pub(crate) fn close(&self) {
         let mut current = self.current.lock();
         current.connection = Arc::default();

@@ -84,7 +84,7 @@ impl Client {
         call.report(collecting.await)
     }
 
-    /// Collects garbage, or returns `None` if any client has done so within `interval`.
+    /// Collects garbage, or returns `None` if a client has claimed a collection in this `space` within `interval`.
     ///
     /// # Errors
     /// As [`Client::collect_garbage`].

@@ -5,9 +5,10 @@ use crate::{CallError, Write};
 
 /// Maximum length of a key, in bytes. TiKV's own limit is twice that, after encoding.
 const KEY_BYTES_MAX: usize = 4 << 10;
-/// Maximum size of a value that is written alone, in bytes.
+/// Maximum size of a value, in bytes. Only the calls that commit a large value alone, such as an insert, allow that
+/// much.
 const VALUE_BYTES_MAX: usize = 6 << 20;
-/// Maximum size of all keys and values of one transaction, in bytes.
+/// Maximum size of all keys and values of one atomic write or update, in bytes.
 const WRITE_BYTES_MAX: usize = 4 << 20;
 
 pub(crate) fn check_key(key: &[u8]) -> Result<(), CallError> {

@@ -42,6 +42,7 @@ pub(crate) async fn release(
             }
             continue;
         };
+        // `cleanup_locks` would also roll back a writer that is still alive.
         if has_expired(&lock, &client.current_timestamp().await?) {
             tracing::info!(writer, "releasing the locks of a dead writer");
             let locked = to_bound_range(single_key_range(&lock.key));

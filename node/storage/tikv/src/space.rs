@@ -113,7 +113,8 @@ impl Space {
             {
                 names.push(String::from_utf8_lossy(name).into_owned());
             }
-            // No other prefix begins with this name and the byte after it.
+            // The byte after the name occurs in no name. So no other prefix has keys that begin with this name and that
+            // byte, and they are all skipped.
             from = match rest.first().and_then(|byte| byte.checked_add(1)) {
                 Some(next_byte) => [name, &[next_byte]].concat(),
                 None => successor(&key),

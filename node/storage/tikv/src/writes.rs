@@ -77,6 +77,7 @@ impl Client {
             let write = |client| {
                 let writes = writes.clone();
                 async move {
+                    // The writes may exceed the single request that a commit in one phase needs.
                     let transaction = begin_transaction(&client, Phases::Two).await?;
                     commit_writes(&client, transaction, writes, vec![]).await
                 }
@@ -120,9 +121,9 @@ impl Client {
     }
 }
 
-/// Inserts a value. After every retriable error it reads the key, because with one-phase commit not even a conflict
-/// proves that the value was not written. When the key has no value, the insert is repeated; an earlier attempt that
-/// arrives late writes the same value, so it does no harm.
+/// Inserts a value. After every retriable error it reads the key, because not even a conflict proves that the value was
+/// not written: the conflict may be with an earlier request of this call. When the key has no value, the insert is
+/// repeated; an earlier attempt that arrives late writes the same value, so it does no harm.
 async fn insert(call: &Call, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, CallError> {
     check_pair(&key, &value)?;
     let mut phases = Phases::One;
@@ -217,6 +218,7 @@ pub(crate) async fn update_once<T, E>(
     keys: Vec<Vec<u8>>,
     decide: Arc<DecideFn<T, E>>,
 ) -> Result<Result<T, E>, AttemptError> {
+    // The writes are not known yet, and may exceed the single request that a commit in one phase needs.
     let mut transaction = begin_transaction(&client, Phases::Two).await?;
     let values = match &keys[..] {
         [key] => vec![transaction.get(key.clone()).await?],

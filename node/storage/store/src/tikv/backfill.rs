@@ -1,5 +1,5 @@
-//! The history of a store that began with a snapshot. The blocks before it come from peers, oldest first. Until then
-//! they are *absent*, and reads of those blocks and of lists fail as unreachable.
+//! The history of a store that began with a snapshot. The blocks before it come from peers, oldest first. Until they
+//! arrive they are *absent*, and reads of those blocks and of lists fail as unreachable.
 //!
 //! The index calls a block *unread* while it lacks its rows. The absent blocks are the unread blocks below the
 //! snapshot.
@@ -60,7 +60,7 @@ impl TikvStore {
     /// Checks that the first blocks of a gap are certified, and form a chain with the stored blocks
     /// around the gap.
     fn check_fills_gap(&self, blocks: &[Block], gap: &Range<Height>) -> Result<(), StoreError> {
-        // The block before the gap may be pruned or damaged.
+        // The block before the gap may be pruned or damaged. The first block is then not compared with its parent.
         let before_gap = self.header(Height(gap.start.0 - 1)).ok().flatten();
         let mut parent = before_gap.as_ref().map(Header::id);
         for block in blocks {
@@ -90,6 +90,8 @@ impl TikvStore {
         while let Some(unread) = index.progress(|progress| progress.unread_after(handled)) {
             let height = unread.start;
             handled = height;
+            // From the snapshot on, TiKV must have every block, so a missing block is damage. Before the snapshot it is
+            // only absent.
             if height >= snapshot {
                 match self.signals.retry(|| self.index.add_stored_block(height)) {
                     // A damaged block has been recorded, and reaches the index when a peer supplies it.
@@ -103,7 +105,7 @@ impl TikvStore {
                     self.index.flush_if_full()?;
                     self.index.add_earlier(&block)?;
                 }
-                // The other blocks before the snapshot come from peers.
+                // This block and the later blocks before the snapshot come from peers.
                 None => handled = Height(snapshot.0 - 1),
             }
         }

@@ -47,7 +47,7 @@ pub(super) fn block_rows(block: &Block, validators: usize) -> Vec<Pair> {
     pairs
 }
 
-/// The last block that the index has saved.
+/// The last block that the index has saved, or the last block of a snapshot. A start uses only its height.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Watermark {
     pub(super) height: Height,

@@ -18,11 +18,11 @@ use crate::{Findings, StoreError, index::Limits};
 pub enum StoreCall {
     /// Any read, of one key or of a range.
     Read,
-    /// A write of the pieces of a block.
+    /// A write that begins with a piece or a certificate, for a commit, a repair or an erasure.
     Block,
     /// An update of the tip.
     Tip,
-    /// Any other write: of the watermark, a repair or a removal.
+    /// Any other write, such as an update of the watermark or a removal.
     Rows,
 }
 

@@ -163,8 +163,8 @@ fn open_stored_index(
     Index::replace_unusable(index_directory, &why, pruned_to, findings)
 }
 
-/// Converts the index of an earlier version if the store lacks blocks. Otherwise a new index is
-/// computed from the blocks.
+/// Converts the index of an earlier version if the store lacks blocks, because it is pruned or began with a snapshot.
+/// Otherwise it removes that index, and a new index is computed from the blocks.
 fn convert_or_remove_earlier_index(
     index_directory: &IndexDirectory,
     blocks: BlocksUpToTip<'_>,
@@ -180,6 +180,7 @@ fn convert_or_remove_earlier_index(
         if !lacks_blocks || !(pruned_to..=tip.height).contains(&tree.height) {
             return Ok(());
         }
+        // The new index names the id of its last block, and the earlier index has only the height.
         let last_block = if tree.height == tip.height {
             tip.block
         } else {

@@ -75,7 +75,8 @@ impl Keyring {
         Ok(keyring)
     }
 
-    /// Writes a missing file, unless `was_used` finds a block that a lost key has encrypted.
+    /// Writes `tikv.keys` if it is missing. That fails if the file was lost, which shows in a directory of parts, or in
+    /// an encrypted block that `was_used` finds.
     pub(super) fn create_if_missing(
         &self,
         was_used: impl FnOnce() -> Result<bool, StoreError>,
@@ -114,6 +115,7 @@ impl Keyring {
         tracing::warn!(target: "cairn_node::store::tikv", %error, "a file is damaged or missing: it is made again");
         self.change(|| {
             let mut tree = KeyTree::new(cairn_base::clock::random());
+            // Pruned heights get no new key.
             tree.remove_below(self.tree.read().first());
             self.parts.write(part_of(height.0), &tree.move_out(height.0, parts::LEVEL))
         })
@@ -123,6 +125,7 @@ impl Keyring {
     pub(super) fn remove_through(&self, height: Height) -> Result<(), StoreError> {
         self.change(|| {
             let mut tree = self.clone_tree();
+            // The parts are listed first, because the tree no longer names a part once all its heights are removed.
             let parts = BTreeSet::from_iter(tree.moved().map(part_of));
             tree.remove_below(height.next().0);
             self.save(tree)?;
@@ -134,7 +137,7 @@ impl Keyring {
         *self.is_uncertain.lock()
     }
 
-    /// Completes a change that has failed, if the last change has.
+    /// Completes the last change if it has failed.
     pub(super) fn complete_failed_change(&self) -> Result<(), StoreError> {
         // Every change begins with that recovery, so an empty change is enough.
         self.change(|| Ok(()))
@@ -170,9 +173,10 @@ impl Keyring {
         Ok(())
     }
 
-    /// Reads the files, and completes a change that has ended between two of them.
+    /// Reads the files, and completes a change that has written only some of them.
     fn recover(&self) -> Result<(), StoreError> {
-        // The last change may have ended before this sync, and the blocks of the earlier keys are deleted next.
+        // The last change may have replaced `tikv.keys` without syncing the directory. The file must be durable before
+        // the versions of blocks that its earlier keys have encrypted are deleted.
         if let Some(directory) = self.path.parent() {
             sync_directory(directory)?;
         }
@@ -279,7 +283,7 @@ impl BlockVersion {
         (self.key(&key), [&[ENCRYPTED], &self.0.encrypt(value)[..]].concat())
     }
 
-    /// Reverses [`BlockVersion::to_stored`]. `None` for a piece of another key.
+    /// Reverses [`BlockVersion::to_stored`]. `None` for a piece that another key has encrypted.
     pub(super) fn to_row(self, (mut key, value): Pair) -> Option<Pair> {
         // Removes what `BlockVersion::key` has inserted after the height, which is nothing for the first version.
         let version_end = self.key(&[0; KEY_PREFIX_BYTES]).len();

@@ -87,10 +87,12 @@ impl OpenedKeys {
         let watermark = saved.height.max(tikv.keyring.pruned_to());
         let selection = TipSelection { tikv: &tikv, genesis: &genesis, watermark, findings };
         let stored = selection.claim(pinned.stored())?;
+        // The selected tip is lower than the pinned tip if TiKV has lost blocks. Only here does the pin go back.
         if !pinned.stored().is_some_and(|pinned| pinned.has_same_block(&stored)) {
             pinned.pin(&stored)?;
         }
-        // After a rollback, the watermark must not vouch for blocks above the tip.
+        // The watermark must not vouch for blocks above the tip. It is higher after a rollback, and after a crash
+        // during the installation of a snapshot.
         if stored.tip.height < watermark {
             let lowered = Watermark { height: stored.tip.height, block: stored.tip.block };
             tikv.update(WATERMARK, move |_| Ok(Some(lowered.encode())))?;
@@ -99,6 +101,7 @@ impl OpenedKeys {
     }
 }
 
+/// Whether the first version of the pinned block is in TiKV, and encrypted. That proves that there was a keyring.
 fn is_pinned_block_encrypted(
     tikv: &AuthenticatedKeys,
     pinned: &PinFile,

@@ -1,8 +1,12 @@
-//! The tip on the validator's own volume, which an administrator of TiKV cannot roll back.
+//! The *pinned* tip: a copy of the tip on the validator's own volume. Whoever administers TiKV cannot write that
+//! volume, so a start detects a rollback of TiKV by comparing the two tips.
 //!
-//! It is one file with two slots, which are written in turn and synced at each commit. If a crash interrupts a write,
-//! the checksum of that slot is wrong, and the other slot counts. Tips that are too large for these slots use a second
-//! pair; the intact slot with the most writes counts.
+//! A commit only moves the pinned tip forwards. A start moves it back if TiKV has lost or damaged blocks that this tip
+//! needs: [`super::tip_selection`] then logs an error and selects an earlier tip, and peers supply the later blocks.
+//!
+//! The pin is one file with two slots, which are written in turn and synced at each commit. If a crash interrupts a
+//! write, the checksum of that slot is wrong, and the other slot counts. Tips that are too large for these slots use a
+//! second pair; the intact slot with the most writes counts.
 
 use std::{
     fs::{self, File},
@@ -32,7 +36,7 @@ const MAGIC: &[u8; 8] = b"CRNpin/1";
 
 /// The content of a slot.
 struct PinSlot {
-    /// The number of writes so far, which identifies the newer slot.
+    /// The number of writes so far, which identifies the newer slot. The height cannot, because it may go back.
     writes: u64,
     stored: StoredTip,
 }
@@ -134,7 +138,7 @@ mod tests {
         let path = directory.0.join(FILE);
         let mut pinned = PinFile::open(path.clone()).unwrap();
         assert_eq!(pinned.stored(), None);
-        // Also backwards, because an administrator may roll back the store on purpose.
+        // The height also goes back once, as at a start after a rollback of TiKV.
         for height in [1, 2, 3, 2, 5] {
             let before = fs::read(&path).unwrap();
             let last = pinned.stored().cloned();

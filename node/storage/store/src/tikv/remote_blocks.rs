@@ -226,8 +226,8 @@ impl RemoteBlocks {
     }
 
     /// The pairs of a block that TiKV lacks or has with other content. Writing only these repairs the block.
-    /// `batch_rows` are the rows that were read with the block, if all were. The caller holds
-    /// [`RemoteBlocks::rewriting`].
+    /// `batch_rows` are the rows of the batch in which the block was read; without them, its rows are read from TiKV.
+    /// The caller holds [`RemoteBlocks::rewriting`].
     pub(super) fn find_wrong_pairs(
         &self,
         block: &Block,
@@ -310,8 +310,9 @@ impl RemoteBlocks {
         self.change_keys(Keyring::complete_failed_change)
     }
 
-    /// Reads go on while the files are written. Afterwards no reader has an earlier key, or a block that such a key
-    /// has opened.
+    /// Changes the keyring. Reads go on while its files are written. Afterwards no reader has an earlier key, and no
+    /// cache has a block that such a key has decrypted. The caches are cleared after an error too, because some keys
+    /// may have been replaced.
     fn change_keys(
         &self,
         change: impl FnOnce(&Keyring) -> Result<(), StoreError>,

@@ -44,6 +44,8 @@ impl TikvStore {
         edit: &mut dyn FnMut(&mut Block),
     ) -> Result<Option<StoreError>, StoreError> {
         let _rewriting = self.blocks.rewriting.lock();
+        // After a failed change, the files may name another version of a block than memory does. The deletion below
+        // would then remove the version that counts after a restart.
         self.blocks.complete_failed_key_change()?;
         let mut first_damage = None;
         let mut new_keys = Vec::new();
@@ -138,6 +140,7 @@ impl TikvStore {
 
     /// Deletes the blocks from TiKV whose keys are destroyed.
     fn delete_pruned(&self) -> Result<(), StoreError> {
+        // A failed pruning may have destroyed only some of its keys. `pruned_to` is certain only after the recovery.
         if self.tikv.keyring.is_uncertain() {
             let _rewriting = self.blocks.rewriting.lock();
             self.blocks.complete_failed_key_change()?;

@@ -77,7 +77,7 @@ impl TipSelection<'_> {
                 self.report_rollback(in_tikv, pinned);
                 true
             }
-            // A crash has interrupted the commit of the next block.
+            // A tip in TiKV that is exactly one block ahead is from a commit that a crash has interrupted.
             Some(pinned) => {
                 in_tikv.is_some_and(|in_tikv| in_tikv.tip.height == pinned.tip.height.next())
             }
@@ -130,7 +130,8 @@ impl TipSelection<'_> {
         let first = (self.watermark.0 + 1).min(last.0).max(1);
         let mut read_ahead = ReadAhead::default();
         for height in (first..=last.0).map(Height) {
-            // A damaged file of keys says nothing about TiKV, and can be restored.
+            // A damaged file of the keyring fails the start, because a person can restore it. The read below would take
+            // it for a block that TiKV has lost.
             if let Err(error @ StoreError::Corrupt { .. }) = self.tikv.keyring.version(height) {
                 return Err(error);
             }

@@ -1,6 +1,6 @@
 //! The binary form of a block in pieces, `b ‖ height ‖ number → length of the whole ‖ piece`, with
-//! its certificate behind them. A piece is [packed](crate::packed_block), or compressed if it has
-//! mostly free-form data. Earlier versions compressed every piece.
+//! its certificate behind them. A piece is [packed](crate::packed_block). If that does not halve it, as with mostly
+//! free-form data, it is compressed instead. Earlier versions compressed every piece.
 //!
 //! The block is cut into pieces before they are packed, and without its certificate. So a piece holds the same bytes of
 //! the block whichever version of Cairn writes it, and a late or repeated write leaves the block readable.
@@ -130,7 +130,8 @@ pub(in crate::tikv) fn join(rows: &[Pair], height: Height) -> Result<Vec<u8>, Mi
     }
 }
 
-/// The number of a piece that is missing, or belongs to another block.
+/// The number of a piece that is missing, cannot be decoded, or belongs to another block. [`CERTIFICATE`] if the
+/// certificate is missing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::tikv) struct MissingPiece(pub(in crate::tikv) u16);
 
@@ -141,15 +142,16 @@ mod tests {
     #[test]
     fn blocks_of_every_length_come_back_and_a_missing_row_is_named() {
         let height = Height(300);
-        let mut front = b"cairn/block/1cairn/header/3".to_vec();
-        front.resize(Block::HEAD_BYTES - 4, 7);
+        // The tags and a made-up header. The length of the certificate follows in four bytes.
+        let mut head = b"cairn/block/1cairn/header/3".to_vec();
+        head.resize(Block::HEAD_BYTES - 4, 7);
         for length in [1, PIECE_BYTES - 400, PIECE_BYTES, PIECE_BYTES + 1, 3 * PIECE_BYTES + 5] {
             let rest: Vec<u8> = (0..length).map(|at| (at * 31 % 251) as u8).collect();
-            let chain = [&front[..], &[0; 4], &rest].concat();
-            let pairs = encode_rows(height, &chain, &[], b"certificate".to_vec());
+            let uncertified = [&head[..], &[0; 4], &rest].concat();
+            let pairs = encode_rows(height, &uncertified, &[], b"certificate".to_vec());
             assert!(pairs.is_sorted());
             assert!(pairs.iter().all(|(key, _)| range(height).contains(key)));
-            let whole = [&front[..], &[0, 0, 0, 11], b"certificate", &rest].concat();
+            let whole = [&head[..], &[0, 0, 0, 11], b"certificate", &rest].concat();
             assert_eq!(join(&pairs, height), Ok(whole));
             for number in 0..pairs.len() {
                 let mut lacking = pairs.clone();

@@ -88,7 +88,7 @@ impl TransactionEnds {
         let mut ends = Vec::with_capacity(count);
         let mut end = 0;
         for _ in 0..count {
-            // Larger values would exceed the maximum size of a block, which is below 32 bits.
+            // The limit keeps each end within the maximum size of a block, so it fits into 32 bits.
             end += take_count(&mut reader, FRAME_BYTES_MAX - first - end)?;
             ends.push(end as u32);
         }

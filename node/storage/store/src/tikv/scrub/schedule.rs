@@ -56,6 +56,7 @@ impl Scrub {
             needs_urgent_pass |= match self.signals.wait_to_scrub(pause) {
                 Wakeup::Ending => return,
                 Wakeup::Damage => true,
+                // A note makes the next pass urgent, but does not restart a pass that has begun.
                 Wakeup::Due => pass.is_none() && self.has_new_note(),
             };
             if needs_urgent_pass {
@@ -122,6 +123,7 @@ impl Scrub {
             return has_ended;
         }
         file.save(&ScrubPosition { height: ENDED, detail: pass.began_ms.to_be_bytes().into() });
+        // A regular pass leaves the note, because the damage may be in a block that it had passed already.
         if is_urgent {
             self.resolve_damage_note()?;
         }
@@ -129,7 +131,7 @@ impl Scrub {
     }
 
     /// Removes the damage note after a whole pass. If damaged blocks still wait for a copy from a peer, the note is
-    /// emptied instead, which requests another urgent pass.
+    /// emptied instead, which makes the next pass urgent too.
     pub(super) fn resolve_damage_note(&self) -> Result<(), StoreError> {
         let note = self.tikv.damage_note();
         if self.blocks.damaged().is_empty() {
@@ -163,12 +165,13 @@ impl Scrub {
         let height = position.height;
         let new_pass = self.new_pass();
         // The file has a checksum, so a detail is either whole or empty. It is empty if the file is missing or
-        // damaged. The height is then 0, which is never kept, and a new pass begins.
+        // damaged. The height is then 0, at which there is no block, and a new pass begins.
         let began_ms = detail.u64().unwrap_or(0);
         if height == ENDED {
             return Resumed::Ended { began_ms };
         }
-        // The list of damaged blocks is only in memory, and the pass does not come to them again.
+        // The store has its list of damaged blocks only in memory, and the resumed pass does not read them again. So
+        // the position lists them, and those that are still unreadable are marked again.
         for _ in 0..detail.u32().unwrap_or(0) {
             let Ok(damaged) = detail.u64().map(Height) else { break };
             let read = || self.signals.retry(|| self.blocks.read_uncached(damaged));
