@@ -1,7 +1,7 @@
 //! Chooses the pods behind the client Service: the ready pods that serve clients best.
 //!
-//! The Service selects a label of the pod template, and the operator changes that label on the other pods. So a
-//! new pod is reachable without the operator. While no validator can commit a transaction, all of them serve reads.
+//! The Service selects a label that the pod template has, so a new pod is reachable without the operator. To take a pod
+//! out, the operator changes that label. While no validator can commit a transaction, all members serve reads.
 
 use super::{PlanStep, input::PlanInput};
 use crate::{
@@ -67,6 +67,7 @@ fn fitness(input: &PlanInput<'_>, power: &Power, validator: &str) -> Fitness {
     if !can_commit(input, validator) {
         return Fitness::ReadsOnly;
     }
+    // On a chain without elections, a validator that the spec has dropped is never removed.
     let is_leaving = input.checked.members_can_change()
         && membership.removing.iter().any(|name| name == validator);
     if is_leaving { Fitness::Leaving } else { Fitness::Writes }
@@ -79,7 +80,8 @@ fn can_commit(input: &PlanInput<'_>, validator: &str) -> bool {
         let may_serve = report.ready || is_in_service;
         return report.quorum && report.reads_only_because.is_none() && may_serve;
     }
-    // Perhaps only the operator has lost its connection to the validator.
+    // The validator does not answer, but perhaps only the operator has lost its connection to it. So it stays in the
+    // Service while the others have a quorum and do not miss its vote.
     let votes = Votes::from_reports(input.observed);
     is_in_service && votes.has_quorum() && votes.vote(validator, Location::Local) != Vote::Missing
 }

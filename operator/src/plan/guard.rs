@@ -21,7 +21,7 @@ use crate::{
 ///   up: problems are solved before another validator is stopped. They are not waited for if the quorum lacks only
 ///   remote votes.
 /// * The others must have strictly more than two thirds of the voting power. If even all of them
-///   together have less (three validators or fewer, or one with a third of the power), it is enough
+///   together fall short of that (three validators or fewer, or a target with a third of the power), it is enough
 ///   that all of them vote. Writes then pause until the validator is back; otherwise it could never
 ///   be changed.
 /// * A validator that has lost its key is not waited for. If the others need its vote, a person has to
@@ -166,8 +166,8 @@ fn is_vote_waived(input: &PlanInput<'_>, validator: &str) -> bool {
     input.checked.approved_without.iter().any(|name| name == validator)
 }
 
-/// The end of a message that says how to go on without these validators. The operator never goes on by
-/// itself, because they may have failed on the same update.
+/// The end of a message that says how to go on without the absent validators. The operator never goes on by itself,
+/// because the same update may be what has stopped them.
 fn advise_waiving_votes(input: &PlanInput<'_>, absent: &[&str]) -> Option<String> {
     if absent.is_empty() {
         return None;
@@ -250,9 +250,9 @@ fn attainable_power_without(input: &PlanInput<'_>, power: &Power, target: &str) 
     power.total - power.held_by(target) - keyless_power
 }
 
-/// The voting power that still votes without the target. A remote validator counts if the local ones
-/// report its vote. Older versions do not report that; remote validators then count if every local
-/// validator that should vote sees a quorum.
+/// The voting power that still votes without the target. A remote validator counts if the local validators receive its
+/// vote directly. Older versions do not report that. Remote validators then count if another local validator votes and
+/// sees a quorum, and so do all the other local validators that are not fenced.
 fn voting_power_without(input: &PlanInput<'_>, power: &Power, target: &str) -> u64 {
     let votes = Votes::from_reports(input.observed).without(target);
     let mut local = 0;

@@ -95,6 +95,7 @@ fn federation_second(observed: &Observed) -> i64 {
 
 fn is_vote_missing(checked: &Checked, observed: &Observed) -> bool {
     let votes = Votes::from_reports(observed);
+    // Without any report, it is unknown whether there is a quorum.
     let has_any_report = observed.reports().next().is_some();
     if has_any_report && !votes.has_quorum() {
         return true;

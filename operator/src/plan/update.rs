@@ -84,13 +84,15 @@ fn resume(
     let is_another_broken = choose_next_change(input, changes)
         .is_some_and(|next| next.validator != *target && !input.is_working(&next.validator));
     if is_target_working && is_another_broken {
-        // The broken validator is changed first. Otherwise each would wait for the other.
+        // The broken validator is changed first. Otherwise the target would wait for it to be ready, while its own
+        // change would wait for that of the target.
         return None;
     }
     if change.to == operation.to {
         return Some(advance(input, operation, change, changes));
     }
-    // The spec has changed since the change was recorded. A target that does not work stays the first.
+    // The spec has changed since the change was recorded. A target that does not work gets the new change at once.
+    // Otherwise the next target is chosen anew.
     if is_target_working { None } else { Some(begin(input, change, changes)) }
 }
 
@@ -230,6 +232,7 @@ fn await_return(
     if input.checked.approved && operation.approved != approved_generation(input) {
         let retry = OperationStatus {
             started_at: Time(input.observed.now),
+            // So the next pass restarts the present pod, if it is not ready.
             replaces: health.pod_uid().map(str::to_owned),
             approved: approved_generation(input),
             ..operation.clone()

@@ -48,6 +48,7 @@ pub(super) fn delete_claims_of_removed(input: &PlanInput<'_>) -> Vec<PlanStep> {
         }
         let labels = &live["metadata"]["labels"];
         let Some(validator) = labels[LABEL_VALIDATOR].as_str() else { continue };
+        // A label is too short for the whole chain id.
         let Some(chain_prefix) = labels[LABEL_CHAIN].as_str() else { continue };
         let has_left = !input.is_local(validator) && !checked.needed.contains(validator);
         if has_left && witness.chain_id.starts_with(chain_prefix) {
