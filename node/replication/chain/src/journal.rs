@@ -19,10 +19,10 @@
 //!
 //! No own signature leaves before its record and all earlier ones are synced. Later records are messages of peers,
 //! which they send again, and inputs that have led to no signature. So a crash may keep or lose any unsynced part, and
-//! [`Journal::open`] may drop it. Two values show what *was* synced: every record holds how far the area was
-//! synced when it was written, and so does a slot that is written after each sync (and becomes durable with
-//! the next one). If records are missing that were synced by either value, they are damaged, not torn: the
-//! votes of that height are not known for certain, and the validator does not sign there any more.
+//! [`Journal::open`] may drop it. Two values show how many bytes of records *were* synced: the stamp of each record,
+//! and the slot that is written after each sync (and becomes durable with the next one). If records are missing that
+//! were synced by either value, they are damaged, not torn: the votes of that height are not known for certain, and the
+//! validator does not sign there any more.
 //!
 //! # Why `reset` need not sync
 //!
@@ -179,9 +179,9 @@ impl Journal {
             .filter(|index| prepacked_at(*index).is_none())
             .map(|index| &transactions[index][..])
             .collect();
-        let shares: Vec<Vec<Vec<u8>>> =
-            AllCores.map(&missing, |_, share| share.iter().copied().map(pack).collect());
-        let mut newly_packed = shares.iter().flatten().map(Vec::as_slice);
+        let pieces: Vec<Vec<Vec<u8>>> =
+            AllCores.map(&missing, |_, piece| piece.iter().copied().map(pack).collect());
+        let mut newly_packed = pieces.iter().flatten().map(Vec::as_slice);
 
         let mut packed_body: Vec<&[u8]> = Vec::with_capacity(transactions.len());
         for index in 0..transactions.len() {
@@ -236,10 +236,10 @@ impl Journal {
         self.begin_generation(height)
     }
 
-    /// Compares the journal with a signature of this key that a peer has seen. Returns true if the journal lacks
-    /// the signature: then the journal is a copy or was restored, and may lack further signatures of that height.
-    /// The journal then durably refuses to sign at that height and below. If that includes the height in progress,
-    /// it drops its records.
+    /// Compares the journal with a signature of this key that a peer has seen. Returns true if the journal lacks the
+    /// signature: then the journal is a copy or was restored, and may lack further signatures of that height. The
+    /// journal then durably refuses to sign at that height and below. If that raises the floor, the journal drops its
+    /// records, because it signs nothing more at their height.
     ///
     /// If the journal had reached the tip of the store at the start, a missing signature up to that height
     /// proves nothing, and gives false: a crash can keep the first records of the next height, which
@@ -273,6 +273,7 @@ impl Journal {
         let Slot { generation, height, .. } = self.slot;
         let stamp = Stamp { generation, height, synced_bytes: self.synced_bytes };
         self.owner.write_record(&mut self.pending, stamp, kind, fill);
+        // A plain input may wait for the next sync, because no signature that was sent depends on it.
         self.must_sync |= kind != KIND_INPUT;
     }
 

@@ -39,7 +39,8 @@ pub struct CheckedEntry {
 }
 
 impl CheckedEntry {
-    /// Says that the log has no further transactions up to `position`.
+    /// An entry without transactions, which only moves [`LogPath::end`] up to `position`. A header may name a position
+    /// at which the log has no batch, and its slice is executed only once the end has reached that position.
     fn empty(position: Position) -> Self {
         Self { position, candidates: Vec::new(), bytes: 0 }
     }

@@ -74,6 +74,7 @@ impl Repair {
             for peer in self.source.reachable() {
                 has_backfilled |= self.backfill(peer, &mut has_failed).await;
             }
+            // `backfill` returns early so that damaged blocks get their turn. It goes on without a pause.
             if has_backfilled {
                 continue;
             }
@@ -106,6 +107,7 @@ impl Repair {
             let mut damaged = self.store.damaged();
             damaged.retain(|height| received_heights.contains(&height.0));
             let wanted = blocks.iter().filter(|block| damaged.contains(&block.header.height));
+            // `write` takes one damaged block at a time.
             let Progress { stored, error } = self.store_groups(wanted.map(std::slice::from_ref));
             if stored > 0 {
                 self.report(peer, height, RepairOutcome::Replaced(stored));
@@ -129,6 +131,7 @@ impl Repair {
             && watch.elapsed() < POLL_INTERVAL
         {
             let blocks = self.fetch(peer, height).await;
+            // The response may go on past the absent blocks, or have other heights than the requested ones.
             let absent_count = self.store.snapshots().map_or(0, |store| store.absent_count());
             let absent_heights = (height.0..).map(Height).take(absent_count);
             let usable_count = blocks
@@ -154,6 +157,7 @@ impl Repair {
         next != first
     }
 
+    /// Returns unverified blocks. The current validators serve only to decode them, with the number of founders.
     async fn fetch(&self, peer: Peer, from: Height) -> Vec<Block> {
         self.source.blocks(peer, from, MANY_BLOCKS, &(self.history)().epoch().set).await
     }

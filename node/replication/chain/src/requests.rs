@@ -136,6 +136,7 @@ mod tests {
                 assert!(Request::decode(&bytes[..end]).is_err(), "cut at {end}");
             }
         }
+        // Kind 2 is `QuorumHeight`, so this fails for its eight surplus bytes.
         assert!(Request::decode(&[2; 9]).is_err(), "an unknown kind");
     }
 }

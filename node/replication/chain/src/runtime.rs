@@ -131,11 +131,14 @@ impl RunningChain {
     /// not have been started yet.
     pub fn start(parts: ChainParts, role: Role<Signer>, runtime: &Handle) -> Self {
         let (inbox, deliveries) = Inbox::new();
+        // The chain cannot go on without the store, so its calls wait while that is unreachable. The repair and the
+        // answers to peers use the plain store, because they may fail and be tried again.
         let store = Arc::new(RetryingStore::new(parts.store.clone()));
         let plain_role = role.without_signer();
         let mut chain = parts.build_chain(role, store.clone(), &inbox, runtime);
         let reports = chain.reports().clone();
         let (status_sender, status) = watch::channel(chain.status());
+        // The host gets the sender only now, because the channel begins with the status of the built chain.
         chain.host().status = Some(status_sender.clone());
 
         let queued = Arc::new(QueuedMessages::default());

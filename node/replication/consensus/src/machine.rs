@@ -159,6 +159,7 @@ impl Machine {
             set,
             tip,
         };
+        // This fills `proposers`, with the order before protocol 3.
         machine.with_turns(None)
     }
 

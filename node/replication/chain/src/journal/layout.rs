@@ -307,6 +307,7 @@ fn read_packed_body(reader: &mut Reader<'_>) -> Result<Body, DecodeError> {
     // The limit holds for the unpacked size too, so that a short record cannot take much memory.
     let mut remaining_bytes = PAYLOAD_BYTES_MAX;
     for _ in 0..count {
+        // Packing may add one byte.
         let packed = reader.bytes(TRANSACTION_BYTES_MAX + 1)?;
         unpacked.clear();
         cairn_packed::unpack(packed, remaining_bytes.min(TRANSACTION_BYTES_MAX), &mut unpacked)

@@ -58,7 +58,7 @@ impl Journal {
         Ok(journal)
     }
 
-    /// [`Journal::create`] on any disk.
+    /// Does [`Journal::create`] on any disk. No zeros are written ahead of the records.
     pub fn create_on(
         disk: Box<dyn Disk>,
         chain: ChainId,
@@ -86,7 +86,7 @@ impl Journal {
         Ok((journal, recovered))
     }
 
-    /// [`Journal::open`] on any disk.
+    /// Does [`Journal::open`] on any disk. No zeros are written ahead of the records.
     pub fn open_on(
         disk: Box<dyn Disk>,
         chain: ChainId,
@@ -109,6 +109,8 @@ impl Journal {
             ));
             slot.floor = slot.floor.max(slot.height.next());
         }
+        // The store has lost blocks. The records cannot be replayed on an earlier tip, so they are dropped below, and
+        // with them the votes and the lock of their height. So that height is closed too.
         if slot.height > next {
             warnings.push(format!(
                 "STORE_ROLLBACK: the store ends at height {tip}, but block {} was stored once; nothing is signed before height {}",
@@ -138,11 +140,12 @@ impl Journal {
         journal.sync_disk()?;
         if !can_replay {
             records = Vec::new();
-            // The new slot holds the floor, because the next records overwrite the damage that shows it.
+            // The new slot stores the raised floor. A later start could not compute it again, because the next records
+            // overwrite the damaged ones.
             journal.begin_generation(journal.slot.height.max(next))?;
         } else if stale_end > end {
-            // Whole records after a torn one are erased: the next record could end exactly where one of them
-            // begins.
+            // Whole records after a torn one are erased. A new record could end exactly where one of them begins, and
+            // the next start would then replay a record that this one has dropped.
             journal.write_zeros(RECORDS_START + end, stale_end - end)?;
         }
         journal.sync_disk()?;

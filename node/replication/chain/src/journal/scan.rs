@@ -47,8 +47,8 @@ pub(super) fn scan(
     if let Some(first) = owner.read_record(area, 0)
         && first.stamp.generation > slot.generation
     {
-        // The slot that began these records is lost: it was torn with the rest of an unsynced
-        // write, or damaged later. The stamp of the record replaces it.
+        // The slot that began these records is lost: it was torn with the rest of an unsynced write, or damaged later.
+        // The stamp of the first record gives the generation and the height of that slot.
         slot.generation = first.stamp.generation;
         slot.height = first.stamp.height;
         slot.attested_bytes = 0;
@@ -81,12 +81,14 @@ pub(super) fn scan(
             }
         };
         // Records of a later generation were synced, and both its slot and its first record are lost. The damage is
-        // then at the height of that generation.
+        // then at the height of that generation. A stamp without synced bytes proves no damage: it is from the first
+        // write of its generation, which a crash may have torn.
         if raw.stamp.generation > slot.generation && raw.stamp.synced_bytes > 0 {
             slot.generation = raw.stamp.generation;
             slot.height = raw.stamp.height;
         }
         synced_bytes = synced_bytes.max(raw.stamp.synced_bytes);
+        // The file may end within the padding of its last record.
         stale_end = raw.end.min(area.len());
         offset = raw.end;
     }

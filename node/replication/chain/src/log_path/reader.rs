@@ -62,13 +62,14 @@ impl LogReader {
             let has_room = self.undecided_bytes.load(Ordering::Relaxed) < UNDECIDED_BYTES_MAX;
             // The end is taken before the read, so that later entries cause another read.
             let end = *log_end.borrow_and_update();
+            // A slice that is worth a thread waits for a free core, and does not grow meanwhile.
             let wants_more = has_room && unchecked.bytes < WORTH_A_THREAD;
             if unchecked.is_worth_a_thread(checks.len(), cores) {
                 checks.push_back(self.start_check(std::mem::take(&mut unchecked)));
             } else if wants_more && end > read_up_to {
                 match self.order.read(read_up_to, BATCH_BYTES_MAX).await {
                     Ok(entries) => {
-                        // Entries that are not batches may leave nothing to read before the end.
+                        // The log skips entries that are not batches. So an empty read means no batch up to `end`.
                         let last = entries.last().map_or(end, |entry| entry.position);
                         read_up_to = read_up_to.max(last);
                         let bytes = entries.iter().map(entry_bytes).sum();

@@ -37,7 +37,8 @@ impl CertifiedHeader {
         check_decided(&self.header, &self.certificate, set).is_ok()
     }
 
-    /// The bytes that are sent to a peer.
+    /// The bytes that are sent to a peer. The certificate's bitmap has room for the largest set of validators, so the
+    /// peer can decode it without knowing the validators of that height.
     pub fn encode(&self) -> Vec<u8> {
         let mut writer = Writer::default();
         writer.bytes(&self.header.encode()).raw(&self.certificate.encode(VALIDATORS_MAX));
@@ -53,8 +54,9 @@ impl CertifiedHeader {
     }
 }
 
-/// The certified header at a height, or the last one if that is lower; no bytes without blocks. A former member gets
-/// no header above that of the last recovery: it only has to learn whether a recovery has abandoned its branch.
+/// The certified header at a height, or the last one if that is lower; no bytes without blocks. If that block is
+/// pruned, the last recovery before it stands in. A former member gets no header above that of the last recovery: it
+/// only has to learn whether a recovery has abandoned its branch.
 pub(crate) fn answer(
     store: &dyn Store,
     history: &History,

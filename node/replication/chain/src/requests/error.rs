@@ -20,7 +20,7 @@ pub(crate) enum RequestError {
     NoBody,
     #[error(transparent)]
     Store(#[from] StoreError),
-    // The blocking task of the request has panicked, or the runtime is shutting down.
+    // The last three errors mean that the blocking task of the request has panicked, or the runtime is shutting down.
     #[error("reading blocks failed")]
     BlocksTaskFailed,
     #[error("reading the store failed")]

@@ -18,8 +18,9 @@ pub enum SnapshotRequest {
     Offer,
     /// The first block after this height that changed the federation, or else the last change.
     ChangeAfter(Height),
-    /// The first block after this height that changed more than elections, or else the last change: the
-    /// open elections before it with their length, then the block. From protocol 3 on.
+    /// As [`SnapshotRequest::ChangeAfter`], but skips the blocks that changed only elections, unless such a block is
+    /// the last change. The answer has the elections that were open before the block, behind their length, and then the
+    /// block. It has no bytes if no change follows the height. From protocol 3 on.
     StepAfter(Height),
     /// A chunk of the snapshot after a block; no bytes if it would be too large.
     Chunk(Height, IdRange),
@@ -87,7 +88,7 @@ impl SnapshotOffer {
         writer.finish()
     }
 
-    /// Reads the answer of a peer.
+    /// Reads the answer of a peer. Surplus bytes are ignored.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("offer of a snapshot", bytes);
         let height = Height(reader.u64()?);
@@ -105,7 +106,7 @@ pub struct StoredRange {
     pub after: Height,
     /// The height of the last block; at most `after` if there is none.
     pub last: Height,
-    /// The id of the last block.
+    /// The id of the last block; all zeros if there is none.
     pub block: BlockId,
 }
 
@@ -137,7 +138,7 @@ impl StoredRange {
         writer.finish()
     }
 
-    /// Reads the answer of a peer.
+    /// Reads the answer of a peer. Surplus bytes are ignored.
     pub fn decode(bytes: &[u8]) -> Result<Self, DecodeError> {
         let mut reader = Reader::new("range of stored blocks", bytes);
         let prunes = reader.u8()? != 0;
@@ -184,6 +185,8 @@ pub fn answer_snapshot(
             writer.bytes(&elections).raw(&read_encoded_block(store, history, height)?);
             Ok(writer.finish())
         }
+        // The tree may lag behind the store. Each of these two requests first adds a page of blocks to it, and fails if
+        // the tree is still too short.
         SnapshotRequest::BlocksRoot(height) => {
             store.block_tree().follow(store)?;
             Ok(store.block_tree().frontier(height)?.root().0.into())
@@ -218,7 +221,7 @@ fn find_first_change(store: &dyn Store, after: Height, last: Height) -> Result<H
     let mut first = last;
     while unchanged.0.saturating_add(1) < first.0 {
         let middle = Height(unchanged.0.midpoint(first.0));
-        // Each header names the change before it.
+        // Each header names the last change up to and including its own block.
         let changed = store.header(middle)?.and_then(|header| header.last_change());
         match changed {
             Some(changed) if changed > after => first = changed,

@@ -64,8 +64,9 @@ impl ChainHandle {
         answer.recv_timeout(ANSWER_WITHIN).unwrap_or(Err(AbstainError::Silent))
     }
 
-    /// Removes the chain's copies of all stored blocks. `journal` is the file of the journal, which a chain that cannot
-    /// sign has not opened. `None` if the chain has ended or is busy.
+    /// Removes the chain's copies of all stored blocks, which may hold data that has been erased since. `journal` is
+    /// the file of the journal, which a chain that cannot sign has not opened. `None` if the chain has ended or is
+    /// busy.
     pub fn purge(&self, journal: PathBuf) -> Option<Result<(), JournalError>> {
         let (reply, answer) = sync_channel(1);
         self.inbox.send(Event::Purge(PurgeRequest { journal, reply }));

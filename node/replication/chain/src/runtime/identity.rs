@@ -65,7 +65,8 @@ pub(super) async fn ask_peers(
     inbox.send(Event::SignaturesChecked(check.into_signatures()));
 }
 
-/// The signature that a peer shows, which is empty if it has seen none. `None` if the peer has not looked.
+/// The signature that a peer shows, which is empty if it has seen none. `None` if the peer has not searched its
+/// messages, and so does not count towards the quorum.
 fn shown_signature(answer: Result<Bytes, AskError>) -> Option<Bytes> {
     match answer {
         Ok(signature) => Some(signature),
@@ -88,11 +89,11 @@ pub(super) async fn watch_for_duplicate(mesh: Arc<Mesh>, set: Arc<ValidatorSet>,
 /// Returns the message for the administrator.
 async fn await_duplicate(mesh: &Mesh, set: &ValidatorSet) -> String {
     let mut reports = mesh.duplicate_reports();
-    let believed = reports
+    let enough_reports = reports
         .wait_for(|reports| is_more_than_a_third(set, reports.keys().copied()))
         .await
         .expect("the mesh keeps the sender");
-    let addresses: BTreeSet<_> = believed.values().map(ToString::to_string).collect();
+    let addresses: BTreeSet<_> = enough_reports.values().map(ToString::to_string).collect();
     let addresses: Vec<_> = addresses.into_iter().collect();
     format!(
         "another process runs as this validator, at {}; stop the one with the older data, and the other signs again",

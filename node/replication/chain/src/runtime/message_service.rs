@@ -65,6 +65,8 @@ impl MessageService {
             self.verifier.count_dropped(from, "malformed");
             return;
         };
+        // The verifier may hold a vote back, or release waiting votes of other peers with it. So each message takes the
+        // room of its own sender.
         let mut messages = self.verifier.receive(from, message);
         messages.retain(|received| self.reserve_room(received.from, 1));
         if !messages.is_empty() {

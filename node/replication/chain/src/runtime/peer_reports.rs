@@ -1,5 +1,5 @@
 //! Requests the reports of peers after each connection and then every few seconds. Peers that do not vote are asked
-//! every second, so that a change is known soon. Programs of version 0.1.0 do not support reports.
+//! every second, so that a change is known soon. Programs of version 0.1.0 do not know the request, and decline it.
 //!
 //! A [`Report`] has a peer's clock, its height, and whether it votes. [`cairn_consensus::reports`] says what follows
 //! from them.
@@ -32,7 +32,7 @@ const VOTER_TICKS: u64 = 5;
 /// The timeout of a request.
 const ANSWER_WITHIN: Duration = Duration::from_secs(2);
 
-/// Requests reports until the mesh is gone. `events` has the connections and disconnections.
+/// Requests reports until the task is aborted or `events` is closed. `events` has the connections and disconnections.
 pub(super) async fn poll(
     reports: Arc<PeerReports>,
     mesh: Arc<Mesh>,
@@ -40,7 +40,7 @@ pub(super) async fn poll(
     status: watch::Receiver<ChainStatus>,
 ) {
     let mut ticker = tokio::time::interval(TICK);
-    // After a pause of the process, missed ticks are skipped.
+    // After a pause of the process, the missed ticks must not come in a burst.
     ticker.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut ticks: u64 = 0;
     loop {

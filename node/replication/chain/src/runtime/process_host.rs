@@ -78,10 +78,12 @@ pub(super) struct ProcessHost {
     pub(super) may_fetch: watch::Receiver<bool>,
     pub(super) inbox: Inbox,
     pub(super) runtime: Handle,
+    /// Announces each stored block to the reader of the log, or to the sender of batches.
     pub(super) tip: watch::Sender<Tip>,
     pub(super) bodies: ProposedBodies,
     pub(super) path_tasks: PathTasks,
-    /// Set before the chain starts.
+    /// Publishes a precommit in the middle of a turn; the thread publishes the whole status after each turn. Set before
+    /// the chain starts.
     pub(super) status: Option<watch::Sender<ChainStatus>>,
 }
 

@@ -74,7 +74,8 @@ impl QuorumHeightReader {
     pub async fn highest(&self) -> Option<Height> {
         let called_at = self.clock.elapsed();
         let mut last = self.last.lock().await;
-        // A request that was sent before this call may not cover what the caller knows.
+        // A request that left before this call may miss a block that was reported since. One that another caller has
+        // sent while this call waited for the lock is late enough, so its result is shared.
         if last.asked_at <= called_at {
             let asked_at = self.clock.elapsed();
             *last = CachedHeight { asked_at, height: self.ask_quorum().await };
@@ -104,6 +105,7 @@ impl QuorumHeightReader {
                     Some((_, None)) => {}
                     None => return highest,
                 },
+                // The tip may reach that height before the other answers come.
                 Ok(()) = status.changed(), if highest.is_some() => {}
             }
         }
@@ -185,7 +187,7 @@ mod tests {
             (None,    0, false, None),
             (Some(0), 1, false, None),
         ];
-        for (round, precommitted, signing, says) in table {
+        for (round, precommitted, signing, expected) in table {
             let tip = Tip::genesis(ChainId([7; 32]));
             let status = ChainStatus {
                 passed_over: Vec::new(),
@@ -200,7 +202,7 @@ mod tests {
                 takes_part: true,
             };
             let reported = answer(&status).ok().map(|bytes| decode(&bytes).unwrap());
-            assert_eq!(reported, says, "{round:?} {signing}");
+            assert_eq!(reported, expected, "{round:?} {signing}");
         }
         assert!(decode(&[0; 7]).is_err() && decode(&[0; 9]).is_err());
     }

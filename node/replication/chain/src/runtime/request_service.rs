@@ -103,6 +103,7 @@ impl RequestService {
         let history = self.history.clone();
         let task = spawn_blocking(move || {
             let asker = history.epoch().set.validators().get(usize::from(from));
+            // The certificates of an earlier epoch may name the asker by another index, so its key is looked up.
             let index_at = |height| history.at(height).index_of(&asker?.consensus_key);
             match verifier.newest_signatures().find(from, &*store, &index_at) {
                 Some(message) => Bytes::from(message.encode()),
@@ -113,7 +114,8 @@ impl RequestService {
     }
 
     async fn answer_snapshot(&self, request: SnapshotRequest) -> Result<Bytes, RequestError> {
-        // These two answers take no time, and the catch-up of a peer waits for them.
+        // These two answers are cheap, so they do not queue behind chunks. A peer that is behind waits for offers
+        // before it fetches blocks.
         let permit = match request {
             SnapshotRequest::Offer | SnapshotRequest::Stored(_) => None,
             // The semaphore is never closed, so this always gives a permit.
@@ -122,6 +124,7 @@ impl RequestService {
         let store = self.store.clone();
         let history = self.history.clone();
         let task = spawn_blocking(move || {
+            // The task holds the permit, because it goes on even if the request is dropped.
             let _permit = permit;
             answer_snapshot(&*store, &history, request)
         });

@@ -61,7 +61,7 @@ impl ChainThread {
                 Ok(Delivery::Event(event, permit)) => {
                     self.uncount_messages(&event);
                     self.chain.turn(Some(event))?;
-                    // The event's bytes count against its sender's quota until they are handled.
+                    // The event counts against the limit of its source until it is handled.
                     drop(permit);
                 }
                 Err(RecvTimeoutError::Timeout) => self.chain.turn(None)?,

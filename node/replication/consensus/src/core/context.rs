@@ -216,8 +216,8 @@ pub(crate) struct Voters {
 }
 
 impl Voters {
-    /// The set for the library. There is always at least one validator, and the library can multiply
-    /// the total power without an overflow, which would cause a panic.
+    /// The validators in the form of the library. The library multiplies their total power, and would panic at an
+    /// overflow. Every valid set is small enough.
     pub(crate) fn new(set: &ValidatorSet) -> Self {
         let validators: Arc<[Validator]> = set
             .validators()

@@ -2,6 +2,8 @@
 //!
 //! A *proof-of-lock round* is the `valid_round` of a block that is proposed again: the round in which a quorum has
 //! prevoted it. The library writes a missing round or block as *nil*, where Cairn has `None`.
+//!
+//! Signatures from the library are sorted by validator, because peers accept a certificate only in that order.
 
 use cairn_ledger::{
     ids,

@@ -115,6 +115,8 @@ impl EffectHandler<'_> {
             return Ok(());
         }
         let certificate = convert::certificate_from_library(certificate);
+        // `is_valid` spares the votes that were verified on arrival. It gives no reason, so `verify_by` finds the
+        // error.
         if self.verified.is_valid(&certificate) {
             return Ok(());
         }
@@ -146,6 +148,7 @@ fn check_signers(
     if threshold.is_met(signed, total) {
         Ok(())
     } else {
+        // `expected` appears only in the text of the error. It gets the total power, not the threshold.
         Err(CertificateError::NotEnoughVotingPower { signed, total, expected: total })
     }
 }
@@ -230,8 +233,9 @@ fn collect_output(effect: Effect<Context>, outputs: &mut Vec<RulesOutput>) -> Re
             outputs.push(RulesOutput::Decide(convert::certificate_from_library(&certificate)));
             continuation
         }
-        // Not used: there are no proposal parts, the machine collects evidence, which includes
-        // messages after the decision, and synced blocks are stored without the voting rules.
+        // Cairn needs none of these. `RestreamProposal` repeats proposal parts, and there are none. `Finalize` reports
+        // evidence, which the machine collects itself, also after the decision. The last two concern decided blocks
+        // from peers, which are stored without the voting rules.
         Effect::RestreamProposal(.., continuation)
         | Effect::Finalize(.., continuation)
         | Effect::CertVerifiedSyncValue(.., continuation)

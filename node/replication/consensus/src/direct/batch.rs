@@ -64,7 +64,7 @@ impl Limits {
     /// The most batches that an origin has sent and not seen in a block, however small they are.
     pub const WINDOW_BATCHES: usize = 32;
 
-    /// The least load of a batch.
+    /// The least load of a batch. With it, the load of a block also limits the number of its batches.
     pub const LOAD_MIN: usize = BLOCK_BYTES_MAX / BLOCK_BATCHES_MAX;
 
     /// The limits among these validators.
@@ -172,9 +172,11 @@ impl SignedBatch {
         origin: Origin,
         transactions: Body,
     ) -> Self {
+        // Each transaction follows its length. 128 bytes hold the origin, the count and the signature.
         let size: usize = transactions.iter().map(|bytes| 4 + bytes.len()).sum();
         let mut writer = Writer::with_capacity(size + 128 + size_of::<Delegation>());
         let Origin { validator, height, sequence, previous } = origin;
+        // `previous` is written as a list of no or one id, behind its count.
         writer.u16(validator).u64(height.0).u64(sequence).u32(previous.is_some().into());
         if let Some(BatchId(hash)) = previous {
             writer.raw(&hash.0);
@@ -329,6 +331,7 @@ mod tests {
         let genesis = Genesis::of_protocol(3, "test".to_owned(), [7; 16], vec![alice]).unwrap();
         let own = genesis.chain();
         let other = ChainId([1; 32]);
+        // `member` and `signer` are seeds: key `member` delegates to key 9 for `chain`, and key `signer` signs.
         for (chain, member, signer, holds) in
             [(own, 1, 9, true), (other, 1, 9, false), (own, 3, 9, false), (own, 1, 8, false)]
         {

@@ -17,7 +17,8 @@ use cairn_ledger::{
 
 use crate::direct::{batch::BatchId, pool::Pool};
 
-/// The number of blocks whose contents are kept for each source. They may be of the next height.
+/// The number of blocks whose contents are kept for each source. A stored block does not clear them, because a note may
+/// be for the next height already.
 const BLOCKS_PER_SOURCE_MAX: usize = 8;
 
 /// The sender of a note with the contents of a block.
@@ -105,7 +106,8 @@ impl Contents {
         sources.find_map(|source| Some((source.peer, self.named_by(source, block)?)))
     }
 
-    /// The transactions of a block, if all its batches are here and checked. A liar may name others.
+    /// The transactions of a block, if all its batches are here and checked. The note may be a lie, so the caller must
+    /// execute them. A note that gives another number of transactions than the header is not worth that.
     pub(crate) fn candidates(&self, header: &Header, pool: &Pool) -> Option<Vec<Candidate>> {
         let (_, batches) = self.find(header.id(), header.proposer)?;
         let parts: Vec<_> = batches.iter().map(|id| pool.candidates(id)).collect::<Option<_>>()?;

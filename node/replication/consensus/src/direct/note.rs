@@ -43,7 +43,8 @@ impl Note {
         bytes.first().is_some_and(|kind| *kind >= KIND_MIN)
     }
 
-    /// The number of plain messages that cost their receiver as much as this note.
+    /// How many messages this note counts as in its receiver's queue. `Holds` and `Wants` cost a lookup in the pool for
+    /// each batch, and four lookups count as one message. The other notes are only stored.
     pub fn weight(&self) -> usize {
         let lookups = match self {
             Self::Holds(batches) => batches.len(),

@@ -1,8 +1,9 @@
 //! What a proposer does if its selection takes more [steps](cairn_ledger::work) than a block may.
 //!
 //! Only execution shows the steps of a batch, because they depend on the state. So the proposer executes at most three
-//! times: in the order of the log, then in turns with the most expensive origin last, and then the part of that order
-//! that fits. The other batches wait for the next block.
+//! times: in the order of the log, then *in turns*, and then the part of that order that fits. In turns, each origin
+//! gets one batch before any gets another, and the most expensive origin comes last. The batches that do not fit wait
+//! for the next block.
 
 use std::collections::HashMap;
 
@@ -40,12 +41,13 @@ struct Rank {
     is_deferred: bool,
     /// The number of earlier batches of its origin.
     turn: usize,
-    /// The distance of its origin from the first one.
+    /// The distance of its origin from the first one. It wraps around, so lower indexes follow the highest one.
     place_in_turn: Peer,
 }
 
-/// Chooses the batches for the next attempt. `steps` has the steps of each transaction, up to the one that did not fit.
-/// With `first`, the origins take turns from that one on; without it the order stays.
+/// Chooses the batches for the next attempt. `steps` has the steps of each transaction, up to and including the one
+/// that did not fit. With `first`, the origins take turns from that one on. Without it, the order stays, and is cut
+/// before the batch that did not fit.
 pub(crate) fn reduce(batches: &[Selected], steps: &[usize], first: Option<Peer>) -> Reduced {
     let executed = sum_steps_by_batch(batches, steps);
     let last = *executed.last().expect("a batch has taken the steps");

@@ -174,8 +174,9 @@ impl DirectPath {
         self.actions.extend(requests.into_iter().map(|(peer, note)| Action::Note(peer, note)));
     }
 
-    /// Handles a verified message of the voting protocol, in the given round of the height in progress.
-    /// Returns the peers to which the caller passes it on, after the actions.
+    /// Handles a verified message of the voting protocol. `round` is this validator's round at the height in progress.
+    /// Returns the peers to which the caller passes the message on. The caller runs the actions first, so that the note
+    /// with a block's batches arrives before its proposal.
     pub fn relay(&mut self, from: Peer, message: &Message, round: u32) -> Vec<Peer> {
         if !self.is_other_validator(from) {
             return Vec::new();
@@ -188,6 +189,7 @@ impl DirectPath {
                 return Vec::new();
             }
         };
+        // Only a message that comes from its signer is passed on, so none is relayed twice in a row.
         if slot.validator != from || !self.is_worth_relaying(slot, round) {
             return Vec::new();
         }
@@ -258,6 +260,7 @@ impl DirectPath {
             self.pool.refuse(batch, now);
             return;
         }
+        // No own batch is dropped for room: it would get no `Action::Ended`, and stay in this validator's window.
         if is_proposed && origin != self.me && !self.pool.holds(&id) {
             self.pool.make_room(origin, |held| self.contents.is_awaited(held));
         }

@@ -27,8 +27,8 @@ use crate::direct::{
     recent::{RecentBatches, RecentBlocks},
 };
 
-/// How long a proposer waits for the log to order a batch. It does not wait for the next batches of that
-/// origin, until the log orders one within this time again.
+/// How long a proposer waits for the log to order a batch. If the log takes longer, the proposer does not wait for the
+/// next batches of that origin, until the log orders one within this time again.
 pub const LOG_WAIT_DEFAULT: Duration = Duration::from_millis(50);
 
 /// The longest wait: half of the time that voters allow for a proposal. Their time may begin when the batch
@@ -188,8 +188,9 @@ impl Pool {
         self.has_room(origin, false) || self.last_early_batch(origin).is_some()
     }
 
-    /// The last batch of another origin that is for a later block than the next. It gives way to a current
-    /// one: a liar could otherwise leave a proposer without work, while the others wait for its block.
+    /// The last *early* batch of an origin: one that is for a later block than the next. It gives way to a *current*
+    /// batch, which may go into the next block. A liar could otherwise fill its room with early batches, and leave a
+    /// proposer without work while the others wait for its block. This validator's own batches never give way.
     fn last_early_batch(&self, origin: Peer) -> Option<BatchId> {
         if origin == self.me {
             return None;
@@ -248,9 +249,10 @@ impl Pool {
             self.refuse(batch, now);
             return false;
         }
-        // A validator that catches up makes its own batches for the height of its peers.
+        // An own batch is never too early: a validator that catches up makes its batches for the height of its peers.
         let is_too_early =
             origin != self.me && height.0 > self.tip.0.saturating_add(LIFETIME.into());
+        // Only a current batch displaces early ones.
         while height <= self.tip
             && !self.has_room(origin, is_proposed)
             && let Some(early) = self.last_early_batch(origin)
@@ -382,6 +384,7 @@ impl Pool {
             let id = batch.id();
             let origin = batch.origin().validator;
             let Entry { arrived, .. } = self.remove(&id).expect("it was held");
+            // The reference is overdue and may never come, so `add_reference` cannot be relied on to notice.
             if *ending == Ending::Direct && now >= arrived + self.log_wait {
                 self.queues[usize::from(origin)].is_log_late = true;
             }

@@ -7,8 +7,9 @@ use cairn_ledger::limits::BLOCK_BYTES_MAX;
 
 /// How many of each origin's batches go into a block, given their loads in order.
 ///
-/// The origin that would then have the least always gets its next batch. So each has an equal quota, and
-/// the others divide what one leaves unused. Among equals the origin `first` comes first.
+/// Batches are added one by one, each time from the origin whose total load would be the lowest with its next batch. So
+/// each origin has an equal quota, and the others divide what one leaves unused. Ties go to the origin `first`, and
+/// then to those after it.
 pub(crate) fn divide(loads: &[Vec<usize>], first: usize) -> Vec<usize> {
     let origins = loads.len();
     let mut counts = vec![0; origins];

@@ -72,6 +72,7 @@ fn roll(hash: u64, fingerprint: &u64) -> u64 {
 impl RecentBlocks {
     pub(crate) fn add(&mut self, height: Height, body: &Body) {
         let mut sorted = fingerprints(body);
+        // The prefixes need the order of the block, so `sorted` is sorted only after them.
         let mut prefixes = vec![0; body.len() + 1];
         for (index, fingerprint) in sorted.iter().enumerate() {
             prefixes[index + 1] = roll(prefixes[index], fingerprint);
@@ -100,9 +101,9 @@ impl RecentBlocks {
 }
 
 impl RecentBlock {
-    /// Whether the block has these transactions next to each other and in order. If any order counted, a liar could end
-    /// the batch of a group by putting its members apart, where they are refused. An empty batch matches any block, and
-    /// so ends with the next one.
+    /// Whether the block has these transactions next to each other and in order. The transactions of a group are
+    /// refused if they are apart. So if any order counted, a lying proposer could scatter them, and the pool would drop
+    /// the batch that has the intact group. An empty batch matches any block, and so leaves the pool with the next one.
     fn contains(&self, batch: &[u64]) -> bool {
         if !batch.iter().all(|fingerprint| self.sorted.binary_search(fingerprint).is_ok()) {
             return false;

@@ -118,9 +118,11 @@ impl Relays {
         round_trips: &RoundTrips,
     ) -> Vec<(Peer, Note)> {
         let well_connected = self.well_connected(round_trips);
+        // An empty request is sent too: it ends an earlier one, and shows the peer that this validator is not silent.
         let mut requests: BTreeMap<Peer, RelayRequest> =
             self.silent_ticks.keys().map(|peer| (*peer, RelayRequest::default())).collect();
         for source in others.filter(|peer| !well_connected.contains(peer)) {
+            // The index of the source spreads the sources over the relays.
             let turn = self.ticks / TICKS_PER_RELAY + usize::from(source);
             let first = turn % well_connected.len().max(1);
             let relays = well_connected.iter().cycle().skip(first).take(RELAYS_PER_VALIDATOR);

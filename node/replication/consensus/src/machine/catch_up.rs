@@ -135,6 +135,7 @@ impl Machine {
         header: &Header,
         certificate: &Certificate,
     ) -> Result<(), BlockError> {
+        // Messages with such a round do not decode, but the certificate of a block does.
         if certificate.round > ROUND_MAX {
             return Err(BlockError::Round(certificate.round));
         }

@@ -86,6 +86,7 @@ impl Machine {
             self.prevote_despite_lock(proposal.round, proposal.header.id());
         }
         self.feed(RulesInput::Proposal(proposal.clone()), effects);
+        // The input may have halted the machine, or completed a decision.
         if self.phase == Phase::Deciding {
             self.examine(&proposal, effects);
         }
@@ -268,6 +269,7 @@ impl Machine {
         assert_eq!(next.parent, tip.block, "the blocks of a write form a chain");
         self.move_tip(tip);
         self.order_proposers();
+        // These proposals are for the height of `next`, which is decided.
         self.early_proposals.clear();
         self.take_scores_from(next);
     }

@@ -35,7 +35,7 @@ pub(crate) enum Added {
     New,
     /// The message is a duplicate, or there is no room for it.
     Ignored,
-    /// The signer has signed another message for the same slot before.
+    /// The signer has signed another message of the same kind for this height and round before.
     Conflict(Evidence),
 }
 
@@ -145,6 +145,7 @@ impl HeightMessages {
             signers |= bit_set(round.prevotes.keys().chain(round.precommits.keys()).copied());
             signers |= bit_set(round.proposals.iter().map(|proposal| proposal.validator));
         }
+        // Its votes are not in `rounds` if its round is too far ahead.
         if let Some(certificate) = &self.round_certificate {
             signers |= bit_set(certificate.signers());
         }

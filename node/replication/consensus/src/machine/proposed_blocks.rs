@@ -122,8 +122,8 @@ impl Machine {
         let header_check = self.check_header(header);
         let proposed = self.proposed_blocks.get_or_add(header, *round, *validator);
         if proposed.examination == Examination::Valid && *round > proposed.round {
-            // It was proposed again because validators are locked on it, so its body stays
-            // available for peers that lack it.
+            // The block is proposed again, so peers may still ask for its body. The chain keeps only the bodies that it
+            // has examined last, and another examination makes this one the newest.
             proposed.round = *round;
             effects.push(Effect::Examine { header: header.clone(), is_time_accepted: true });
         }
@@ -195,6 +195,7 @@ impl Machine {
         };
         proposed.examination = examination;
         let ProposedBlock { header, round, proposer, examination } = proposed.clone();
+        // If a polka overrules a refusal for the time, the voting rules get only the verdict of the new examination.
         if self.reexamine_if_polka(block, effects) {
             return;
         }

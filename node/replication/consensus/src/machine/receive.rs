@@ -38,12 +38,15 @@ impl Machine {
         } else if height == tip {
             self.receive_for_previous_height(&message, effects);
         } else if height > tip {
-            // The sender answers a status that is behind with its own, and that starts the catching up.
+            // This validator is behind. The sender sees that in the status, and answers with its own status, which
+            // starts the catching up.
             self.send_status_once(from, effects);
         }
     }
 
     fn receive_for_current_height(&mut self, message: Message, effects: &mut Vec<Effect>) {
+        // The votes in a certificate are handled like single ones. The voting rules get each new vote, and the first
+        // one that conflicts with it.
         for vote in message.votes() {
             let added = self.current.add_vote(&vote, self.accepted_round_max());
             if self.check_for_double_signing(added, effects) {

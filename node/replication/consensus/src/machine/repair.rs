@@ -12,8 +12,9 @@ use crate::{
     signers::bit,
 };
 
-/// The number of validators that repeat messages of others at each status. Every validator repeats
-/// its own messages; those of others are needed when two validators cannot reach each other.
+/// The number of validators that repeat messages of others at each status. Every validator repeats its own messages;
+/// those of others are needed when two validators cannot reach each other. These turns are independent of the relays of
+/// the direct path, which pass messages on as they arrive.
 const RELAYS: u64 = 4;
 
 /// The time between two statuses.
@@ -162,9 +163,10 @@ impl Machine {
         }
         let first_listed = status.seen.first().map_or(0, |seen| seen.round);
         for (&round, messages) in self.current.rounds() {
-            // A status lists the latest rounds of which the peer has messages, so the peer has none of an unlisted round
-            // from the first listed one on. Earlier rounds are usually over, and are skipped. This validator's round is
-            // sent in any case: the listed rounds may be ahead of the peer's own, and this validator needs its votes.
+            // A status lists the latest rounds of which the peer has messages, so the peer has none of an unlisted
+            // round from the first listed one on. Earlier rounds are usually over, and are skipped. This validator's
+            // round is sent in any case: the listed rounds may be ahead of the peer's own, and this validator needs the
+            // peer's votes in it.
             let seen = match status.seen.iter().find(|seen| seen.round == round) {
                 Some(seen) => *seen,
                 None if round >= first_listed || round == own_round => {
@@ -187,8 +189,8 @@ impl Machine {
         missing
     }
 
-    /// Adds the proposals of a round. A block that is proposed again follows its polka, without which the peer
-    /// would not accept it.
+    /// Adds the proposals of a round. If a block is proposed again, its polka is sent first, because the peer would not
+    /// accept the proposal without it.
     fn add_proposals(&self, messages: &RoundMessages, missing: &mut Vec<Message>) {
         for proposal in &messages.proposals {
             if !self.repeats_messages_of(proposal.validator) {

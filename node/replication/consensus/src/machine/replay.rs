@@ -73,8 +73,8 @@ impl Machine {
         Ok(outputs)
     }
 
-    /// Continues where the journal ends: a proposal is not repeated, and proposals that were not
-    /// examined before the crash are examined now.
+    /// Continues where the journal ends. This validator builds no second block for a round in which it has proposed.
+    /// Proposals that were not examined before the crash are examined now.
     fn resume(&mut self, effects: &mut Vec<Effect>) {
         if let Some(ProposalTurn { round, .. }) = self.own_turn
             && let Some(messages) = self.current.rounds().get(&round)

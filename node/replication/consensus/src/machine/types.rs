@@ -66,8 +66,8 @@ pub enum Input {
     /// The response to [`Effect::Commit`] and [`Effect::CommitSynced`]: block, certificate and
     /// state are durable.
     Committed(Tip),
-    /// Replaces [`Input::Committed`] if the block `next` was stored in the same write. The machine then waits for
-    /// either input about `next`. This input has no effects.
+    /// Replaces [`Input::Committed`] if the block `next` was stored in the same write. A later input reports
+    /// `next` as stored: it is [`Input::Committed`], or this input again. This input has no effects.
     CommittedWithNext {
         /// The tip before `next`.
         tip: Tip,
@@ -247,8 +247,8 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
-    /// The timeouts of a validator that a quorum answers within `round_trip`. The defaults cover the
-    /// work of the machines, and the distance comes on top.
+    /// The timeouts of a validator that a quorum answers within `round_trip`. The defaults cover computing and syncing,
+    /// and the time on the network is added.
     pub fn for_round_trip(round_trip: Duration) -> Self {
         let base = Self::default();
         Self {

@@ -2,8 +2,8 @@
 //! an origin that floods delays no other. The batches that a vote waits for come first.
 //!
 //! The *origin* of a batch is the validator that has signed it. The *load* of a batch is the room that it takes in a
-//! block: see [`cairn_consensus::direct::Limits`]. The queues hold weak references, so a batch that the chain has
-//! dropped is not checked.
+//! block: see [`cairn_consensus::direct::Limits`]. The chain keeps the batches that are in no block yet in its *pool*.
+//! The queues here hold weak references, so a batch that the chain has dropped is not checked.
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -186,6 +186,7 @@ mod tests {
 
     #[test]
     fn origins_take_turns_after_what_a_vote_waits_for() {
+        // Each batch fills one check, so `take` returns them one by one.
         let full = |(sequence, validator)| {
             let origin = Origin { validator, height: Height(0), sequence, previous: None };
             Arc::new(SignedBatch::sign(ChainId([1; 32]), &key(1), origin, vec![[0].into(); 1024]))

@@ -30,6 +30,7 @@ const WAITING_MAX: usize = 1024;
 /// An acknowledgement is late if it takes so much longer than the fastest one did.
 const LATE_AFTER: Duration = Duration::from_millis(250);
 
+/// After this time without an acknowledgement, a batch no longer counts as in flight.
 const ACKNOWLEDGED_WITHIN: Duration = Duration::from_secs(30);
 
 /// Where a batch joins the queue.
@@ -54,7 +55,8 @@ impl SendQueues {
         Arc::new(Self { mesh, runtime, clock: Stopwatch::start(), queues: Mutex::default() })
     }
 
-    /// Queues a batch for a connected peer, for as long as the pool has the batch.
+    /// Queues a batch for a connected peer, for as long as the chain keeps the batch. Nothing is queued for a
+    /// disconnected peer: it gets this validator's undecided batches when it connects.
     pub(super) fn send(self: &Arc<Self>, to: Peer, batch: &Arc<SignedBatch>, priority: Priority) {
         if !self.mesh.is_connected(to) {
             return;
@@ -97,7 +99,8 @@ struct PeerQueue {
     window: usize,
     fastest_round_trip: Option<Duration>,
     /// The last batch that left while none was in flight. It has waited for no other, so its round trip replaces the
-    /// fastest one even if it is longer.
+    /// fastest one even if it is longer. Otherwise every acknowledgement would stay late once the route has become
+    /// longer.
     probe: Option<BatchId>,
 }
 
@@ -152,7 +155,8 @@ impl PeerQueue {
 
     fn record_answer(&mut self, id: &BatchId, is_acknowledged: bool, now: Duration) {
         let Some(InFlight { bytes, sent_at }) = self.in_flight.remove(id) else { return };
-        // The batch is not sent again here. Validators name their older batches, and a peer asks for those it lacks.
+        // The batch is not sent again here. Validators list their older batches in `Note::Holds`, and a peer asks for
+        // the ones that it lacks.
         if !is_acknowledged {
             return;
         }
@@ -168,6 +172,8 @@ impl PeerQueue {
         }
     }
 
+    /// Whether no further batch may leave. An overdue batch stops the sending at once, because the window shrinks only
+    /// when its late acknowledgement comes.
     fn is_full(&self, now: Duration) -> bool {
         let bytes: usize = self.in_flight.values().map(|batch| batch.bytes).sum();
         bytes > self.window
@@ -196,8 +202,8 @@ mod tests {
         (0..count).map(batch).map(Arc::new).collect()
     }
 
-    /// Sends as much as the queue takes, and acknowledges it after a round trip and a time for each batch.
-    /// Returns how much.
+    /// Sends as many batches as the window allows, and returns their number. The acknowledgements come after the round
+    /// trip, `each_ms` apart.
     fn exchange(
         queue: &mut PeerQueue,
         now: &mut Duration,
@@ -215,6 +221,7 @@ mod tests {
     #[test]
     fn a_long_line_is_filled_and_a_thin_one_gets_little() {
         let batches = batches(64);
+        // For each of four exchanges: (round trip, time for each batch) in ms, and then the batches sent.
         #[rustfmt::skip]
         let table = [
             ([(300, 0), (300, 0), (300, 0), (300, 0)], [4, 8, 16, 32], "long"),

@@ -1,5 +1,5 @@
-//! The ordered log on the direct path: its entries name batches. A reference that is lost or repeated costs
-//! at most a short wait, so no append is tried again, and the log keeps nothing that was read.
+//! The ordered log on the direct path: its entries name batches. A reference that is lost or repeated costs at most a
+//! short wait. So no append is tried again, and the log may delete each entry once it was read.
 //!
 //! A *reference* is the encoded [`BatchId`] of a batch of the direct path. The log's own [`Batch`] is another thing:
 //! one entry, whose "transactions" are any bytes. Here each of them is a reference.
@@ -60,6 +60,7 @@ pub(super) async fn read(order: Arc<dyn Order>, inbox: Inbox) {
             Arc::clone(&room).acquire_owned().await.expect("the semaphore is never closed");
         match order.read(read_up_to, READ_BYTES).await {
             Ok(entries) => {
+                // The log skips entries that are no `Batch`. So an empty read means that there is none up to `end`.
                 let last = entries.last().map_or(end, |entry| entry.position);
                 read_up_to = read_up_to.max(last);
                 let references = entries.iter().flat_map(|entry| &entry.batch.transactions);
@@ -69,6 +70,7 @@ pub(super) async fn read(order: Arc<dyn Order>, inbox: Inbox) {
                 inbox.send_with_permit(Event::Direct(DirectEvent::Ordered(batches)), permit);
                 order.release(read_up_to).await;
             }
+            // The log has deleted the entries up to `begin`. No block needs them, so they are skipped.
             Err(ReadError::Released(begin)) if begin > read_up_to => read_up_to = begin,
             Err(ReadError::Released(_) | ReadError::Unavailable(_)) => {
                 tokio::time::sleep(RETRY_AFTER).await;

@@ -122,7 +122,7 @@ pub(super) struct UndecidedBatches {
 }
 
 impl UndecidedBatches {
-    /// Removes a batch that is in a block or has expired.
+    /// Removes a batch that is in a block, has expired, or was dropped by the chain.
     pub(super) fn remove(&self, id: BatchId) {
         let mut state = self.state.lock();
         let Some(index) = state.batches.iter().position(|batch| batch.id == id) else { return };
@@ -181,7 +181,7 @@ impl UndecidedState {
     }
 }
 
-/// When this is dropped, the mempool queues those of its transactions again that are still pending.
+/// An own batch that is in no block yet. When it is dropped, the mempool queues its pending transactions again.
 struct SentBatch {
     id: BatchId,
     load: usize,

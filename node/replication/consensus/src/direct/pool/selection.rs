@@ -71,7 +71,8 @@ impl Pool {
         queue.entries.values().filter(is_current).take_while(|entry| entry.candidates.is_some())
     }
 
-    /// When a batch has waited long enough, for the log and for the batch before it.
+    /// When a batch has waited long enough. While the batch before it is missing, only [`GAP_WAIT`] counts, and the
+    /// wait for the log does not.
     fn due_at(&self, queue: &Queue, entry: &Entry) -> Duration {
         if planted!(WaitForLog) && entry.log_position.is_none() {
             return entry.arrived + Duration::from_secs(3600);
@@ -155,7 +156,7 @@ impl Pool {
             Selected { id: *id, origin: batch.origin().validator, transactions }
         };
         let batches: Vec<_> = failed.batches.iter().map(selected).collect();
-        // Only the second attempt changes the order.
+        // The second attempt changes the order. The third keeps it and only cuts it, so that attempt is sure to fit.
         let keeps_order = failed.is_reduced || planted!(ExpensiveFirst);
         let first_origin = if keeps_order { None } else { Some(self.me) };
         let reduced = overrun::reduce(&batches, steps, first_origin);
