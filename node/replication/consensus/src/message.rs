@@ -51,15 +51,15 @@ pub struct SignedProposal {
     pub header: Header,
     /// The round of that height, counted from 0.
     pub round: u32,
-    /// The round in which the proposer saw a quorum of prevotes for it, if it is proposed again.
+    /// The round in which the proposer saw a quorum of prevotes for this block; `None` unless it is proposed again.
     pub valid_round: Option<u32>,
-    /// The signer: the proposer of this round. The header contains the first proposer.
+    /// The signer: the proposer of this round. A block that is proposed again keeps its first proposer in its header.
     pub validator: Peer,
     /// The signature of [`cairn_ledger::vote::proposal_sign_bytes`].
     pub signature: [u8; 64],
 }
 
-/// Prevotes of more than two thirds of the power for one block.
+/// Prevotes of more than two thirds of the power for one block, which Tendermint calls a *polka*.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PolkaCertificate {
     /// The height of all its votes.
@@ -68,7 +68,7 @@ pub struct PolkaCertificate {
     pub round: u32,
     /// The block that all have prevoted.
     pub block: BlockId,
-    /// The signers and the signatures of their prevotes, in ascending order.
+    /// The signers and the signatures of their prevotes, in ascending order of validators.
     pub signatures: Vec<(Peer, [u8; 64])>,
 }
 
@@ -221,7 +221,7 @@ impl Message {
     }
 }
 
-/// Two messages of one validator, of which a correct one signs at most one.
+/// The proof that a validator is faulty: it has signed two messages where a correct validator signs only one.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Evidence {
     /// Two votes of the same kind for one height and round.

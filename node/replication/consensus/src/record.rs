@@ -30,8 +30,8 @@ pub enum Record {
         header: Box<Header>,
         /// The proposer in that round.
         proposer: Peer,
-        /// Like [`SignedProposal::valid_round`], which is the one that the voting rules go by. This copy is a field of
-        /// Malachite's input, and is recorded so that a replay repeats that input exactly.
+        /// A copy of [`SignedProposal::valid_round`]. The voting rules use the proposal's value. But the input of
+        /// Malachite, the library that implements them, has this field too, and a replay repeats that input exactly.
         valid_round: Option<u32>,
         /// Whether the block is valid.
         valid: bool,

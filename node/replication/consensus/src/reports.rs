@@ -70,7 +70,7 @@ impl Report {
         };
         let height = Height(reader.u64()?);
         let voted = Height(reader.u64()?);
-        // Earlier programs end here.
+        // The reports of earlier releases end here. They have the same `VERSION`.
         let has_key = !reader.is_done() && reader.u8()? == 1;
         let key = if has_key { Some(PublicKey(reader.array()?)) } else { None };
         Ok(Self { unix_ms, votes, height, voted, key })
@@ -87,9 +87,10 @@ mod tests {
         let report = Report { unix_ms: 7, votes: true, height: Height(5), voted: Height(6), key };
         let mut bytes = report.encode();
         assert_eq!(Report::decode(&bytes), Ok(report));
-        let earlier = bytes.len() - 33;
-        assert_eq!(Report::decode(&bytes[..earlier]), Ok(Report { key: None, ..report }));
-        for end in (0..bytes.len()).filter(|end| *end != earlier) {
+        // The key takes a flag and 32 bytes.
+        let key_start = bytes.len() - 33;
+        assert_eq!(Report::decode(&bytes[..key_start]), Ok(Report { key: None, ..report }));
+        for end in (0..bytes.len()).filter(|end| *end != key_start) {
             assert!(Report::decode(&bytes[..end]).is_err(), "cut at {end}");
         }
         bytes[0] = 9;
@@ -97,6 +98,7 @@ mod tests {
         assert_eq!(Report::decode(&bytes), Ok(report), "of a later version");
         bytes[0] = 0;
         assert!(Report::decode(&bytes).is_err(), "there is no version 0");
+        // Byte 9, after the version and the time, is the flag `votes`.
         let neither = Report { votes: false, ..report }.encode();
         let neither: Vec<_> =
             neither.iter().enumerate().map(|(at, b)| if at == 9 { 2 } else { *b }).collect();

@@ -4,7 +4,7 @@
 //! The rule follows from the last header alone, so that a validator that has just started or joined
 //! agrees with the others. Certificates could not serve, because they differ between validators. A
 //! header names its proposer, so all validators before that one in the order of its height have failed.
-//! It carries the resulting scores in its extension, and voters check them.
+//! Failures raise a validator's *score*. The header carries the new scores in its `extension`, and voters check them.
 //!
 //! Only progress depends on this rule. Validators that disagreed about it would lose rounds.
 
@@ -18,8 +18,8 @@ use cairn_ledger::{
     validator_set::ValidatorSet,
 };
 
-/// A failed turn adds this to the score. A decided block takes one off its proposer's score, and leaves at
-/// most this. A validator with a greater score is passed over: it has failed twice within eight turns.
+/// A failed turn adds this to the score. A decided block lowers its proposer's score by one, and to at most this
+/// value. A validator with a greater score is passed over: it has failed twice within eight of its turns.
 const FAILURE_SCORE: u8 = 8;
 
 /// The greatest score. A recovery has a fixed mark in place of the scores, and with this limit no scores look like that
@@ -44,13 +44,15 @@ pub struct Turns {
 }
 
 impl Turns {
-    /// The scores after a block of the same validators. A recovery resets them.
+    /// The scores that a header carries. They hold for the next block only if it has the same validators, because
+    /// they name validators by index. A recovery resets them.
     pub fn from_header(header: &Header) -> Self {
         let Some(link) = &header.federation else { return Self::default() };
         if is_recovery(header) {
             return Self::default();
         }
         let (pairs, _) = link.extension.as_chunks::<2>();
+        // Unused pairs have the score 0.
         let valid = pairs.iter().filter(|[_, score]| (1..=SCORE_MAX).contains(score));
         Self { scores: valid.map(|[validator, score]| (Peer::from(*validator), *score)).collect() }
     }
@@ -72,8 +74,8 @@ impl Turns {
         scores
     }
 
-    /// The validators that lose their turns. They have less than a third of the power, so that a correct
-    /// validator remains whoever is blamed.
+    /// The validators that lose their turns. Together they have less than a third of the power, so some correct
+    /// validators keep their turns even if only correct ones are blamed.
     pub fn passed_over(&self, set: &ValidatorSet) -> Vec<Peer> {
         let mut passed_over = Vec::new();
         let mut power = 0;
@@ -89,14 +91,15 @@ impl Turns {
     }
 
     /// The proposers of a height, round by round; then the order repeats. Validators that are passed over
-    /// come last, except in a trial, in which they may prove themselves.
+    /// come last. The exception is a *trial*: now and then such a validator keeps its place as the first proposer, so
+    /// that it can show that it works again.
     pub fn proposers(&self, set: &ValidatorSet, height: Height) -> Vec<Peer> {
         let count = set.validators().len();
         let rounds = (0..).take(count);
         let mut order: Vec<_> =
             rounds.map(|round| round_robin_proposer(height.0, round, count)).collect();
         let first = order[0];
-        // Each validator is the first proposer once in a cycle.
+        // A cycle has one height for each validator, at which it is the first proposer.
         let cycle = height.0 / count as u64;
         let has_trial =
             |peer: Peer| peer == first && cycle.is_multiple_of(self.cycles_per_trial(peer));

@@ -37,7 +37,7 @@ pub(super) fn verify_with(
     if ValidatorIndex::from_peer(set, from).is_none() {
         return Err("the sender is not a validator");
     }
-    let reason = match message {
+    let reason_if_invalid = match message {
         Message::Proposal(proposal) => return verify_proposal(set, proposal),
         // A status is not signed. It is trusted as a statement of the sender on its own connection.
         Message::Status(_) => return Ok(()),
@@ -54,7 +54,7 @@ pub(super) fn verify_with(
             INVALID_CERTIFICATE
         }
     };
-    if verify_votes(&message.votes()).contains(&false) { Err(reason) } else { Ok(()) }
+    if verify_votes(&message.votes()).contains(&false) { Err(reason_if_invalid) } else { Ok(()) }
 }
 
 /// Whether each vote is signed by the validator that it names. They are verified together.
@@ -81,7 +81,7 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     if header.chain != set.chain() {
         return Err("the header is of another chain");
     }
-    // From protocol 3 on the proposer depends on the parent, so only the machine knows it.
+    // From protocol 3 on the proposer depends on the parent's header (see `Turns`), so the voting rules check it.
     if is_before_protocol_3(header)
         && *validator != round_robin_proposer(header.height.0, *round, set.validators().len())
     {

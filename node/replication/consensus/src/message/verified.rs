@@ -34,7 +34,7 @@ pub struct VerifiedVotes {
 
 #[derive(Default)]
 struct Cache {
-    /// The votes of each validator with the latest steps, in their order.
+    /// By the index of the validator: its votes with the latest steps, the earliest step first.
     votes: Vec<VecDeque<SignedVote>>,
     checks: CheckCounts,
 }
@@ -145,7 +145,8 @@ impl Cache {
 
     fn add(&mut self, vote: SignedVote) {
         let Some(votes) = self.votes.get_mut(usize::from(vote.validator)) else { return };
-        // The order is that of the steps and not of arrival, because a liar can send old votes of others at any time.
+        // The vote with the earliest step is dropped, not the one that arrived first. Otherwise a liar could push out
+        // the current votes of a validator by sending its old ones.
         let index = votes.partition_point(|cached| step(cached) <= step(&vote));
         votes.insert(index, vote);
         if votes.len() > VOTES_PER_VALIDATOR_MAX {

@@ -3,8 +3,8 @@
 //!
 //! A vote of the first round waits while no quorum is possible without further votes. Any vote waits when a quorum for
 //! its block is there without it. The vote that may complete a quorum ends the wait of all, so no decision is delayed.
-//! Each vote is verified and handled in the end, because a late one may be evidence. A mistake here costs at most
-//! [`WAIT_MAX`].
+//! Each vote is verified and handled in the end, because a late one may prove that its signer has voted twice. A vote
+//! that waits by mistake is delayed by at most [`WAIT_MAX`].
 
 use std::{collections::BTreeSet, time::Duration};
 
@@ -84,7 +84,7 @@ impl WaitingVotes {
         self.votes.push(vote);
     }
 
-    /// Counts a vote of this validator.
+    /// Counts a vote of this validator toward a quorum. [`VerifiedVotes`] has only votes that were received.
     pub fn record_own_vote(&mut self, vote: &SignedVote) {
         self.own_votes.retain(|earlier| earlier.kind != vote.kind);
         self.own_votes.push(vote.clone());
@@ -105,7 +105,7 @@ impl WaitingVotes {
         self.deadline
     }
 
-    /// Makes all votes due, and those that come before the next [`WaitingVotes::begin_wait`].
+    /// Makes all waiting votes due. Later votes are due at once, until the next [`WaitingVotes::begin_wait`].
     pub fn end_wait(&mut self) {
         self.deadline = None;
     }
@@ -115,7 +115,7 @@ impl WaitingVotes {
         &self.votes
     }
 
-    /// Removes all votes if one of them may not wait any longer.
+    /// Removes and returns all votes if one of them may not wait any longer. Otherwise it returns none.
     pub fn take_due(&mut self) -> Vec<SignedVote> {
         if self.deadline.is_some() && !self.is_over_limit && self.may_all_wait() {
             return Vec::new();

@@ -2,9 +2,9 @@
 //! others correct one wrong clock, and a minority cannot move the median.
 //!
 //! Wrong clocks cannot stop the chain, however many there are. The time at which a validator judges
-//! proposals ([`Clocks::voting_time`]) is never before the one that it writes into its own
-//! ([`Clocks::block_time`]). So every validator accepts the proposal of the one that writes the
-//! earliest time, and each validator proposes in its turn.
+//! proposals ([`Clocks::voting_time`]) is never before the time that it writes into its own proposals
+//! ([`Clocks::block_time`]). So all accept the proposal of the validator that writes the earliest
+//! time, and that validator gets its turn as the proposer.
 
 use std::{collections::BTreeMap, time::Duration};
 
@@ -118,8 +118,8 @@ impl Clocks {
         self.peers.insert(peer, PeerClock { answered, reading: Some(reading) });
     }
 
-    /// Records that a peer does not report the time, like programs of version 0.1.0. A guest judges no
-    /// proposals, so it is no reason to give up the median.
+    /// Records that a peer does not report the time, like programs of version 0.1.0. Such a validator turns the median
+    /// off: see [`Self::median_time`]. A guest judges no proposals, so it is ignored.
     pub(super) fn record_decline(&mut self, peer: Peer, answered: Duration) {
         let is_validator = usize::from(peer) < self.powers.len();
         if is_validator {
@@ -132,8 +132,8 @@ impl Clocks {
         self.median_time(own_ms, now).unwrap_or(own_ms)
     }
 
-    /// The time to compare a proposed block with. It is never earlier than this validator's own
-    /// clock, because the other clocks may be behind.
+    /// The time to compare a proposed block with: the median or this validator's own clock, whichever is later. It
+    /// limits only how far ahead a block's time may be, so peers whose clocks are behind cause no refusal.
     pub fn voting_time(&self, own_ms: u64, now: Duration) -> u64 {
         self.median_time(own_ms, now).map_or(own_ms, |median| median.max(own_ms))
     }
@@ -144,8 +144,8 @@ impl Clocks {
         Some(ClockOffset { ms: saturating_i64(own_ms).saturating_sub(unix_ms), error_ms })
     }
 
-    /// The median of all known clocks. `None` while a validator does not report the time: it judges
-    /// proposals by its own clock, and so does this validator.
+    /// The median of all known clocks. `None` while another validator does not report the time: its program uses no
+    /// median, so this validator goes by its own clock too.
     fn median_time(&self, own_ms: u64, now: Duration) -> Option<u64> {
         if self.recent_clocks(now).any(|(_, clock)| clock.reading.is_none()) {
             return None;
@@ -194,7 +194,7 @@ fn median(samples: impl Iterator<Item = Sample>) -> Option<Sample> {
     None
 }
 
-/// Converts a number from a peer, limited to the maximum.
+/// Saturates, because a peer may report any time.
 fn saturating_i64(number: impl TryInto<i64>) -> i64 {
     number.try_into().unwrap_or(i64::MAX)
 }
@@ -266,10 +266,11 @@ mod tests {
     /// proposer.
     #[test]
     fn one_proposer_has_a_time_that_all_accept() {
-        let mut dice = 1_u64;
+        let mut seed = 1_u64;
+        // A pseudo-random number below `end`.
         let mut below = |end: u64| {
-            dice = dice.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
-            (dice >> 33) % end
+            seed = seed.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (seed >> 33) % end
         };
         for _ in 0..2000 {
             let count = below(7) as usize + 1;
@@ -330,8 +331,8 @@ mod tests {
         let mut clocks = clocks(&[1, 1], 0);
         let mut read = |offset: i64, asked: u64, took: u64| {
             let (asked, answered) = (at(asked), at(asked) + Duration::from_millis(took));
-            // The time of the peer's clock in the middle of the request, or slightly earlier or
-            // later.
+            // The peer reports the time in the middle of the round trip, plus `offset`. A small offset stands for
+            // unequal delays in the two directions, and a large one for a clock that was set.
             let unix_ms = unix(offset + (asked.as_millis() as i64) + took as i64 / 2);
             clocks.record_reading(1, unix_ms, asked, answered);
             clocks.offset(unix(answered.as_millis() as i64), answered).unwrap()

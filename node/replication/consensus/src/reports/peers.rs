@@ -128,18 +128,18 @@ impl ReportedPeers {
         self.reports.get(&peer).is_none_or(|report| report.votes) && self.votes.are_arriving(peer)
     }
 
-    /// The height that a connected peer has reported last.
+    /// The height in the last report of a peer. It outlasts the connection, so the caller checks that separately.
     pub fn height_of(&self, peer: Peer) -> Option<Height> {
         self.reports.get(&peer).map(|report| report.height)
     }
 
-    /// The consensus key that a connected peer has reported, if it is no validator.
+    /// The consensus key in the last report of a peer that is no validator. It outlasts the connection too.
     pub fn key_of(&self, peer: Peer) -> Option<PublicKey> {
         self.reports.get(&peer)?.key
     }
 
     /// The highest height that connected peers with more than a third of the voting power
-    /// claim to have. At least one of them is correct.
+    /// claim to have, or 0 if too few have made a claim. At least one of those peers is correct.
     pub fn height(&self) -> Height {
         let mut highest_first: Vec<_> =
             self.heights.iter().map(|(peer, height)| (*height, *peer)).collect();

@@ -38,8 +38,8 @@ impl RoundTrips {
         self.measured.get(&peer).copied()
     }
 
-    /// The time within which a quorum answers; zero while too few were measured. Faulty validators
-    /// cannot make it longer than the round trip to a correct one.
+    /// The time within which a quorum answers; zero while too few were measured. Once all correct validators are
+    /// measured, faulty ones cannot make it longer than the longest round trip to a correct validator.
     pub fn to_quorum(&self) -> Duration {
         let mut nearest_first: Vec<_> =
             self.measured.iter().map(|(peer, round_trip)| (*round_trip, *peer)).collect();

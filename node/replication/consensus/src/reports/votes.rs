@@ -61,7 +61,7 @@ impl PeerVotes {
         heights.reported = voted;
     }
 
-    /// Resets the peer after a new connection.
+    /// Forgets the reports of a peer that has connected again. The votes that were seen still count.
     pub(super) fn reset(&mut self, peer: Peer) {
         if let Some(heights) = self.by_peer.get_mut(&peer) {
             heights.reported = Height(0);
