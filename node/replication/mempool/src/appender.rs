@@ -31,8 +31,8 @@ pub(crate) const APPEND_DELAY_MAX: Duration = Duration::from_millis(50);
 const BACKOFF: Backoff = Backoff::from_millis(50, 1000);
 
 impl Mempool {
-    /// Replaces the log; nothing is appended before there is one. Pending transactions that an
-    /// earlier log has are appended again, because no further block takes them from there.
+    /// Replaces the log; nothing is appended while there is none. Pending transactions that the
+    /// previous log has are queued again, because no further block takes them from there.
     pub fn set_order(&self, order: Option<Arc<dyn Order>>) {
         self.order.send_replace(order);
         self.requeue_log();
@@ -108,7 +108,8 @@ impl Mempool {
                     self.metrics.appended_bytes.inc_by(sizes.sum());
                     let requeued = self.state.lock().note_appended(&taken, position);
                     self.notify_requeued(requeued);
-                    // `set_order` has missed this batch if it ran after the append had returned.
+                    // If `set_order` ran between the end of the append and `note_appended`, it has not queued this
+                    // batch again, and the batch is in the previous log.
                     if order.has_changed().unwrap_or(true) {
                         self.requeue_log();
                     }

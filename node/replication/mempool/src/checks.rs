@@ -3,8 +3,8 @@
 //! A *check* is one run of a thread over some waiting transactions, whose signatures it verifies together: a signature
 //! costs four times as much alone as among 1,024. A check begins at once while a core is free, except that a further
 //! check of peers needs the load [`WORTH_A_THREAD`]. Otherwise transactions pile up in their [`WorkSource`], and the
-//! next check takes up to [`CHECK_LOAD`] of them: requests of clients, filled up with batches of peers. Each [`Lane`]
-//! may always run one check, so neither starves the other.
+//! next check takes about [`CHECK_LOAD`] of them: batches of peers, or requests of clients that are filled up with
+//! such batches. Each [`Lane`] may always run one check, so neither starves the other.
 
 #[cfg(test)]
 mod tests;
@@ -28,7 +28,8 @@ pub const CHECK_LOAD: usize = BATCH_BYTES_MAX;
 /// The load of peers' transactions that starts a further thread. A smaller load waits for the thread that is busy.
 pub const WORTH_A_THREAD: usize = CHECK_LOAD / 4;
 
-/// The load of transactions: their total bytes, or their number times 1 KiB if that is more.
+/// The *load* estimates the work of checking transactions: their total bytes, or their number times 1 KiB if that is
+/// more.
 pub fn load_of(texts: &[Arc<[u8]>]) -> usize {
     let bytes: usize = texts.iter().map(|text| text.len()).sum();
     bytes.max(texts.len() * (CHECK_LOAD / BATCH_TRANSACTIONS_MAX))
@@ -92,12 +93,13 @@ impl CheckQueue {
         while let Some(Check { lane, works }) = next {
             check_here(works);
             next = self.scheduler.lock().begin_after(lane);
+            // The other lane may be able to begin a check now too, on another thread.
             self.wake();
         }
     }
 }
 
-/// The work of one thread. Its lane is that of the clients if it has any of their requests.
+/// The work of one thread. A check of the clients' lane may contain batches of peers too.
 struct Check {
     lane: Lane,
     works: Vec<Work>,
@@ -180,7 +182,8 @@ impl Scheduler {
         self.live_sources(lane).iter().map(|source| source.load()).sum()
     }
 
-    /// Takes work from every source of a lane. Each source may fill the whole `room`.
+    /// Takes work from every source of a lane. Each source may fill the whole `room`, so a lane with several sources
+    /// can exceed it.
     fn take(&self, lane: Lane, room: usize) -> Vec<Work> {
         let mut works = Vec::new();
         for source in &self.live_sources(lane) {

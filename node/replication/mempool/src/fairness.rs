@@ -83,8 +83,10 @@ impl<T> Default for FairQueue<T> {
 }
 
 impl<T> FairQueue<T> {
-    /// Adds an item that takes `cost` units of work. It is served after the item with the turn `after`, which delays
-    /// no other item of its client. With a cost of 0 and the same `after`, it directly follows the client's last item.
+    /// Adds an item that takes `cost` units of work, and returns its turn.
+    ///
+    /// The item is served after the item with the turn `after`. The client's later items do not inherit that delay.
+    /// An item with a cost of 0, and the same `after` as the client's last item, gets the turn of that last item.
     pub fn push(&mut self, client: ClientId, cost: usize, after: Turn, item: T) -> Turn {
         let last_turn = self.last_turns.entry(client).or_default();
         let Turn(start) = self.served.max(*last_turn);

@@ -107,12 +107,13 @@ pub enum SubmitOutcome {
     Unknown,
 }
 
-/// The load at the last block that committed a pending transaction. It is zero at an idle validator.
+/// How busy the mempool was at the last block that committed a pending transaction. It is zero at an idle validator.
+/// It is unrelated to the load in [`checks`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Load {
     /// The number of transactions that were pending before that block.
     pub pending: usize,
-    /// The longest time for which one of its transactions was pending.
+    /// The longest time for which a transaction that the block committed was pending here.
     pub latency: Duration,
 }
 
@@ -243,8 +244,8 @@ impl Mempool {
     }
 
     /// Like [`Mempool::submit_each`], for the proofs that this node carries from other ledgers. They are queued before
-    /// the transactions of clients, and have room beyond the limits, so load holds up no move that has begun. One that
-    /// must be queued again takes its turn as [`ClientId::Node`].
+    /// the transactions of clients, and have room beyond the limits, so clients cannot hold up a move between ledgers.
+    /// A proof that must be queued again loses this priority, and takes its turn as [`ClientId::Node`].
     pub fn submit_first(
         &self,
         transactions: Vec<Arc<Admitted>>,
@@ -253,7 +254,7 @@ impl Mempool {
     }
 
     /// Submits a transaction that a block is expected to refuse. It reserves no output. If it is a duplicate, the
-    /// outcome is that refusal, where other submitters get the place of the first copy.
+    /// outcome is that refusal. Other submitters of a duplicate get [`SubmitOutcome::Committed`] for the first copy.
     pub fn certify(
         &self,
         client: ClientId,
@@ -320,7 +321,8 @@ impl Mempool {
         let effect = self.state.lock().apply_block(block, ids, times, Instant::now());
         let commits = effect.commits;
         if !commits.is_empty() {
-            // A task wakes other tasks without the system call that the caller's thread needs for each.
+            // The chain calls from its own thread, outside the runtime, where waking each waiter costs a system call. A
+            // task wakes them without one.
             self.runtime.spawn(async move {
                 for commit in commits {
                     send_outcome(commit.waiters, &SubmitOutcome::Committed(commit.place));

@@ -13,7 +13,7 @@ use crate::{
     state::{BatchLimits, TakenBatch, total_steps},
 };
 
-/// How often a batch lets other tasks run first, while they submit transactions.
+/// The most times that [`Mempool::yield_to_submitters`] yields, so that steady submissions cannot hold up a batch.
 const YIELDS_MAX: usize = 4;
 
 /// Transactions on their way to a block. Drop it when no further block will have them: those that are still
@@ -25,7 +25,7 @@ pub struct Outgoing {
 }
 
 impl Outgoing {
-    /// The transactions. Those of one client are in the order of their arrival.
+    /// The transactions, in the order of the queue (see [`crate::FairQueue`]).
     pub fn transactions(&self) -> &[Arc<Admitted>] {
         &self.transactions
     }

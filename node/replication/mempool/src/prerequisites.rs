@@ -1,7 +1,7 @@
 //! The transactions that must be committed before another one can be.
 //!
-//! A client may send a transaction while one that it depends on is still pending. The mempool then queues it behind
-//! that one, and does not take a refusal as final if the transaction has overtaken it.
+//! A client may send a transaction while one that it depends on is still pending. The mempool queues it behind that
+//! *prerequisite*. If it reaches a block first all the same, and is refused for that reason, it is sent again.
 
 use cairn_ledger::{
     ids::{OutputReference, TransactionId},
@@ -14,7 +14,8 @@ use cairn_ledger::{
 /// Names a transaction on which another one depends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Prerequisite {
-    /// The transaction that created an input or an asset, or the delivery that proves a move.
+    /// The transaction that created an input, the asset or the subject of a statement, or the delivery that proves a
+    /// move.
     Transaction(TransactionId),
     /// The declaration of one version of a class, named by its key in the registry. Such keys have the form of outputs.
     Class(OutputReference),
@@ -35,8 +36,8 @@ impl Prerequisite {
         ids.map(Self::Transaction).chain(Self::class_required_by(transaction))
     }
 
-    /// The version of a class that a CREATE, a revision or an acceptance names, or the version before the one that it
-    /// declares.
+    /// The version of a class that a transaction needs. The declaration of a version needs the version before it.
+    /// Other transactions name theirs in the term `accept`, `class` or `revision`.
     pub fn class_required_by(transaction: &Parsed) -> Option<Self> {
         if let Some(Declaration::Class(class)) = transaction.declaration() {
             if class.version <= 1 {
@@ -71,6 +72,7 @@ impl Prerequisite {
             Rule::MoveUnproven,
             Rule::MoveTally,
         ];
+        // The number of a refusal does not depend on the id in it.
         refusal_number == Refusal::InputUnknown(TransactionId::default()).number()
             || RULES.iter().any(|rule| *rule as u16 == refusal_number)
     }

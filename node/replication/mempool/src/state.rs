@@ -82,8 +82,8 @@ pub(crate) struct MempoolState {
     queue: FairQueue<EntryId>,
     /// Entries in the log that no block has decided yet, by position.
     in_log: BTreeMap<Position, Vec<EntryId>>,
-    /// Entries that blocks have passed without a decision, by serial. Concurrent appends can reach
-    /// the log in any order, so an entry stays here while it could overtake one of its inputs again.
+    /// Entries whose batch has ended without a final outcome for them, by serial. Concurrent batches can reach a block
+    /// in any order, so an entry stays here while it could overtake one of its prerequisites.
     deferred: BTreeMap<u64, TransactionId>,
     /// All entries in order of arrival, for their expiry.
     by_age: VecDeque<EntryId>,
@@ -163,15 +163,15 @@ impl MempoolState {
         if !self.has_room(priority, self.measure(&submissions)) {
             return Err(Busy { waiting: self.usage().transactions, retry_after_s: 1 });
         }
-        let mut queued_group = None;
+        let mut last_queued_group = None;
         for submission in submissions {
             let group = submission.group.clone();
-            let follows_member = is_same_copy(group.as_ref(), queued_group.as_ref());
+            let follows_member = is_same_copy(group.as_ref(), last_queued_group.as_ref());
             let Some(entry_id) = self.add(submission, priority.client(), follows_member, now)
             else {
                 continue;
             };
-            queued_group = group;
+            last_queued_group = group;
             match priority {
                 Priority::Normal(_) => self.enqueue(entry_id),
                 Priority::First => self.queue.push_first(entry_id),
@@ -308,8 +308,8 @@ impl MempoolState {
     }
 
     /// Holds a member of a group, and returns all held [`Claim`]s to positions in that group. It holds nothing and
-    /// returns none if the member is pending with its group, or if the mempool has stopped. A copy that is pending
-    /// alone does not count, because a block will refuse it.
+    /// returns none if the member is pending with its group, or if the mempool has stopped. A member that is pending
+    /// without its group is held too, because a block will refuse the pending copy.
     pub(crate) fn hold(
         &mut self,
         claim: &Claim,
@@ -378,7 +378,7 @@ impl MempoolState {
             }
             self.by_age.pop_front();
         }
-        // One old entry must not keep the ids of all later entries in memory.
+        // The loop stops at the oldest pending entry, so the ids of later entries that have left pile up behind it.
         let entries = self.usage().transactions;
         let ids_max = 2 * entries + COMPACTION_SLACK;
         if self.by_age.len() > ids_max {

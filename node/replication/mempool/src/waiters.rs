@@ -8,7 +8,7 @@ use crate::SubmitOutcome;
 pub(crate) type Waiter = oneshot::Sender<SubmitOutcome>;
 
 /// Adds waiters. Whenever their number is a power of two, it first drops those that have disconnected, so that
-/// repeated requests do not fill memory.
+/// repeated requests do not fill memory. A scan at every call would take quadratic time.
 pub(crate) fn add_waiters(waiters: &mut Vec<Waiter>, new: impl IntoIterator<Item = Waiter>) {
     if waiters.len().is_power_of_two() {
         waiters.retain(|waiter| !waiter.is_closed());

@@ -14,7 +14,8 @@ use cairn_ledger::{
     transaction::{self, Admitted, Parsed},
 };
 
-/// Work with so many signatures gains nothing from other work, and would delay it.
+/// Work with at least this many signatures is verified alone. A larger batch would be no faster per signature, and
+/// would delay the other work.
 const SIGNATURES_ALONE: usize = BATCH_TRANSACTIONS_MAX;
 
 /// Receives a verdict for each text in order, and the seconds that they took. It runs on the checking thread.
@@ -59,9 +60,10 @@ impl From<Verdict> for Candidate {
     }
 }
 
-/// Checks and finishes all work in its order, with that of suspects last. `Scheduler::begin_after` puts the work of
-/// peers first, so unless it is suspect, it does not wait for the answers to clients, which read the store. Returns the
-/// number of batches in which it was verified.
+/// Checks and finishes all work in its order, with suspect work last. Returns the number of batches that it verified.
+///
+/// The order matters, because finishing the work of clients reads the store. `Scheduler::begin_after` puts the work of
+/// peers first, so that it does not wait for those reads.
 pub(super) fn check(mut works: Vec<Work>) -> usize {
     works.sort_by_key(|work| work.is_suspect);
     let mut works = works.into_iter().map(ParsedWork::parse).peekable();

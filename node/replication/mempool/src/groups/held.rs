@@ -89,6 +89,7 @@ impl HeldMembers {
         now: Instant,
     ) -> Result<Vec<Claim>, GroupError> {
         let key = GroupKey::new(claim);
+        // The known hashes are copied, because an eviction below may remove the whole group from `by_group`.
         if hashes.is_none()
             && let Some(group) = self.by_group.get(&key)
         {
@@ -164,7 +165,8 @@ impl HeldMembers {
         }
     }
 
-    /// The oldest copy of the client with the greatest `usage`, unless `sender` would use more with `wanted`.
+    /// The oldest copy of the client with the greatest `usage`, unless `sender` would exceed that usage by
+    /// adding `wanted`.
     fn choose_eviction(
         &self,
         sender: ClientId,
@@ -199,8 +201,8 @@ impl HeldMembers {
         self.assert_consistent();
     }
 
-    /// Updates a copy that its client has sent again. The shorter text is kept, because a stranger may share the
-    /// client's address.
+    /// Updates a copy that its client has sent again. The shorter text is kept: a stranger may share the client's
+    /// address, and could otherwise enlarge the member until its group is too large.
     fn renew(&mut self, serial: Serial, claim: &Claim, waiter: Waiter, now: Instant) {
         let copy = self.copies.get_mut(&serial).expect("an index names only held copies");
         add_waiters(&mut copy.waiters, [waiter]);

@@ -25,7 +25,7 @@ const COMBINATIONS_MAX: usize = 1024;
 struct Claimant<'c> {
     shortest: &'c Claim,
     senders: Vec<ClientId>,
-    /// Each of the senders has at least so many claims in this group.
+    /// The number of claims in this group of the sender that has the fewest.
     fewest_claims: usize,
 }
 
@@ -48,12 +48,14 @@ pub(super) fn find_group(
     if count_combinations(&selections[0]) > COMBINATIONS_MAX {
         let mut clients: Vec<ClientId> = claim_counts.keys().copied().collect();
         clients.sort_by_cached_key(|client| Reverse(claim_counts[client]));
-        // Leaves out one client at a time. The parties of a group and one stranger are at most so many clients.
+        // Leaves out one client at a time. If each member has its own client, and there is one stranger, there are at
+        // most `GROUP_MEMBERS_MAX + 1` clients.
         for left_out in clients.iter().take(GROUP_MEMBERS_MAX + 1) {
             selections.push(select(arrival, &claimants, |claimant| {
                 claimant.senders.iter().any(|sender| sender != left_out)
             }));
         }
+        // `clients` begins with the client that has the most claims.
         let without_greatest_client = &selections[1];
         is_crowded =
             clients.len() == 1 || count_combinations(without_greatest_client) > COMBINATIONS_MAX;

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::SubmitOutcome;
 
-/// How many batches take a transaction, for the log or through [`crate::Outgoing`], before its outcome is
+/// How many batches may take a transaction, for the log or through [`crate::Outgoing`], before its outcome is
 /// [`SubmitOutcome::Unknown`]. The limit is reached when blocks repeatedly omit it, or when its log is repeatedly
 /// replaced.
 const APPENDS_MAX: u8 = 8;
@@ -77,6 +77,7 @@ impl MempoolState {
             // Only a group can be too large for any batch: batches shrink when validators join after its admission.
             let fits_no_batch = added.len() > limits.transactions || added_bytes > limits.bytes;
             if fits_no_batch {
+                // The next pass of the loop pops the id of the removed entry.
                 self.resolve(&entry_id.transaction, &SubmitOutcome::Unknown);
                 continue;
             }
@@ -182,7 +183,7 @@ impl MempoolState {
         self.requeue_deferred()
     }
 
-    /// Queues the entries of a log that no further block will read, in the order of that log. Returns their number.
+    /// Queues the entries of a log that no further block will read. Returns their number.
     pub(crate) fn requeue_log(&mut self) -> u64 {
         let mut requeued = 0;
         for entry_id in std::mem::take(&mut self.in_log).into_values().flatten() {

@@ -82,6 +82,7 @@ impl MempoolState {
             let place = Place { height: block.header.height, index };
             let is_committed = *outcome == Outcome::Committed;
             let Some(entry) = self.pending.get(id) else {
+                // A held member can be committed with a group that another validator has sent.
                 if is_committed {
                     send_outcome(self.held.remove(id), &SubmitOutcome::Committed(place));
                 }
@@ -102,6 +103,7 @@ impl MempoolState {
                     effect.commits.push(Commit { place, waiters });
                 }
                 Outcome::Refused(refusal) if refusal.number == duplicate_number => {
+                    // Certifiers get this refusal. The caller looks up the first copy for the other waiters.
                     let entry = self.pending.get_mut(id).expect("it was found above");
                     let certifiers = std::mem::take(&mut entry.certifiers);
                     send_outcome(certifiers, &SubmitOutcome::Refused(place, refusal.clone()));

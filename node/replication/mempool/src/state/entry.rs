@@ -55,6 +55,7 @@ pub(super) struct Entry {
     pub(super) transaction: Arc<Admitted>,
     pub(super) serial: u64,
     pub(super) fingerprint: u64,
+    /// Its whole group; `None` also for a member that was submitted without the others.
     pub(super) group: Option<Group>,
     pub(super) waiters: Vec<Waiter>,
     /// The submitters that get the outcome as the block records it: see [`Submission::certifier`].
@@ -62,12 +63,13 @@ pub(super) struct Entry {
     /// False if the transaction was submitted only to be certified. No rule has checked it then, so no other
     /// transaction may depend on it.
     pub(super) is_checked: bool,
-    /// The client that submitted it first, and to whose quota it counts.
+    /// The client that submitted it first, and to whose share of the mempool it counts.
     pub(super) client: ClientId,
     /// The bytes that it takes of the mempool's limit and of its client's share. They are 0 if it has arrived in its
     /// group: [`PendingEntries`](super::pending::PendingEntries) counts a group's bytes once, for all members.
     pub(super) bytes: usize,
-    /// Whether it was queued behind another member of its group, which bears the cost of all.
+    /// Whether it was queued behind another member of its group. The [`Entry::cost`] of the whole group counts for the
+    /// member that was queued first.
     pub(super) follows_member: bool,
     /// Its latest place in the queue.
     pub(super) turn: Turn,
@@ -97,7 +99,8 @@ impl Entry {
         if is_same_copy(self.group.as_ref(), previous_group) { &[] } else { self.members() }
     }
 
-    /// The part of a block that this entry takes in its client's turn, in bytes.
+    /// The work that this entry counts for in the [`FairQueue`](crate::FairQueue): the bytes of its members, or their
+    /// steps converted to bytes if that is more.
     pub(super) fn cost(&self) -> usize {
         if self.follows_member {
             return 0;
@@ -108,8 +111,9 @@ impl Entry {
 
     /// The steps that a batch reserves for this entry, beyond those that admission has counted.
     ///
-    /// A change of the state can raise the steps of a transaction, and proposers drop a batch with too many. Each such
-    /// batch quadruples the reserve of its entries, so the expensive one ends up alone.
+    /// A change of the state can raise the steps of a transaction, and proposers drop a batch with too many. After the
+    /// first such batch each of its entries reserves 1/64 of a batch. Each further one quadruples that reserve, so the
+    /// expensive entry ends up alone.
     pub(super) fn reserved_steps(&self) -> StepCount {
         if self.oversized_batches == 0 {
             return StepCount::of(0);
