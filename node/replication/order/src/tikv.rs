@@ -9,8 +9,9 @@
 //!   is the fencing.
 //! * [`follow`]: the other validators receive slots from the writer when it inserts them. They read
 //!   the slots that they missed from TiKV: when the writer mentions a newer slot, and by polling. A
-//!   validator that finds the lease free, or its holder deposed, takes it. Only a validator that is
-//!   connected to a quorum and not deposed takes or keeps the lease.
+//!   validator that finds the lease free, or its holder *deposed* by the complaints of
+//!   [`crate::supervision`], takes it. Only a validator that is connected to a quorum and not deposed
+//!   takes or keeps the lease.
 //! * [`view`]: what this validator knows of the log. [`read`]: reads parts of it; older parts from
 //!   TiKV.
 //! * [`retention`]: each validator records up to which position its blocks contain the log. Slots that
@@ -35,13 +36,13 @@
 //!
 //! | message | gain |
 //! |---|---|
-//! | hint | Reads from TiKV. With a higher term, the writer seems to be alive, and slots are read later. The status names the sender as the writer of another log. |
+//! | hint | It causes needless reads from TiKV. With a higher term it makes a silent writer seem alive, so that followers poll less often. It can make the status name it as the writer of another log. |
 //! | slot | None, unless it is the writer: that can show members different slots, which delays blocks. |
 //! | batch | It appends any bytes, past the API keys and rates of the others. Blocks refuse invalid transactions. |
 //! | answer to a batch | A false position or writer delays a batch, and counts as not served. |
 //!
-//! A writer that drops batches loses the lease by [`crate::supervision`]. Whoever has access to TiKV can
-//! take it again and again. Withdraw the access of a removed member.
+//! A writer that drops batches loses the lease by [`crate::supervision`]. But whoever has access to TiKV can
+//! take the lease again and again, so an operator must withdraw the access of a removed member.
 
 use std::{sync::Arc, time::Duration};
 

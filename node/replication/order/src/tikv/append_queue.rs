@@ -75,7 +75,7 @@ impl AppendQueue {
         }
     }
 
-    /// Waits for the batches of the next slot.
+    /// Waits for the *group* of batches that the next slot takes. It is unrelated to a group of transactions.
     pub(super) async fn next_group(&self) -> Vec<QueuedAppend> {
         loop {
             let group = self.take_group();
@@ -94,6 +94,7 @@ impl AppendQueue {
         while let Some(first) = state.appends.front() {
             let length = first.batch.len();
             let is_full = bytes + length > SLOT_BYTES_TARGET || group.len() == SLOT_BATCHES_MAX;
+            // A batch above the target size gets a slot of its own.
             if is_full && !group.is_empty() {
                 break;
             }

@@ -19,8 +19,8 @@ use super::{
 };
 use crate::NUMBER_MAX;
 
-/// The maximum number of slots per read. So many slots of [`slot::SLOT_BYTES_TARGET`] have 4 MiB, and slots with the
-/// largest batches four times as much.
+/// The maximum number of slots per read. A read returns 4 MiB if each slot has [`slot::SLOT_BYTES_TARGET`], and 16 MiB
+/// if each has a batch of the largest size.
 const SLOTS_PER_READ: u32 = 16;
 /// The number of different delays with which followers acquire an expired lease.
 const STAGGER_STEPS: u16 = 8;
@@ -107,6 +107,7 @@ impl Follower<'_> {
     async fn poll(&mut self) -> Result<Option<AcquiredLease>, CallError> {
         let shared = self.shared;
         let view = &shared.view;
+        // The view of an independent log begins at position 1, and is still there before the first `locate`.
         let knows_no_slot = !self.is_located && view.next() == 1;
         // No block needs the entries of an independent log, so its reader skips the history and any damage.
         if shared.is_independent && (knows_no_slot || view.alarm().is_some()) {
@@ -194,8 +195,8 @@ impl Follower<'_> {
     /// seen here, TiKV was rolled back, and the entries that are not in blocks are read again.
     async fn check_for_rollback(&mut self, lease: &Lease) -> Result<(), CallError> {
         let view = &self.shared.view;
-        // 0 stands for an unknown term, and for a first slot that is not written yet.
         let seen_term = view.term().max(self.rollback_term);
+        // Both ranges exclude 0, which stands for an unknown term, and for a first slot that is not written yet.
         let is_later_term = (1..lease.term).contains(&seen_term);
         let begins_before_end = (1..view.next()).contains(&lease.first_position);
         if is_later_term && begins_before_end {
@@ -212,14 +213,15 @@ impl Follower<'_> {
         Ok(())
     }
 
-    /// Acquires the lease if the log could be read to its end.
+    /// Acquires the lease if the log could be read to its end, or if TiKV has lost only slots that blocks contain.
     async fn acquire_lease(&mut self) -> Result<Option<AcquiredLease>, CallError> {
         self.catch_up().await?;
         let SharedState { keys, view, .. } = self.shared;
         if let Some(in_blocks) = self.blocks_beyond_log
             && view.next() == in_blocks + 1
         {
-            // The positions that blocks contain must not be written again.
+            // The log in TiKV still ends before this validator's blocks, and the next slot will follow the blocks. With
+            // the floor raised, other validators take the gap for deleted slots, and neither report nor fill it.
             retention::raise_floor(&**keys, in_blocks).await?;
         } else if view.alarm().is_some() {
             // Damage hides the end of the log, so a writer would not know where to go on.
@@ -250,7 +252,8 @@ impl Follower<'_> {
             let pairs = keys.scan(from, slot::key(NUMBER_MAX), SLOTS_PER_READ).await?;
             let is_last_page = pairs.len() < SLOTS_PER_READ as usize;
             if pairs.is_empty() && self.blocks_beyond_log.is_none() {
-                // If the next slot was invalid, it has been removed.
+                // If an alarm was about a damaged next slot, that slot has been deleted. The alarm about a log that
+                // ends before the blocks stays until a slot is added.
                 view.clear_alarm();
             }
             for (key, value) in pairs {
@@ -285,6 +288,7 @@ impl Follower<'_> {
     /// Handles a scan that has found later slots, but not the slot at `next`.
     async fn handle_gap(&self, next: u64) -> Result<(), CallError> {
         let SharedState { keys, view, .. } = self.shared;
+        // The floor that this call returns is not used: `read_floor` reads it again below.
         let values = keys.get(vec![slot::key(next), retention::FLOOR_KEY.to_vec()]).await?;
         if values.contains_key(&slot::key(next)) {
             // The slot has been written since the scan, and the next poll reads it.
@@ -296,7 +300,7 @@ impl Follower<'_> {
             return Ok(());
         }
         if floor >= next {
-            // The slot was deleted while this validator was not running.
+            // The slot was deleted before this validator could read it.
             view.restart_at(floor + 1, UNKNOWN_TERM);
         } else {
             self.shared.raise_alarm(describe_missing(next));
@@ -330,7 +334,7 @@ impl Follower<'_> {
                     term = slot.term;
                 }
                 Err(error) => {
-                    // Its last position is unknown until blocks contain it.
+                    // A damaged slot does not show where it ends, so the beginning of the next slot is unknown.
                     self.shared.raise_alarm(describe_damaged(first, &error));
                     return Ok(false);
                 }

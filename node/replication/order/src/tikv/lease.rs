@@ -28,7 +28,7 @@ pub(super) struct Lease {
     /// `None` after the lease was released.
     pub(super) holder: Option<Peer>,
     /// Random, and drawn for each acquisition. Unlike the term, it does not repeat after the record was damaged or
-    /// rolled back.
+    /// rolled back, so the holder recognises its own record by it.
     pub(super) id: [u8; 16],
     /// Increases with each renewal.
     pub(super) renewals: u64,
@@ -135,9 +135,9 @@ mod tests {
             assert!(Lease::decode(&value[..length]).is_err(), "{length} bytes");
         }
         assert!(Lease::decode(&[&value[..], &[0]].concat()).is_err());
-        let mut far = value;
-        far[1] = 0xff;
-        assert!(Lease::decode(&far).is_err(), "a term above the limit");
+        let mut huge_term = value;
+        huge_term[1] = 0xff;
+        assert!(Lease::decode(&huge_term).is_err(), "a term above the limit");
     }
 
     #[test]

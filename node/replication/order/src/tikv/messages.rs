@@ -74,7 +74,7 @@ impl Service for TikvService {
         let is_renewed = shared.has_lease_changed_within(shared.tuning.lease);
         let live_writer = if is_renewed { writer.holder } else { None };
         shared.other_writers.lock().record(from, live_writer, Instant::now());
-        // Only the writer knows the end. A new writer first sends a higher term.
+        // Only the writer's hints count. A higher term may come from a new writer whose lease was not read here yet.
         if writer.holder == Some(from) || hint.term > writer.term {
             shared.set_hint(hint);
         }
@@ -116,9 +116,10 @@ impl TikvService {
     }
 
     /// Adds a slot that was received from the writer, if it is the next slot of its term. The first
-    /// slot of a term is always read from TiKV, which proves that the writer held the lease. A
-    /// malicious writer gains nothing: validators vote on the content of blocks, and the next
-    /// writer continues at the end of the log in TiKV.
+    /// slot of a term is always read from TiKV, which proves that the writer held the lease.
+    ///
+    /// Later slots are not compared with TiKV, so a malicious writer can send different slots to different validators.
+    /// That delays blocks. It cannot fork the chain, because validators vote on the content of blocks.
     fn receive_slot(&self, from: Peer, slot: Slot) -> Hint {
         let view = &self.0.view;
         let term = slot.term;

@@ -32,7 +32,8 @@ impl OtherWriters {
         Self { lease, hints: BTreeMap::new() }
     }
 
-    /// Records a hint. `writer` is the validator that renews the lease of this log, if it is known.
+    /// Records a hint. `writer` is the validator that renews the lease of this log, if it is known. The sender's streak
+    /// ends unless that is another validator.
     pub(super) fn record(&mut self, from: Peer, writer: Option<Peer>, now: Instant) {
         let streak = self.hints.remove(&from).filter(|streak| self.is_recent(streak, now));
         if writer.is_some_and(|writer| writer != from) {

@@ -18,7 +18,7 @@ use crate::{Batch, NUMBER_MAX};
 
 /// The number of slots per read.
 const SLOTS_PER_READ: u32 = 16;
-/// Tells the two kinds of content apart: a reference is shorter than this, and every transaction is longer.
+/// Tells the two kinds of content apart: no reference is longer than this, and every transaction is.
 const REFERENCE_BYTES_MAX: usize = 64;
 
 /// Deletes the slots with transactions before the first slot with references, and the damaged slots among them.

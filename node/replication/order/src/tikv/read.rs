@@ -92,7 +92,8 @@ impl SharedState {
         Ok(slot)
     }
 
-    /// Reads the slots from a position on. If no slot begins there, reads the slot before it.
+    /// Reads the slots from a position on. If no slot begins there, reads only the last slot that begins earlier, which
+    /// should contain the position.
     async fn fetch_pairs(&self, position: u64, end: u64) -> Result<Vec<Pair>, CallError> {
         let from = slot::key(position);
         let scanned = self.keys.scan(from.clone(), slot::key(end + 1), SLOTS_PER_READ).await;
@@ -105,7 +106,7 @@ impl SharedState {
         Ok(earlier.into_iter().collect())
     }
 
-    /// Why a position cannot be read: it was deleted regularly, or the log has this damage.
+    /// Why a position cannot be read: retention has deleted it, or the log has this damage.
     async fn explain_unreadable(&self, position: u64, damage: &str) -> ReadError {
         let floor = match self.record_result(retention::read_floor(&*self.keys).await) {
             Ok(floor) => floor,

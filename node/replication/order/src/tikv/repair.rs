@@ -31,7 +31,8 @@ pub async fn delete_damaged_slot(
     if let Ok(_) | Err(SlotError::Version(_)) = Slot::decode(&chain, position, value.clone()) {
         return Ok(SlotState::Intact);
     }
-    // The writer takes the key as soon as it is free, so only the damaged value is deleted.
+    // Another call may have deleted the value meanwhile, and the writer may have put a new slot in its place. So the
+    // key is deleted only if it still has the damaged value.
     let keys = vec![key.clone()];
     let delete = move |values: &[Option<Vec<u8>>]| {
         if values[0].as_ref() == Some(&value) {

@@ -1,7 +1,7 @@
 //! Deletes old slots. Each validator publishes its *released position*, up to which its blocks
-//! contain the log. The writer deletes what all validators have and, when much is retained, what more
-//! than two thirds have: the others fetch blocks from their peers. The *floor* is the position up to
-//! which slots were deleted.
+//! contain the log. The writer deletes the slots that all validators have released. If the log grows too
+//! long, it also deletes old slots that more than two thirds have released: the other validators then fetch
+//! those blocks from their peers. The *floor* is the position up to which slots were deleted.
 //!
 //! In an independent log no position is published, because validators that are configured with another
 //! `order` would never advance theirs. Its writer deletes what it has read itself.
@@ -19,11 +19,11 @@ use super::{
 };
 use crate::NUMBER_MAX;
 
-/// The key of the floor. The floor is raised before the deletion.
+/// The key of the floor. The floor is raised before the deletion, so that no reader takes a deleted slot for damage.
 pub(super) const FLOOR_KEY: &[u8] = b"floor";
 /// The maximum number of keys that one step of a deletion reads.
 const KEYS_PER_DELETION: u32 = 256;
-/// An idle writer reads the positions of the others only once in this number of rounds.
+/// While its own released position stays the same, the writer looks for slots to delete once in this number of rounds.
 const IDLE_ROUNDS: u32 = 10;
 
 /// The position up to which slots may have been deleted.
@@ -73,7 +73,7 @@ struct Retention {
     last_released: u64,
     /// The ends that are younger than the minimum age of slots, oldest first.
     young_ends: VecDeque<PastEnd>,
-    /// The slots up to this position have the minimum age.
+    /// The slots up to this position are older than `Tuning::slot_age_min`.
     aged_end: u64,
     /// The first position that may still exist. It begins at 0, because an earlier writer may have
     /// left slots.
@@ -154,6 +154,7 @@ async fn read_deletable_end(shared: &SharedState) -> Result<u64, CallError> {
     let mut positions: Vec<u64> = keys.iter().map(|key| decode_position(values.get(key))).collect();
     positions.sort_unstable();
     let released_by_all = positions.first().copied().unwrap_or(0);
+    // This quorum counts validators, and not their voting power.
     let quorum = positions.len() * 2 / 3 + 1;
     let released_by_quorum =
         positions.get(positions.len().saturating_sub(quorum)).copied().unwrap_or(0);

@@ -23,10 +23,10 @@ pub(super) const SLOT_BATCHES_MAX: usize = 1024;
 const HEADER_BYTES: usize = 1 + 8 + 16 + 8 + 2 + 4;
 /// The maximum size of all batches of a slot with their lengths.
 const BODY_BYTES_MAX: usize = BATCH_BYTES_MAX + 4 * SLOT_BATCHES_MAX;
-/// The maximum size of a slot: incompressible data needs one more byte, and there is a checksum.
+/// The maximum size of a slot. [`pack`] adds one byte to incompressible data, and the checksum has four.
 pub(super) const SLOT_BYTES_MAX: usize = HEADER_BYTES + 1 + BODY_BYTES_MAX + 4;
 
-// TiKV accepts entries of up to 8 MiB by default, and the client values of up to 6 MiB.
+// A slot stays far below the limits of TiKV, 8 MiB for an entry by default, and of its client, 6 MiB for a value.
 const _: () = assert!(SLOT_BYTES_MAX <= 2 << 20);
 const _: () = assert!(SLOT_BYTES_TARGET <= BATCH_BYTES_MAX);
 
@@ -35,13 +35,14 @@ const _: () = assert!(SLOT_BYTES_TARGET <= BATCH_BYTES_MAX);
 pub(super) struct Slot {
     /// The term of the lease under which it was written. It never decreases.
     pub(super) term: u64,
-    /// A random id, which distinguishes attempts to write the same position.
+    /// Random, so that no two slots have the same value. An insert that finds its own value under the key counts as
+    /// written, so it must not mistake another slot with the same content for its own.
     pub(super) nonce: [u8; 16],
     /// The position of the first batch. Positions begin at 1.
     pub(super) first: u64,
     /// The validator that wrote it.
     pub(super) writer: Peer,
-    /// The encoded batches. A writer begins with an empty slot.
+    /// The encoded batches. The first slot of a term has none.
     pub(super) batches: Vec<Bytes>,
 }
 
@@ -68,7 +69,7 @@ impl Slot {
         (self.first..=self.last()).contains(&position)
     }
 
-    /// The size in memory.
+    /// The uncompressed size, as an estimate of the size in memory.
     pub(super) fn bytes(&self) -> usize {
         HEADER_BYTES + self.batches.iter().map(|batch| batch.len() + 4).sum::<usize>()
     }
@@ -211,9 +212,10 @@ mod tests {
         let mut head = slot(&[]).encode(&CHAIN);
         for length in 0..HEADER_BYTES {
             head.truncate(HEADER_BYTES);
-            // Some checksums would be valid counts.
-            for entry in 0..2000_u32 {
-                head[9..13].copy_from_slice(&entry.to_be_bytes());
+            // The checksum lies where the rest of the header is missing, and must not be read as a part of it. Other
+            // nonces give other checksums, some of which would be valid counts.
+            for nonce in 0..2000_u32 {
+                head[9..13].copy_from_slice(&nonce.to_be_bytes());
                 let sum = checksum(&CHAIN, &head[..length]).to_be_bytes();
                 let value = [&head[..length], &sum].concat();
                 let decoded = Slot::decode(&CHAIN, 41, value);

@@ -174,7 +174,8 @@ impl SharedState {
         self.view.alarm().or_else(|| self.last_error.lock().clone())
     }
 
-    /// Appends a batch if this validator is the writer.
+    /// Appends a batch if this validator is the writer. Otherwise the outcome names the holder of the lease, if that is
+    /// another validator and not deposed.
     pub(super) async fn append_here(&self, batch: Bytes, within: Duration) -> AppendOutcome {
         let redirect = match self.writer().holder {
             Some(holder) if holder != self.me() && !self.supervisor.is_deposed(holder) => {

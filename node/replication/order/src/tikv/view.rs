@@ -29,7 +29,7 @@ struct ViewState {
     /// The last slots, without gaps.
     recent: VecDeque<Arc<Slot>>,
     recent_bytes: usize,
-    /// The sizes of the known slots, oldest first.
+    /// The sizes of the known slots, oldest first, for [`LogView::end_of_excess`]. They outlast the slots in `recent`.
     sizes: VecDeque<SlotSize>,
     /// Older slots that were read again from TiKV.
     reread: Vec<Arc<Slot>>,
@@ -91,7 +91,7 @@ impl LogView {
         self.state.lock().released
     }
 
-    /// Whether blocks contain positions that this view has not reached.
+    /// Whether positions are released that this view has not reached, as when blocks that contain them came from peers.
     pub(super) fn is_released_beyond_end(&self) -> bool {
         let state = self.state.lock();
         state.released >= state.next

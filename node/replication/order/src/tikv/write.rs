@@ -34,7 +34,7 @@ const RETRY_PAUSE: Duration = Duration::from_millis(50);
 struct Term {
     shared: Arc<SharedState>,
     number: u64,
-    /// The time before the last successful renewal.
+    /// When the last successful renewal began. Followers see the renewal later, so the lease expires here first.
     renewed_at: Mutex<Instant>,
     /// The position of the term's first slot; 0 until it is written.
     first_position: watch::Sender<u64>,
@@ -128,6 +128,7 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
                     *term.renewed_at.lock() = started;
                     shared.set_lease_changed_at(Some(started));
                 }
+                // This renewal has failed, because an earlier one was written. The next attempt expects that record.
                 SetOutcome::Mismatch(Some(actual)) if is_own_record(&actual, &lease) => {
                     stored = actual;
                 }
@@ -247,16 +248,16 @@ enum InsertOutcome {
     Taken {
         other_value: Vec<u8>,
     },
-    /// The lease may have expired.
+    /// The term is over, or its lease has expired.
     NotAttempted,
     Unknown,
 }
 
-/// Inserts a slot, and retries until its outcome is known.
+/// Inserts a slot. It retries until the outcome is known, or until the lease is lost and no caller waits any more.
 async fn insert_slot(term: &Term, slot: &Slot) -> InsertOutcome {
     let shared = &*term.shared;
-    // Measured before the lease is checked, so that the check below covers any pause of the
-    // process.
+    // Taken before the lease is checked, so that the comparison with `trusted_insert` below includes any pause of the
+    // process after that check.
     let started = Instant::now();
     if !term.holds_lease() {
         return InsertOutcome::NotAttempted;
@@ -267,7 +268,7 @@ async fn insert_slot(term: &Term, slot: &Slot) -> InsertOutcome {
         match shared.record_result(shared.keys.insert(key.clone(), value.clone()).await) {
             Ok(Inserted::Written) => break,
             Ok(Inserted::Taken(other_value)) => return InsertOutcome::Taken { other_value },
-            // No caller waits any more, and the next writer will find out.
+            // The appends of this slot have timed out. The next writer finds out whether the slot was written.
             Err(_) if !term.holds_lease() && started.elapsed() >= APPEND_TIMEOUT => {
                 return InsertOutcome::Unknown;
             }
