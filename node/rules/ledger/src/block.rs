@@ -50,7 +50,7 @@ const LENGTH_BYTES: usize = 4;
 const COMMITTED: u8 = 0;
 const REFUSED: u8 = 1;
 
-/// The transactions of a block, in the order of the log.
+/// The transactions of a block, in the order of their execution.
 pub type Body = Vec<Arc<[u8]>>;
 
 /// A decided block, as it is stored, sent to peers and exported.
@@ -210,8 +210,8 @@ impl Block {
         }
         Some(offset + LENGTH_BYTES + certificate_bytes)
     }
-    /// The number of bytes that [`Block::body_at`] needs at most. A tiny block of protocol 1 has
-    /// fewer.
+    /// The number of bytes that [`Block::body_at`] needs at most. A tiny block of protocol 1 is shorter than this as a
+    /// whole, so a caller must accept a shorter read.
     pub const HEAD_BYTES: usize = BLOCK_TAG.len() + Header::BYTES_MAX + LENGTH_BYTES;
     /// The leaves of the Merkle tree, in order.
     pub fn leaves(&self) -> Vec<Hash> {
@@ -273,7 +273,7 @@ fn read_outcome(reader: &mut Reader<'_>) -> Result<Outcome, DecodeError> {
 /// Whether the transactions that are not erased exceed the limit of a block or of a transaction. `stored_bytes` is the
 /// size of all transactions.
 fn exceeds_size_limits(body: &[Arc<[u8]>], outcomes: &[Outcome], stored_bytes: usize) -> bool {
-    // Looking for marks of erasure takes time, so the stored sizes are compared first.
+    // Finding the erased transactions takes time, so it is done only if the sizes with them exceed a limit.
     let sizes = || whole_sizes(body.iter(), outcomes);
     if stored_bytes > BLOCK_BYTES_MAX && sizes().sum::<usize>() > BLOCK_BYTES_MAX {
         return true;

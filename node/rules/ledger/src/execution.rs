@@ -196,7 +196,7 @@ impl BlockExecution {
         Ok(())
     }
 
-    /// Charges the steps since the last call to the transaction that was just checked.
+    /// Charges the steps since the last call to the transaction that was just checked, and has no outcome yet.
     fn count_steps(&mut self, meter: &Meter) -> Result<(), Overrun> {
         let total = meter.count().total();
         if total > self.total_steps {
@@ -272,9 +272,9 @@ fn leading_group(transactions: &[Candidate], protocol: Protocol) -> Option<Vec<&
         // parse a member with later terms of a register, and so sees no whole group. Both must record the same
         // refusals.
         //
-        // No other member needs this test. Its terms are those of protocol 3, because the other later terms belong to
-        // declarations and motions, which cannot be in a group. And before protocol 3 each member is refused for its
-        // own syntax, in a group or not. A new term that a member may have must be tested here.
+        // A member without terms of a register needs no such test. It has only terms of protocol 3: all other terms of
+        // later protocols belong to declarations and motions, which cannot be in a group. And before protocol 3 each
+        // member is refused for its own syntax, in a group or not. A new term that a member may have needs a test here.
         let is_parsable =
             member.register_terms().is_none() || protocol.includes(member.earliest_protocol());
         is_parsable.then_some(member)

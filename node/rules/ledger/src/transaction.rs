@@ -107,7 +107,8 @@ pub struct Parsed {
     signatures: Vec<InputSignature>,
     /// The message that the owners of each input sign.
     messages: Vec<[u8; 32]>,
-    /// The positions of the free-form data in `bytes`. Only the scanner finds them while it parses.
+    /// The positions of the free-form data in `bytes`. The fast path of the parser, [`scan`], finds them on its way.
+    /// Otherwise this is `None`, and they are searched for when the leaf is computed.
     data_spans: Option<DataSpans>,
     /// `Some` in a validator election.
     proposed_power: Option<u64>,
@@ -318,8 +319,8 @@ impl Parsed {
     pub fn notices(&self) -> &[Notice] {
         self.reserved().map_or(&[], |reserved| &reserved.notices)
     }
-    /// The keys in the registry of the tallies that its own tallies continue, and that other transactions have written.
-    /// See [`crate::link`] for tallies.
+    /// Each of its tallies may continue an earlier one: see [`crate::link`]. These are the registry's keys of the
+    /// earlier tallies, except for those that it writes itself.
     pub fn previous_tallies(&self) -> Vec<OutputReference> {
         let is_own = |key: &OutputReference| self.entries().iter().any(|(own, _)| own == key);
         let keys = self.tally_updates().iter().filter_map(TallyUpdate::previous_key);

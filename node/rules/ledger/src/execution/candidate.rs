@@ -101,6 +101,7 @@ pub(crate) fn restore_erased(block: &Block, mut candidates: Vec<Candidate>) -> V
     if has_erased_refusal {
         for (index, candidate) in candidates.iter_mut().enumerate() {
             let is_in_group = candidate.admitted().and_then(Parsed::group).is_some();
+            // A committed member that is not erased has no certified candidate, and is executed as usual.
             if is_in_group && let Some(certified) = certified_candidate(block, index) {
                 *candidate = certified;
             }

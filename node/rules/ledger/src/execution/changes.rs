@@ -23,7 +23,8 @@ pub struct Decisions {
     pub outcomes: Vec<Outcome>,
     /// The rows of the parent state that the block spends.
     pub(super) removed: Vec<(OutputReference, OutputRow)>,
-    /// The outputs that the block both creates and spends. They would cancel out in the state hash.
+    /// The outputs that the block both creates and spends. They are not hashed as unspent outputs, because adding and
+    /// subtracting them would cancel out.
     pub(super) transient: HashSet<OutputReference>,
 }
 
@@ -64,6 +65,7 @@ impl Decisions {
         let added = cores.map(&changes.created, |_, rows| {
             hash_rows(rows.iter().filter(|(output, _)| !self.transient.contains(output)))
         });
+        // The hash is taken out, because `past_rows` borrows `changes` while the hash is updated.
         let mut state = std::mem::take(&mut changes.state);
         for rows in &removed {
             state.subtract(rows);

@@ -1,9 +1,10 @@
 //! Chooses the changes of the validators that a receipt needs. Each one that it contains is a *step*.
 //!
 //! A verifier trusts one set of validators at a time, and accepts a header whose signers hold more
-//! than two thirds of it, whichever changes lie between. So a receipt goes from each trusted set to
-//! the last change that such signers have signed. No later change has the same signers, which bounds
-//! the steps by the number of their combinations: 15 among four keys, however many changes there are.
+//! than two thirds of it, whichever changes lie between. So from each trusted set a receipt skips to
+//! the last change whose signers are a quorum of that set. No later change has the same signers, or the
+//! receipt would have skipped to it. So there are at most as many steps as sets of signers: 15 among four
+//! keys, however many changes there are.
 //!
 //! A [recovery](crate::recovery) is never skipped. The *record* is the [`Federation`], whose hash a header has. It is
 //! hashed in two parts, the validators and the rest, so that a receipt needs only the hash of the rest.
@@ -119,7 +120,7 @@ pub(super) fn select_steps<'a>(mut changes: &'a [SetChange], target: &Signatures
         }
         let furthest = first_required.unwrap_or(changes.len() - 1);
         let is_accepted = |change: &SetChange| change.step.signatures.are_quorum_of(trusted);
-        // The trusted validators have voted on the first change, so a verifier always accepts that one.
+        // The trusted validators have voted on the first of the remaining changes, so a verifier always accepts it.
         let index = changes[..=furthest].iter().rposition(is_accepted).unwrap_or(0);
         let step = &*changes[index].step;
         steps.push(Step { signatures: step.signatures.known_to(trusted), ..step.clone() });
@@ -129,8 +130,8 @@ pub(super) fn select_steps<'a>(mut changes: &'a [SetChange], target: &Signatures
     TrustPath { steps, trusted: Some(trusted) }
 }
 
-/// Whether the first of these changes may not be skipped. Released verifiers compare the keys after a
-/// recovery of protocol 2 with those right before it, so they need that change too.
+/// Whether the first of these changes may not be skipped: it is a recovery, or the last change before a recovery of
+/// protocol 2. Released verifiers compare the keys after such a recovery with the keys right before it.
 fn is_required(changes: &[SetChange]) -> bool {
     let is_of_protocol_2 =
         |header: &Header| header.federation.as_ref().is_some_and(|link| !link.is_from_protocol_3());

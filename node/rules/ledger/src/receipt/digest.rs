@@ -16,8 +16,8 @@ use crate::{block::Block, ids::Hash, state::StateHash, validator_set::ValidatorS
 /// the state after the block, and `path` proves the block's place in the Merkle tree over all blocks. `voters` and
 /// `changes` are those of [`super::Receipt::new`].
 ///
-/// `None` if the header commits to no such tree, as before protocol 4, or if `state` was not computed by executing
-/// the block.
+/// `None` if the header commits to no such tree, as before protocol 4, if `state` or `path` does not belong to the
+/// block, or if the block has a signer beyond `voters`.
 pub fn digest_file(
     block: &Block,
     state: &StateHash,

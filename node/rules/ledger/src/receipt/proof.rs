@@ -75,8 +75,8 @@ impl BlockProof {
         let TrustPath { steps, trusted } = changes::select_steps(changes, &signatures);
         let link = self.header.federation.as_ref();
         let names_voters = link.is_some_and(FederationLink::is_from_protocol_3);
-        // Without the voters, a verifier knows only the keys of the last validators that it trusts. If the validators
-        // have never changed, `trusted` is `None`, and the verifier knows all signers.
+        // Before protocol 3 a receipt does not list the voters, so a verifier knows only the keys of the last
+        // validators that it trusts. If the validators have never changed, `trusted` is `None`, and it knows all keys.
         if !names_voters && let Some(trusted) = trusted {
             signatures = signatures.known_to(trusted);
         }
@@ -98,6 +98,7 @@ impl BlockProof {
             receipt.changes = Some(steps);
             receipt.kept_hash =
                 PartHashes::in_block(link, &receipt.transaction, &receipt.outcome).kept;
+            // The receipt of an erased transaction has the rest and the hash of the data, which give the same leaf.
             if let Some(form) = ErasedForm::read(&receipt.transaction, &receipt.outcome) {
                 receipt.data_hash = Some(form.erased.data_hash);
                 receipt.transaction = Parts::of(&form.text, &receipt.outcome).rest.into();

@@ -14,8 +14,8 @@ use crate::{
     work::StepCount,
 };
 
-/// Number of transactions whose leaves are hashed in one call. Texts are hashed in parallel, which is fastest if they
-/// have similar lengths. Among more texts, more have a similar length.
+/// Number of transactions whose leaves are hashed in one call. [`crate::merkle::hash_all`] hashes several texts at
+/// once, which is fastest if they have similar lengths. The more texts a call has, the better it can match them.
 const HASHED_TOGETHER: usize = 32;
 
 /// A transaction whose signatures are valid. Only [`admit`] creates it, so the type proves the verification. In the

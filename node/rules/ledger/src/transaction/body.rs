@@ -55,6 +55,7 @@ pub(super) fn read(
         for (index, (value, output)) in output_values.iter().zip(&outputs).enumerate() {
             check_output(index, value, output, election)?;
         }
+        // The `owners_before` of other operations are compared with the spent outputs, which needs the state.
         if operation.makes_asset() {
             for (index, fulfilled) in fulfilled_inputs.iter().enumerate() {
                 check_issuers(index, fulfilled)?;
@@ -141,7 +142,7 @@ pub(super) fn read_condition(details: &Value<'_>) -> Result<Condition, Refusal> 
 
 fn read_amount(digits: &str, strictness: Strictness) -> Result<u64, Refusal> {
     if strictness == Strictness::Strict && digits.len() > 1 && digits.starts_with('0') {
-        // The message has the whole amount: the schema allows at most twenty digits.
+        // `truncated` cuts nothing here, because the schema allows at most twenty digits.
         return Err(Refusal::AmountFormat(truncated(digits, 20).to_owned()));
     }
     // Twenty digits fit into 128 bits.
@@ -165,6 +166,7 @@ fn condition_refusal(error: ConditionError) -> Refusal {
 /// Checks that there are outputs, and that their sum does not exceed the maximum amount.
 fn check_total(outputs: &[Output]) -> Result<(), Refusal> {
     if outputs.is_empty() {
+        // Worded like the schema's refusal of an empty list of inputs.
         let message = "[] is too short".to_owned();
         return Err(Refusal::Schema { fault: SchemaFault::Value, message });
     }
