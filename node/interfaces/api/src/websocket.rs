@@ -102,8 +102,9 @@ impl StreamConnection {
         let end = self.send_events(&mut event_stream, &stop).await;
         match end {
             StreamEnd::Disconnected => {
-                // Completes the closing handshake if the client is still connected.
+                // The stream's slot is freed before the wait.
                 drop(event_stream);
+                // Completes the closing handshake if the client is still connected.
                 let _ = timeout(CLOSE_TIMEOUT, self.socket.close()).await;
             }
             StreamEnd::Stopping(reason) => self.close(close_code::AWAY, reason).await,
@@ -137,6 +138,7 @@ impl StreamConnection {
         event_stream: &mut EventStream,
         stop: &StreamStop,
     ) -> StreamEnd {
+        // The position is sent first, so that a client that is disconnected before its first event continues there.
         if self.format == MessageFormat::V2 {
             let position = events::progress_json(event_stream.last_passed());
             if let Err(end) = self.send(vec![position]).await {

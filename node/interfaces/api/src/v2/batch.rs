@@ -2,8 +2,8 @@
 //!
 //! `split` finds the transactions in the body of a list, and `list` submits them.
 //!
-//! Both ways pass [admission](crate::admission), which checks the transactions, and then [`submit`]. A request with
-//! `certify=true` is answered by [`certify`].
+//! A single transaction and a list both pass [admission](crate::admission), which checks the transactions, and then
+//! [`submit`]. A request with `certify=true` is answered by [`certify`].
 
 use std::sync::Arc;
 
@@ -144,7 +144,7 @@ async fn submit_body(
             }
             let bytes = Arc::from(body.bytes.as_slice());
             return match certify_checkpoint {
-                // The future is boxed, so that the other requests do not allocate and copy its state.
+                // Without the box, the state of `certify` would enlarge the future of every submission.
                 Some(checkpoint) => Box::pin(certify(api, bytes, checkpoint, submission)).await,
                 None => submit_single(api, bytes, wait, submission).await,
             };

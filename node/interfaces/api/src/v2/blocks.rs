@@ -91,7 +91,8 @@ async fn list_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         }
     }
     let remaining_count = (highest + 1).saturating_sub(lowest);
-    // A page ends before the pruned blocks. It has at least one row, so that its cursor leads to the error.
+    // A page with the newest block first ends above the pruned blocks, so that it does not fail as a whole. The page
+    // after it still tries to read one block, which gives the client the error for pruned blocks.
     let unpruned_count = highest.saturating_sub(api.query.pruned_to().0).max(1);
     let row_count = remaining_count.min(limit).min(unpruned_count);
     let height_of_row =
@@ -161,7 +162,8 @@ fn describe_transaction(
     bytes: &[u8],
     outcome: &Outcome,
 ) -> DecidedTransaction {
-    // A refused transaction may be JSON that is nested more deeply than clients can parse.
+    // A refused transaction may be JSON that is nested more deeply than clients can parse. The ledger's parser limits
+    // the depth, so such a transaction counts as no JSON.
     let is_json = match outcome {
         Outcome::Committed => true,
         Outcome::Refused(_) => json::parse(bytes, Strictness::Lenient).is_ok(),

@@ -26,7 +26,8 @@ use crate::{
     submit::{check_accepts_transactions, wait_for_outcomes},
 };
 
-/// The rate for all clients together. It is low, because each request can cause a block, and needs no new signature.
+/// The rate for all clients together. It is low, because each request can cause a block, and anybody can repeat it with
+/// any old transaction, without signing anything.
 const RATE: Rate = Rate { per_second: 5, burst: 20 };
 
 /// How long a request waits until the eraser has scanned the stored blocks.
@@ -96,7 +97,8 @@ pub(super) async fn certify(
         SubmitOutcome::Refused(place, refusal) if ErrorCode::named(refusal.code()).is_final() => {
             *place
         }
-        // In the next two cases the block has an earlier time than this validator's clock.
+        // In the next two cases the deadline had passed by this validator's clock, but not by the time of the block. So
+        // the block has committed the transaction, or refused it for a reason that is not final.
         SubmitOutcome::Committed(place) => *place,
         SubmitOutcome::Refused(..) => return Err(ApiError::NotCertifiable(NOT_EXPIRED)),
         SubmitOutcome::Unknown => return Err(ApiError::undecided(api, id, timeout)),
@@ -109,6 +111,7 @@ async fn admit(api: &Arc<Api>, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError
     let first_bytes = Arc::clone(&bytes);
     let first_result = api.read_blocking(move |query| check(query, first_bytes)).await;
     // A block that is not here yet may have committed the transaction, or upgraded the chain to a protocol with terms.
+    // Before that upgrade, the name `$cairn` (`RESERVED`) is refused.
     let may_change = match &first_result {
         Err(ApiError::NotCertifiable(_)) => true,
         Err(ApiError::Refused(Refusal::KeyName { key, .. })) => key == RESERVED,
@@ -134,10 +137,11 @@ fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError> {
         }
     };
     let metered_result = query.with_checks([&**admitted], |view, checks| {
-        // The check assumes that the next block has the time of the clock. No client sees the resulting `EXPIRED`,
-        // because the block decides.
+        // Normally only the time that the chain has reached makes a transaction expire. Here the clock does, as it will
+        // in the next block. An `EXPIRED` of this check is only a prediction: the client gets the block's decision.
         checks.rules.time.reached_ms = checks.rules.time.expected_ms;
         let metered_result = checks.within_steps(|rules| rules.check(view, &admitted));
+        // The mempool needs the steps to limit its batches.
         admitted.note_steps(checks.steps());
         metered_result
     })?;

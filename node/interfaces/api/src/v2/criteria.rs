@@ -66,6 +66,7 @@ impl Criteria {
             most: parameters.limit()?,
             ..all_rows
         };
+        // `default_kind` must see only the route's own labels, so those of the query are added after it.
         let kind = parameters.keyword("kind", KINDS)?.unwrap_or(default_kind(&selection));
         selection.labels.extend(parse_labels(parameters)?);
         selection.labels.extend(kind.map(Label::Kind));
@@ -78,6 +79,7 @@ impl Criteria {
         let Self { mut selection, period } = self;
         for label in &selection.labels {
             match label {
+                // A class that was declared after `as_of` is no mistake, so it is looked up at the last block.
                 Label::Class(name) if query.class(name, None, query.height())?.is_none() => {
                     return Err(unknown_class(name));
                 }

@@ -1,9 +1,8 @@
 //! Cursors, which clients use to request the next page.
 //!
-//! A cursor contains the height at which all pages are valid, and the last row of the previous
-//! page. So it stays valid after new blocks and restarts, and on other validators. Its checksum
-//! covers the chain and the query. It detects damaged cursors and those of other queries before
-//! anything is read; it does not authenticate them.
+//! A cursor contains the height at which all pages are valid, and a position in the list. So it stays valid after new
+//! blocks and restarts, and on other validators. Its checksum covers the chain and the query. The checksum detects
+//! damaged cursors and those of other queries before anything is read; it does not authenticate a cursor.
 
 use base64::prelude::{BASE64_URL_SAFE_NO_PAD, Engine as _};
 use cairn_ledger::ids::{ChainId, Height};

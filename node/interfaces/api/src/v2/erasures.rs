@@ -98,13 +98,14 @@ async fn list_erasures(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> 
     };
 
     let eraser = api.wait_for_eraser(as_of).await?.eraser;
-    let knows_all_erasures = eraser.check_known_from(from);
+    let completeness = eraser.check_known_from(from);
     let (items, has_more) =
         api.read_blocking(move |_| eraser.entries(&selection)?.ok_or(ApiError::Cursor)).await?;
-    let has_more = has_more || knows_all_erasures.is_err();
-    // A node may not know the oldest erasures. A list from the newest on is served as far as it is known.
+    // A node does not know the erasures in blocks that were dropped before it read them. A list from the oldest on then
+    // fails at once. A list from the newest on is served as far as it is known, and its last cursor leads to the error.
+    let has_more = has_more || completeness.is_err();
     if !newest_first || items.is_empty() {
-        knows_all_erasures?;
+        completeness?;
     }
     let next_cursor = match items.last() {
         Some(last) if has_more => Some(Cursor { as_of, token: last.id.0.to_vec() }.encode(&scope)),

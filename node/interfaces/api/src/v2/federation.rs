@@ -56,7 +56,8 @@ async fn list_validators(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError
         validators: set.validators().iter().map(ValidatorFields::of).collect(),
         addresses: BTreeMap::new(),
     };
-    // The history has only the present addresses, so they belong to no other height.
+    // The history has only the present addresses. They would be wrong for a requested height, and could differ between
+    // the validators that sign a certified read.
     let is_about_next_block = requested_height.is_none() && certified::pinned_height().is_none();
     if is_about_next_block {
         let tip = api.query.history().tip();
@@ -120,6 +121,7 @@ async fn list_observers(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let height = wait_for_federation(api).await?;
     let tip = api.query.history().tip();
+    // A further block may have changed the federation since `height` was read.
     let height = height.max(tip.changed());
     Ok(with_height(height, Json(Observers::of(tip.record(), height))))
 }

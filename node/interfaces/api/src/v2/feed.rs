@@ -67,6 +67,7 @@ async fn get_feed(
         ("none", BlockSelection::None),
     ];
     let selection = parameters.keyword("blocks", &keywords)?.unwrap_or(BlockSelection::All);
+    // However the wait ends, the client gets a page. It has no blocks if `from` is not stored yet.
     tokio::select! {
         _ = api.query.reaches(from, api.long_poll_timeout(wait_ms)) => {}
         () = shutdown.started() => {}

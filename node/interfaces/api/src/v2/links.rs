@@ -251,11 +251,12 @@ async fn deliver_notices(
     request: Request,
 ) -> Result<Response, ApiError> {
     QueryParameters::parse_and_wait(api, request.uri(), &[]).await?;
-    // The body counts against the limit of all bodies until the answer.
+    // `body` lives until the answer, so its size counts against the limit of all bodies even after its bytes are taken.
     let (head, body) = request.into_parts();
     let mut body = api.bodies.read(&head, body, NoticePage::BYTES_MAX).await?;
     let chain = find_link(api, name, None).await?.link.chain;
     check_accepts_transactions(api)?;
+    // `carry` waits for the decisions of blocks, and without a quorum there will be none.
     if let Some(reason) = api.status.borrow().no_quorum_because.clone() {
         return Err(ApiError::NotCurrent(reason));
     }
@@ -264,6 +265,7 @@ async fn deliver_notices(
         Err(CarryError::Page(reason)) => {
             Err(invalid_body("a page of notices of the linked ledger", &reason))
         }
+        // A transaction that this node has built has failed, so the client may try again or ask another node.
         Err(error @ CarryError::Invalid(_)) => Err(ApiError::NotCurrent(error.to_string())),
         Err(CarryError::Busy(busy)) => Err(ApiError::Busy(busy)),
         Err(CarryError::Store(error)) => Err(error.into()),

@@ -107,6 +107,7 @@ async fn get_move(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, ApiEr
     let stopwatch = Stopwatch::start();
     let mut id = parse_hash(id).ok_or(ApiError::NotFound)?;
     let report = loop {
+        // This is read before the move, so that a block that is stored during the read ends the wait below.
         let next_height = api.query.height().next();
         let report = api.read_links(move |linker| linker.report(id)).await?.found;
         let mut has_ended = false;

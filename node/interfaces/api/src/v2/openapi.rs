@@ -156,6 +156,7 @@ const SEARCH_ROUTES: [&str; 11] = [
         stream::get,
         openapi,
     ),
+    // No handler names these types: `describe_added_fields` adds them to the responses.
     components(schemas(AssetState, FrozenParent)),
 )]
 struct Document;
@@ -202,6 +203,7 @@ fn add_common_parts(method: &str, operation: &mut Value) {
     }
     operation["responses"]["431"] =
         problem_response("The head of the request is too large (`HEAD_TOO_LARGE`)");
+    // The empty alternative makes the token optional.
     operation["security"] = json!([{}, {"bearer": []}]);
 
     let parameters = &mut operation["parameters"];
@@ -250,19 +252,20 @@ fn describe_added_fields(schemas: &mut Value) {
         ("Step", "decimals", state["decimals"].clone()),
         ("Supply", "decimals", state["decimals"].clone()),
     ];
-    for (name, field, description) in additions {
+    for (name, field, field_schema) in additions {
         let schema = &mut schemas[name];
-        // A page has its own copy of the schema of its items.
         let original = schema.clone();
+        // The schema of a type with a flattened field has several parts. The new field goes into the last one.
         let last_part = schema["allOf"].as_array().map(|parts| parts.len() - 1);
         let object = match last_part {
             Some(index) => &mut schema["allOf"][index],
             None => schema,
         };
-        object["properties"][field] = description;
+        object["properties"][field] = field_schema;
         let extended = schemas[name].clone();
-        for page in schemas.as_object_mut().into_iter().flat_map(|schemas| schemas.values_mut()) {
-            replace_all(page, &original, &extended);
+        // The schema of a page has its own copy of the schema of its items, so all copies get the field too.
+        for other in schemas.as_object_mut().into_iter().flat_map(|schemas| schemas.values_mut()) {
+            replace_all(other, &original, &extended);
         }
     }
 }
@@ -291,7 +294,8 @@ fn replace_all(value: &mut Value, old: &Value, new: &Value) {
 /// Rewrites some schemas into equivalent forms, from which openapi-generator makes clients that work.
 fn adapt_to_generators(document: &mut Value) {
     let schemas = &mut document["components"]["schemas"];
-    // Generators ignore `if`, and so take the signed bytes. For `oneOf` they would demand a model.
+    // `Sent` is the body of a submission: an array, or else a transaction. Generators ignore `if`, so their clients
+    // take the signed bytes as they are. For `oneOf` they would demand a model, which can change the bytes and the id.
     schemas["Sent"]["if"] = json!({"type": "array"});
     schemas["Sent"]["else"] = json!({"$ref": "#/components/schemas/Transaction"});
     // Go validates the alternatives of a `oneOf`, and fails on a nullable field with a pattern.
@@ -306,6 +310,7 @@ fn adapt_to_generators(document: &mut Value) {
             schema["x-enum-varnames"] = constants;
         }
     }
+    // The route describes this body only by its media type.
     let delivery = &mut document["paths"]["/api/v2/links/{name}/deliveries"]["post"];
     delivery["requestBody"]["content"]["application/octet-stream"]["schema"] =
         json!({"type": "string", "format": "binary"});
@@ -383,6 +388,7 @@ pub(super) async fn page_file(PathSegment(path): PathSegment) -> Response {
 fn serve_file(path: &str) -> Response {
     static CONFIG: LazyLock<Arc<utoipa_swagger_ui::Config<'static>>> = LazyLock::new(|| {
         let config = utoipa_swagger_ui::Config::new(["./openapi.json"]);
+        // By default the page would send the document's URL to an online validator.
         Arc::new(config.validator_url("none").display_request_duration(true))
     });
     let file = match utoipa_swagger_ui::serve(path, Arc::clone(&CONFIG)) {

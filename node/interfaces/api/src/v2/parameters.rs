@@ -1,7 +1,7 @@
 //! Parses the parameters of a query.
 //!
-//! Unknown parameters, duplicates and invalid values are rejected with the valid ones, so that a
-//! typing error cannot change the meaning of a query.
+//! Unknown parameters, duplicates and invalid values are rejected, so that a typing error cannot change the meaning of
+//! a query. The error says what would be valid.
 
 use std::{ops::RangeInclusive, sync::Arc};
 
@@ -174,7 +174,8 @@ impl QueryParameters {
     pub(super) fn list_identity(&self) -> Vec<(&str, &str)> {
         let mut pairs = Vec::new();
         for (name, value) in &self.0 {
-            // A client may continue the list without this parameter at a validator of an earlier version.
+            // `include=circulation` only adds a field, and validators of earlier versions reject it. A client then
+            // repeats the request without it, and its cursor must stay valid.
             let is_circulation = name == "include" && value == "circulation";
             if !is_circulation && !NOT_IN_LIST_IDENTITY.contains(&name.as_str()) {
                 pairs.push((name.as_str(), value.as_str()));
@@ -285,7 +286,7 @@ fn hex_digit(byte: u8) -> Option<u8> {
 mod tests {
     use super::*;
 
-    fn of(query: &str) -> Result<QueryParameters, ApiError> {
+    fn parse_query(query: &str) -> Result<QueryParameters, ApiError> {
         let uri: Uri = format!("/?{query}").parse().unwrap();
         QueryParameters::parse(&uri, &["limit", "filter", "spent"])
     }
@@ -311,24 +312,29 @@ mod tests {
             ("filter=a%00b",              Err("PARAM_INVALID"), "NUL"),
         ];
         for (query, wanted, why) in table {
-            let read = of(query).map(|_| ()).map_err(|failure| failure.description().name);
+            let read = parse_query(query).map(|_| ()).map_err(|failure| failure.description().name);
             assert_eq!(read, wanted, "{why}: {query}");
         }
-        assert_eq!(of("filter=a%20b+c%2b").unwrap().text("filter"), Some("a b c+"));
+        assert_eq!(parse_query("filter=a%20b+c%2b").unwrap().text("filter"), Some("a b c+"));
     }
 
     #[test]
     fn invalid_values_are_reported_with_valid_ones() {
         for limit in ["", "0", "-1", "+1", "1001", "1e9", "1.0", "99999999999999999999", " 1", "١"]
         {
-            let failure = of(&format!("limit={limit}").replace(' ', "%20").replace('+', "%2B"));
+            let failure =
+                parse_query(&format!("limit={limit}").replace(' ', "%20").replace('+', "%2B"));
             let failure = failure.and_then(|parameters| parameters.limit()).unwrap_err();
             assert_eq!(failure.to_string(), "limit: must be a whole number from 1 to 1000");
         }
-        assert_eq!(of("spent=True").unwrap().boolean("spent"), Ok(Some(true)), "as Python has it");
-        let wrong = of("spent=yes").unwrap().boolean("spent").unwrap_err();
+        assert_eq!(
+            parse_query("spent=True").unwrap().boolean("spent"),
+            Ok(Some(true)),
+            "as Python has it"
+        );
+        let wrong = parse_query("spent=yes").unwrap().boolean("spent").unwrap_err();
         assert_eq!(wrong.to_string(), "spent: must be `true` or `false`");
-        let unknown = of(&"ü".repeat(90)).unwrap_err().to_string();
+        let unknown = parse_query(&"ü".repeat(90)).unwrap_err().to_string();
         assert!(
             unknown.ends_with("known are `limit`, `filter`, `spent`, `min_height`"),
             "{unknown}"

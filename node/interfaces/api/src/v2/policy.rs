@@ -74,6 +74,7 @@ async fn get_policy_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiErro
         "public keys or addresses with commas between them",
         parse_keys,
     )?;
+    // The count needs the members after `height`. So the height is read first, and the wait then covers it.
     let height = api.query.height();
     wait_for_federation(api).await?;
     let counting = api.read_blocking(move |query| {
@@ -119,7 +120,8 @@ fn read_proposal(
     row: &Row,
     as_of: Height,
 ) -> Result<RowItem<PolicyVotes>, StoreError> {
-    // The size of the vote is not known here, so it counts with its maximum.
+    // Each vote is a row, and only one row of each policy has an item. The size of the vote is not known here, so it
+    // counts with its maximum.
     Ok(RowItem {
         item: proposal_at(query, row, as_of)?,
         read_bytes: DECLARATION_BYTES_MAX,

@@ -90,7 +90,8 @@ pub(super) async fn respond_with_receipt(
     .await
 }
 
-/// Parses the query of a route whose only parameter is `checkpoint`.
+/// Parses the query of a route whose only parameter is `checkpoint`. In a receipt or a digest, the checkpoint 0 stands
+/// for a trust file that has only the genesis.
 pub(super) async fn parse_checkpoint(
     api: &Arc<Api>,
     uri: &Uri,
@@ -177,7 +178,8 @@ async fn verify_receipt(api: &Arc<Api>, request: Request) -> Result<Response, Ap
 }
 
 fn make_verdict(query: &Query, receipt: &[u8]) -> Result<Verdict, ApiError> {
-    // The trust file is parsed for each request, so that this is the same call as an auditor's.
+    // The trust file is written as JSON and parsed again, so that the verifier gets the same input as from an auditor
+    // who has downloaded the file.
     let trust = Trust::read(query.trust().to_json().as_bytes())
         .map_err(|error| ApiError::Internal(error.to_string()))?;
     let proven = match trust.verify(receipt) {
@@ -187,7 +189,8 @@ fn make_verdict(query: &Query, receipt: &[u8]) -> Result<Verdict, ApiError> {
             return Ok(Verdict::Invalid(Fault { valid: false, field, reason: wanted }));
         }
     };
-    // Keys of earlier validators can sign a receipt for another block than this validator has.
+    // Keys of earlier validators can sign a receipt for another block than this validator has. If the header cannot be
+    // read here, for example because it is pruned or not stored yet, the verifier's result stands.
     if let Ok(Some(header)) = query.header(Height(proven.height)) {
         let stored_id = header.id();
         if stored_id != BlockId(proven.block_id) {

@@ -270,6 +270,8 @@ impl RevisionsRequest {
         }
         let heights =
             query.heights_between(self.period.since_ms, self.period.until_ms, self.as_of)?;
+        // A period begins at block 1 or later. Revisions are numbered from 1 without gaps, so the counts before the
+        // period and at its end give the numbers within it.
         let height_before = Height(heights.start().0 - 1);
         let last_height = *heights.end();
         let first = if height_before == Height(0) {
@@ -322,11 +324,12 @@ async fn find_claims(api: &Arc<Api>, request: Request) -> Result<Response, ApiEr
     let WantedValues { class: class_name, record, data } =
         parse_object(&body, "`class`, `data` and perhaps `record`")?;
     let height = api.latest_height();
-    let version = read_class(api, &class_name, None, height)
+    let class_version = read_class(api, &class_name, None, height)
         .await?
         .ok_or_else(|| unknown_class(&class_name))?;
-    let class = version.parse().map_err(|error| ApiError::Internal(error.to_string()))?;
-    let rules = version.register_rules().map_err(|error| ApiError::Internal(error.to_string()))?;
+    let class = class_version.parse().map_err(|error| ApiError::Internal(error.to_string()))?;
+    let rules =
+        class_version.register_rules().map_err(|error| ApiError::Internal(error.to_string()))?;
     let data = json::parse(data.get().as_bytes(), Strictness::Strict)
         .map_err(|error| ApiError::Value { name: "data", wanted: error.to_string() })?;
 
@@ -342,6 +345,7 @@ async fn find_claims(api: &Arc<Api>, request: Request) -> Result<Response, ApiEr
         for key in keys {
             let number = match key {
                 Some(key) => query.next_claim(key, record, height)?,
+                // 0 claims nothing. `next_claim` returns it too, for a value that the record has already.
                 None => 0,
             };
             claims.claims.push(number);

@@ -53,7 +53,8 @@ async fn get_standing(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, A
             return Err(ApiError::missing("asset", id, height));
         }
         let standing = query.standing(id, height)?;
-        // The id of a transfer would look like an asset that nothing stops.
+        // The id of a transfer is known too. It has no class, and would get the standing of an asset without any
+        // restriction.
         if standing.class.is_none()
             && let Some(error) = later_transaction_error(query, id, height)
         {

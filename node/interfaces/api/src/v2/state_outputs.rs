@@ -98,8 +98,10 @@ pub(super) async fn try_list_from_state(
         },
         start,
         scope,
+        // Statements and declarations need their blocks (see `read_item`), so `source=state` leaves them out.
         lists_all_kinds: selection.labels.is_empty() && !is_only_state,
         is_only_state,
+        // With `source=state` all nodes must give the same bytes, as in a certified read.
         with_decimals: may_add_fields(api, is_only_state),
     };
     let page = api.read_blocking(move |query| reader.read_page(query)).await?;
@@ -195,8 +197,10 @@ impl StatePageReader {
         let mut reader = OutputReader::new(false);
         let mut items: Vec<Output> = Vec::new();
         let mut bytes = 0;
+        // Two counts limit the work: the outputs that this loop leaves out, and those that the store skips, such as
+        // spent ones.
         let mut left_out = 0;
-        let mut passed = 0;
+        let mut skipped_by_store = 0;
         let next_page_after = 'parts: loop {
             // One output more shows whether there is another page.
             let part =
@@ -218,8 +222,8 @@ impl StatePageReader {
                     left_out += 1;
                 }
             }
-            passed += part.passed();
-            if part.next.is_none() || passed >= UnspentRange::PASSED_MAX {
+            skipped_by_store += part.passed();
+            if part.next.is_none() || skipped_by_store >= UnspentRange::PASSED_MAX {
                 break part.next;
             }
             after = part.next;
@@ -243,7 +247,8 @@ impl StatePageReader {
         has_shares: bool,
     ) -> Result<RowItem<Output>, StoreError> {
         let read_from_state = || query.pruned_output(output).map(|item| RowItem::new(item, 0));
-        // A statement always needs its block: without its metadata, it would look like shares.
+        // A statement always needs its block: without its metadata, it would look like shares. The closure is called
+        // again after a failed read, and then also sees a block that was dropped meanwhile.
         let may_lack_block = || has_shares && output.place.height <= query.dropped_to();
         // The state has the details of a condition unless it is nested.
         if self.is_only_state || (may_lack_block() && condition_details(&output.row).is_some()) {

@@ -39,7 +39,8 @@ use crate::{
 
 const LOG_TARGET: &str = "cairn_node::api::v2::stream";
 
-/// Maximum number of filter values in a request. Each transaction is compared with all of them.
+/// Maximum number of parameters in a request. It limits the filter values, with each of which every transaction is
+/// compared.
 const VALUES_MAX: usize = 64;
 
 /// The parameter that replaces the header `Last-Event-ID`.
@@ -131,8 +132,8 @@ async fn open_stream(
     if let Some(height) = min_height {
         wait_until_stored(api, height).await?;
     }
-    // Clients that reconnect send the header with their last position, and the URL with their first
-    // one.
+    // The header overrides the query: a client that reconnects sends its last position in the header, but repeats the
+    // URL with which it began.
     if let Some(last_event) = headers.get("last-event-id") {
         start =
             Some(position_after_event("Last-Event-ID", last_event.to_str().unwrap_or_default())?);

@@ -157,6 +157,7 @@ async fn get_receipt(api: &Arc<Api>, id: &str, uri: &Uri) -> Result<Response, Ap
     // Without a checkpoint, the receipt is for a trust file that has only the genesis.
     let checkpoint = parse_checkpoint(api, uri).await?.unwrap_or(Height(0));
     let id = parse_id_in_path(id)?;
+    // The mempool is asked before the store, as in `read_status`.
     let is_pending = api.mempool.is_pending(&id);
     let At { height, found: receipt } =
         api.read(move |query| query.receipt_from(checkpoint, &id)).await?;

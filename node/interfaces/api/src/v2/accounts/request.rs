@@ -60,7 +60,8 @@ impl AccountRequest {
             }
             let tip = api.latest_height();
             let height = last_height_until(api, until_ms, tip).await?;
-            // Only a later block proves that no further block falls before `until`.
+            // Only a later block proves that no further block falls before `until`. The height is stored already;
+            // `resolve_height` records it as the height of a certified read.
             Cutoff { as_of: resolve_height(api, Some(height)).await?, is_final: height < tip }
         } else {
             Cutoff { as_of: resolve_height(api, requested_height).await?, is_final: true }

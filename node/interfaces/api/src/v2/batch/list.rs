@@ -127,7 +127,7 @@ fn check_unit(
         check_group_size(unit, validator_count(api)).map_err(ApiError::Group)?;
     }
     for input in unit.iter().flat_map(|member| member.inputs()) {
-        // A block could only refuse the unit, so it gets the failure of the transaction that it spends.
+        // A block would refuse a unit that spends a withheld transaction, so the unit gets that transaction's failure.
         if let Some(spent) = input.spends
             && let Some(failure) = withheld.get(&spent.transaction)
         {

@@ -134,6 +134,7 @@ fn value_end(bytes: &[u8], start: usize) -> Result<usize, ListSyntaxError> {
         }
         _ => return Err(ListSyntaxError { problem: "a transaction was expected", offset: start }),
     }
+    // Both kinds of brackets share one count. Admission rejects an item whose brackets do not match.
     let mut depth = 1_usize;
     while let Some(byte) = bytes.get(offset) {
         offset += 1;
@@ -164,6 +165,7 @@ fn string_end(bytes: &[u8], start: usize) -> Option<usize> {
         if bytes[offset] == b'"' {
             return Some(offset + 1);
         }
+        // Skip the backslash and the byte that it escapes.
         offset += 2;
     }
 }
@@ -174,7 +176,7 @@ mod tests {
 
     use super::*;
 
-    fn texts(body: &str) -> Result<Vec<&str>, usize> {
+    fn split_into_texts(body: &str) -> Result<Vec<&str>, usize> {
         match split_array(body.as_bytes(), 100) {
             Ok(items) => Ok(items.into_iter().map(|item| &body[item]).collect()),
             Err(error) => Err(error.offset),
@@ -209,7 +211,7 @@ mod tests {
             ("", Err(0), "no list at all"),
         ];
         for (body, wanted, why) in table {
-            assert_eq!(texts(body), wanted, "{why}: {body}");
+            assert_eq!(split_into_texts(body), wanted, "{why}: {body}");
         }
     }
 
@@ -240,7 +242,7 @@ mod tests {
             items in prop::collection::vec(r#"\{"[a-z\[\]{}]{0,5}":("x\\\\"|"\\""|1|\[\{\}\])\}"#, 0..5),
         ) {
             let body = format!("[{}]", items.join(" ,\n"));
-            prop_assert_eq!(texts(&body).unwrap(), items);
+            prop_assert_eq!(split_into_texts(&body).unwrap(), items);
         }
     }
 }
