@@ -82,6 +82,7 @@ use crate::{
     role::{Role, Signer},
 };
 
+/// Log targets do not follow the modules, so that the log filters of users still match when code moves.
 const LOG_TARGET: &str = "cairn_node::chain::shell::effects";
 
 /// The state and the settings with which a [`Chain`] begins.
@@ -145,6 +146,7 @@ impl<H: Host> Chain<H> {
         // The previous chain of this process may have reported a duplicate.
         metrics.duplicate_identity.set(0);
 
+        // The verifier and the machine share this record, so that the machine does not verify a vote again.
         let verified = VerifiedVotes::new(set.clone());
         let verifier =
             MessageVerifier::new(verified.clone(), me, signing.replay(), metrics.clone());
@@ -227,7 +229,7 @@ fn read_turns(history: &History, tip: Height, executor: &Executor) -> Option<Tur
     if !history.rules().passes_over_proposers() {
         return None;
     }
-    // New validators begin without scores.
+    // An epoch begins without scores. `made` is the height of the last block before it.
     if tip <= history.epoch().made {
         return Some(Turns::default());
     }

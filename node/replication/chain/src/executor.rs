@@ -199,10 +199,10 @@ impl Executor {
     }
 
     /// Checks a proposed header, first with the transactions of its batches, then with a body. `now_ms` is compared
-    /// with the time in the header; pass that time to skip the check.
+    /// with the time in the header; pass `header.time_ms` to skip that check.
     ///
-    /// If the batches do not give the header, a liar may have named them. The verdict is then [`Verdict::Missing`],
-    /// so that the body is requested from a peer.
+    /// If the batches do not give the header, a faulty peer may have named the wrong ones. Without a body the verdict
+    /// is then [`Verdict::Missing`], so that the body is requested from a peer.
     pub fn examine(&mut self, header: &Header, now_ms: u64) -> Result<Verdict, StoreError> {
         if let Err(verdict) = self.check_header(header, now_ms, self.store.tip().order) {
             return Ok(verdict);
@@ -272,6 +272,7 @@ impl Executor {
             self.proposed_candidates.remove(&id);
         }
         let verdict = self.validate_body(id, header)?;
+        // `valid_blocks` and `fetched_bodies` keep only the newest blocks, but a valid block's transactions must stay.
         if let Some(valid) = self.valid_blocks.get(&id) {
             self.proposed_candidates.insert(id, Arc::clone(&valid.candidates));
         }
@@ -467,6 +468,7 @@ impl Executor {
         self.proposed_candidates.clear();
         self.journaled_bodies.clear();
         self.fetched_bodies.clear();
+        // The number of outputs stands for the cost of dropping the writes. The pool takes over only a large drop.
         let created_outputs = writes.iter().map(|write| write.changes.created.len()).sum();
         pool::free(created_outputs, writes);
 

@@ -14,7 +14,7 @@ pub enum Fatal {
     /// There is no space to write to. Nothing was damaged.
     #[error("{0}")]
     DiskFull(String),
-    /// A write or sync failed. The next start reads what is on the disk.
+    /// The store or the journal could not be opened, read, written or synced. The next start reads what is on the disk.
     #[error("{0}")]
     Storage(String),
     /// Stored data is damaged. The next start checks all of it.

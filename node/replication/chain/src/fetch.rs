@@ -17,8 +17,8 @@ const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
 /// The number of blocks in a request of a caller that needs many.
 pub const MANY_BLOCKS: u16 = 256;
 
-/// The timeout of a request over the mesh for an offer, or for blocks, of which a peer reads only as many as it can
-/// send in time.
+/// The timeout of the requests over the mesh that a peer answers quickly. A [`SnapshotRequest::Offer`] is only a few
+/// numbers, and of blocks the peer reads only as many as it can send in time.
 const QUICK_TIMEOUT: Duration = Duration::from_secs(5);
 /// The timeout of any other request over the mesh.
 const SLOW_TIMEOUT: Duration = Duration::from_secs(20);
@@ -75,7 +75,7 @@ pub trait BlockSource: Send + Sync {
         set: &ValidatorSet,
     ) -> Option<CertifiedHeader> {
         match self.fetch(peer, Fetch::Header(height)).await {
-            // Earlier programs send whole blocks only.
+            // A validator of an earlier version declines the request for a header, and sends only whole blocks.
             Err(AskError::Declined { .. }) => {
                 self.blocks(peer, height, 1, set).await.first().map(CertifiedHeader::from_block)
             }

@@ -29,7 +29,7 @@ pub struct PrecommittedBlock {
 /// Why a validator goes on voting.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum AbstainError {
-    /// The height is not the one in progress.
+    /// The height is not the one in progress, or its block is decided and only waits to be stored.
     #[error("the chain has gone on meanwhile")]
     Decided,
     /// The validator has precommitted a block that the recovery does not name.
@@ -73,7 +73,7 @@ impl OwnPrecommits {
         precommits
     }
 
-    /// Ignores a vote that is no precommit for a block.
+    /// Adds a precommit for a block, and drops those of other heights. Ignores any other vote.
     pub(super) fn add(&mut self, vote: &SignedVote) {
         if vote.kind == VoteKind::Precommit
             && let Some(block) = vote.block

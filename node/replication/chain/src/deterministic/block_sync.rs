@@ -55,7 +55,8 @@ impl BlockSync {
         self.received = blocks.into_iter().map(|block| (from, block)).collect();
     }
 
-    /// Removes the blocks up to a height, and returns the block of that height with its sender.
+    /// Removes the blocks up to a height, and returns the block of that height with its sender. After `None` the
+    /// remaining blocks are of no use.
     fn take(&mut self, height: Height) -> Option<(Peer, Block)> {
         while let Some((from, block)) = self.received.pop_front() {
             if block.header.height == height {
@@ -90,6 +91,7 @@ impl<H: Host> Chain<H> {
         height: Height,
         blocks: Vec<Block>,
     ) -> Result<(), Fatal> {
+        // The machine takes no block while a decided one is not stored, so the response can only supply that one.
         if let Some((header, _)) = &self.pending_commit.block {
             return self.complete_commit(from, header.id(), &blocks);
         }
@@ -108,7 +110,8 @@ impl<H: Host> Chain<H> {
             ));
         };
         let Some(run) = self.store_synced(from, &block)? else {
-            // The decision stands, and the peers are asked for its body in turn.
+            // The sender has falsely erased data of the block. Its certificate is valid, so the decision stands, and
+            // one peer after another is asked for the body.
             self.block_sync.received.clear();
             return self.begin_commit(block.header, block.certificate);
         };
@@ -171,7 +174,8 @@ impl<H: Host> Chain<H> {
     }
 
     /// Stores a certified block, with the decided blocks that a peer has sent after it. `None` if the peer has erased
-    /// data that the rules need. A following block that fails a check stays in the response, for the machine.
+    /// data that the rules need. The following blocks stay in the response: [`BlockSync::take`] later skips those that
+    /// were stored, and a block that has failed a check here is offered to the machine.
     fn store_synced(
         &mut self,
         from: Peer,

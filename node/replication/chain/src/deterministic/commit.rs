@@ -57,8 +57,8 @@ pub(super) struct BlockTimes {
 /// How this validator has learnt that a block is decided.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum DecidedBy {
-    /// Its machine has counted the precommits. Every [`PendingCommit`] counts as such, also one that a falsely erased
-    /// block has left.
+    /// Its machine has counted the precommits. Every block that was a [`PendingCommit`] gets this value, even one that
+    /// came with its certificate and was pending only because the sender had falsely erased data.
     Votes,
     /// A peer has sent the block with its certificate.
     Certificate,
@@ -74,8 +74,8 @@ impl<H: Host> Chain<H> {
         self.commit()
     }
 
-    /// Stores the decided block, if there is one and its body is available. After a restart, the body may be missing
-    /// here; then the peers are asked for the block in turn.
+    /// Stores the decided block, if there is one and its body is available. The body may be missing after a restart, or
+    /// after a peer has sent it falsely erased. Then one peer after another is asked for the block.
     pub(super) fn commit(&mut self) -> Result<(), Fatal> {
         let Some((header, certificate)) = self.pending_commit.block.take() else { return Ok(()) };
         let watch = Stopwatch::start();
@@ -169,6 +169,7 @@ impl<H: Host> Chain<H> {
         // `has_members_of` compares the protocol too.
         self.is_over =
             is_recovery(&stored.block.header) || !federation.record().has_members_of(&before);
+        // If the epoch is over, the history gets the new federation when the next epoch begins.
         if !self.is_over {
             self.history.set_tip(federation.clone());
             self.host.admit_guests(federation);

@@ -45,7 +45,8 @@ impl<H: Host> Chain<H> {
         run_actions(direct, &mut self.host);
     }
 
-    /// Passes a peer's own proposal or vote on to the validators that have asked for a relay.
+    /// Passes a peer's own proposal or vote on to the validators that have asked for a relay. For the node's status, it
+    /// also records which peer has brought a vote that is not older than the tip.
     pub(super) fn relay(&mut self, from: Peer, message: &Message) {
         let Path::Direct(direct) = &mut self.path else { return };
         if let Message::Vote(vote) = message
@@ -61,7 +62,7 @@ impl<H: Host> Chain<H> {
         }
     }
 
-    /// Does what is due on the direct path, and informs the machine when transactions have become due.
+    /// Does what is due on the direct path, and informs the machine when work has appeared or is gone.
     pub(super) fn advance_direct(&mut self) -> Result<(), Fatal> {
         let Path::Direct(direct) = &mut self.path else { return Ok(()) };
         let tip = self.machine.tip().height;
@@ -88,10 +89,12 @@ impl<H: Host> Chain<H> {
     ) -> Result<Option<Header>, StoreError> {
         let Path::Direct(direct) = &mut self.path else { return Ok(None) };
         let Some(mut selection) = direct.select(self.timers.now()) else {
-            // The machine concludes from the missing header that there is no work, so it must be told of the next.
+            // The machine concludes from the missing header that there is no work. The flag follows that, so that
+            // `advance_direct` announces the next work.
             self.announced_work = false;
             return Ok(None);
         };
+        // The header carries the scores of the proposers, which every protocol with the direct path has.
         let extension = self.machine.extension_for(me.peer()).unwrap_or_default();
         // If the transactions take more steps than a block may, the direct path selects again with fewer.
         let header = loop {

@@ -48,6 +48,7 @@ impl<H: Host> Chain<H> {
                 self.times.decision.decided = Some(Stopwatch::start());
                 self.begin_commit(header, certificate)?;
             }
+            // The offered block has the certificate too, and is stored with it.
             Effect::CommitSynced { from, header, certificate: _ } => {
                 self.history.check_trusted(&header)?;
                 self.times.decision.decided = Some(Stopwatch::start());
@@ -74,7 +75,7 @@ impl<H: Host> Chain<H> {
     }
 
     /// Checks an own signature against all earlier ones, then writes the record. Only records of a
-    /// signing machine are replayed after a crash, so nothing is written without signing.
+    /// signing machine are replayed after a crash, so those of a machine without the key are not written.
     fn append_to_journal(&mut self, record: &Record) -> Result<(), Fatal> {
         let Some(journal) = self.signing.active_journal() else { return Ok(()) };
         let me = self.me.expect("only a validator has a journal");
@@ -87,7 +88,8 @@ impl<H: Host> Chain<H> {
         Ok(())
     }
 
-    /// A signature leaves only when its record is durable. A status or a repeated vote needs no sync of its own.
+    /// Syncs the journal if it has an own signature or a body that is not durable yet. Other records wait for the next
+    /// sync, so a status or a repeated vote causes none.
     fn sync_before_sending(&mut self) -> Result<(), Fatal> {
         let must_sync = self.signing.journal.as_ref().is_some_and(Journal::must_sync);
         let skips_sync = planted!(NoSyncBeforeSend)

@@ -31,10 +31,10 @@ pub trait Host {
     /// Sends a message to all other validators.
     fn broadcast(&mut self, message: &Message);
 
-    /// Tells the other threads of this process, not the peers, that a precommit for a block is about to be sent. A host
-    /// that publishes the status must raise [`precommitted`](super::ChainStatus::precommitted) to this height before it
-    /// returns. Peers may decide the block long before this turn ends, and until then this validator would name too
-    /// low a height to those who ask how far the chain may be.
+    /// Informs the other threads of this process, not the peers, that a precommit for a block is about to be sent. A
+    /// host that publishes the status must raise [`precommitted`](super::ChainStatus::precommitted) to this height
+    /// before it returns. Otherwise the status changes only when the turn ends. Peers may decide the block long before,
+    /// and a node that asks for the highest block that may be decided would get too low a height.
     fn announce_precommit(&mut self, height: Height);
 
     /// Sends a message to one validator.

@@ -99,12 +99,12 @@ mod tests {
             ( 69, 35,  35, false, "many"),
             ( 69, 35,  78, true,  "most of them are here again"),
         ];
-        for (count, left, waiting, time, why) in table {
+        for (in_block, waiting_before, waiting, proposes_now, why) in table {
             let now = Duration::from_millis(10);
             let mut pace = ProposalPace::default();
             assert_eq!(pace.delay(waiting, now), None, "nothing is known yet: {why}");
-            pace.record_block(Some(Duration::ZERO), now, count, left);
-            assert_eq!(pace.delay(waiting, now).is_none(), time, "{why}");
+            pace.record_block(Some(Duration::ZERO), now, in_block, waiting_before);
+            assert_eq!(pace.delay(waiting, now).is_none(), proposes_now, "{why}");
         }
     }
 }

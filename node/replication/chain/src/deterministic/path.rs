@@ -206,8 +206,8 @@ impl<H: Host> Chain<H> {
         }
     }
 
-    /// Releases the batches or the log entries of a stored block. The mempool must know the block before: when an own
-    /// batch is released, it queues those of its transactions again that it still takes for pending.
+    /// Releases the batches or the log entries of a stored block. Call it after [`Host::announce_block`]: when an own
+    /// batch is released, the mempool queues the batch's transactions again unless it knows that they are decided.
     pub(super) fn release_transactions(&mut self, stored: &StoredBlock) {
         match &self.path {
             Path::Direct(_) => self.remove_decided_batches(&stored.block),

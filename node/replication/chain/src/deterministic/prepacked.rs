@@ -50,18 +50,23 @@ mod tests {
 
     #[test]
     fn a_body_takes_the_packed_bytes_of_its_own_transactions_from_its_batches() {
-        let text = |note: &str| create(&key(1), note, &[(&[key(1).public()], 1)]).bytes;
+        let transaction_with = |note: &str| create(&key(1), note, &[(&[key(1).public()], 1)]).bytes;
         let batch = |previous, body: &[Arc<[u8]>]| {
             let origin = Origin { validator: 0, height: Height(0), sequence: 1, previous };
             let batch = SignedBatch::sign(ChainId([1; 32]), &key(1), origin, body.to_vec());
             let packed = packing::pack(batch.bytes());
             Arc::new(batch.with_packed(packed))
         };
-        let mut body: Body = vec![text("a"), b"junk".as_slice().into(), text("b"), text("c")];
-        body.push(text("d"));
+        let mut body: Body = vec![
+            transaction_with("a"),
+            b"junk".as_slice().into(),
+            transaction_with("b"),
+            transaction_with("c"),
+        ];
+        body.push(transaction_with("d"));
         let first = batch(None, &body[..3]);
         let batches = [Arc::clone(&first), batch(Some(first.id()), &body[3..])];
-        body[3] = text("another");
+        body[3] = transaction_with("another");
         let found = find_prepacked(&batches, &body);
         let is_found: Vec<_> = found.iter().map(Option::is_some).collect();
         assert_eq!(is_found, [true, false, true, false, true]);

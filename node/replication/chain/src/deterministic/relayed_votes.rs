@@ -54,6 +54,7 @@ mod tests {
         let at = Duration::from_secs;
         #[rustfmt::skip]
         let table = [
+            // The sender of a vote of validator 1, its height, the second of its arrival; whether validator 1 counts
             (2, 5, 10, false, "it may have died after this vote"),
             (2, 6, 20, true,  "it goes on"),
             (3, 6, 30, false, "a copy"),

@@ -17,6 +17,7 @@ use crate::{
     role::{Role, Signer},
 };
 
+/// Log targets do not follow the modules, so that the log filters of users still match when code moves.
 const LOG_TARGET: &str = "cairn_node::chain::shell::signing";
 
 /// Why a validator that has just started does not sign yet.
@@ -176,6 +177,7 @@ impl<H: Host> Chain<H> {
         // Without a journal and a held key there is nothing to release, as after a duplicate was reported.
         let Some(journal) = &mut self.signing.journal else { return Ok(()) };
         let Some(held) = &mut self.signing.held_key else { return Ok(()) };
+        // `learn` returns true for a signature that the journal lacks, and refuses to sign up to its height.
         let mut missing = None;
         for signature in seen {
             if journal.learn(signature)? {
@@ -226,8 +228,8 @@ impl<H: Host> Chain<H> {
         }
     }
 
-    /// Replaces the machine by one that signs, if there is no reason against it, or by one that
-    /// does not, if another process runs as this validator.
+    /// Replaces the machine by one that signs, if the held key may sign at the height after `tip`. Replaces a signing
+    /// machine by one without the key, if another process runs as this validator.
     pub(super) fn update_signer(&mut self, tip: Tip) {
         let key = self.signing.take_key_if_due(tip.height.next());
         let must_stop_signing = self.signing.is_active && self.signing.has_duplicate();

@@ -42,7 +42,8 @@ impl<H: Host> Chain<H> {
         self.fire_timers()?;
         self.run_delayed_work()?;
         self.drain_inputs()?;
-        // Votes begin to wait only after an event, so that a stalled chain sleeps.
+        // The end of a wait for votes causes a turn without an event. If that turn began the next wait, a stalled chain
+        // would take such turns for ever.
         if has_event {
             let is_first_round = self.machine.round() == Some(0);
             let deciding = is_first_round.then(|| self.machine.tip().height.next());
@@ -117,7 +118,8 @@ impl<H: Host> Chain<H> {
     fn handle_peer_event(&mut self, event: PeerEvent) {
         match event {
             PeerEvent::Connected(peer) => {
-                // The task that asks the peer for its report records the connection in `reports`.
+                // `runtime/peer_reports.rs` records the connection in `reports`. That drops the peer's old report, so
+                // it must happen before that module asks for a new one.
                 self.connected.insert(peer);
                 self.queue_input(Input::PeerConnected(peer));
             }

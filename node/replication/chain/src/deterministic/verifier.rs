@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 
 use crate::identity::NewestSignatures;
 
+/// Log targets do not follow the modules, so that the log filters of users still match when code moves.
 const LOG_TARGET: &str = "cairn_node::chain::shell::peers";
 
 /// A verified message.
@@ -53,7 +54,7 @@ impl MessageVerifier {
         let is_validator = ValidatorIndex::from_peer(self.verified.set(), from).is_some();
         let mut valid = Vec::new();
         match message {
-            // A validator's own votes may wait, so that several are verified together.
+            // A vote that comes from its signer may wait, so that several are verified together.
             Message::Vote(vote) if is_validator && vote.validator == from => {
                 self.waiting.lock().push(vote);
             }
@@ -66,7 +67,8 @@ impl MessageVerifier {
         valid
     }
 
-    /// The newest signature of each validator that has come here, also among the votes that wait.
+    /// The newest signature that has arrived of each validator. The waiting votes are verified and recorded first; they
+    /// go on waiting.
     pub fn newest_signatures(&self) -> &NewestSignatures {
         let votes = self.waiting.lock().votes().to_vec();
         let verdicts = self.verified.verify_each(&votes);
@@ -86,8 +88,8 @@ impl MessageVerifier {
     /// Verifies the votes that may not wait any longer, and returns the valid ones.
     pub(super) fn take_due(&self) -> Vec<Received> {
         let mut valid = Vec::new();
-        // Whether a vote that came during a check may wait was decided without the votes of that check. So a second
-        // pass looks again.
+        // While this thread verifies votes, they are neither waiting nor verified. Another thread does not count them,
+        // and may let a new vote wait although it completes a quorum with them. The second pass finds such a vote.
         for _ in 0..2 {
             let votes = self.waiting.lock().take_due();
             if votes.is_empty() {

@@ -126,6 +126,8 @@ impl Executor {
         Ok(executed.federation)
     }
 
+    /// Executes registrations on the last stored block. A recovery is always the first block of its run, so no unstored
+    /// block lies before it.
     pub(super) fn execute_recovery(&self, body: &Body) -> Result<ExecutedBlock, RecoveryFault> {
         let candidates: Arc<[_]> = candidates(body, |_| None).into();
         let decisions =

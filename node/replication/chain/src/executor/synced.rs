@@ -100,6 +100,8 @@ impl Executor {
             transactions += block.body.len();
             bytes += body_bytes(block);
             let fits = transactions <= BLOCK_TRANSACTIONS_MAX && bytes <= BLOCK_BYTES_MAX;
+            // A recovery is executed on the store's tip, and every block with the federation after that tip. So a
+            // recovery, and the block after a change of the federation, must begin a new run.
             if !fits || is_recovery(&block.header) || self.is_changed(&previous.stored.federation) {
                 break;
             }

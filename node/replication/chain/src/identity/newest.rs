@@ -55,7 +55,7 @@ impl NewestSignatures {
     }
 
     /// The newest vote or proposal of a validator, here or in the certificates of the last blocks.
-    /// `index_at` gives its index at earlier heights.
+    /// `index_at` gives the validator's index at an earlier height, because the index can change with the epoch.
     pub fn find(
         &self,
         validator: Peer,
@@ -79,7 +79,7 @@ fn find_in_last_blocks(
 ) -> Option<SignedVote> {
     let tip = store.tip().height.0;
     let searched_after = above.0.max(tip.saturating_sub(BLOCKS_SEARCHED));
-    // A faulty validator may have signed a vote for the largest height.
+    // The addition saturates, because a faulty validator may have signed a vote for the height `u64::MAX`.
     for height in (searched_after.saturating_add(1)..=tip).rev() {
         let Some(block) = store.block(Height(height)).ok()? else { continue };
         let Some(validator) = index_at(Height(height)) else { continue };
