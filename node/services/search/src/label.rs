@@ -105,6 +105,7 @@ impl Transaction<'_> {
         let earlier = match creation {
             _ if self.creates_asset() => None,
             Some(creation) => Some(creation.origin(None)),
+            // With `None`, a later transaction would be taken for the CREATE, and its signers for the issuers.
             None => Some(AssetOrigin::default()),
         };
         let labels = self.labels(earlier);

@@ -180,8 +180,8 @@ impl Search {
         }
     }
 
-    /// Whether [`Search::select`] answers at a stored height now. It reads a few blocks itself that the index lacks.
-    /// Blocks the thread.
+    /// Whether [`Search::select`] answers at a stored height now. The index need not have reached that height, because
+    /// `select` reads the missing blocks itself if they are few. Blocks the thread.
     pub fn can_select_at(&self, height: Height) -> bool {
         // A stalled index waits for an unreachable store or backup, which a search of its next blocks may need too.
         if self.stalled_because().is_some() {

@@ -12,7 +12,8 @@ use crate::Rows;
 const BLOCKS_MAX: u64 = 256;
 /// The most transactions in those blocks. Reading so many takes about a tenth as long as waiting for the index.
 const TRANSACTIONS_MAX: usize = 1024;
-/// With more transactions, the index should commit them before further searches read them too.
+/// If those blocks have more transactions, a search asks the index to commit them, so that later searches need not read
+/// them too.
 const UNCOMMITTED_MAX: usize = 32;
 
 pub(super) struct NewestBlocks {
@@ -43,7 +44,8 @@ impl NewestBlocks {
         Ok(Some(Self { blocks }))
     }
 
-    /// Whether the index should commit these blocks soon. An empty block counts as one transaction.
+    /// Whether the index should commit these blocks soon. An empty block costs a read too, so it counts as one
+    /// transaction.
     pub(super) fn needs_commit(&self) -> bool {
         let transactions = self.blocks.iter().map(|block| block.committed.len().max(1));
         transactions.sum::<usize>() > UNCOMMITTED_MAX

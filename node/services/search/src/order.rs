@@ -220,6 +220,7 @@ mod tests {
         let mut turned = rows();
         turned.sort_by(|a, b| down.compare(a, b));
         let at = |wanted: usize| turned.iter().position(|row| *row == rows()[wanted]).unwrap();
+        // The keys are reversed, but rows 3 and 4 have equal keys and keep their order. Rows 9 and 10 stay last.
         assert_eq!([8, 7, 6, 5, 3, 4, 2, 1, 0, 9, 10].map(at), [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10]);
     }
 

@@ -21,7 +21,8 @@ use crate::{
     Page, SearchError, Selection, SortBy, index::Index, newest::NewestBlocks, order::Position,
 };
 
-/// The number of transactions that may be read for one page. Readers check it between batches, so they can exceed it.
+/// The number of transactions that may be read for one page. It is checked only between batches of candidates, so a
+/// page can exceed it.
 const EXAMINED_MAX: usize = 20_000;
 
 /// Finds a page of rows. `index` is `None` for the outputs of an owner or an asset, which are found in the store.

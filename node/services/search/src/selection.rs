@@ -27,7 +27,8 @@ pub enum Rows {
     /// Outputs: `asset.…` is the data of the asset of which they hold a share, `metadata.…` the
     /// metadata of the transaction that created the output.
     Outputs,
-    /// Classes, with [`Label::NewClass`]. A delivery can have several, which [`Row::output`] numbers.
+    /// Classes. The caller adds [`Label::NewClass`] to the labels, so that the index proposes only transactions that
+    /// have classes. A delivery can have several, which [`Row::output`] numbers.
     Classes,
     /// Committed transactions: `asset.…` is the data of their asset, `metadata.…` their own metadata.
     Transactions,
@@ -167,7 +168,8 @@ impl PageToken {
 /// An asset, an output, a class or a transaction that a selection has found.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// The position of the transaction that created the asset or the output.
+    /// The position of the row's transaction: the one that created the asset, the output or the class, or the selected
+    /// revision or transaction itself.
     pub place: Place,
     /// The id of that transaction.
     pub transaction: TransactionId,

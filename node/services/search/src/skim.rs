@@ -39,7 +39,8 @@ pub(super) fn skim(bytes: &[u8]) -> Option<Value<'_>> {
     }
 }
 
-/// The length of the array with which valid JSON begins.
+/// The length in bytes of the array at the start of `text`. It only counts brackets and skips strings, because a
+/// committed transaction is valid JSON.
 fn array_length(text: &[u8]) -> Option<usize> {
     if text.first() != Some(&b'[') {
         return None;

@@ -228,7 +228,8 @@ fn tokenize(text: &str) -> Vec<Token<'_>> {
     tokens
 }
 
-/// White space between tokens. A tab separates words, but does not end the effect of a minus.
+/// White space between tokens, as in MongoDB's parser of search texts. So a tab separates words, but does not end the
+/// effect of a minus.
 fn is_space(c: char) -> bool {
     matches!(c, '\n' | '\u{b}' | '\u{c}' | '\r' | ' ')
 }
@@ -248,7 +249,7 @@ mod tests {
     }
 
     #[test]
-    fn documents_match_as_upstream_matches_them() {
+    fn documents_match_as_mongodb_matches_them() {
         let coffee = r#"{"subject":"Coffee Shopping","tags":["Efe","créme and sugar"],"n":7}"#;
         let bake = r#"{"a":{"b":[["Baking a cake"]]},"cafe con leche":"x"}"#;
         let japanese = r#"{"a":"東京都の赤い自転車。iPhone用"}"#;
@@ -314,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn scores_are_those_of_upstream() {
+    fn scores_are_those_of_mongodb() {
         #[rustfmt::skip]
         let table = [
             (r#"{"a":"coffee"}"#,               "coffee",     1.0,         "its stem is not the whole text"),
@@ -334,9 +335,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn any_text_is_a_question(text in "\\PC{0,80}", near in "[a-c \t\"-]{0,40}") {
+        fn no_search_text_causes_a_panic(text in "\\PC{0,80}", syntax in "[a-c \t\"-]{0,40}") {
             let value = Value::String("a b c \"-".into());
-            for text in [text, near] {
+            for text in [text, syntax] {
                 let _ = TextQuery::parse(&text).score(&value, ID);
             }
         }

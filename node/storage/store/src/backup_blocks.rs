@@ -70,6 +70,7 @@ impl BackupBlocks {
         let Some(first) = heights.first() else { return Ok(()) };
         let mut cursor = self.open_at(*first)?;
         for height in heights {
+            // Unlike in `BackupCursor::block`, a failure to open the backup is kept apart from the error of one block.
             cursor.reopen_if_far(*height)?;
             if !visit(*height, cursor.read(*height)) {
                 break;

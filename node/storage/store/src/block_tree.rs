@@ -116,6 +116,7 @@ impl Nodes {
         decode(position, &node)
     }
 
+    /// Writes consecutive nodes from the position `first` on.
     fn write_at(&mut self, first: u64, values: &[[u8; 32]]) -> io::Result<()> {
         let mut nodes = Vec::with_capacity(values.len() * NODE_BYTES);
         for (position, value) in (first..).zip(values) {
@@ -206,6 +207,7 @@ impl Nodes {
         Ok(())
     }
 
+    /// Writes the leaves from the entry `first` on. It needs no earlier id, and does not raise `size`.
     fn insert(&mut self, first: u64, ids: &[BlockId]) -> io::Result<()> {
         let entries = first..first + ids.len() as u64;
         if entries.end > self.stored {
@@ -218,10 +220,12 @@ impl Nodes {
         self.roots(entries).map(drop)
     }
 
+    /// Writes the leaves after a frontier, and the inner nodes that they complete, in one write.
     fn append(&mut self, mut frontier: Frontier, ids: &[BlockId]) -> io::Result<()> {
         let before = frontier.size();
         let mut nodes = Vec::new();
         for id in ids {
+            // The planted bug spares the last id, by which `follow_from` would notice it and begin the tree anew.
             let is_wrong =
                 planted!(BlockTreeHasWrongLeaves) && ids.len() > 8 && Some(id) != ids.last();
             nodes.push(if is_wrong { [0; 32] } else { id.0 });
@@ -374,6 +378,7 @@ impl BlockTree {
         let mut nodes = self.nodes.lock();
         let Some(Nodes { bytes: Medium::File(file), .. }) = &mut *nodes else { return Ok(false) };
         replace(&self.path, |copy| file.rewind().and_then(|()| io::copy(file, copy)).map(drop))?;
+        // The next use opens the copy.
         *nodes = None;
         Ok(true)
     }
@@ -610,6 +615,7 @@ mod tests {
         tree.catch_up(&store).unwrap();
         store.prune(Height(3)).unwrap();
         if let Some(Nodes { bytes: Medium::Memory(bytes), .. }) = &mut *tree.nodes.lock() {
+            // This damages the leaf of block 2, which is pruned.
             bytes[40] ^= 1;
         }
         assert!(!tree.check(0..4).unwrap());
@@ -633,7 +639,7 @@ mod tests {
     }
 
     #[test]
-    fn no_page_of_a_liar_is_added() {
+    fn no_forged_or_cut_page_is_added() {
         let size = PAGE_BLOCKS + 7;
         let source = BlockTree::in_memory();
         let tree = BlockTree::in_memory();

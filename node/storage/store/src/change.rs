@@ -113,6 +113,7 @@ pub struct ChangingStore {
     earlier_damage: Mutex<DamageCounts>,
     /// The new store is scrubbed with the same period as the earlier one.
     scrub_period: OnceLock<Duration>,
+    /// Whether the process is about to end. The thread then stops, and no longer switches.
     is_ending: AtomicBool,
 }
 
@@ -203,7 +204,8 @@ impl ChangingStore {
             None => Arc::clone(slot.insert(self.plan.backends.open(self.plan.wanted)?)),
         };
         // The source has installed a snapshot since the copy began, so it lacks earlier blocks. If no peer has those,
-        // only pruning them makes the source complete. But pruning waits until this copy has them, so the copy goes.
+        // only pruning them makes the source complete. But pruning keeps the blocks that a begun copy lacks, so the
+        // copy is given up.
         if source.snapshot_height().is_some() && copy.tip().height > Height(0) {
             return Err(StepError::Restart("the node has joined from a snapshot".to_owned()));
         }
@@ -223,6 +225,7 @@ impl ChangingStore {
             self.is_copy_checked.store(true, Ordering::SeqCst);
             return Ok(());
         }
+        // Commits pause from here on. The second `advance` copies the blocks that were committed since the first.
         let _no_writes = self.writes.write();
         if copier.advance()? && self.switch_to(&copy)? {
             // The earlier store is the other one now, and stays open until it is deleted.
@@ -297,7 +300,8 @@ impl ChangingStore {
         let mut record = self.record.lock();
         if record.other == OtherStore::Copy {
             record.other = OtherStore::Obsolete;
-            // Ignore errors: the next start checks the copy again.
+            // Ignore errors: the next step follows the record in memory, and deletes the copy. If the process ends
+            // before that, the next start continues the copy, and reads it back before the switch.
             let _ = record.write(&self.plan.directory);
         }
     }

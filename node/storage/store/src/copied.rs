@@ -35,11 +35,12 @@ pub fn derive_changes(
                 store.set_past(with_past)?;
             }
         }
-        // An upgrade changes the federation.
+        // Each upgrade changes the federation, so any block that changes it may be the upgrade to protocol 4.
         if let Some(upgrade) = blocks.iter().position(|block| block.header.changes_federation()) {
             blocks.truncate(upgrade + 1);
         }
     }
+    // They are read again, because `set_past` changes the hash of the state.
     let TipAndState { tip, state } = store.tip_and_state();
     let mut pending = PendingState { store, tip, state, outputs: HashMap::new() };
     let mut derived = Vec::with_capacity(blocks.len());

@@ -283,8 +283,8 @@ impl Maintenance for Embedded {
     fn scrub(&self) -> Result<(), StoreError> {
         self.scrub.run(&Pace::at_once());
         self.index.wait_for_repairs()?;
-        // The next opening reads no old block. It learns of the damage because these blocks lose their places. Without
-        // peers they keep them, because a store that lacks a block would not open.
+        // The next opening reads no old block. So the damaged blocks lose their places, and that opening lists them as
+        // missing. Without peers they keep their places, because a store that lacks a block would not open.
         if self.blocks.has_peers {
             let _rewriting = self.blocks.rewriting();
             for height in self.damaged() {
@@ -355,8 +355,8 @@ impl Snapshots for Embedded {
     }
 
     /// Builds the new index beside the old one, as a *draft*, appends the block `last` to the log, and then puts the
-    /// draft in place. After a crash before the draft is finished, the store opens at its old height, because the
-    /// blocks after that are missing.
+    /// draft in place. After a crash before the draft is finished, the store opens with the old index. The log may have
+    /// `last` then, but the replay ends at the first block that the log lacks.
     fn install(
         &self,
         last: &Block,

@@ -72,7 +72,8 @@ impl ValueRange {
     /// The range of all strings that begin with `prefix`.
     pub(super) fn with_prefix(prefix: &str) -> Self {
         let lower = Bound::Included(Limit::Text(prefix.to_owned()));
-        // The range ends before the prefix with its last character incremented. The greatest character is dropped.
+        // The range ends before the prefix with its last character incremented. A last character that is `char::MAX`
+        // has no successor, so it is dropped, and the one before it is incremented.
         let mut end = prefix.to_owned();
         while let Some(last) = end.pop() {
             // Surrogates are not characters: U+E000 follows U+D7FF.
@@ -166,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn what_begins_with_a_string_ends_where_nothing_does() {
+    fn the_range_of_a_prefix_ends_at_the_first_later_string_without_it() {
         let text = |text: &str| Limit::Text(text.to_owned());
         for (start, end) in [
             ("ab", Bound::Excluded(text("ac"))),

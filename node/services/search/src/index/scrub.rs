@@ -56,7 +56,7 @@ impl Scrub {
         let files = match self.list_files() {
             Ok(files) => files,
             Err(OpenError::Unusable(defect)) => return Some(defect),
-            // Neither says anything about the index. The next pass tries again.
+            // Neither error shows that the index is damaged. The next pass tries again.
             Err(OpenError::Store(_) | OpenError::Interrupted) => return None,
         };
         let directory = &self.state.directory;
@@ -65,8 +65,8 @@ impl Scrub {
         let sleep = |time| self.sleep(time);
         let pace = Pace::over(self.period, files.iter().map(size).sum(), &sleep);
         for file in &files {
-            // The pace is told of each piece that is read. A file that is smaller than a piece counts with its own
-            // size.
+            // `check_file` calls the closure once for each piece, but does not pass its size. So each call counts as a
+            // whole piece, or as the whole file if that is smaller.
             let piece = size(file).min(PIECE_BYTES as u64);
             let checked = check_file(directory.join(file), open_uncached, &|| pace.has_read(piece));
             let Err(CheckError::Damaged(defect)) = checked else { continue };

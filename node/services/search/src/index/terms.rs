@@ -97,7 +97,7 @@ pub(super) fn exists_term(path: &PathHash) -> TermHash {
 }
 
 /// The term of documents that the column of a path does not describe: the path had no column when the document was
-/// added, the document has both numbers and strings there, or its first value there is neither.
+/// added, the document has both numbers and strings there, or its first value there is of another type.
 pub(super) fn irregular_term(path: &PathHash) -> TermHash {
     hash(b'o', &[path])
 }

@@ -55,8 +55,9 @@ impl Index {
         Ok(At { height, found: Matches::first(most, ranking.into_best_first(), is_complete) })
     }
 
-    /// The transactions whose ids the text contains, and the last revisions of such records. Ids are searchable text,
-    /// but are not in the index. They are taken from the original text, because the words of a query are stemmed.
+    /// The transactions whose ids the text contains, and for the id of a record also its last revision. Ids are
+    /// searchable text, but are not in the index. They are taken from the original text, because the words of a query
+    /// are stemmed.
     fn find_by_ids(&self, text: &str, as_of: Height) -> Result<Vec<Place>, StoreError> {
         let words = text.split(|c: char| !c.is_ascii_alphanumeric());
         let mut places = Vec::new();

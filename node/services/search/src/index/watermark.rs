@@ -21,8 +21,8 @@ pub(super) struct Watermark {
     /// Number of documents. It detects damage of the list of files, which has no checksum.
     #[serde(default)]
     pub(super) documents: Option<u64>,
-    /// CRC-32 of the watermark without this field. Like `documents`, it is missing in watermarks of earlier
-    /// versions.
+    /// CRC-32 of the watermark without this field. Only the encoded text has it; in memory it is `None`. Like
+    /// `documents`, it is missing in watermarks of earlier versions.
     #[serde(default)]
     checksum: Option<u32>,
 }

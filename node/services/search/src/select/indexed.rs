@@ -35,8 +35,8 @@ impl RowReader<'_> {
         self.explanation.steps = index.explain(snapshot, self.selection)?;
         let mut rows = self.read_unindexed(unindexed)?;
         let irregular_rows = self.read_irregular(index, snapshot)?;
-        // A row that keeps the bytes of its transaction spares the caller a second read. That begins only here, because
-        // most of the rows that follow belong to the page, unlike those above.
+        // A row that keeps the bytes of its transaction spares the caller a second read. Rows keep them only from here
+        // on: most rows of `read_in_order` belong to the page, unlike the rows that were read above.
         self.body_bytes_left = BODIES_BYTES_MAX;
         rows.extend(self.read_in_order(index, snapshot)?);
         rows.extend(irregular_rows);

@@ -82,8 +82,9 @@ impl<'s> RowReader<'s> {
         height <= self.as_of && self.selection.heights.contains(&height)
     }
 
-    /// Announces the transactions that [`Self::read_rows`] reads next, and the transactions that created their assets.
-    /// A store that has dropped old blocks reads them from a backup, which would be slow in the order of the page.
+    /// Announces the transactions that [`Self::read_rows`] reads next. If the selection uses fields, it also announces
+    /// the transactions that created their assets. A store that has dropped old blocks reads them from a backup, which
+    /// would be slow in the order of the page.
     pub(super) fn prefetch(&self, places: impl Iterator<Item = Place>) {
         // A store that has dropped no block reads nothing from a backup.
         if self.store.dropped_to() == Height(0) {
@@ -234,6 +235,7 @@ impl<'s> RowReader<'s> {
         state: Option<&OutputState>,
     ) -> Result<Option<TransactionId>, StoreError> {
         let Some(OutputState::Spent(spender)) = state else { return Ok(None) };
+        // The store has no block after `as_of`, so the height of the spender need not be looked up.
         if self.store.tip().height <= self.as_of {
             return Ok(Some(*spender));
         }

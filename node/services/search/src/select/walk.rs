@@ -52,6 +52,7 @@ impl RowReader<'_> {
         }
     }
 
+    /// Whether the asset's list is [short](SHORT_LIST), and the owner's is not. Two short lists are not compared.
     fn is_asset_list_shorter(
         &self,
         asset: &TransactionId,
@@ -95,6 +96,7 @@ impl RowReader<'_> {
                 break;
             }
             range.after = Some(end);
+            // The first part was only as long as the page. That did not suffice, so later parts may be longer.
             range.most = range.most.max(PART_SIZE);
         }
         self.explanation
@@ -250,7 +252,7 @@ fn unspent_row(output: &UnspentOutput) -> PositionedRow {
     }
 }
 
-/// The place that precedes this one in the order of the page.
+/// The place that precedes this one in the order of the page. It is only a bound, and may have no transaction.
 fn place_before(place: Place, newest_first: bool) -> Place {
     let Place { height, index } = place;
     if newest_first {

@@ -4,7 +4,7 @@
 //!
 //! The *source* is the active store of a [`crate::change`], and the *copy* is the store that will replace it.
 //!
-//! Unlike the services that follow the store, it never waits for a block: it ends when it has reached the tip.
+//! Unlike the services that follow the store, the copier never waits for a block: it ends when it has reached the tip.
 
 use std::sync::Arc;
 
@@ -47,7 +47,7 @@ fn source_error(error: StoreError) -> StepError {
     StepError::Wait(error.to_string())
 }
 
-/// Copies from one store to another. The caller keeps pruning and erasing out during a step.
+/// Copies from one store to another. The caller keeps pruning and erasing out during [`Copier::advance`].
 pub(crate) struct Copier<'a> {
     pub(crate) source: &'a dyn Store,
     pub(crate) copy: &'a dyn Store,
@@ -62,8 +62,8 @@ impl Copier<'_> {
     pub(crate) fn advance(&self) -> Result<bool, StepError> {
         let TipAndState { tip, state } = self.source.tip_and_state();
         let pruned_to = self.source.pruned_to();
-        let copied = self.copy.tip().height;
-        if pruned_to > Height(0) && copied == Height(0) {
+        let copied_to = self.copy.tip().height;
+        if pruned_to > Height(0) && copied_to == Height(0) {
             self.install_snapshot()?;
             return Ok(false);
         }
@@ -78,8 +78,8 @@ impl Copier<'_> {
             self.copy.repair_all(&blocks.collect::<Vec<_>>())?;
             return Ok(false);
         }
-        if copied < tip.height {
-            let blocks = self.read_blocks(copied.next(), tip.height)?;
+        if copied_to < tip.height {
+            let blocks = self.read_blocks(copied_to.next(), tip.height)?;
             self.copy.commit_all(&derive_changes(self.copy, blocks)?)?;
         }
         // When protocol 4 begins, a store extends the hash of its state by the *past* (see `crate::past`). The copy
@@ -88,11 +88,11 @@ impl Copier<'_> {
         if self.copy.tip().height == tip.height && source_has_past {
             add_past(self.copy)?;
         }
-        let copied = self.copy.tip();
-        if copied.height >= tip.height && copied != tip {
+        let copy_tip = self.copy.tip();
+        if copy_tip.height >= tip.height && copy_tip != tip {
             return Err(StepError::Restart("it has another last block or state".to_owned()));
         }
-        Ok(copied == tip)
+        Ok(copy_tip == tip)
     }
 
     /// Reads the whole copy, because the source is deleted after the switch.

@@ -53,7 +53,8 @@ impl ChangeRecord {
             };
             return Ok(Self::only(active));
         }
-        // The last process may have ended between the rename and this sync.
+        // The last process may have renamed the file without syncing the directory. A power loss must not bring the
+        // earlier record back after this process has acted on the new one.
         sync_directory(directory).map_err(io_error("reading", &file))?;
         let bytes = fs::read(&file).map_err(io_error("reading", &file))?;
         serde_json::from_slice(&bytes).map_err(|error| {
@@ -71,7 +72,7 @@ impl ChangeRecord {
     pub(crate) fn write(self, directory: &Path) -> Result<(), StoreError> {
         let file = directory.join(FILE);
         if self.other == OtherStore::Absent {
-            // If a crash brings the file back, the deletion is repeated.
+            // The removal needs no sync: if a crash brings the file back, the obsolete store is only deleted again.
             return fs::remove_file(&file).map_err(io_error("removing", &file));
         }
         let line = serde_json::to_string(&self).expect("a record is JSON") + "\n";

@@ -90,7 +90,7 @@ impl StoreWriter for ChangingStore {
 
     fn commit_all(&self, blocks: &[BlockWithChanges]) -> Result<(), StoreError> {
         let committed = self.write(|store| store.commit_all(blocks));
-        // The first blocks may be stored after an error, too.
+        // A call that fails may have stored the first blocks, so the tip is announced in any case.
         let height = self.tip().height;
         self.tips.send_if_modified(|announced| {
             let is_new = *announced != height;
@@ -178,9 +178,10 @@ impl Maintenance for ChangingStore {
     }
 
     /// Prunes the active store, but keeps the last block of the copy and those that the copy lacks, unless the volume
-    /// is nearly full. A limit of 0 prunes nothing more.
+    /// is nearly full.
     fn prune(&self, to: Height) -> Result<Height, StoreError> {
         let slot = self.copy.try_lock_for(STEP_WITHIN);
+        // The last block that may be pruned now. With 0, nothing more is pruned.
         let limit = match slot.as_deref() {
             // The lock was not free: a long step is reading the blocks.
             None => Height(0),

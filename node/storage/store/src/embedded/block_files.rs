@@ -28,8 +28,8 @@ use crate::{
     index::StoredBlocks, packed_block, pool, rows::ParsedBlock,
 };
 
-/// The blocks of one chain. A block is here shortly before it is part of the state, so readers
-/// compare its height with the tip first. It takes no lock of another part.
+/// The blocks of one chain. A block is here shortly before it is part of the state, so readers compare its height with
+/// the tip first. While it holds one of its own locks, it takes no lock of the index.
 #[derive(Debug)]
 pub(super) struct BlockFiles {
     genesis: Arc<Genesis>,
@@ -103,7 +103,8 @@ impl BlockFiles {
         self.rewriting.lock()
     }
 
-    /// Records the last pruned block. Those that were pruned before and are above it become absent.
+    /// Records the last pruned block. The height falls when a snapshot is installed: the blocks above it that were
+    /// pruned then become absent.
     pub(super) fn set_pruned(&self, to: Height) -> Result<(), StoreError> {
         let _rewriting = self.rewriting();
         pruned::write(&self.directory, to)?;

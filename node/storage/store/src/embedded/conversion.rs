@@ -94,10 +94,10 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
     let known = Progress { height, unread, ..Progress::default() };
     let (log, _) = opening.open_log(&known, *pruned_to, NO_RESET)?;
     let saved = saved.map_err(read_error(&path, 0))?;
-    let first = tree.height.min(saved.height);
-    // The conversion reads the blocks after `first`, so none of them may be pruned. A state of height 0 was never
-    // saved, and has nothing to convert. If no block is pruned, the caller then rebuilds the index.
-    if first < *pruned_to || saved.height == Height(0) {
+    let common_height = tree.height.min(saved.height);
+    // The conversion reads the blocks after `common_height`, so none of them may be pruned. A state of height 0 was
+    // never saved, and has nothing to convert. If no block is pruned, the caller then rebuilds the index.
+    if common_height < *pruned_to || saved.height == Height(0) {
         return Err(corrupt(&path, 0, "it or the index is too old"));
     }
     // From here on the read of a pruned block fails, like that of a damaged one, so a pruned store is always converted.
@@ -112,7 +112,8 @@ fn convert_files(opening: &Opening<'_>, pruned_to: &mut Height) -> Result<(), St
         return Ok(());
     }
     let blocks = BlockReader { genesis: &opening.genesis, directory: opening.blocks, log: &log };
-    let later = (first.0 + 1..=log.height().0).map(|height| Ok(blocks.parse(Height(height))?.rows));
+    let later =
+        (common_height.0 + 1..=log.height().0).map(|height| Ok(blocks.parse(Height(height))?.rows));
     tree.convert(&saved, later, opening.options.index, *pruned_to)
 }
 

@@ -1,7 +1,7 @@
 //! Distributes work over all cores while a store is opened, when little else runs.
 //!
-//! Its items are a few whole blocks. [`crate::pool`] is made for hundreds of transactions, and would leave so few items
-//! to the calling thread.
+//! The items of that work are a few whole blocks. [`crate::pool`] is made for hundreds of transactions, and would leave
+//! so few items to the calling thread.
 
 use std::{num::NonZero, panic::resume_unwind, thread};
 

@@ -27,7 +27,7 @@ pub(super) struct Damage {
     pub(super) repaired: u64,
     /// Blocks that were read to find damage.
     pub(super) scrubbed: u64,
-    /// When everything had last been read, in Unix milliseconds.
+    /// When the periodic scrub last ended a pass, in Unix milliseconds.
     pub(super) read_ms: Option<u64>,
     /// The last block that was found damaged. Of several consecutive ones, only the first is logged.
     last: Option<Height>,

@@ -129,7 +129,8 @@ impl Scrub {
                 thread::sleep(Duration::from_secs_f64(due).saturating_sub(watch.elapsed()));
             }
         }
-        // An earlier process may have ended between a rename and its sync.
+        // An earlier process may have compacted a segment, and ended before it synced the rename. A power loss could
+        // then bring the unerased segment back, although this call has found nothing to erase.
         sync_directory(self.blocks.directory())?;
         unfinished.map_or(Ok(()), Err)
     }

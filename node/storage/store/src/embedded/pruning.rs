@@ -1,8 +1,9 @@
 //! Drops old blocks. The steps are in an order that a crash cannot harm:
 //!
-//! 1. The index is flushed, with the last block to drop. From now on only a backup can rebuild it. It keeps all rows.
+//! 1. The index is flushed, and records the height of the last block to drop. It keeps all rows, but from now on it can
+//!    be rebuilt only with a backup.
 //! 2. The file `pruned` records that height too. Reads up to it fail.
-//! 3. Segments are removed. Any later call continues with that.
+//! 3. Segments are removed. Each later call removes those that are left, also if it drops no further block.
 
 use std::collections::BTreeMap;
 

@@ -77,7 +77,7 @@ impl RecordHeader {
     }
 }
 
-/// The payload of a record, in slices that lie anywhere.
+/// The payload of a record, in slices that need not be adjacent in memory.
 pub(super) struct Payload<'a> {
     header: RecordHeader,
     slices: &'a [&'a [u8]],

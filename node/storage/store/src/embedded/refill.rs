@@ -95,6 +95,7 @@ impl Refill<'_> {
         tracing::warn!(target: "cairn_node::store::embedded", path = %log.directory().display(), blocks, "lost blocks are written again from the backup");
         let problem = Problem::BlocksRefilled { blocks };
         self.findings.add(problem, log.directory(), "");
+        // `find_lost` has kept only the ids. The backup may answer differently now, so each block is checked again.
         for &(height, id) in &lost.ids {
             let mut block = self.read_certified(&mut cursor, height)?;
             check_id(height, block.header.id(), Some(id))?;
@@ -129,7 +130,7 @@ impl Refill<'_> {
                 Some(block) => block,
                 None => self.read_backup(&mut cursor, height)?,
             };
-            // Each block proves a lost one before it.
+            // The id of its parent proves a lost block just before this one.
             if let Some(&(last_lost, id)) = lost.ids.last()
                 && last_lost.next() == height
             {
@@ -158,7 +159,8 @@ impl Refill<'_> {
     fn prove_marks(&self, lost: &mut LostBlocks) -> Result<(), RefillError> {
         let Some(&(first, _)) = lost.ids.first() else { return Ok(()) };
         let mut cursor = None;
-        // A transaction can come after the erasure that covers it.
+        // A transaction can come after the erasure that covers it. So a mark may name a block before the first lost
+        // one, whose erasures `find_lost` has not collected.
         for &height in lost.named.range(Height(1)..first) {
             let block = self.read_backup(&mut cursor, height)?;
             // If the tree lacks the block, only its certificate proves it, which `read_backup` has verified.

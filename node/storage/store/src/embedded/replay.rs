@@ -38,8 +38,8 @@ pub(super) struct BlockReader<'a> {
     pub(super) log: &'a Log,
 }
 
-/// [`Block::decode`], or [`Block::decode_own`], which skips checks of data that a checksum covers. The number is that
-/// of the validators in the genesis.
+/// [`Block::decode`], or [`Block::decode_own`], which skips checks of data that a checksum covers. The second argument
+/// is the number of validators in the genesis.
 pub(super) type Decode = fn(&[u8], usize) -> Result<Block, DecodeError>;
 
 impl BlockReader<'_> {
@@ -136,8 +136,8 @@ pub(super) struct Replay<'a> {
 }
 
 impl Replay<'_> {
-    /// Brings an index up to the last block. If damaged blocks are fetched, the first one ends the log, because the
-    /// blocks after it cannot be executed.
+    /// Brings an index up to the last block. In a store with peers, the log is truncated before the first damaged
+    /// block, because the later blocks cannot be replayed without it.
     pub(super) fn run(&self, index: Index) -> Result<Replayed, StoreError> {
         let log = self.blocks.log;
         // An index without a state is empty: the caller has replaced any other.

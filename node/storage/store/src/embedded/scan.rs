@@ -197,7 +197,8 @@ impl Scan<'_> {
             read_padded(&file, at, length).map_err(io_error("reading", &path))
         };
         let length = file.metadata().map_err(io_error("looking at", &path))?.len();
-        // Erased transactions may be longer, so a compacted segment may be larger than others.
+        // The erased form of a transaction may be longer than the original, so a compacted segment may be larger than
+        // others.
         let end = if is_compacted(length) {
             length - length % SECTOR as u64
         } else {

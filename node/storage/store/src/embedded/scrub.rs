@@ -128,6 +128,8 @@ impl Scrub {
         self.run_from(&Position::default(), pace, &Cell::new(true));
     }
 
+    /// Reads the blocks and then the index, from a position on. `is_running` becomes false when a wait of `pace` ends
+    /// the pass early; the index is then left out.
     fn run_from(&self, position: &Position, pace: &Pace<'_>, is_running: &Cell<bool>) {
         self.scrub_blocks(&position.height, pace);
         if is_running.get() {
@@ -151,6 +153,8 @@ impl Scrub {
         self.findings.add(Problem::UncheckedFile, self.directory.path(), error);
     }
 
+    /// Restores the label and the files `places` and `pruned`. It also moves the end of the log to a new segment if the
+    /// file of the open one is lost.
     fn scrub_small_files(&self, pace: &Pace<'_>) {
         let label = self.directory.restore_label(self.blocks.chain());
         let log = self.blocks.log();

@@ -9,8 +9,8 @@
 //! No committed record is overwritten. A damaged block is written again at the end of the log, and the file [`places`]
 //! has its new position. Erasing and pruning replace or remove whole segments ([`compaction`]).
 //!
-//! A *checkpoint* here is the head of that file. It says up to which block the places are synced, and has a digest of
-//! the segments' *fingerprints*, by which a start sees whether a segment was cut or compacted since.
+//! A *checkpoint* here is the head of the file `places`. It says up to which block the places are synced, and has a
+//! digest of the segments' *fingerprints*, by which a start sees whether a segment was cut or compacted since.
 
 mod compaction;
 mod files;
@@ -279,9 +279,9 @@ impl Log {
         self.height() < *self.height_before_truncation.lock()
     }
 
-    /// Writes and syncs the record of a block above the last one. Blocks in between are missing.
-    /// After a failed write or sync of a record nothing more is written, because the kernel marks pages clean that
-    /// could not be synced, so that a later sync would succeed.
+    /// Writes and syncs the record of a block above the last one. Blocks in between are missing. After a failed write
+    /// or sync of a record nothing more is written: the kernel marks the pages as clean, so a later sync would succeed
+    /// although they are not on the disk.
     pub(super) fn append(&self, height: Height, payload: &[&[u8]]) -> Result<(), StoreError> {
         let mut tail = self.tail.lock();
         assert!(height > self.height(), "a block is appended above the last one");
@@ -390,13 +390,12 @@ impl Log {
         Ok(heights)
     }
 
-    /// Continues in the next segment. After an error the state is unchanged, and the same call makes the
-    /// file from its beginning.
+    /// Continues in the next segment. After an error the log stays in its segment, and the next write that needs the
+    /// space calls `roll` again. A segment that could not be created leaves no file, so it is then written anew.
     fn roll(&self, tail: &mut Tail) -> Result<(), StoreError> {
         let path = segment_path(&self.directory, tail.segment + 1);
         if let Some(making) = tail.next.take() {
-            // An earlier error may be gone; the call below shows whether the segment can be created
-            // now.
+            // Ignore the thread's error: its cause may be gone, and `make_segment` below tries again.
             let _ = making.join().expect("making a segment does not panic");
         }
         make_segment(&path, self.segment_bytes).map_err(|error| match error {
@@ -464,7 +463,7 @@ impl Log {
 impl Drop for Log {
     fn drop(&mut self) {
         if let Some(making) = self.tail.get_mut().next.take() {
-            // The next start detects an error again.
+            // Ignore errors: a segment that is missing is created when it is needed.
             let _ = making.join();
         }
     }

@@ -32,7 +32,8 @@ use crate::{
 /// The name of the file while it is written.
 pub(super) const DRAFT: &str = "packing";
 pub(super) const HASH_BYTES: usize = 16;
-/// The new file is synced in pieces of this size, so that the sync of a vote never waits for more.
+/// The new file is synced in pieces of this size, so that the sync of a vote never waits for more. The search for
+/// leftovers reads pieces of the same size.
 const PIECE_BYTES: usize = 1024 * 1024;
 
 /// Whether a segment with this length is compacted.
@@ -83,7 +84,7 @@ impl Log {
         if tail.segment == segment { Some(u64::from(tail.sector) * SECTOR as u64) } else { None }
     }
 
-    /// Whether one of the last blocks has its record at this offset.
+    /// Whether the byte at this offset belongs to the record of one of the last blocks.
     fn is_appended(&self, segment: u32, at: u64) -> bool {
         for height in (1..=self.height().0).rev() {
             let Ok(Some(span)) = self.span(Height(height)) else { return false };
@@ -112,6 +113,8 @@ impl Log {
             } else if exists(&segment_path(&self.directory, tail.segment + 1))? {
                 self.roll(&mut tail)?;
             } else {
+                // The next segment has no file. If its thread has failed, that error is returned. Otherwise a new
+                // thread creates the file, because `roll` would do that under the lock.
                 if let Some(making) = tail.next.take() {
                     making.join().expect("making a segment does not panic")?;
                 }
@@ -145,7 +148,7 @@ impl Log {
             remove_if_there(&draft)?;
             replaced.map_err(io_error("compacting", &path))?;
         }
-        // Without the checkpoint, the next start corrects the places.
+        // Ignore errors: without the checkpoint, the next start corrects the places.
         let _ = self.places.write().save();
         Ok(())
     }

@@ -68,7 +68,8 @@ pub(super) fn make_segment(path: &Path, bytes: u64) -> Result<(), StoreError> {
     let directory = path.parent().expect("segments lie in a directory");
     fs::create_dir_all(directory).map_err(io_error("making", directory))?;
     check_room(directory, bytes).map_err(io_error("making", path))?;
-    // If the directory could not be synced, the next attempt creates the file again.
+    // `replace` can fail after its rename, in the sync of the directory. The file is removed then, because the next
+    // attempt would take an existing file for durable.
     replace(path, |file| write_zeros(file, 0, bytes)).inspect_err(|_| drop(fs::remove_file(path)))
 }
 

@@ -112,6 +112,7 @@ pub(super) struct Checkpoint {
     pub(super) last_gap: Height,
     /// The [`digest`] of the segments up to `segment`. If the files have another one, entries may be outdated.
     pub(super) digest: u64,
+    /// The last segment that had a fingerprint when the checkpoint was written.
     pub(super) segment: u32,
 }
 
@@ -337,8 +338,9 @@ impl Places {
     }
 
     fn set_one(&mut self, height: Height, span: Span) {
-        // About once in a page of entries, they are written to bound the memory. That comes before the insertion, so
-        // that the newest entry is only in memory: a start takes it back if its record turns out to be incomplete.
+        // The entries in memory are written when they fill a page, which bounds the memory. That comes before the
+        // insertion, so that the newest entry stays out of the file. A start's scan may yet find its record incomplete
+        // and take it back, and an entry in the file says that its block was committed.
         if (self.unwritten.len() as u64 + 1).is_multiple_of(PAGE_ENTRIES) {
             let _ = self.write();
         }
@@ -365,8 +367,9 @@ impl Places {
 
     /// Changes the place of an earlier block, and writes it.
     pub(super) fn change(&mut self, height: Height, span: Span) {
-        // The entries of the last blocks are synced first, so that a crash cannot keep the changed entry and lose them:
-        // a start would search for their records behind this one.
+        // The entries of the last blocks are synced first, so that a crash cannot lose them and keep the changed entry.
+        // If that became the last entry, a start would scan only behind its new record, and miss the records of the
+        // later blocks, which lie before it.
         if self.unsynced() > 0 {
             let _ = self.save();
         }
