@@ -71,6 +71,7 @@ pub(super) fn scan(
     // Whole records may follow the gap. Their stamps show whether the bytes of the gap were synced.
     let mut stale_end = end;
     let mut synced_bytes = slot.attested_bytes;
+    let mut has_lost_first_record = false;
     let mut offset = end;
     while offset + RECORD_HEADER_BYTES <= area.len() {
         let raw = match owner.read_record(area, offset) {
@@ -86,6 +87,7 @@ pub(super) fn scan(
         if raw.stamp.generation > slot.generation && raw.stamp.synced_bytes > 0 {
             slot.generation = raw.stamp.generation;
             slot.height = raw.stamp.height;
+            has_lost_first_record = true;
         }
         synced_bytes = synced_bytes.max(raw.stamp.synced_bytes);
         // The file may end within the padding of its last record.
@@ -99,7 +101,7 @@ pub(super) fn scan(
     }
 
     let end = end as u64;
-    let is_damaged = synced_bytes > end;
+    let is_damaged = has_lost_first_record || synced_bytes > end;
     Ok(Scanned { slot, slot_page, records, end, stale_end: stale_end as u64, is_damaged })
 }
 

@@ -219,6 +219,27 @@ fn a_damaged_height_stays_unsigned_after_the_damage_is_written_over() {
 }
 
 #[test]
+fn a_lost_write_is_damage_even_if_the_records_of_the_height_before_fill_its_place() {
+    let (disk, mut journal) = new();
+    journal.reset(Height(1)).unwrap();
+    journal.append(b"x", Some(sign(SignKind::Prevote, 1, 0, 1))).unwrap();
+    journal.sync().unwrap();
+    let mut image = disk.bytes();
+
+    journal.reset(Height(2)).unwrap();
+    for kind in [SignKind::Prevote, SignKind::Precommit] {
+        journal.append(b"x", Some(sign(kind, 2, 0, 2))).unwrap();
+        journal.sync().unwrap();
+    }
+    // Of all writes at height 2, the disk has kept only the precommit's record.
+    image.extend_from_slice(&disk.bytes()[image.len()..]);
+
+    let (journal, recovered) = open(&SimulatedDisk::holding(image), 1);
+    assert_eq!(recovered.may_sign_from, Height(3));
+    assert!(journal.check(&sign(SignKind::Prevote, 2, 0, 99)).is_err());
+}
+
+#[test]
 fn a_store_that_lost_blocks_does_not_make_the_journal_sign_again() {
     let Run { disk, .. } = run();
     let (journal, recovered) = open(&disk, 1);
