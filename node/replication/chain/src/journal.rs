@@ -26,11 +26,11 @@
 //!
 //! # Why `reset` need not sync
 //!
-//! The records of height h are overwritten only once block h is durable in the store, and nothing is ever
-//! signed at or below the store's tip. If a crash loses the slot that begins height h + 1, the older slot
-//! remains, and all signatures in it are at or below the tip. If the slot is durable and the records are
-//! not, they were not synced, so no signature of h + 1 was sent. One whole slot always remains, because the
-//! other one is not written twice between two syncs.
+//! The records of height h are overwritten only once block h is durable in the store, and nothing is ever signed at or
+//! below the store's tip. If a crash loses the slot that begins height h + 1, the older slot remains, and all
+//! signatures in it are at or below the tip. If the slot is durable and the records are not, they were not synced, so
+//! no signature of h + 1 was sent. One whole slot always remains, because all writes between two syncs go to the same
+//! one of the two.
 
 mod disk;
 mod error;
@@ -86,8 +86,8 @@ pub struct Journal {
     /// The file grows in steps of this size, so that a sync rarely has to write metadata. With `None`, it grows with
     /// each write.
     growth_bytes: Option<u64>,
-    /// A crash before this start may have lost signatures up to this height. It is the tip of the store if the
-    /// journal had reached the tip, and otherwise 0.
+    /// A crash before this start may have lost signatures up to this height: see [`Journal::learn`]. It is the tip of
+    /// the store at the start if the journal had reached that tip, and otherwise 0.
     maybe_torn_up_to: Height,
 }
 
@@ -166,8 +166,9 @@ impl Journal {
         self.append_packed_body(block, transactions, &[]);
     }
 
-    /// Appends a body, and packs only the transactions that `prepacked` lacks at their index. Given bytes must unpack
-    /// to their transaction, and be at most one byte longer than it.
+    /// Appends a body with its transactions in the short form of [`cairn_packed`]. `prepacked` has, by index, the
+    /// transactions that are packed already; the others are packed here. Each given entry must unpack to its
+    /// transaction, and be at most one byte longer than it.
     pub fn append_packed_body(
         &mut self,
         block: BlockId,

@@ -52,8 +52,8 @@ pub fn check_entries(
     entries: &[Ordered],
     find_admitted: impl Fn(&[u8]) -> Option<Arc<Admitted>>,
 ) -> Vec<CheckedEntry> {
-    let bodies: Vec<_> = entries.iter().map(|entry| entry.batch.transactions.as_slice()).collect();
-    let mut candidates = candidates(&bodies.concat(), find_admitted).into_iter();
+    let batches: Vec<_> = entries.iter().map(|entry| entry.batch.transactions.as_slice()).collect();
+    let mut candidates = candidates(&batches.concat(), find_admitted).into_iter();
     let mut checked = Vec::with_capacity(entries.len());
     for entry in entries {
         checked.push(CheckedEntry {
@@ -134,8 +134,9 @@ impl LogPath {
         Ok(Some(executor.build_header(executed, &tip, order_to, proposer, now_ms)))
     }
 
-    /// Does [`Executor::examine`] with the header's slice of the log in place of batches. If the slice does not give
-    /// the header, the log may be wrong, so the verdict is [`Verdict::Missing`] too.
+    /// Does [`Executor::examine`] with the header's slice of the log in place of batches. A slice that does not give
+    /// the header proves nothing, because the log may be wrong. The verdict is then [`Verdict::Missing`], unless the
+    /// journal or a peer has given a body.
     pub(crate) fn examine(
         &self,
         executor: &mut Executor,
@@ -183,6 +184,8 @@ impl LogPath {
         }
     }
 
+    /// Looks for transactions that give the header: in an earlier execution, then in the slice of the log, and last in
+    /// a body from the journal or a peer. The executor keeps a block that is valid.
     fn validate(
         &self,
         executor: &mut Executor,

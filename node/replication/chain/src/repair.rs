@@ -74,7 +74,8 @@ impl Repair {
             for peer in self.source.reachable() {
                 has_backfilled |= self.backfill(peer, &mut has_failed).await;
             }
-            // `backfill` returns early so that damaged blocks get their turn. It goes on without a pause.
+            // `backfill` returns after a while so that damaged blocks get their turn. More blocks may be absent, so the
+            // next pass begins without a pause.
             if has_backfilled {
                 continue;
             }
@@ -157,7 +158,8 @@ impl Repair {
         next != first
     }
 
-    /// Returns unverified blocks. The current validators serve only to decode them, with the number of founders.
+    /// Returns unverified blocks, or none if the request fails. Decoding needs only the number of validators in the
+    /// genesis, which every set knows. So the current set serves for blocks of any height.
     async fn fetch(&self, peer: Peer, from: Height) -> Vec<Block> {
         self.source.blocks(peer, from, MANY_BLOCKS, &(self.history)().epoch().set).await
     }

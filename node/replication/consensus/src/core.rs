@@ -221,9 +221,10 @@ impl Core {
         match input {
             RulesInput::StartHeight(height) => {
                 let height = convert::height_to_library(height);
-                // Heights only increase. The library would accept a lower one.
+                // The library would accept a lower height. An equal one is the first start: `Core::new` has given the
+                // library that height already.
                 assert!(height >= self.state.height(), "heights only grow");
-                // A restart would discard the queued messages of the height.
+                // For the library, a restart is a second beginning of the same height. It discards the queued messages.
                 let is_restart = false;
                 // With a target time, the library would schedule a timeout that `timeout_from_library` drops.
                 let target_time = None;

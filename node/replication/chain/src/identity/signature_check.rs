@@ -42,8 +42,9 @@ impl SignatureCheck {
         }
     }
 
-    /// Only the key proves that a signature is this validator's, because the validator may have had another index at
-    /// the height of the message. So the index in the message is replaced.
+    /// The signature in an answer, if this validator's key has made it. The index in the message is not signed, and the
+    /// validator may have had another one at that height. So the index is replaced with the present one, which
+    /// `signed_by` looks for.
     fn verify_answer(&self, answer: &[u8]) -> Option<OwnSignature> {
         let chain = self.set.chain();
         let me = self.me.peer();

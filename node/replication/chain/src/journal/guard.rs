@@ -165,7 +165,8 @@ impl Guard {
         }
     }
 
-    /// Whether a signature is the newest one of its kind here, or older than that.
+    /// Whether a signature is the newest one of its kind here, or of an earlier height or round. An earlier one cannot
+    /// be compared, and need not be: [`Guard::check`] refuses every signature there.
     pub(super) fn covers(&self, seen: &OwnSignature) -> bool {
         let Some(last) = self.last(seen.kind) else { return false };
         match seen.cmp_round(last) {

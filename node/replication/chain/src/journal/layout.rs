@@ -7,9 +7,9 @@
 //! 12288  records of one height: checksum, length, generation, height, synced size, kind, payload
 //! ```
 //!
-//! Every checksum covers the chain and the key, so that a sector of another file, or one written under another
-//! key, is not accepted. A record's checksum covers its generation, so that records of earlier heights behind the
-//! end are not accepted either.
+//! Every checksum covers the chain and the key, so that a sector of another file, or one written under another key, is
+//! not accepted. Records of earlier heights may remain behind the current ones, with valid checksums. Their generation
+//! tells them apart.
 
 use cairn_ledger::{
     block::Body,
@@ -144,6 +144,7 @@ impl Owner {
         if format > FORMAT {
             return Err(JournalError::TooNew { found: format, supported: FORMAT });
         }
+        // This compares the checksum. It is computed for the stored owner, so a foreign file is not called damaged.
         if stored.encode_header() != page {
             return Err(JournalError::Corrupt { what: "the header" });
         }

@@ -100,6 +100,7 @@ impl Journal {
             scan(&owner, &image, &mut warnings)?;
 
         let next = tip.next();
+        // The journal begins a height only once the block before it is stored.
         let highest_stored_height = Height(slot.height.0.saturating_sub(1)).max(tip);
         slot.floor = slot.floor.max(next);
         if is_damaged {
@@ -149,6 +150,7 @@ impl Journal {
             journal.write_zeros(RECORDS_START + end, stale_end - end)?;
         }
         journal.sync_disk()?;
+        // The kept records are durable now, also those that the earlier process had not synced.
         journal.attest()?;
 
         assert!(journal.height() > tip, "an open journal is ahead of the store");

@@ -24,8 +24,9 @@ impl Journal {
         self.sync_disk()
     }
 
-    /// Purges a journal that no chain has open, whichever key owns it. The journal keeps its signatures. A missing
-    /// file is no error. `tip` is the height of a stored block.
+    /// Purges a journal that no chain has open, whichever key owns it. The journal keeps its signatures. A missing file
+    /// is no error. `tip` is the height of a stored block: [`Journal::open`] drops the records up to that height, so
+    /// their bodies are purged too.
     pub fn purge_file(path: &Path, chain: ChainId, tip: Height) -> Result<(), JournalError> {
         // The owner's key is not known here. So the file is opened with a dummy key, and the error names the right one.
         let opened = match Self::open(path, chain, PublicKey([0; 32]), tip) {

@@ -43,7 +43,8 @@ pub(crate) struct LogReader {
     /// Passes checked entries to the chain.
     pub(crate) deliver: Box<dyn Fn(Vec<CheckedEntry>) + Send + Sync>,
     pub(crate) has_chain_ended: Arc<AtomicBool>,
-    /// The reader adds the size of what it reads. After each block, the chain's thread stores the size that is left.
+    /// The reader adds the size of what it reads. After each block, the chain's thread overwrites the sum with the size
+    /// of the entries that it still has. That leaves out the entries on their way to it, so the limit is not exact.
     pub(crate) undecided_bytes: Arc<AtomicUsize>,
     pub(crate) metrics: Arc<Metrics>,
 }

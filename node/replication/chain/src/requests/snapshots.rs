@@ -169,7 +169,8 @@ pub fn answer_snapshot(
             Ok(StoredRange::read_from_store(store, history, at_most)?.encode())
         }
         SnapshotRequest::ChangeAfter(after) => {
-            // The history has copies of the changes whose blocks are pruned.
+            // The history has copies of the changes whose blocks are pruned. If none of these follows `after`, the
+            // search begins behind the pruned blocks.
             let pruned_to = store.pruned_to();
             let height = match history.copy_after(after) {
                 Some(copied) if copied <= pruned_to => copied,
@@ -214,9 +215,10 @@ fn read_encoded_block(
     }
 }
 
-/// The first block after a height that changed the federation, by bisection. `last` is the last such block.
+/// The first block after a height that changed the federation, by bisection. `last` is the last change of the whole
+/// chain, and is the result too if no change follows `after`.
 fn find_first_change(store: &dyn Store, after: Height, last: Height) -> Result<Height, StoreError> {
-    // No change lies after `after` and up to `unchanged`.
+    // No change lies after `after` and up to `unchanged`. `first` is the earliest change that was found so far.
     let mut unchanged = after;
     let mut first = last;
     while unchanged.0.saturating_add(1) < first.0 {

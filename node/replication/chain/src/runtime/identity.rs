@@ -78,8 +78,8 @@ fn shown_signature(answer: Result<Bytes, AskError>) -> Option<Bytes> {
     }
 }
 
-/// Stops the chain's signing when enough peers report another process of this validator. Ends the chain when too few
-/// report it any more, so that the next chain may sign.
+/// Stops the chain's signing when validators with more than a third of the power report another process of this
+/// validator. Ends the chain when too few report it any more, so that the next chain may sign.
 pub(super) async fn watch_for_duplicate(mesh: Arc<Mesh>, set: Arc<ValidatorSet>, inbox: Inbox) {
     inbox.send(Event::Duplicate(await_duplicate(&mesh, &set).await));
     await_no_duplicate(&mesh, &set).await;

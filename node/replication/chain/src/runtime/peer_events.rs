@@ -72,6 +72,7 @@ mod tests {
         while let Ok(Delivery::Event(Event::Peer(event), _)) = deliveries.try_recv() {
             forwarded.push(event);
         }
+        // Peer 2 comes twice: from the list of connections, and then as the event that the channel has kept.
         assert_eq!(forwarded, [Connected(1), Disconnected(1), Connected(2), Connected(2)]);
     }
 }

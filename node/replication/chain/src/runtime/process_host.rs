@@ -82,8 +82,8 @@ pub(super) struct ProcessHost {
     pub(super) tip: watch::Sender<Tip>,
     pub(super) bodies: ProposedBodies,
     pub(super) path_tasks: PathTasks,
-    /// Publishes a precommit in the middle of a turn; the thread publishes the whole status after each turn. Set before
-    /// the chain starts.
+    /// For [`Host::announce_precommit`], which must not wait until the chain's thread has handled its event and
+    /// publishes the whole status. It is set before the chain starts.
     pub(super) status: Option<watch::Sender<ChainStatus>>,
 }
 

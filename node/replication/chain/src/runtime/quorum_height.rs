@@ -1,11 +1,11 @@
 //! The height of the chain according to a quorum: a validator has to know it before it answers that
 //! something is *not* in the ledger.
 //!
-//! A transaction is reported as committed once validators with more than two thirds of the voting power
-//! have precommitted its block. Any two such sets share an honest validator, which has stored the
-//! block or is deciding its height. So a validator that asks a quorum, and stores the highest block of
-//! the answers, has all transactions that were reported before it asked. (Raft's read index is the
-//! same idea: Ongaro's dissertation, 6.4.)
+//! A transaction is reported as committed once validators with more than two thirds of the voting power have
+//! precommitted its block. Any two such sets share an honest validator, which has stored the block or is deciding its
+//! height. So a validator that asks a quorum, and waits until its store has reached the highest of their answers, has
+//! all transactions that were reported before it asked. (Raft's read index is the same idea: Ongaro's dissertation,
+//! 6.4.)
 //!
 //! Any quorum will do, so the one with the lowest answers counts. A liar that names too high a block gains no more than
 //! by silence. A process whose consensus key was replaced is not asked: it may believe that it votes, and knows nothing
@@ -120,7 +120,7 @@ impl QuorumHeightReader {
     }
 }
 
-/// The lowest height that no answer of some quorum exceeds.
+/// The highest answer of the quorum whose answers are the lowest. `None` if the answers are not those of a quorum.
 pub fn highest_of_a_quorum(set: &ValidatorSet, answers: &[(Peer, Height)]) -> Option<Height> {
     let mut answers = answers.to_vec();
     answers.sort_unstable_by_key(|(_, height)| *height);

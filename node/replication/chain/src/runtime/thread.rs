@@ -66,6 +66,7 @@ impl ChainThread {
                 }
                 Err(RecvTimeoutError::Timeout) => self.chain.turn(None)?,
                 Ok(Delivery::End(reason)) => return self.end(reason),
+                // This does not happen: the chain's own host holds a sender of the queue.
                 Err(RecvTimeoutError::Disconnected) => return self.end(ChainEnd::Stopped),
             }
             self.publish_status();
@@ -73,6 +74,8 @@ impl ChainThread {
         Ok(ChainEnd::ValidatorsChanged)
     }
 
+    /// Syncs the records that were waiting for the next signature, so that the next chain can replay them. Safety does
+    /// not need this sync.
     fn end(&mut self, reason: ChainEnd) -> Result<ChainEnd, Fatal> {
         self.chain.sync_journal()?;
         Ok(reason)

@@ -71,14 +71,17 @@ impl Limits {
     pub fn for_set(set: &ValidatorSet) -> Self {
         let quota = BLOCK_BYTES_MAX / set.validators().len();
         Self {
+            // Even the largest transaction must fit in a batch.
             batch: quota.clamp(TRANSACTION_BYTES_MAX, BATCH_BYTES_MAX),
+            // Within these bounds, the windows of all origins add up to 16 blocks.
             window: (16 * quota).clamp(BATCH_BYTES_MAX, 2 * BLOCK_BYTES_MAX),
         }
     }
 
-    /// The window of an origin after a block in which the other origins had this load: twice the room that they left,
-    /// rounded to whole batches, and at most [`Limits::window`]. A new transaction waits behind all batches in the
-    /// window, so with a larger window it would wait for many blocks.
+    /// The window of an origin after a block in which the other origins had this load. It holds the origin's batches
+    /// for two such blocks: twice the room that the others left, rounded to whole batches and at least one. It is at
+    /// most [`Limits::window`]. A new transaction waits behind all batches in the window, so with a larger window it
+    /// would wait for many blocks.
     pub fn window_beside(&self, load_of_others: usize) -> usize {
         let room = BLOCK_BYTES_MAX.saturating_sub(load_of_others);
         let nearest_batches = (room + self.batch / 2) / self.batch;

@@ -155,7 +155,8 @@ impl Contents {
                 // wait without a next step has lost its note to newer ones, and has no deadline.
                 None => is_due || wait.next_step.is_none(),
                 Some((_, ids)) if ids.iter().all(|id| pool.candidates(id).is_some()) => true,
-                // One of them has left the pool or was refused, usually because an earlier block has it.
+                // A batch has left the pool or was refused, usually because an earlier block has it. It is not asked
+                // for again: the caller fetches the body.
                 Some((_, ids)) if ids.iter().any(|id| pool.knows(id) && !pool.holds(id)) => true,
                 Some((sender, ids)) => {
                     wait.prioritise_checks(ids, pool, &mut actions);

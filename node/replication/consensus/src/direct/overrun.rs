@@ -23,7 +23,7 @@ pub(crate) struct Selected {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Reduced {
     pub(crate) batches: Vec<Selected>,
-    /// A batch with more steps than its origin may give it. The pool drops it.
+    /// The batch that did not fit, if it alone takes more than [`BATCH_STEPS_MAX`]. The pool drops it.
     pub(crate) oversized: Option<Selected>,
 }
 
@@ -50,8 +50,9 @@ struct Rank {
 /// before the batch that did not fit.
 pub(crate) fn reduce(batches: &[Selected], steps: &[usize], first: Option<Peer>) -> Reduced {
     let executed = sum_steps_by_batch(batches, steps);
-    let last = *executed.last().expect("a batch has taken the steps");
-    let oversized = if last.steps > BATCH_STEPS_MAX { Some(last.batch) } else { None };
+    let overrunning = *executed.last().expect("a batch has taken the steps");
+    let oversized =
+        if overrunning.steps > BATCH_STEPS_MAX { Some(overrunning.batch) } else { None };
     let (fitting, rest) = batches.split_at(executed.len() - 1);
     let Some(first) = first else { return Reduced { batches: fitting.to_vec(), oversized } };
     // The batches of an origin keep their order, so those behind an oversized one wait for another block.
@@ -87,12 +88,13 @@ fn most_expensive_origin(executed: &[Executed]) -> Option<Peer> {
     executed.iter().map(|entry| entry.batch.origin).max_by_key(steps_of)
 }
 
-/// One batch of each origin after the other, and then the batches of the origin `last`. The origin `first` begins even
-/// if it is `last`, so that each origin gets into the blocks that it proposes.
+/// Orders batches in turns: one of each origin after the other, from the origin `first` on. The batches of the origin
+/// `deferred` follow all others. The origin `first` begins even if it is deferred, so that each origin gets into the
+/// blocks that it proposes.
 fn interleave<'b>(
     batches: impl Iterator<Item = &'b Selected>,
     first: Peer,
-    last: Option<Peer>,
+    deferred: Option<Peer>,
 ) -> Vec<Selected> {
     let mut turns = HashMap::<Peer, usize>::new();
     let mut ranked = Vec::new();
@@ -100,7 +102,7 @@ fn interleave<'b>(
         let turn = turns.entry(batch.origin).or_default();
         let begins_block = batch.origin == first && *turn == 0;
         let rank = Rank {
-            is_deferred: Some(batch.origin) == last && !begins_block,
+            is_deferred: Some(batch.origin) == deferred && !begins_block,
             turn: *turn,
             place_in_turn: batch.origin.wrapping_sub(first),
         };

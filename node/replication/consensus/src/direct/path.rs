@@ -82,8 +82,8 @@ pub enum Action {
     Oversized(BatchId),
     /// From now on, keep the load of the own batches that are in no block yet within this limit.
     Window(usize),
-    /// Make a batch without transactions. A height has begun for which the others may have no batch, because
-    /// they have crashed since, and only a block ends it.
+    /// Make a batch without transactions. Only a block ends a height, and a block needs a batch. The peers may have
+    /// none left, because a crash has emptied their pools since the height began.
     EmptyBatch,
 }
 
@@ -96,7 +96,7 @@ pub struct DirectPath {
     window: usize,
     pool: Pool,
     contents: Contents,
-    /// The last block that this validator has built.
+    /// The last block that this validator has built. `contents` has only the notes of peers.
     own_block: Option<BlockContents>,
     relays: Relays,
     round_trips: RoundTrips,
@@ -189,7 +189,7 @@ impl DirectPath {
                 return Vec::new();
             }
         };
-        // Only a message that comes from its signer is passed on, so none is relayed twice in a row.
+        // Only a message that comes from its signer is passed on, so a message crosses at most one relay.
         if slot.validator != from || !self.is_worth_relaying(slot, round) {
             return Vec::new();
         }
@@ -253,8 +253,9 @@ impl DirectPath {
         let id = batch.id();
         let origin = batch.origin().validator;
         let is_proposed = self.contents.is_awaited(&id);
-        // This validator has not seen the blocks before its start, so an older batch may be in one of them. It takes
-        // such a batch from its origin, which knows, and from others only to vote on a block that names it.
+        // The pool does not remember the blocks before its start, so an older batch may be in one of them. Such a batch
+        // is taken from its origin, which knows whether it is, and from other peers only to vote on a block that names
+        // it.
         let may_be_replayed = self.pool.is_older_than_pool(batch.origin()) && from != origin;
         if may_be_replayed && !is_proposed {
             self.pool.refuse(batch, now);
@@ -376,7 +377,8 @@ impl DirectPath {
         self.own_block = Some(BlockContents { block, batches: batches.to_vec() });
     }
 
-    /// The batches of a proposed block, up to the first one that is missing. They may not match the header.
+    /// The batches of a proposed block, up to the first one that is missing. They may not match the header. The journal
+    /// reuses their packed transactions.
     pub fn batches_of(&self, header: &Header) -> Vec<Arc<SignedBatch>> {
         let block = header.id();
         let ids = match &self.own_block {
@@ -418,8 +420,9 @@ impl DirectPath {
                 own_load += batch.load();
             }
         }
-        // The load of the others is taken from the body and not from their batches, because a liar's copies of other
-        // batches end with a block in which they take no room.
+        // The load of the others is the body's load less the own. Summing their ended batches could give too much: a
+        // liar can copy the transactions of another batch into its own, and both batches end with a block that has them
+        // once.
         let window = self.limits.window_beside(load_of(body).saturating_sub(own_load));
         if window != self.window {
             self.window = window;
@@ -505,6 +508,7 @@ impl DirectPath {
     /// A batch that is still in no block may have been lost on its way to some peers. So all peers learn of the own
     /// batches, and the proposer and a few others also of those of other origins.
     fn announce_old_batches(&mut self, proposer: Option<Peer>, now: Duration) {
+        // Younger batches may still be on their way to the peers.
         let old = self.pool.oldest_ready(now.saturating_sub(TICK + self.quorum_round_trip));
         let chosen_peers = self.next_peers_in_turn();
         for peer in self.other_validators() {

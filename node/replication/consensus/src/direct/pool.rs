@@ -35,8 +35,8 @@ pub const LOG_WAIT_DEFAULT: Duration = Duration::from_millis(50);
 /// arrives, so a proposer that waited much longer would lose its round.
 pub const LOG_WAIT_MAX: Duration = Duration::from_millis(500);
 
-/// The number of blocks in which a batch may be. After them all validators drop it, and its origin makes
-/// a new one.
+/// A batch may go into one of so many blocks after its [`Origin::height`]. After these all validators drop it, and its
+/// origin makes a new one.
 pub const LIFETIME: u16 = 128;
 
 /// The batches of so many blocks are still sent to peers, which may be deciding those blocks.
@@ -84,7 +84,8 @@ struct Queue {
     entries: BTreeMap<QueueKey, Entry>,
     /// The sum of their loads.
     load: usize,
-    /// Whether the log took longer than its wait for the last batch. Then the next batches do not wait for it.
+    /// Whether the log took longer than `log_wait` to order the last batch. Then the next batches do not wait for the
+    /// log.
     is_log_late: bool,
 }
 
@@ -214,8 +215,9 @@ impl Pool {
         self.ended.add(batch.id(), Arrival { origin: batch.origin().validator, time: now });
     }
 
-    /// Drops the last batches of an origin, except those to `keep`, until a proposed one has room. An origin
-    /// that lies could otherwise fill its room here and give the proposer other batches.
+    /// Drops the last batches of an origin, except those to `keep`, until a proposed one has room. A lying origin could
+    /// otherwise fill its room here and send the proposer other batches, which this validator could not take for its
+    /// vote.
     pub(crate) fn make_room(&mut self, origin: Peer, keep: impl Fn(&BatchId) -> bool) {
         while !self.has_room(origin, true) {
             let queue = &self.queues[usize::from(origin)];
@@ -259,6 +261,7 @@ impl Pool {
         {
             self.remove(&early);
         }
+        // Such a batch is not remembered as refused, because it may be asked for and taken later.
         if is_too_early || !self.has_room(origin, is_proposed) {
             return false;
         }
@@ -350,7 +353,7 @@ impl Pool {
         self.served.iter().flatten().find(|batch| batch.id() == *id)
     }
 
-    /// The transactions of the batches that were made before a block.
+    /// The transactions of the batches that were made before a block. Only these batches can be in that block.
     pub(crate) fn transactions_before(&self, height: Height) -> impl Iterator<Item = &Arc<[u8]>> {
         let earlier = self.entries().filter(move |entry| entry.batch.origin().height < height);
         earlier.flat_map(|entry| entry.batch.transactions())

@@ -135,7 +135,8 @@ impl Machine {
         header: &Header,
         certificate: &Certificate,
     ) -> Result<(), BlockError> {
-        // Messages with such a round do not decode, but the certificate of a block does.
+        // Such a round is invalid. The decoder of messages rejects it, but the decoder of a block's certificate does
+        // not.
         if certificate.round > ROUND_MAX {
             return Err(BlockError::Round(certificate.round));
         }

@@ -268,6 +268,7 @@ impl Machine {
     pub(super) fn skip_height(&mut self, tip: Tip, next: &Header) {
         assert_eq!(next.parent, tip.block, "the blocks of a write form a chain");
         self.move_tip(tip);
+        // The proposers follow from the scores after `tip`, so those of `next` are taken only afterwards.
         self.order_proposers();
         // These proposals are for the height of `next`, which is decided.
         self.early_proposals.clear();

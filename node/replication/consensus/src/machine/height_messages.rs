@@ -145,7 +145,7 @@ impl HeightMessages {
             signers |= bit_set(round.prevotes.keys().chain(round.precommits.keys()).copied());
             signers |= bit_set(round.proposals.iter().map(|proposal| proposal.validator));
         }
-        // Its votes are not in `rounds` if its round is too far ahead.
+        // The votes of a certificate are not in `rounds` if their round is too far ahead.
         if let Some(certificate) = &self.round_certificate {
             signers |= bit_set(certificate.signers());
         }

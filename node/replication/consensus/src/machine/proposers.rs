@@ -2,7 +2,7 @@
 //!
 //! Before protocol 3 the validators simply propose in turn. From then on each has a *score*, which rises when it fails
 //! to propose in its turn, and one with a high score is passed over. [`Turns`] holds the scores and has the rule. Each
-//! header carries the scores after its block, encoded in its field `extension`.
+//! header carries the scores after its block, encoded in the `extension` of its field `federation`.
 
 use cairn_ledger::{
     block::Header,
@@ -24,8 +24,8 @@ const EARLY_PROPOSALS_MAX: usize = 4;
 const ABSENT_BLOCKS: u64 = 3;
 
 impl Machine {
-    /// Lets proposers take turns by the rule of protocol 3, beginning with the scores after the tip.
-    /// Call it before [`Input::Start`](super::Input::Start).
+    /// Sets the scores after the tip, by which proposers take turns; `None` before protocol 3. Call it before
+    /// [`Input::Start`](super::Input::Start).
     #[must_use]
     pub fn with_turns(mut self, turns: Option<Turns>) -> Self {
         self.turns = turns;

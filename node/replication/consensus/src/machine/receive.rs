@@ -94,7 +94,7 @@ impl Machine {
     }
 
     /// The height is decided, so the votes in the message are only checked for double signing. Those of a later round
-    /// than was seen are ignored.
+    /// than was seen are ignored, so that invented rounds cannot displace the real ones.
     fn receive_for_previous_height(&mut self, message: &Message, effects: &mut Vec<Effect>) {
         let last_round = self.previous.rounds().keys().next_back().copied().unwrap_or(0);
         for vote in message.votes() {

@@ -170,8 +170,9 @@ pub enum Effect {
         /// The precommits of a quorum for it.
         certificate: Certificate,
     },
-    /// The block was decided by others: execute and store the block of the preceding
-    /// [`Input::Certified`], empty the journal, and respond with [`Input::Committed`].
+    /// The block was decided by others: execute and store the block of the preceding [`Input::Certified`], empty the
+    /// journal, and respond with [`Input::Committed`]. *Synced* here means fetched from a peer, and says nothing about
+    /// the disk.
     CommitSynced {
         /// The peer that has sent the block.
         from: Peer,

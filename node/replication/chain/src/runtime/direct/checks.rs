@@ -160,6 +160,7 @@ impl BatchChecks {
             }
             inbox.send(Event::Direct(DirectEvent::Checked(checked)));
         });
+        // Nothing records which origins have sent invalid signatures, so no batch is suspect.
         Work { texts, is_suspect: false, finish }
     }
 }

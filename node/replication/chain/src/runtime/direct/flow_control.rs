@@ -21,7 +21,8 @@ use tokio::runtime::Handle;
 const WINDOW_FIRST: usize = 1 << 20;
 const WINDOW_MAX: usize = 16 << 20;
 
-/// The maximum number of batches in flight to a peer. Its mesh takes 128 requests of all kinds.
+/// The maximum number of batches in flight to a peer. Each is a request, and the peer answers at most 128 requests of
+/// this validator at once, so this leaves room for other kinds.
 const IN_FLIGHT_MAX: usize = 48;
 
 /// The maximum number of batches that wait for a peer. The peer gets further ones when it asks for them.

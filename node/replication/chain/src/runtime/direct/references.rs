@@ -45,6 +45,7 @@ pub(super) async fn append(
 /// Passes the references of the log to the chain.
 pub(super) async fn read(order: Arc<dyn Order>, inbox: Inbox) {
     let mut log_end = order.end();
+    // If the log begins later, the first read fails and names the beginning.
     let mut read_up_to = Position(0);
     let room = Arc::new(Semaphore::new(READS_MAX));
     loop {
@@ -72,6 +73,7 @@ pub(super) async fn read(order: Arc<dyn Order>, inbox: Inbox) {
             }
             // The log has deleted the entries up to `begin`. No block needs them, so they are skipped.
             Err(ReadError::Released(begin)) if begin > read_up_to => read_up_to = begin,
+            // A `begin` that skips nothing gets the pause too, because the next read is the same one.
             Err(ReadError::Released(_) | ReadError::Unavailable(_)) => {
                 tokio::time::sleep(RETRY_AFTER).await;
             }

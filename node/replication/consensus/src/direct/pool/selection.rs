@@ -86,7 +86,8 @@ impl Pool {
         }
     }
 
-    /// The batches of an origin that a proposer takes now. Those before a due one are due too.
+    /// The batches of an origin that a proposer takes now. They keep their order, so those before a due one are due
+    /// too.
     fn due<'q>(&self, queue: &'q Queue, now: Duration) -> Vec<&'q Entry> {
         let mut ready: Vec<_> = self.ready(queue).collect();
         let last_due = ready.iter().rposition(|entry| self.due_at(queue, entry) <= now);
@@ -162,6 +163,7 @@ impl Pool {
         let reduced = overrun::reduce(&batches, steps, first_origin);
         if let Some(Selected { id, origin, .. }) = reduced.oversized {
             self.remove(&id);
+            // The batch is remembered, so that it is not asked for when a peer says that it holds it.
             self.ended.add(id, Arrival { origin, time: now });
         }
         let entries = reduced.batches.iter().filter_map(|batch| self.entry(&batch.id));
