@@ -1,8 +1,8 @@
 //! The way from the trusted validators to the signers of a receipt.
 //!
 //! The verifier trusts one set of validators at a time: first that of the checkpoint, or else of the
-//! genesis. A header counts if its signers hold more than two thirds of that set, whichever changes lie
-//! between. A change in the receipt is such a header, and names the next set to trust.
+//! genesis. A header counts if its signers hold more than two thirds of that set, even if the validators have changed
+//! in blocks that the receipt omits. A *change* in the receipt is such a header, and names the next set to trust.
 //!
 //! A header names that set through the hash of the federation's *record*, which has two parts: the validators, and the
 //! rest, such as open elections and observers.

@@ -214,7 +214,8 @@ impl Trust {
         let CheckedDecision { change_headers, signers } =
             self.check_decision("digest", decision, header)?;
         check_root(file)?;
-        // This is last, because its error sends the user to the members, which only an otherwise valid file should do.
+        // This is last, because its error sends the user to the members to confirm a recovery, which only an otherwise
+        // valid file should do.
         let recoveries =
             recoveries::check_confirmed(&change_headers, header, "digest", "changes", self)?;
         Ok(CertifiedDigest {
@@ -273,11 +274,12 @@ fn check_root(file: &CertifiedFile) -> Result<(), VerifyError> {
         let wanted = format!("its size must be {}, the height of the header", header.height);
         return Err(VerifyError::field("digest.digest", wanted));
     }
-    // This checks the length of the path, which `root_before_last` does not: it gives the same root if the first two
-    // hashes are replaced by their parent.
+    // The length of the path is checked here, because `root_before_last` below cannot: that function gives the same
+    // root if the first two hashes are replaced by their parent.
     let Some(root) = root_from_block(header, digest.size, path) else {
         return Err(VerifyError::field("digest.path", "has the wrong length for this size"));
     };
+    // A header's state root covers the hash of the state, and the size and the root of the tree of earlier blocks.
     let state_root = Sha256::new()
         .chain_update(STATE_TAG)
         .chain_update(state_hash)

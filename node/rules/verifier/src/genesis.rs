@@ -1,5 +1,5 @@
-//! The genesis: the initial validator set, which determines whose signatures count. The hash of the
-//! record is the chain's id, and all signed bytes contain it.
+//! The genesis: the initial validator set, which determines whose signatures count. Its binary form is called the
+//! *record* here. The hash of the record is the chain's id, which all bytes that validators sign contain.
 
 use std::collections::BTreeSet;
 

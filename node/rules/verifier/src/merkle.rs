@@ -32,7 +32,8 @@ pub(crate) fn leaf(index: u32, transaction: &[u8], outcome: &Outcome) -> [u8; 32
 }
 
 /// The leaf hash from protocol 2 on: prefix, tag, index, the hashes of the parts, outcome. `rest` is the transaction
-/// without its free-form data, and `data_hash` is the hash of that data: see [`crate::parts`].
+/// without its free-form data, and `data_hash` is the hash of that data: see [`crate::parts`]. `kept_hash` covers what
+/// an erasure keeps of the data, such as the transaction's terms.
 pub(crate) fn leaf_of_parts(
     index: u32,
     rest: &[u8],

@@ -44,6 +44,7 @@ pub fn without_data(receipt: &[u8]) -> Result<String, VerifyError> {
         let wanted = "is 1, in which a receipt needs the whole transaction: chains of protocol 2 and later allow this";
         return Err(VerifyError::field("receipt.format", wanted));
     }
+    // `Receipt::read` has accepted a byte-order mark, which serde_json would not.
     let text = receipt.strip_prefix(b"\xef\xbb\xbf").unwrap_or(receipt);
     let mut file: serde_json::Map<String, serde_json::Value> = serde_json::from_slice(text)
         .map_err(|error| VerifyError::Syntax { file: "receipt", why: error.to_string() })?;

@@ -1,5 +1,5 @@
-//! Recoveries: blocks that members signed with their member keys. Member keys are copied and never retired, so
-//! thieves could have signed a recovery. It counts only if the trust file names it too.
+//! Recoveries: blocks that members signed with their member keys. Member keys have copies in backups and are never
+//! retired, so thieves could have signed a recovery. A recovery therefore counts only if the trust file names it too.
 
 use sha2::{Digest, Sha256};
 

@@ -6,13 +6,15 @@
 //! operand    = "not" operand | "(" filter ")" | "exists" path | comparison
 //! comparison = path operator literal
 //! path       = ( "asset" | "metadata" ) { "." key }
-//! key        = letters, digits, "_" and "-", not a digit first; or a JSON string
+//! key        = letters, digits, "_" and "-", with a letter or "_" first; or a JSON string
 //! operator   = "=" | "!=" | "<" | "<=" | ">" | ">=" | "^="
 //! literal    = JSON string | JSON number | "true" | "false" | "null"
 //! ```
 //!
 //! Words may be in any case. `==`, `<>`, `&&`, `||`, `≤`, `≥`, `≠`, and strings in other quotes are
 //! accepted too, because each has one meaning.
+//!
+//! A filter is applied to a *row*: one result of a search, such as an asset or an output (see [`crate::Rows`]).
 //!
 //! Semantics:
 //!
@@ -105,7 +107,7 @@ impl Filter {
         Ok(Self { condition: parser::parse_filter(text)? })
     }
 
-    /// Finds a number in any field of the data of an asset, or of metadata. `None` if the text is no JSON number.
+    /// The filter for a number in any field of an asset's data, or of metadata. `None` if the text is no JSON number.
     pub fn number_in(collection: Collection, text: &str) -> Option<Self> {
         // The text is parsed as the literal of a comparison. The path `asset` only completes the syntax.
         let condition = parser::parse_filter(&format!("asset = {text}")).ok()?;
@@ -122,7 +124,7 @@ impl Filter {
         Some(Self { condition: Condition::HasNumber { root, equals, nearest } })
     }
 
-    /// Whether it has a path into metadata.
+    /// Whether it has a path into metadata. A filter from [`Self::number_in`] has no path.
     pub fn reads_metadata(&self) -> bool {
         self.paths().iter().any(|path| path.root == Root::Metadata)
     }

@@ -111,8 +111,8 @@ pub fn election(
 }
 
 /// Builds and signs a `VALIDATOR_ELECTION`. `change` is the validator as it will be, with the power 0 to remove it. An
-/// empty address leaves its address as it is. `seed` makes the id unique. It and the validator's name are written
-/// into JSON strings as they are, so they must need no escapes.
+/// empty address leaves the validator's address as it is. `seed` makes the id unique. The seed and the validator's name
+/// are written into JSON strings as they are, so they must need no escapes.
 pub fn propose_change(
     change: &Member,
     seed: &str,

@@ -23,6 +23,7 @@ pub(crate) fn refusal_in_protocol_1(bytes: &[u8]) -> Option<Refusal> {
         return Some(refusal);
     }
     schema::check(&value).ok()?;
+    // This also fails for the name `$cairn`, whose refusal the caller gets from `refusal_without_reserved_name`.
     free_form::check_names(&value).ok()?;
     free_form::check_languages(&value).err()
 }

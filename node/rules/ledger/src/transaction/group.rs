@@ -36,7 +36,8 @@ pub fn hash(members: &[&[u8]]) -> Result<Hash, JsonError> {
     Ok(combined(hashes))
 }
 
-/// Makes a group of transactions, each of which names its chain and a deadline. The result has no signatures.
+/// Makes a group of transactions, each of which must already name its chain and a deadline. Their texts change, so the
+/// result has no signatures.
 pub fn bind(members: &[Prepared]) -> Vec<Prepared> {
     // A `Value::Number` borrows its digits. These are the digits of each index and, last, of the size.
     let numbers: Vec<_> = (0..=members.len()).map(|number| number.to_string()).collect();
@@ -78,7 +79,8 @@ pub(super) fn member_hash(transaction: &Value<'_>) -> Hash {
 
 /// The refusal of a member whose id covers its numbers as they were sent, and not in their canonical spelling. The hash
 /// of a member always covers the canonical spelling. So without this refusal, two transactions with different bodies
-/// could be the same member, of which one is committed and the other expires.
+/// could be the same member. The group could be committed with one of them, while the other is refused as `EXPIRED`, as
+/// if that member had never been committed.
 pub(super) fn respelled_member_refusal() -> Refusal {
     let message = "`metadata.$cairn.group` needs numbers spelled as Python does, such as 1e-07: send others as strings";
     Refusal::Schema { fault: SchemaFault::Value, message: message.to_owned() }

@@ -149,6 +149,7 @@ impl Prepared {
         // The texts are compared by their canonical hash, because a tool may have written `0.00005` as `5e-05`. The
         // signatures are the same for both.
         let hash = |prepared: &Self| Canonical::new(&prepared.to_value()).hash().id;
+        // The texts lack the conditions of the inputs, which belong in the fulfillments.
         let has_same_conditions = self
             .inputs
             .iter()

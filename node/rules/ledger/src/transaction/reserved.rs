@@ -48,11 +48,12 @@ pub(crate) struct Reserved {
     pub(crate) motion: Option<Motion>,
     /// The terms that only registers have: see [`crate::register`].
     pub(crate) register: Option<Box<RegisterTerms>>,
-    /// The key in the registry that the reversal of a payment takes.
+    /// The key in the registry that the reversal of a payment takes: see [`register::reversal_key`].
     pub(crate) reversal_key: Option<OutputReference>,
     /// The [`Figures`] of an asset, encoded in the 32 bytes of an entry's value. They are not a hash.
     pub(crate) figures: Option<Hash>,
-    /// Whether the expiry in its data has a form that protocol 5 reads and protocol 4 refuses.
+    /// Whether the expiry in its data has a short form of ISO 8601, such as a time without seconds. Protocol 5 reads
+    /// these forms, and protocol 4 refuses them.
     has_short_expiry: bool,
     pub(crate) declaration: Option<Box<Declaration>>,
     /// The rules of a register in the class that it declares.
@@ -113,8 +114,8 @@ pub(crate) fn is_only_salt(reserved: &Value<'_>) -> bool {
 }
 
 impl Reserved {
-    /// Reads `member`, the reserved member in the JSON `tree` of a transaction. Outside a group, `tree` may have only
-    /// the free-form data: `transaction` has the rest.
+    /// Reads `member`, the reserved member in the JSON `tree` of a transaction. Outside a group, `tree` needs only
+    /// the free-form data, which is what the scanner puts into it: `transaction` has the rest.
     pub(super) fn read(
         member: &Value<'_>,
         tree: &Value<'_>,
@@ -170,8 +171,8 @@ impl Reserved {
         }
         reserved.figures = kept.figures;
         reserved.member_hash = kept.member_hash;
-        // The entries must have the order that the parser gives them. There, the entry of the body hash comes last in a
-        // CREATE, and among those of `add_entries` in any other transaction.
+        // The entries must have the order that the parser gives them, because clients compare the two lists. The parser
+        // adds the entry of the body hash last in a CREATE, and through `add_entries` in any other transaction.
         let is_create = transaction.operation == Operation::Create;
         if !is_create {
             reserved.body_hash = kept.body_hash;
@@ -193,7 +194,8 @@ impl Reserved {
 
     /// The first protocol that certainly accepts these terms.
     pub(super) fn earliest_protocol(&self) -> Protocol {
-        // Any class counts, because it may use syntax that protocol 5 has added. Only an earlier parser could tell.
+        // Every definition of a class counts, because it may use syntax that protocol 5 has added. Only the parser of
+        // an earlier protocol could tell.
         let may_need_protocol_5 = self.has_classes()
             || self.has_short_expiry
             || self.register.as_deref().is_some_and(RegisterTerms::needs_protocol_5)
@@ -249,7 +251,8 @@ impl Reserved {
         })
     }
 
-    /// Whether it declares, states or delivers a class.
+    /// Whether it contains the definition of a class: in a delivery, or in one of its own notices. The declaration of a
+    /// class has such a notice too.
     fn has_classes(&self) -> bool {
         if let Some(Declaration::Delivery(delivery)) = self.declaration.as_deref()
             && delivery.has_classes()

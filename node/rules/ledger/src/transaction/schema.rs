@@ -224,6 +224,7 @@ fn key_fault(value: &Value<'_>) -> Option<SchemaFault> {
     let Some(text) = value.as_str() else { return Some(SchemaFault::Type) };
     let is_in_pattern =
         |byte: u8| matches!(byte, b'1'..=b'9') | byte.is_ascii_alphabetic() | (byte == b'^');
+    // Both branches give the same result. The first is a shortcut for the usual key.
     let longest_run = if all_bytes(text, is_in_pattern) {
         text.len()
     } else {

@@ -17,6 +17,7 @@ pub(super) struct CertifiedFile {
     pub(super) digest: Digest,
     pub(super) header: Header,
     pub(super) decision: Decision,
+    /// The hash of the ledger's state. It is needed only to compute the header's `state_root` again.
     pub(super) state_hash: [u8; 32],
     /// The inclusion path of the last block.
     pub(super) path: Vec<[u8; 32]>,
@@ -41,6 +42,7 @@ impl CertifiedFile {
         check_format(&format)?;
         let digest = Digest::parse(digest.text(FORM)?).ok_or_else(|| digest.wrong(FORM))?;
         let header = Header::read(&header.digits()?, "digest.header")?;
+        // Digests exist from protocol 4 on, whose headers have version 3. Only that version has a lineage.
         if header.lineage.is_none() {
             return Err(VerifyError::field("digest.header", "must begin with `cairn/header/3`"));
         }

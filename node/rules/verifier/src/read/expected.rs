@@ -3,7 +3,7 @@
 use super::{Question, ReadClaim};
 use crate::{VerifyError, json::Field};
 
-/// How far the time of a read may be ahead of the verifier's clock: as far as that of a block.
+/// How far the time of a read may be ahead of the verifier's clock. Validators allow the time of a block as much.
 const CLOCK_DRIFT_MS_MAX: u64 = 10_000;
 
 /// Requirements on a read. The default accepts any question and any age.

@@ -118,6 +118,7 @@ impl ReadFile {
     }
 }
 
+/// Reads a question, which must be written exactly as validators sign it: see [`Question::signed`].
 fn read_question(field: &Field) -> Result<Question, VerifyError> {
     let wanted = "must be a path with sorted and percent-encoded parameters";
     let text = field.text(wanted)?;

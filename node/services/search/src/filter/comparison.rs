@@ -108,6 +108,7 @@ impl Comparison {
             Self::Long { inequality, number } => {
                 let Some(order) = number.order_of(value) else { return false };
                 match inequality {
+                    // `Less < Equal < Greater`, so `order` compares with `Equal` as the value does with the number.
                     Some(inequality) => inequality.holds(&order, &Ordering::Equal),
                     None => order.is_eq(),
                 }

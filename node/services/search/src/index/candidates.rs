@@ -169,8 +169,8 @@ impl Index {
         let fields = &self.state.fields;
         let builder = self.query_builder(snapshot);
         let mut clauses = Clauses::new();
-        // A record is an asset whose data changes by revisions, and its row is usually its last revision. The CREATE is
-        // the first revision, so a ledger without later ones needs no clauses for them.
+        // A record is an asset whose data changes by revisions. If the selection follows records, the row of a record
+        // is its last revision. The CREATE is the first revision, so a ledger without later ones needs no such clauses.
         let follows_records =
             selection.follows_records() && builder.count(terms::LATER_REVISION)? > 0;
         match selection.rows {

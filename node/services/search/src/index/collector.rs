@@ -39,8 +39,8 @@ pub(super) struct FirstCollector {
     /// Whether `descending` applies to the sort key. Otherwise it applies to the order of the chain.
     pub(super) sorts_by_field: bool,
     pub(super) descending: bool,
-    /// Skips documents before this one. The document itself is included, because it may have more
-    /// rows.
+    /// Skips documents before this one, which is that of the page token. The document itself is included, because it
+    /// may have further rows, such as outputs.
     pub(super) from: Option<Position>,
     /// Skips documents outside these packed places.
     pub(super) places: RangeInclusive<u64>,

@@ -120,28 +120,28 @@ mod tests {
     #[test]
     fn a_path_gets_a_column_when_it_was_seen_and_there_is_room() {
         let mut columns = Columns::default();
-        let name = |number: usize| {
-            let mut name = PathHash::default();
-            name[..8].copy_from_slice(&number.to_be_bytes());
-            name
+        let path_hash = |number: usize| {
+            let mut hash = PathHash::default();
+            hash[..8].copy_from_slice(&number.to_be_bytes());
+            hash
         };
         for _ in 1..OCCURRENCES_MIN {
-            assert_eq!(columns.count_occurrence(&name(0)), None);
+            assert_eq!(columns.count_occurrence(&path_hash(0)), None);
         }
-        assert_eq!(columns.count_occurrence(&name(0)).map(Column::name), Some("c0"));
+        assert_eq!(columns.count_occurrence(&path_hash(0)).map(Column::name), Some("c0"));
         for path in 1..10 * COUNTED_PATHS_MAX {
-            let _ = columns.count_occurrence(&name(path));
+            let _ = columns.count_occurrence(&path_hash(path));
         }
         assert!(columns.occurrences.len() <= COUNTED_PATHS_MAX);
         for path in 1..2 * COLUMNS_MAX {
             for _ in 0..OCCURRENCES_MIN {
-                let _ = columns.count_occurrence(&name(path));
+                let _ = columns.count_occurrence(&path_hash(path));
             }
         }
         assert_eq!(columns.assigned.len(), COLUMNS_MAX);
         let again = Columns::decode(&columns.encode()).unwrap();
         assert_eq!(again.assigned, columns.assigned);
-        assert_eq!(again.to_map().0.get(&name(0)), Some(&Column(0)));
+        assert_eq!(again.to_map().0.get(&path_hash(0)), Some(&Column(0)));
         assert!(Columns::decode(&["xy".to_owned()]).is_none());
     }
 }

@@ -166,6 +166,7 @@ impl QueryBuilder<'_> {
                     }
                 }
             }
+            // The short id is a column and has no term, so it is found by a range of one value.
             Label::Id(prefix) => {
                 let id =
                     Bound::Included(Term::from_field_u64(self.fields.short_id, prefix.short_id()));

@@ -80,7 +80,7 @@ impl FeedError {
         }
     }
 
-    /// Whether a write found the disk full. [`has_free_space`] alone would miss an exhausted quota of the user.
+    /// Whether a write found the disk full. [`has_free_space`] alone would miss an exhausted disk quota.
     fn is_disk_full(&self) -> bool {
         match self {
             Self::Index(
@@ -182,6 +182,7 @@ impl Feed {
         // could not raise it again, and the merging threads of the next writer would inherit the low one.
         let nice = self.options.nice;
         let followed = run_with_nice("search", nice, || self.follow(&mut open, &mut writer));
+        // The outer error says that the thread could not be started, and the inner one is that of `follow`.
         followed.map_err(TantivyError::from)??;
         // Unless the thread is stopping, `run` opens the directory again at once, so the merging threads must have
         // finished writing to it.

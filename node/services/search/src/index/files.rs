@@ -189,6 +189,7 @@ mod tests {
         let mut metas = index.load_metas().unwrap();
         metas.segments.push(index.new_segment_meta(SegmentId::generate_random(), 1));
         let merged = segment_files(&metas).len();
+        // A segment that is loaded from `meta.json` lists no temporary file either.
         metas.segments[0].untrack_temp_docstore();
         assert_eq!(merged, segment_files(&metas).len());
     }

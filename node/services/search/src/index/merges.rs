@@ -23,6 +23,7 @@ impl CheckedMergePolicy {
     /// Reads the files of a segment from the page cache, as the merge will. Reports damage, and returns whether the
     /// segment is intact.
     fn check_segment(&self, segment: &SegmentMeta) -> bool {
+        // `segment_files` takes the list of a whole index, so this makes a list of one segment.
         let mut metas = IndexMeta::with_schema(self.state.fields.schema.clone());
         metas.segments.push(segment.clone());
         for file in segment_files(&metas) {

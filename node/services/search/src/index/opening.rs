@@ -135,7 +135,8 @@ impl UncheckedIndex {
         }
         let documents: u64 =
             metas.segments.iter().map(|segment| u64::from(segment.num_docs())).sum();
-        // The list of files has no checksum, so its counts are checked. Watermarks of earlier versions have no count.
+        // `META_FILE` has no checksum, so its number of documents is compared with that in the watermark. Watermarks of
+        // earlier versions have no such number.
         if watermark.documents.is_some_and(|expected| expected != documents) {
             return Err(unusable(directory, "its list of files is damaged"));
         }
@@ -174,6 +175,6 @@ fn unusable(directory: &Path, why: impl Display) -> OpenError {
 
 fn open_reader(index: &Index) -> tantivy::Result<IndexReader> {
     let builder = index.reader_builder().reload_policy(ReloadPolicy::Manual);
-    // No field is stored, so the cache of stored documents stays empty.
+    // No field is stored, so the cache of stored documents stays empty. It gets one block in place of tantivy's 100.
     builder.doc_store_cache_num_blocks(1).try_into()
 }

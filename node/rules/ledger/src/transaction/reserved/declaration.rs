@@ -49,7 +49,8 @@ pub enum Declaration {
     Delivery(Box<Delivery>),
 }
 
-/// Whether the data of such a declaration has a limit of its own, because the registry may keep its text.
+/// Whether the data of such a declaration has a limit below that of a transaction. The limit exists because the
+/// registry keeps the text of a class, a policy and a link. The exempt kinds carry long lists or proofs.
 pub(super) fn has_limited_size(kind: Declares) -> bool {
     !matches!(
         kind,

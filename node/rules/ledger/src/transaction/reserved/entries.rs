@@ -14,8 +14,7 @@ use crate::{
 };
 
 impl Reserved {
-    /// Appends the entries of all terms. The entries of a declaration must be there already, because `add_declaration`
-    /// replaces the list.
+    /// Appends the entries of all terms. It must run after `add_declaration`, which may replace the whole list.
     pub(super) fn add_entries(&mut self, transaction: &Parsed) {
         self.add_move(transaction);
         let id = transaction.id;
@@ -61,7 +60,8 @@ impl Reserved {
         self.entries.push((registry::body_key(hash), id));
     }
 
-    /// The keys of its entries that another transaction may have taken, except those of declarations.
+    /// The exclusive keys of its idempotency key, its body hash, its reversal and its claims. The rules read them to
+    /// find a transaction that has taken one before.
     pub(crate) fn exclusive_keys(&self) -> impl Iterator<Item = OutputReference> {
         let single_keys = [
             self.idempotency_key.map(|key| key.row()),

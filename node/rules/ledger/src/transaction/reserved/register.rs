@@ -27,7 +27,7 @@ use crate::{
     terms::{ClassReference, Subject, Terms},
 };
 
-/// Takes the place of an optional unique value that is absent. No hash has it.
+/// Takes the place of the key of an optional unique value that is absent. A real key is a hash, and never all zeros.
 pub(super) const ABSENT: OutputReference =
     OutputReference { transaction: TransactionId([0; 32]), index: registry::HASHED };
 
@@ -79,8 +79,8 @@ pub(super) fn check_terms(
     if register_terms.custody.is_some() && !matches!(terms.about, Some(Subject::Asset(_))) {
         return invalid("has `custody`, so it must be about an asset");
     }
-    // Without salt two equal updates would be one transaction, and both callers would take it for their own. An erased
-    // revision has lost its salt with its data.
+    // Without salt, two clients that make the same change would build the same transaction, and each would take its
+    // commit for that of its own change. An erased revision has lost its salt with its data.
     if register_terms.revision.is_some() && !transaction.is_salted && !transaction.is_erased {
         return invalid("has `revision`, so it needs a random `salt`");
     }
@@ -259,6 +259,7 @@ impl Reserved {
         if let Some(key) = named_version {
             entries.push((named_version_key(id), key.transaction));
         }
+        // The CREATE of a record has a revision number too, but only later revisions have the term `revision`.
         if register_terms.revision_number().is_some() {
             entries
                 .extend(self.unique_claims().map(|claim| (holding_key(id, claim.value_key), id)));

@@ -34,6 +34,7 @@ impl Feed {
         while *commands.borrow_and_update() == Command::Follow {
             let tip = *tips.borrow_and_update();
             self.withdraw_until_backfilled(open.watermark.height);
+            // A purge advances here if there is no new block, and between blocks so that a backlog does not delay it.
             self.advance_purge(open, writer)?;
             while open.watermark.height < tip && *commands.borrow() == Command::Follow {
                 self.advance_purge(open, writer)?;
@@ -136,6 +137,8 @@ impl Feed {
                 if self.has_uncommitted(open) {
                     self.commit(open, writer)?;
                 }
+                // The other transient errors are the store's. `stalled_because` shows an unreachable store, and the
+                // validator fetches a damaged block from its peers.
                 if matches!(error, FeedError::LowDiskSpace) {
                     self.log_once(&error);
                 }

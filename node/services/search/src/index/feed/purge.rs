@@ -210,7 +210,7 @@ impl Feed {
         writer: &mut Writer,
     ) -> Result<PurgeStage, FeedError> {
         if open.index.searchable_segment_metas()?.iter().any(SegmentMeta::has_deletes) {
-            // A commit restarts a merge that has failed.
+            // A commit restarts a merge that has failed. Without new blocks, no other commit would follow.
             if self.since_commit.elapsed() >= self.options.idle_interval {
                 self.commit(open, writer)?;
             }
