@@ -1,5 +1,5 @@
-//! Event streams over WebSockets (RFC 6455): one text message for each event, pings when the client
-//! sends nothing, and a close frame with the reason when it is disconnected.
+//! Event streams over WebSockets (RFC 6455): one text message for each event, pings when the client sends nothing, and
+//! a close frame with the reason when the server disconnects the client.
 //!
 //! Messages of clients are read, because pings and close frames are among them, and otherwise
 //! ignored.
@@ -179,6 +179,8 @@ impl StreamConnection {
         event_stream: &EventStream,
     ) -> Result<(), StreamEnd> {
         match (update, self.format) {
+            // A stream of API v1 begins at the last block, so a client that is far behind is too slow. A stream of API
+            // v2 may begin at any old block.
             (StreamUpdate::Events(_), MessageFormat::V1)
                 if event_stream.blocks_behind() > self.limits.behind =>
             {

@@ -215,7 +215,7 @@ impl<H: Host> Chain<H> {
         &self.path
     }
 
-    /// The name of a validator, for the log.
+    /// The name of a validator, for the log; `nobody` for a peer that is no validator.
     fn name_of(&self, peer: Peer) -> &str {
         match self.set.validators().get(usize::from(peer)) {
             Some(validator) => &validator.name,

@@ -251,8 +251,8 @@ impl Executor {
         }
     }
 
-    /// Frees the transactions of one stored block on another thread, the oldest first. Call it when the mempool and
-    /// the batches have dropped them.
+    /// Frees the transactions of the oldest block of the last write, on the pool if they are many. Call it when the
+    /// mempool and the batches have dropped their references, so that this is the last one.
     pub(crate) fn free_stored(&mut self) {
         if let Some(candidates) = self.stored_candidates.pop_front() {
             pool::free(candidates.len(), candidates);
@@ -291,7 +291,8 @@ impl Executor {
         log_end: Position,
     ) -> Result<(), Verdict> {
         let tip = self.store.tip();
-        // With the header's own time, only a fault that does not depend on this validator's clock is found.
+        // `follows` is called twice. With the header's own time it finds only the faults that make the block invalid
+        // everywhere. With `now_ms` it can then fail only because of this validator's clock.
         if let Err(fault) = block::follows(&tip, header, header.time_ms) {
             return Err(Verdict::Invalid(fault.to_string()));
         }

@@ -26,7 +26,7 @@ pub enum Fatal {
     /// The chain's thread has panicked, or found its own state inconsistent.
     #[error("{0}")]
     Bug(String),
-    /// The process was stopped while the store was unreachable.
+    /// The process was asked to stop while the store was unreachable.
     #[error("{0}")]
     Interrupted(String),
 }
@@ -51,8 +51,7 @@ impl From<StoreError> for Fatal {
             StoreError::Corrupt { .. } | StoreError::Damaged { .. } => {
                 Self::Corrupt(error.to_string())
             }
-            // The store retries while it is unreachable, so this happens only after the process was
-            // stopped.
+            // The store retries while it is unreachable, and gives up only when the process is asked to stop.
             StoreError::Unreachable(_) => Self::Interrupted(error.to_string()),
         }
     }

@@ -12,12 +12,12 @@
 //! signature that the journal does not hold, the journal is old: nothing is signed at the height of that
 //! signature or below it, also after another restart ([`Journal::learn`](super::journal::Journal::learn)).
 //!
-//! *Safety.* What a validator signs goes to every peer, and it signs a height only after the one before was
-//! decided. So the signatures that an old journal lacks are at heights that are closed now, or no *honest*
-//! peer among those that answered has them. The latter takes a validator that was cut off from these honest
-//! peers when it signed (with four validators and a liar, that is one peer), and then lost its journal. Rule 1
-//! does not protect such a validator. It counts as one of the faulty validators that the voting rules
-//! tolerate, and whoever sees both signatures keeps them as evidence.
+//! *Safety.* A validator sends each signature to every peer, and signs at a height only after the one before was
+//! decided. So if an *honest* peer among those that answered has a signature that the old journal lacks, rule 1 forbids
+//! that signature's height. A signature escapes only if the validator was cut off from all these honest peers when it
+//! signed (with four validators and a liar, that is one peer), and then lost its journal. Rule 1 does not protect such
+//! a validator. It counts as one of the faulty validators that the voting rules tolerate, and a node that sees both
+//! signatures keeps them as evidence.
 //!
 //! *Liars.* A peer proves its answer with the signature itself. A liar can withhold what it has seen, and
 //! cannot keep a validator from signing.

@@ -40,7 +40,8 @@ use crate::{
     with_height,
 };
 
-/// The response for one asset. [`AssetNow`] is released, and can get no field.
+/// The response for one asset. [`AssetNow`] is a released public type, and a new field would break its users, so
+/// `state` is added here.
 #[derive(Serialize)]
 struct AssetResponse {
     #[serde(flatten)]

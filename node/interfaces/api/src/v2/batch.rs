@@ -189,6 +189,8 @@ async fn submit_single(
     let id = admitted.id();
     check_no_pending_spender(api, &admitted)?;
     let was_pending = api.mempool.is_pending(&id);
+    // The height is read before the submission, because a later block may decide the transaction, and a report must not
+    // call it pending at that block's height.
     let height = api.query.height();
     let outcome = submit(api, vec![admitted], wait, submission).await?.pop();
     match outcome {
@@ -247,7 +249,7 @@ async fn report_already_committed(api: &Arc<Api>, id: TransactionId) -> Result<R
     let decision = read_status(api, id).await?.decision;
     let report = match decision.found {
         Some(Decision::Committed(place)) => Report::committed(id, place, decision.height),
-        // The state has the transaction, but the index does not have it yet.
+        // Admission has seen the commit, so the status stands even if this read does not find the commit's place.
         Some(Decision::Refused(..)) | None => {
             Report::new(Some(id), TransactionStatus::Committed, decision.height)
         }

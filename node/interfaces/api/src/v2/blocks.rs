@@ -33,7 +33,7 @@ use crate::{
     Api, ApiState, PathSegment, error::ApiError, heights::wait_until_stored, json_text, with_height,
 };
 
-/// The name of the validator with this index among those of a block.
+/// The name of the validator with this index among those that vote on the block at `height`; empty if there is none.
 pub fn validator_name(index: u16, height: Height, query: &Query) -> String {
     let set = query.validators_at(height);
     let validator = set.validators().get(usize::from(index));
@@ -174,6 +174,7 @@ fn describe_transaction(
         Outcome::Committed => (TransactionStatus::Committed, None),
         Outcome::Refused(refusal) => (TransactionStatus::Refused, Some(Reason::of(refusal))),
     };
+    // The erased form of a refused transaction may have its id under another name than `id`; `refused_id` reads that.
     let id = claimed_id(bytes).or_else(|| refused_id(bytes, outcome));
     let erased = mark_of(bytes, outcome).map(|mark| query.explain_mark(mark));
     DecidedTransaction { index, id, status, reason, transaction, bytes: hexadecimal, erased }

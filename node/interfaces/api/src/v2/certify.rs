@@ -75,9 +75,10 @@ pub(super) async fn certify(
 ) -> Result<Response, ApiError> {
     check_accepts_transactions(api)?;
     let Certifiable { admitted, expected_refusal } = admit(api, bytes).await?;
+    // The block would store the transaction's bytes again, so an erased transaction is rejected.
     if let Some(ErasureServices { eraser, .. }) = api.erasures.get() {
-        // Ignore a timeout: a damaged block can hold the scan up for long, and the eraser also removes a copy that
-        // gets into a block meanwhile.
+        // Ignore a timeout: a damaged block can hold the eraser's scan up for long. If an erased transaction gets into
+        // a block that way, the eraser removes that copy too.
         let _ = eraser.reaches(api.query.height(), ERASER_TIMEOUT).await;
         if eraser.covers_refused(&admitted, &expected_refusal) {
             return Err(ApiError::NotCertifiable(ERASED));
@@ -127,7 +128,8 @@ async fn admit(api: &Arc<Api>, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError
     api.read_blocking(move |query| check(query, bytes)).await
 }
 
-/// Admits a transaction that a block with the time of the clock would refuse for good.
+/// Admits a transaction only if the next block would refuse it for good: as a duplicate, or as expired by this
+/// validator's clock.
 fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError> {
     let admitted = match candidates(&[bytes], |_| None).remove(0) {
         Candidate::Admitted(admitted) => admitted,
@@ -152,7 +154,8 @@ fn check(query: &Query, bytes: Arc<[u8]>) -> Result<Certifiable, ApiError> {
         Err(refusal) if ErrorCode::named(refusal.code()).is_final() => {
             Ok(Certifiable { admitted, expected_refusal: refusal })
         }
-        // The chain does not accept the transaction's names or its chain id, so the deadline is not what is missing.
+        // The rules refuse a key's name or the chain id. Waiting for a deadline would not help, so the client gets the
+        // refusal instead of the advice below.
         Err(refusal @ (Refusal::KeyName { .. } | Refusal::Rule { rule: Rule::Chain, .. })) => {
             Err(ApiError::Refused(refusal))
         }

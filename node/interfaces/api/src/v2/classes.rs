@@ -214,7 +214,7 @@ pub(super) async fn read_values_body(
     api.body(request, VALUES_BYTES_MAX).await
 }
 
-/// An error says that the body must be an object with these `members`.
+/// Parses a JSON body. `members` describes the expected object, for the error.
 pub(super) fn parse_object<T: DeserializeOwned>(
     body: &ReceivedBody,
     members: &str,
@@ -225,7 +225,9 @@ pub(super) fn parse_object<T: DeserializeOwned>(
     })
 }
 
-/// A wrong class or field is an error, so that it does not look like a value that is free.
+/// Responds with the asset that has each value. With `former`, it responds with an earlier holder of each value: 1 is
+/// the record that took the value last. A wrong class or field is an error, so that it does not look like a value that
+/// is free.
 async fn look_up_values(
     api: &Arc<Api>,
     lookup: UniqueValues,

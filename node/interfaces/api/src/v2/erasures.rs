@@ -33,8 +33,8 @@ use crate::{
 /// Maximum size of the request for a plan, in bytes.
 const PLAN_BYTES_MAX: usize = 1 << 20;
 
-/// How long the list of unproven marks waits for the eraser. It is short, because `cairn status` asks for that list,
-/// and is enough for the scan of the newest blocks.
+/// How long the list of unproven marks waits for the eraser. The time is enough to scan the newest blocks, and is short
+/// so that `cairn status`, which asks for that list, does not hang.
 const UNPROVEN_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// The services behind the routes for erasures.
@@ -99,6 +99,7 @@ async fn list_erasures(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> 
 
     let eraser = api.wait_for_eraser(as_of).await?.eraser;
     let completeness = eraser.check_known_from(from);
+    // `entries` gives `None` if the cursor names no erasure.
     let (items, has_more) =
         api.read_blocking(move |_| eraser.entries(&selection)?.ok_or(ApiError::Cursor)).await?;
     // A node does not know the erasures in blocks that were dropped before it read them. A list from the oldest on then
@@ -145,6 +146,7 @@ async fn list_unproven_marks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiE
     let eraser = &api.erasures.get().ok_or(ApiError::NotFound)?.eraser;
     eraser.reaches(as_of, UNPROVEN_TIMEOUT).await.map_err(ApiError::StoreUnavailable)?;
     eraser.check_marks_decided().map_err(ApiError::StoreUnavailable)?;
+    // The eraser keeps only the present list, so a later page may show a later state than its `as_of`.
     let mut items = eraser.unproven_targets();
     if let Some(after) = after {
         items.retain(|target| target.transaction_id > after);

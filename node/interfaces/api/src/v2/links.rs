@@ -184,7 +184,8 @@ pub(super) async fn notices(
 }
 
 async fn get_notices(api: &Arc<Api>, request: Request) -> Result<Response, ApiError> {
-    // The parsed request is small, so the body does not stay reserved during the long poll.
+    // The body is dropped at once, so that it does not count against the limit of all bodies during the long poll. The
+    // parsed request is small, and need not count.
     let notice_request = parse_notice_request(&read_json_body(api, request).await?.bytes)
         .map_err(|reason| invalid_body("a request for notices", &reason))?;
     wait_for_federation(api).await?;
@@ -207,7 +208,7 @@ fn parse_notice_request(body: &[u8]) -> Result<NoticeRequest, String> {
     Ok(request)
 }
 
-/// Whether all numbers fit into the integers of OpenAPI, which have a sign.
+/// Whether all numbers fit into the types that the OpenAPI document gives them. OpenAPI has only signed integers.
 fn fits_signed_integers(request: &NoticeRequest) -> bool {
     let heights_and_times = [
         request.height.0,

@@ -65,7 +65,7 @@ impl<T> RowItem<T> {
 /// The blocks that a search can read.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Coverage {
-    /// Only the blocks that the index has.
+    /// Only the blocks that the index has. A count reads no others.
     Indexed,
     /// Also a few later blocks, which are read from the store.
     IndexedAndNewest,

@@ -46,7 +46,8 @@ async fn get_motion_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiErro
     let known = ["close_class", "freeze_link", "replace_authority", "keys", "threshold"];
     let parameters = QueryParameters::parse_and_wait(api, uri, &known).await?;
     let requested = parse_motion(&parameters)?;
-    // The count needs the members after `height`. So the height is read first, and the wait then covers it.
+    // The count needs the members at `height`. The wait follows the read of `height`, so that the history of the
+    // federation has that block.
     let height = api.query.height();
     wait_for_federation(api).await?;
     let counting = api.read_blocking(move |query| {

@@ -187,7 +187,7 @@ fn document() -> Value {
     document
 }
 
-/// Adds the failures, the parameters and the headers that every operation has.
+/// Adds the failures and the headers that every operation has, and `min_height` to each `GET`.
 fn add_common_parts(method: &str, operation: &mut Value) {
     // Access control is configured for each validator, so every route may return these.
     let access_failures = [
@@ -298,11 +298,11 @@ fn adapt_to_generators(document: &mut Value) {
     // take the signed bytes as they are. For `oneOf` they would demand a model, which can change the bytes and the id.
     schemas["Sent"]["if"] = json!({"type": "array"});
     schemas["Sent"]["else"] = json!({"$ref": "#/components/schemas/Transaction"});
-    // Go validates the alternatives of a `oneOf`, and fails on a nullable field with a pattern.
+    // A generated Go client validates the alternatives of a `oneOf`, and fails on a nullable field with a pattern.
     let reports = schemas["Reports"].as_object_mut().expect("a schema is an object");
     let alternatives = reports.remove("oneOf").expect("an untagged enum has alternatives");
     reports.insert("anyOf".to_owned(), alternatives);
-    // In Go, the constants of all enums share one namespace.
+    // In Go, the constants of all enums share one namespace, so each constant gets its schema's name as a prefix.
     for (name, schema) in schemas.as_object_mut().into_iter().flatten() {
         if let Some(values) = schema["enum"].as_array() {
             let values = values.iter().filter_map(Value::as_str);
@@ -310,7 +310,7 @@ fn adapt_to_generators(document: &mut Value) {
             schema["x-enum-varnames"] = constants;
         }
     }
-    // The route describes this body only by its media type.
+    // The route gives this body only a media type. The schema marks it as raw bytes.
     let delivery = &mut document["paths"]["/api/v2/links/{name}/deliveries"]["post"];
     delivery["requestBody"]["content"]["application/octet-stream"]["schema"] =
         json!({"type": "string", "format": "binary"});

@@ -21,17 +21,17 @@ const LIMIT_MAX: usize = 1000;
 /// Default number of rows in a page.
 const LIMIT_DEFAULT: usize = 100;
 
-/// Maximum height in a query: the largest value of a signed 64-bit integer, which other languages
-/// have.
+/// Maximum height in a query: the largest signed 64-bit integer, because some languages have no unsigned one.
 pub(super) const HEIGHT_MAX: u64 = i64::MAX.cast_unsigned();
 
 /// Maximum bytes of a client's text in an error.
 const ECHO_BYTES_MAX: usize = 100;
 
-/// Every query may require a height that must be stored first.
+/// Every route accepts this parameter. It names a block that must be stored before a read is answered.
 const MIN_HEIGHT: &str = "min_height";
 
-/// Parameters that do not belong to the identity of a list, because they only select a part of it.
+/// Parameters that a client may add, drop or change between the pages of a list. `as_of` is among them because the
+/// cursor carries the height, and is compared with it separately.
 const NOT_IN_LIST_IDENTITY: &[&str] = &["limit", "cursor", "explain", "as_of", MIN_HEIGHT];
 
 /// The names and values of a request's parameters. Each name occurs once.
@@ -206,12 +206,13 @@ pub fn parse_public_key(name: &'static str, text: &str) -> Result<PublicKey, Api
     Err(ApiError::Value { name, wanted })
 }
 
-/// Parses the id of a transaction or an asset in a path. A malformed id is not found.
+/// Parses the id of a transaction or an asset in a path. A malformed id fails with [`malformed_path`].
 pub(super) fn parse_id_in_path(text: &str) -> Result<TransactionId, ApiError> {
     bare(text).parse().map_err(|_| malformed_path())
 }
 
-/// Parses a public key or an address in a path. A text that resembles neither is not found.
+/// Parses a public key or an address in a path. A text that resembles neither fails with `malformed_path`, usually as
+/// not found. A mistyped address gets an error that says so.
 pub fn parse_key_in_path(text: &str) -> Result<PublicKey, ApiError> {
     match parse_key(bare(text)) {
         Err(AddressError::NoKey) => Err(malformed_path()),
@@ -219,7 +220,8 @@ pub fn parse_key_in_path(text: &str) -> Result<PublicKey, ApiError> {
     }
 }
 
-/// Parses a day or an instant. Unless the request has chosen a `zone`, a day is in UTC, and a time needs its own.
+/// Parses a day or an instant. `zone` applies to a text that names no zone. Without either, a day is in UTC, and a time
+/// of day is an error.
 pub fn parse_moment(
     name: &'static str,
     text: &str,

@@ -74,7 +74,8 @@ async fn get_policy_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiErro
         "public keys or addresses with commas between them",
         parse_keys,
     )?;
-    // The count needs the members after `height`. So the height is read first, and the wait then covers it.
+    // The count needs the members at `height`. The wait follows the read of `height`, so that the history of the
+    // federation has that block.
     let height = api.query.height();
     wait_for_federation(api).await?;
     let counting = api.read_blocking(move |query| {
@@ -88,6 +89,7 @@ async fn get_policy_votes(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiErro
     Ok(with_height(height, Json(votes)))
 }
 
+/// An empty text gives an empty list, which means that nobody may declare classes.
 fn parse_keys(text: &str) -> Option<Vec<PublicKey>> {
     text.split_terminator(',').map(|key| parse_key(bare(key)).ok()).collect()
 }

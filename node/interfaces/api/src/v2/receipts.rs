@@ -164,6 +164,7 @@ async fn verify_receipt(api: &Arc<Api>, request: Request) -> Result<Response, Ap
     if body.bytes.iter().all(u8::is_ascii_whitespace) {
         return Err(ApiError::BodyEmpty);
     }
+    // For other JSON, such as `[]`, the verifier would report an invalid receipt instead of a malformed request.
     if !body.bytes.trim_ascii_start().starts_with(b"{") {
         return Err(ApiError::ReceiptSyntax("a receipt is a JSON object".to_owned()));
     }

@@ -51,7 +51,7 @@ async fn get_body(api: &Arc<Api>, hash: &str, uri: &Uri) -> Result<Response, Api
     });
     match reading.await? {
         Some(report) => Ok(with_height(height, Json(report))),
-        // The 404 gets this height, because a later one would claim the absence from blocks that were not read.
+        // The 404 names the height that was read. The current height may be later, and its block may have the body.
         None => Ok(with_height(height, ApiError::NotFound.to_v2_response())),
     }
 }

@@ -168,8 +168,8 @@ async fn find_outputs(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
     }
     let mut reader = OutputReader::new(with_asset);
     let read_item = move |query: &Query, row: &Row, _: Height| reader.read(query, row);
-    // `include=asset` always adds the decimal places. A certified read without it gets them only when every validator
-    // adds them.
+    // Earlier releases add the decimal places only for `include=asset`. Validators must give the same bytes for a
+    // certified read, so without that parameter it gets them only when no validator can run such a release.
     let with_decimals = with_asset || may_add_fields(api, certified::pinned_height().is_some());
     let complete = move |query: &Query, outputs: Vec<Output>| {
         add_decimals(query, outputs, |output| with_decimals.then_some(output.asset_id))

@@ -1,7 +1,8 @@
 //! Lists the unspent outputs of a key or an asset on a node that has dropped blocks. The outputs of those blocks
-//! come from the state, so they stay spendable without the blocks, and no wallet waits for a backup.
+//! come from the state, so they stay spendable, and a wallet does not wait until a block is read from a backup.
 //!
-//! With `source=state` no block adds to a row. So all nodes give the same bytes, which a certified read needs.
+//! With `source=state` every row comes from the state alone, even if its block is here. So all nodes give the same
+//! bytes, which a certified read needs.
 //!
 //! The *state* has the owners and the amount of each unspent output, but not its transaction. A node that has *dropped*
 //! old blocks may still read them from a backup; those that it has *pruned* it cannot read at all.
@@ -115,13 +116,15 @@ fn find_unspent_list(
     selection: &Selection,
     is_only_state: bool,
 ) -> Option<UnspentList> {
-    // The state lists outputs by owner. It lists them by asset alone only if blocks are pruned: the editor of a record
-    // finds its output that way. A node that reads dropped blocks from a backup gives the whole rows instead.
+    // A query without an owner uses the state only if blocks are pruned, because a client that revises a record finds
+    // the record's output by its asset. A node that can read dropped blocks from a backup answers such a query from the
+    // search index, with complete rows.
     let may_list_by_asset = !is_only_state && api.query.pruned_to() > Height(0);
     if selection.owner.is_none() && !may_list_by_asset {
         return None;
     }
-    // The state has neither the data of transactions nor earlier heights, so it answers no other filter or order.
+    // The state lacks the data of transactions, so it answers no other filter or order. A query with `as_of` or
+    // `include` is left to the search index too.
     let needs_blocks = !matches!(selection.labels[..], [] | [Label::Kind(AssetKind::Asset)])
         || selection.filter.is_some()
         || selection.sort != SortBy::Chain
@@ -158,6 +161,7 @@ impl PageStart {
         let id = TransactionId(token.array().map_err(|_| ApiError::Cursor)?);
         let index = token.u32().map_err(|_| ApiError::Cursor)?;
         let transaction = query.committed_at(&id, cursor.as_of)?.ok_or(ApiError::Cursor)?;
+        // This cursor names the page's first output, so the result is the place just before it in the list's order.
         if newest_first {
             return Ok(OutputPlace { transaction, index: index.saturating_add(1) });
         }
@@ -250,7 +254,8 @@ impl StatePageReader {
         // A statement always needs its block: without its metadata, it would look like shares. The closure is called
         // again after a failed read, and then also sees a block that was dropped meanwhile.
         let may_lack_block = || has_shares && output.place.height <= query.dropped_to();
-        // The state has the details of a condition unless it is nested.
+        // The details of a condition can be derived from the state unless it is nested. For a nested one, the block is
+        // tried first.
         if self.is_only_state || (may_lack_block() && condition_details(&output.row).is_some()) {
             return read_from_state();
         }
@@ -261,8 +266,8 @@ impl StatePageReader {
             spent_by: None,
             body: None,
         };
-        // If the block cannot be read, a wallet can go on with the row from the state. The editor of a record, who
-        // lists by asset, needs the output's condition: it gets the error, and tries the next node.
+        // If the block cannot be read, a wallet can go on with the row from the state. A client that revises a record
+        // lists by asset, and needs the output's condition: it gets the error, and tries the next node.
         let needs_condition = matches!(self.range.list, UnspentList::Asset(_));
         match reader.read(query, &row) {
             Err(StoreError::Pruned { .. } | StoreError::Unreachable(_))

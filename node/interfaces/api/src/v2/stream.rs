@@ -235,7 +235,8 @@ fn parse_query(uri: &Uri) -> Result<StreamQuery, ApiError> {
     Ok(StreamQuery { start: after_last_event.or(from), filter, min_height })
 }
 
-/// A height is the first block to send. The id of an event is the last one that the client has.
+/// A height is the first block to send. The id of a transaction's event (`height:index`) is the last event that the
+/// client has.
 fn parse_from(text: &str) -> Result<StreamPosition, ApiError> {
     let id: EventId = text
         .parse()

@@ -73,6 +73,7 @@ impl<H: Host> Chain<H> {
         };
         let no_longer_waiting = direct.advance(voting, self.timers.now());
         run_actions(direct, &mut self.host);
+        // The batches of these proposed blocks have come, or will not come.
         for header in no_longer_waiting {
             self.examine(header, IfBodyMissing::Report)?;
         }

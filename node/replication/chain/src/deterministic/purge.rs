@@ -27,8 +27,8 @@ impl<H: Host> Chain<H> {
                 journal.purge()?;
                 Ok(())
             }
-            // The chain purges the file for the caller, because no next epoch can begin while this chain runs. That
-            // epoch may open the journal, and must not find it locked by the purge.
+            // The caller could purge a closed journal itself, but the next epoch might then try to open the file and
+            // find it locked. No epoch begins while this chain runs, so the chain does it.
             None => Journal::purge_file(&request.journal, tip.chain, tip.height),
         };
         // The caller may have timed out.

@@ -177,7 +177,8 @@ impl<H: Host> Chain<H> {
         // Without a journal and a held key there is nothing to release, as after a duplicate was reported.
         let Some(journal) = &mut self.signing.journal else { return Ok(()) };
         let Some(held) = &mut self.signing.held_key else { return Ok(()) };
-        // `learn` returns true for a signature that the journal lacks, and refuses to sign up to its height.
+        // `learn` returns true for a signature that the journal lacks. The journal then refuses to sign up to its
+        // height.
         let mut missing = None;
         for signature in seen {
             if journal.learn(signature)? {
@@ -185,8 +186,8 @@ impl<H: Host> Chain<H> {
             }
         }
         if let Some(OwnSignature { height, round, .. }) = missing {
-            // `held.signs_from` may be the higher one. The server keeps a recovery's promise not to vote in a file of
-            // its own too, and raises `Signer::signs_from` by it. A new or restored journal may lack that promise.
+            // `held.signs_from` may be the higher one. An abstention for a recovery is also kept in a file of the
+            // server, which raises `Signer::signs_from` by it. A new or restored journal may lack that abstention.
             let signs_from = journal.may_sign_from().max(held.signs_from);
             held.signs_from = signs_from;
             self.signing.has_waited = true;
@@ -238,7 +239,7 @@ impl<H: Host> Chain<H> {
         }
     }
 
-    /// While a decided block is not stored yet, the update waits for its commit.
+    /// While a decided block is not stored yet, this does nothing: `finish_run` updates the signer after the write.
     fn update_signer_unless_committing(&mut self) {
         if self.pending_commit.block.is_none() {
             self.update_signer(self.machine.tip().clone());
@@ -246,6 +247,7 @@ impl<H: Host> Chain<H> {
         }
     }
 
+    /// The new machine knows of no work, so the caller must call `announce_work` afterwards.
     fn replace_machine(&mut self, key: Option<SigningKey>, tip: Tip) {
         self.signing.is_active = key.is_some();
         if self.signing.is_active && self.signing.has_waited {

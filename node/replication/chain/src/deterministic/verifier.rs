@@ -67,8 +67,8 @@ impl MessageVerifier {
         valid
     }
 
-    /// The newest signature that has arrived of each validator. The waiting votes are verified and recorded first; they
-    /// go on waiting.
+    /// The newest signature that has arrived of each validator. A waiting vote may be the newest, so the waiting votes
+    /// are verified and recorded first. They go on waiting.
     pub fn newest_signatures(&self) -> &NewestSignatures {
         let votes = self.waiting.lock().votes().to_vec();
         let verdicts = self.verified.verify_each(&votes);

@@ -21,7 +21,7 @@ use cairn_store::TipAndState;
 
 use super::{BlockOrigin, CommitError, DecidedBlock, Executor, RecoveryFault, StoredBlock};
 
-/// The maximum number of blocks in a run. Together they are also no larger than one block may be.
+/// The maximum number of blocks in a run. A run also has no more transactions and bytes than one block may have.
 const RUN_BLOCKS_MAX: usize = 256;
 
 /// The changes of the blocks of a run that are executed, and not stored yet.

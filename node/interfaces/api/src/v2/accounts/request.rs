@@ -105,6 +105,7 @@ impl AccountRequest {
             }),
             (Some(height), None) => Ok(height),
             (None, None | Some(0)) => Ok(Height(0)),
+            // `since` belongs to the period, so the period opens after the last block before that millisecond.
             (None, Some(since_ms)) => last_height_until(api, since_ms - 1, closing_height).await,
         }
     }

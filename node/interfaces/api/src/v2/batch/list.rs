@@ -49,7 +49,8 @@ pub(super) async fn submit_list(
     submission.reach(TraceStage::Checked);
 
     let mut to_submit = Vec::new();
-    // The ids that are pending already, and later also those that stand earlier in this list.
+    // The ids whose reports say `resubmitted`. It begins with the pending ids. The loop over the reports then adds each
+    // id, which marks a second copy within this list.
     let mut submitted_ids = HashSet::new();
     for item in &items {
         if let CheckedItem::Admitted(admitted) = item {
