@@ -281,7 +281,8 @@ impl Search {
         Ok(None)
     }
 
-    /// The exact number of assets or transactions in all pages of a selection. Blocks the thread.
+    /// The exact number of assets or transactions in all pages of a selection. Unlike [`Search::select`], it reads no
+    /// block that the index lacks, so the index must have reached [`Selection::as_of`]. Blocks the thread.
     ///
     /// # Panics
     /// For outputs: the index does not know how many a transaction has.

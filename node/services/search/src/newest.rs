@@ -1,5 +1,6 @@
-//! The stored blocks that the index does not have yet. A search reads them itself while they are few, so that a client
-//! finds what it has just written without waiting for a commit of the index.
+//! The stored blocks that the index does not have yet. The search for a page of rows reads them itself while they are
+//! few, so that a client finds what it has just written without waiting for a commit of the index. Text searches and
+//! counts do not read them.
 
 use std::collections::HashSet;
 

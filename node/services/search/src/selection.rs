@@ -118,8 +118,8 @@ impl Selection {
         self.rows != Rows::Outputs || (self.owner.is_none() && self.asset.is_none())
     }
 
-    /// Whether the row of a record is its last revision. If a label describes a single transaction and not its asset,
-    /// the row is the record's CREATE.
+    /// Whether the row of a record is its last revision. Among [`Rows::Assets`] the row is the record's CREATE instead
+    /// if a label, such as an id or a parent, describes a single transaction and not its asset.
     pub(crate) fn follows_records(&self) -> bool {
         let describes_asset =
             |label: &Label| matches!(label, Label::Kind(_) | Label::Class(_) | Label::Issuer(_));

@@ -62,7 +62,7 @@ impl TextQuery {
         let text = &text.replace(['“', '”', '„', '«', '»'], "\"");
         let mut query = Self::default();
         let mut phrase_start: Option<usize> = None;
-        // A minus applies until the next space: `-a-b` excludes both.
+        // A minus after a space applies until the next space: `-a-b` excludes both words, and `a-b` neither.
         let mut is_excluded = false;
         for Token { kind, offset, is_after_space } in tokenize(text) {
             match (kind, phrase_start) {
@@ -80,6 +80,7 @@ impl TextQuery {
                 }
                 // The words of an excluded phrase may occur alone.
                 (TokenKind::Text(_), Some(_)) if is_excluded => {}
+                // The words of a required phrase are wanted words too, so the index finds its documents.
                 (TokenKind::Text(piece), _) => {
                     is_excluded = is_excluded && !is_after_space;
                     let set =

@@ -217,7 +217,7 @@ fn without_diacritics(text: &str) -> Cow<'_, str> {
     Cow::Owned(text.nfd().filter(|c| !is_diacritic(*c)).nfc().collect())
 }
 
-/// Combining marks that do not make another letter.
+/// The combining marks that a search ignores.
 #[rustfmt::skip]
 fn is_diacritic(c: char) -> bool {
     matches!(c,
@@ -355,12 +355,12 @@ mod tests {
             prop_assert!(Stemmer::create(Algorithm::English).stem(&number) == number);
         }
 
-        // The stemmers are a library, and their input is arbitrary.
+        // The stemmers come from a library, and get any text. `letters` has those for which languages have rules.
         #[test]
-        fn any_text_has_words_in_every_language(text in "\\PC{0,60}", near in "[a-zıİßéêñöüőіїяёйщ'’ ]{0,60}") {
+        fn no_text_panics_in_any_language(text in "\\PC{0,60}", letters in "[a-zıİßéêñöüőіїяёйщ'’ ]{0,60}") {
             for language in ALL {
                 let _ = words(&text, language).count();
-                let _ = words(&near, language).count();
+                let _ = words(&letters, language).count();
                 let _ = fold(&text, language);
             }
         }

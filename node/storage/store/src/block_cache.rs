@@ -21,6 +21,7 @@ pub(super) struct BlockCache {
 }
 
 impl BlockCache {
+    /// Returns a block, and makes it the most recently used one.
     pub(super) fn get(&mut self, height: Height) -> Option<Arc<Block>> {
         let position = self.blocks.iter().rposition(|block| block.header.height == height)?;
         let block = self.blocks.remove(position)?;

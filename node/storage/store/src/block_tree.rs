@@ -422,7 +422,8 @@ impl BlockTree {
         frontier: Frontier,
     ) -> Result<bool, StoreError> {
         let tip = store.tip();
-        // The last block that both the tree and the store have shows whether they are of the same history.
+        // The last block that both the tree and the store have shows whether they are of the same history. Its id
+        // comes from the next header, which the store may have even if it has pruned that block.
         let shared = frontier.size().min(tip.height.0);
         let last_shared_id = match shared {
             0 => None,

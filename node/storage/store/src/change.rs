@@ -106,6 +106,7 @@ pub struct ChangingStore {
     writes: RwLock<()>,
     record: Mutex<ChangeRecord>,
     active: RwLock<Arc<dyn Store>>,
+    /// Subscribers get this channel, because that of the active store ends with the switch.
     tips: watch::Sender<Height>,
     /// The sentence for [`crate::StoreStatus::change`].
     progress: Mutex<Option<String>>,
@@ -255,7 +256,8 @@ impl ChangingStore {
             .map_err(|_| format!("its volume has less than {} MiB free", BUILD_RESERVE_BYTES >> 20))
     }
 
-    /// Makes a complete copy the active store, unless it was given up meanwhile. Returns whether it did.
+    /// Makes a complete copy the active store, unless it was given up meanwhile or the process is ending. Returns
+    /// whether it did.
     fn switch_to(&self, copy: &Arc<dyn Store>) -> Result<bool, StoreError> {
         let mut record = self.record.lock();
         if record.other != OtherStore::Copy || self.is_ending.load(Ordering::SeqCst) {

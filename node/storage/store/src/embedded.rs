@@ -59,7 +59,11 @@ use crate::{
     threads::Workers,
 };
 
-/// The store's files and directories in the data directory. `index/directory.rs` explains those of the index.
+/// The store's files and directories in the data directory. `index/directory.rs` explains those of the index. The
+/// file `store.json` and the tree of blocks are not listed, because the store in TiKV shares them.
+///
+/// The order does not matter. Only an obsolete store is deleted: it is never opened again, and an interrupted deletion
+/// is repeated.
 const FILES: [&str; 9] = [
     "index-partial",
     "index-new",

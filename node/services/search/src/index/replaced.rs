@@ -46,7 +46,8 @@ struct SegmentRevisions {
     /// Their documents, in ascending order.
     documents: Vec<DocId>,
     /// For each of those documents, the place of its successor; [`NO_SUCCESSOR`] while none is known. They are
-    /// atomic, because a new segment can bring a successor while other searches read them.
+    /// atomic, because a new segment can bring a successor while other searches read them. `Relaxed` suffices: a search
+    /// needs only the successors that were set when it released the lock of the [`RevisionCache`].
     successors: Vec<AtomicU64>,
     /// Their places, in ascending order.
     by_place: Vec<RevisionPlace>,

@@ -38,7 +38,10 @@ pub(super) const SHORT_ID_FIELD: &str = "short_id";
 const COLUMNS_FIELD: &str = "columns";
 
 /// The column of short ids has two kinds of values. This bit is set in the packed place of a replaced revision, and
-/// never in a short id, which has 32 bits.
+/// never in a short id, which has 32 bits. So a search for a short id never finds a place.
+///
+/// The two kinds have nothing else in common: sharing the column only saves a field. A new field changes the schema,
+/// and an index with another schema is rebuilt.
 pub(super) const REPLACED_PLACE_BIT: u64 = 1 << 63;
 
 /// The fields of a document.

@@ -1,8 +1,8 @@
 //! The state that the indexing thread shares with the searches.
 //!
-//! The thread publishes a [`Snapshot`] after each commit, and searches see the index only through that. They read the
-//! newest blocks, which it lacks, from the store. In the other direction, the thread gets a [`Command`], requests for
-//! purges, and the number of callers that wait for new blocks.
+//! The thread publishes a [`Snapshot`] after each commit, and searches see the index only through that. The search
+//! for a page of rows also reads the newest blocks, which the snapshot lacks, from the store. In the other direction,
+//! the thread gets a [`Command`], requests for purges, and the number of callers that wait for new blocks.
 
 use std::{
     path::{Path, PathBuf},

@@ -44,6 +44,7 @@ impl Index {
         let Matches { mut places, is_complete } =
             self.run_search(|| self.find_by_words(&snapshot, collection, &query, most))?;
         places.extend(self.find_by_ids(text, height)?);
+        // `Ranking` takes each transaction once, and in the order of the chain.
         places.sort_unstable_by_key(|place| pack_place(*place));
         places.dedup();
         let mut ranking = Ranking::new(&*self.store, collection, &query, height);
@@ -110,7 +111,8 @@ impl Index {
         }
         let builder = self.query_builder(snapshot);
         if collection == Collection::Assets && builder.count(terms::LATER_REVISION)? > 0 {
-            // The data of a later revision is in its metadata.
+            // The data of a later revision is in its metadata. Without such revisions the query stays a plain union,
+            // which is faster (see below).
             let in_metadata = any_word_query(fields.metadata_words, text_query);
             let in_revisions = BooleanQuery::intersection(vec![
                 in_metadata,

@@ -122,6 +122,8 @@ impl<'s> RowReader<'s> {
         candidates: &[Candidate],
         rows: &mut Vec<PositionedRow>,
     ) -> Result<(), StoreError> {
+        // The candidates of a chunk share one prefetch and one read of the spenders. One chunk fills the page if each
+        // candidate has a row.
         for chunk in candidates.chunks(self.selection.most.saturating_add(1)) {
             rows.extend(self.read_candidates(chunk)?);
             if self.is_page_full(rows) {

@@ -44,6 +44,7 @@ impl RowReader<'_> {
         let outputs: Vec<OutputReference> = if let Some(list) = self.selection.unspent_list() {
             let range = UnspentRange::first(list, self.as_of, EXAMINED_MAX + 1);
             let unspent = range.read_bounded(|range| self.store.unspent_outputs(range))?;
+            // The list was not read to its end: it has too many unspent outputs, or too many others between them.
             if unspent.next.is_some() {
                 let advice = "there are too many outputs to sort them by a field: leave out `sort`";
                 return Err(SearchError::TooMuch(advice.to_owned()));

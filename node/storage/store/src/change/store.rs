@@ -123,6 +123,7 @@ impl Maintenance for ChangingStore {
     }
 
     fn scrub_every(&self, period: Duration) -> Result<(), StoreError> {
+        // `write` keeps the switch out, so a new store gets the period either here or from the switch.
         self.write(|store| store.scrub_every(*self.scrub_period.get_or_init(|| period)))
     }
 
@@ -185,6 +186,7 @@ impl Maintenance for ChangingStore {
         let limit = match slot.as_deref() {
             // The lock was not free: a long step is reading the blocks.
             None => Height(0),
+            // No copy is being filled.
             _ if self.record().other != OtherStore::Copy || !self.has_other_store() => to,
             _ if self.check_room().is_err() => to,
             // An empty copy begins with a snapshot.

@@ -110,7 +110,7 @@ impl Scrub {
                 }
             }
             if has_pruned && usage.is_some() {
-                // Blocks may have been pruned since the usage was taken.
+                // Blocks may have been pruned since the usage was taken, and their records are leftovers now.
                 usage = log.usage()?.get(&segment).copied();
             }
             if payloads.is_empty() && !usage.is_some_and(|usage| log.has_leftovers(segment, &usage))
@@ -118,6 +118,7 @@ impl Scrub {
                 continue;
             }
             let compacted = log.compact(segment, &payloads);
+            // A compaction can fail after it has replaced the file, so the cache is cleared before the error returns.
             self.blocks.uncache(|height| payloads.contains_key(&height));
             compacted?;
             drop(rewriting);

@@ -110,13 +110,13 @@ impl<'a> Payload<'a> {
         let mut offset = (number * PIECE_BYTES).saturating_sub(HEADER_BYTES);
         let first = self.ends.partition_point(|end| *end <= offset);
         for (slice, end) in self.slices[first..].iter().zip(&self.ends[first..]) {
-            let unwritten = &slice[slice.len() - (end - offset)..];
-            if unwritten.len() >= piece.len() {
-                piece.copy_from_slice(&unwritten[..piece.len()]);
+            let remaining = &slice[slice.len() - (end - offset)..];
+            if remaining.len() >= piece.len() {
+                piece.copy_from_slice(&remaining[..piece.len()]);
                 return;
             }
-            piece[..unwritten.len()].copy_from_slice(unwritten);
-            piece = &mut piece[unwritten.len()..];
+            piece[..remaining.len()].copy_from_slice(remaining);
+            piece = &mut piece[remaining.len()..];
             offset = *end;
         }
         piece.fill(0);
@@ -252,6 +252,7 @@ mod tests {
 
     #[test]
     fn payloads_of_every_length_come_back() {
+        // One sector holds 488 bytes of payload, and two hold 992.
         for length in [0, 1, 487, 488, 489, 991, 992, 993, 5000, 600_000] {
             let payload: Vec<_> = (0..length).map(|at| (at * 31 % 251) as u8).collect();
             let record = framed(&[&payload]);

@@ -185,6 +185,7 @@ impl Replay<'_> {
         let height = self.blocks.log.height();
         let index = Arc::new(index);
         if height == Height(0) {
+            // A chain that begins in protocol 4 has its past at height 0, and so another root than `Tip::genesis` has.
             let tip = Tip { state_root: state.root(), ..Tip::genesis(self.blocks.genesis.chain()) };
             return Ok(Replayed {
                 head: Head { tip, header: None, state, index },

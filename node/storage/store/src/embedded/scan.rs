@@ -102,10 +102,10 @@ impl Scan<'_> {
     ) -> Result<ScanResult, StoreError> {
         let lengths = segment_lengths(self.directory)?;
         let KnownHeights { committed, absent_to, .. } = known;
-        let last = places.get(places.height());
-        let first = last.map_or(0, |span| span.segment);
-        let from = last.map_or(0, |span| span.end());
-        let last_used = self.last_used(&lengths)?.unwrap_or(first).max(first);
+        let last_span = places.get(places.height());
+        let first_segment = last_span.map_or(0, |span| span.segment);
+        let first_sector = last_span.map_or(0, |span| span.end());
+        let last_used = self.last_used(&lengths)?.unwrap_or(first_segment).max(first_segment);
         if last_used > SEGMENT_MAX {
             let path = segment_path(self.directory, last_used);
             let why = format!("{} is no part of the block log: move it away", path.display());
@@ -113,16 +113,17 @@ impl Scan<'_> {
         }
         let sectors = self.segment_bytes / SECTOR as u64;
         let mut state = ScanState {
-            last: last.map(|span| LastRecord { height: places.height(), span }),
+            last: last_span.map(|span| LastRecord { height: places.height(), span }),
             places,
             checked_to,
             unreadable: None,
             height_max: committed.0 + (u64::from(last_used) + 1) * sectors,
             absent_to,
         };
-        let mut end = SegmentEnd { segment: first, sector: from, bytes: Vec::new() };
-        for segment in segments_to_walk(&lengths, first, last_used) {
-            let from = if segment == first { from } else { 0 };
+        let mut end =
+            SegmentEnd { segment: first_segment, sector: first_sector, bytes: Vec::new() };
+        for segment in segments_to_walk(&lengths, first_segment, last_used) {
+            let from = if segment == first_segment { first_sector } else { 0 };
             end = self.walk(segment, from, &mut state)?;
             if segment < last_used && end.bytes.iter().any(|byte| *byte != 0) {
                 let what = "no block begins here, and later ones are there";
@@ -218,8 +219,7 @@ impl Scan<'_> {
             }
             let first = read(sector, SECTOR)?;
             if let Some((height, span)) = record_at(state, sector, &first) {
-                // A second record of a block counts only if it is intact, because an earlier one
-                // may be.
+                // A second record of a block counts only if it is intact, so that it never hides an intact first one.
                 let places = &state.places;
                 let needs_no_check = height > places.height() || places.get(height) == Some(span);
                 if needs_no_check || self.is_intact(height, &read(sector, span.bytes() as usize)?) {

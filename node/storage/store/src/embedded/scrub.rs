@@ -38,6 +38,7 @@ pub(super) const POSITION: &str = "scrub-position";
 struct Position {
     /// The last block that was read.
     height: Cell<Height>,
+    /// How far the files of the index were read, which follow the blocks.
     index: Cell<CheckedTo>,
 }
 
@@ -153,8 +154,8 @@ impl Scrub {
         self.findings.add(Problem::UncheckedFile, self.directory.path(), error);
     }
 
-    /// Restores the label and the files `places` and `pruned`. It also moves the end of the log to a new segment if the
-    /// file of the open one is lost.
+    /// Restores the files `store.json` (the *label*), `places` and `pruned`. It also moves the end of the log to a new
+    /// segment if the file of the open one is lost.
     fn scrub_small_files(&self, pace: &Pace<'_>) {
         let label = self.directory.restore_label(self.blocks.chain());
         let log = self.blocks.log();

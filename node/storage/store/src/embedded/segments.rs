@@ -1,4 +1,4 @@
-//! The block log: the only file that is written and synced when a block is committed.
+//! The block log: a block is committed as soon as it is written and synced here.
 //!
 //! Each block is one [record](super::record) of whole sectors. Its *place*, a [`Span`], says where that record is.
 //!
@@ -63,7 +63,7 @@ use crate::{
     files::{damaged_path, io_error, remove_if_there},
 };
 
-/// The size of a segment. Larger segments make the first start slower, smaller ones need more
+/// The size of a segment. Larger segments slow down the first start, which fills one with zeros. Smaller ones need more
 /// files.
 pub(super) const SEGMENT_BYTES: u64 = 32 * 1024 * 1024;
 
@@ -263,8 +263,8 @@ impl Log {
         self.read_places(|places| places.spans(page.clone()))
     }
 
-    /// Ends the log at a height. The records of later blocks stay in the files, and the next opening finds them again,
-    /// unless other blocks were appended at these heights.
+    /// Ends the log at a height. The records of later blocks stay in the files. The next opening finds them again
+    /// unless a block was appended meanwhile, because its scan begins behind the record of the last block.
     pub(super) fn truncate(&self, height: Height) {
         *self.height_before_truncation.lock() = self.height();
         let places = &mut *self.places.write();

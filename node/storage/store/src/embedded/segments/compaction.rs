@@ -53,6 +53,7 @@ impl Log {
         if is_compacted(usage.length) {
             return usage.bytes + HASH_BYTES as u64 != usage.length;
         }
+        // There is a gap before or between the records in use.
         if usage.bytes != usage.end {
             return true;
         }

@@ -40,6 +40,7 @@ pub(in crate::embedded) const FILE: &str = "places";
 const DRAFT: &str = "places.new";
 const TAG: &[u8; 8] = b"places/2";
 const ENTRY_BYTES: usize = 8 + 3 * 4 + 4;
+/// A multiple of an entry's size, so that [`Places::import`] can still decode the entries behind a damaged checkpoint.
 const CHECKPOINT_BYTES: usize = 2 * ENTRY_BYTES;
 
 /// The number of entries that are read or written at a time. A commit waits for that.
@@ -211,6 +212,7 @@ impl Places {
         let metadata = self.file.as_ref().and_then(|file| file.metadata().ok());
         let length = metadata.map_or(0, |metadata| metadata.len());
         let in_file = length.saturating_sub(CHECKPOINT_BYTES as u64) / ENTRY_BYTES as u64;
+        // `iter` ends at `height`, so that is the end of the file until the entries are checked.
         self.height = saved.height.max(Height(in_file));
         let mut intact_to = saved.height;
         let mut committed = saved.height;
