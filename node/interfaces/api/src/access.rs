@@ -1,7 +1,8 @@
 //! Access control: authentication, authorization and rate limits.
 //!
-//! [`Access::admit`] checks the rate of the address, the key or token, the rate of that credential, the right, and
-//! last the number of concurrent requests. Read its parts in this order:
+//! [`Access::admit`] limits the rate of the client's address, authenticates its *credential* (an API key or a token),
+//! limits the rate of that credential, checks the right, and last limits the number of concurrent requests. Read its
+//! parts in this order:
 //!
 //! * `rights` defines the right that a request needs.
 //! * `credentials` finds the key or token in a request.
@@ -193,8 +194,8 @@ struct AdmittedClient {
     identity: ClientIdentity,
 }
 
-/// Counts transactions towards the client's rate limits. A request without a socket has no limits, nor has one that did
-/// not pass [`Access::admit`], as in tests of single routes.
+/// Counts transactions towards the client's rate limits. A request without a socket, such as an [`InProcess`] one, has
+/// no [`AdmittedClient`] and so no such limits.
 pub(super) fn charge_transactions(
     extensions: &Extensions,
     transactions: usize,
@@ -282,6 +283,7 @@ impl Access {
         // A stream's token leaves the query even if a header has a credential too, because routes reject unknown
         // parameters, and logs must not contain the token.
         let mut fallback_credential = credentials::take_token_from_query(request);
+        // A person who has signed in to the explorer sends the credential in a cookie.
         if fallback_credential.is_none()
             && let Some(pages) = pages
         {

@@ -52,7 +52,7 @@ pub(crate) use rejection::RejectedTransaction;
 /// Maximum number of requests that wait until this validator has reached the quorum's height.
 const CATCH_UP_MAX: usize = 1024;
 
-/// The `may_wait` of a request that is queued at once: a list, or a second check.
+/// The `may_wait` of a request that is queued at once: a list, or a transaction that is checked a second time.
 const WITHOUT_GATHERING: bool = false;
 
 /// The result for one transaction.
@@ -222,15 +222,16 @@ impl Admission {
         let state = self.catch_up().await?;
         let LastChange { height, changed } = self.query.last_change();
         let status = self.status.borrow();
-        // Both `changed` are the height of the last block that changed the federation. If the store has a later one
-        // than the history, admission still applies the rules from before that block.
+        // The store and the history each know the height of the last block that `changed` the federation. The history
+        // takes that block only when its epoch begins. Until then admission applies the rules from before the block.
         let is_epoch_changing = self.query.history().tip().changed() < changed;
+        // `best_peer` is the height that the chain is known to have.
         let knows_no_later_block = status.voting && status.best_peer <= height.0;
         let protocol = if is_epoch_changing {
             Some(Behind::EpochChanging)
         } else if state == Some(Behind::NoQuorum) && knows_no_later_block {
-            // Nothing hints at an upgrade, so the refusal stands. A client sends a transaction with salt to learn
-            // whether the chain's protocol has that term, and needs the refusal also while the chain has no quorum.
+            // Nothing hints at an upgrade, so the refusal stands. Clients need it also while there is no quorum: they
+            // first send a CREATE with salt, and leave the salt out only after a chain of protocol 1 or 2 refuses it.
             None
         } else {
             state

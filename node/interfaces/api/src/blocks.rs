@@ -24,6 +24,7 @@ pub(super) async fn blocks(State(admin): State<Arc<Admin>>, uri: Uri) -> Respons
             .into_response();
     };
     let query = Arc::clone(query);
+    // The encoding of a block of protocol 1 has one bit for each validator of the genesis.
     let validators = genesis.validators().len();
     let export = move || query.export_blocks(from, validators, RESPONSE_BYTES_MIN);
     match tokio::task::spawn_blocking(export).await {

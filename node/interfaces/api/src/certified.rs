@@ -70,8 +70,8 @@ const MEDIA_TYPE: &str = "application/vnd.cairn.certified+json";
 /// Maximum length of a question, in bytes. The longest filter has 12 KiB when it is encoded.
 pub const QUESTION_BYTES_MAX: usize = 16 * 1024;
 
-/// Maximum size of a result, in bytes. As a JSON string it has at most twice as many, so its file is within
-/// the verifier's limit.
+/// Maximum size of a result, in bytes. The file of a certified read has the result as a JSON string, which takes at
+/// most twice as many. So that file is within the verifier's limit.
 const RESULT_BYTES_MAX: usize = 7 << 20;
 
 tokio::task_local! {
@@ -111,7 +111,8 @@ pub enum Uncertified {
     Unavailable(String),
 }
 
-/// Computes the results of questions, also those of peers. It has no other routes than [`ROUTES`].
+/// Computes the results of questions: those of clients, and those that other nodes ask this validator to sign. It has
+/// no other routes than [`ROUTES`].
 #[derive(Debug)]
 pub struct ReadResults(Router);
 
@@ -217,7 +218,8 @@ pub(crate) async fn intercept(
     }
 }
 
-/// Stops a request that [`intercept`] rejects, before it reaches its handler. It runs only for methods that the route has.
+/// Stops a request that is marked [`Uncertifiable`] before its handler. It runs only for methods that the route has.
+/// [`intercept`] replaces the response, so any status but 405 will do.
 pub(crate) async fn stop_uncertifiable(request: Request) -> Result<Request, StatusCode> {
     match request.extensions().get::<Uncertifiable>() {
         Some(_) => Err(StatusCode::BAD_REQUEST),
@@ -305,7 +307,7 @@ fn signable_uri(question: &Question) -> Result<Uri, ApiError> {
     if text.len() > QUESTION_BYTES_MAX {
         return Err(invalid_certified("needs a path and query of at most 16 KiB"));
     }
-    // A peer's question could still have parameters that are never signed.
+    // `certify_read` removes the parameters that are never signed, but another node could send a question with them.
     if *question != question.signed() {
         return Err(malformed_query());
     }

@@ -96,6 +96,7 @@ async fn respond(
     request: Request,
     next: Next,
 ) -> Response {
+    // A preflight skips access control, because browsers send no credential with it.
     if request.method() == Method::OPTIONS {
         return answer_preflight(&request);
     }

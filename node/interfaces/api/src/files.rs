@@ -13,10 +13,11 @@ use tokio::time::sleep;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// The error of each watched file that is invalid. It is global, because the files belong to the process.
+/// The last error that [`set_rejected`] got for each file. It is global, because the files belong to the process.
 static REJECTED: Mutex<BTreeMap<PathBuf, String>> = Mutex::new(BTreeMap::new());
 
-/// The errors of the files that were replaced by invalid ones. The next start would fail for these files.
+/// The errors of the files of API keys and of TLS that were replaced by invalid ones. The next start would fail for
+/// these files.
 pub fn rejected_files() -> Vec<String> {
     REJECTED.lock().values().cloned().collect()
 }
@@ -99,7 +100,7 @@ struct FileVersion {
 }
 
 impl FileVersion {
-    /// `None` if the file does not exist.
+    /// `None` if the file does not exist, or its metadata cannot be read.
     fn read(path: &Path) -> Option<Self> {
         let metadata = std::fs::metadata(path).ok()?;
         Some(Self {

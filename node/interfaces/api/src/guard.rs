@@ -15,7 +15,7 @@ use crate::{
     error::ApiError,
 };
 
-/// Checks the requests of one service.
+/// Checks the requests of one service, such as the gateway.
 #[derive(Debug)]
 pub struct Guard {
     access: Arc<Access>,

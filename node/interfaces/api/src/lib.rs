@@ -3,11 +3,13 @@
 //! Read in this order:
 //!
 //! * [`server`]: sockets, connections and their limits.
+//! * `path`: normalizes the path of a request before it is routed.
 //! * `dispatch`: the steps that every request passes, before and after its handler.
 //! * [`access`]: authentication, authorization and rate limits.
 //! * [`config`]: the section `[api]` of a configuration file.
 //! * [`guard`]: offers access control, limits and the access log to the routes of another service.
-//! * `body`: reads request bodies within limits.
+//! * `files`: watches the files of API keys, of an issuer's keys and of TLS.
+//! * `body`: reads request bodies within limits. `body_observer` follows the body of a response.
 //! * `admission`: checks transactions before they enter the mempool.
 //! * `submit`: submits admitted transactions and waits for their decision.
 //! * `submission_trace`: logs and traces requests with transactions.
@@ -31,8 +33,7 @@
 //! * **The last response** of a connection is often sent while the client still sends, as when a body is
 //!   too large. Closing the socket then would reset the connection, and the client could lose the
 //!   response. So the rest is read and discarded for up to five seconds.
-//! * **Access** is checked in this order: the rate of the address, the key or token, the rate of the key,
-//!   and the right.
+//! * **Access** is checked before the body is read; [`access`] lists the checks in their order.
 //! * **Admission** parses transactions and checks signatures. All requests share one queue. The requests
 //!   that arrive during one check are verified together in the next, because a signature among a hundred
 //!   costs a third of one alone. Under load, single transactions also wait shortly for others

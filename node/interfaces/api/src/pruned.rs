@@ -30,7 +30,8 @@ impl Api {
         Ok(())
     }
 
-    /// Fails if this node keeps no search index, or has pruned any block.
+    /// Fails if this node keeps no search index. It also fails if the node has pruned any block, because a search reads
+    /// its results from the blocks.
     pub(crate) fn require_search(&self) -> Result<(), ApiError> {
         let Some(mut search_off) = self.search.off().cloned() else {
             return self.require_history();

@@ -1,5 +1,6 @@
 //! `/recovery` of the admin port, for `cairn federation recover`: makes a recovery document, approves it
-//! for the member, and completes it when the members have approved.
+//! for this validator's member, and completes it when the members have approved. [`cairn_ledger::recovery`] explains
+//! documents, rounds and approvals.
 
 use std::sync::Arc;
 

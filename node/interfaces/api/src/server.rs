@@ -133,7 +133,7 @@ impl<S: Send + Sync> FromRequestParts<S> for ServerShutdown {
 }
 
 /// Serves `router` on `listener` until `stop` is true or its sender is dropped. Responses in
-/// progress are completed.
+/// progress then get [`ServerLimits::shutdown_timeout`] to complete.
 pub async fn serve(
     listener: TcpListener,
     router: Router,
@@ -142,7 +142,7 @@ pub async fn serve(
 ) {
     let (open, mut all_closed) = mpsc::channel(1);
     let signals = Arc::new(ShutdownSignals { stop: stop.clone(), _open: open });
-    // Without a state, axum would make a service of a route's handler for each request.
+    // `with_state` turns the handlers into services once. Otherwise axum would do that for each request.
     let router = router.with_state(());
     let mut connections = JoinSet::new();
     let mut has_warned = false;
@@ -175,6 +175,7 @@ pub async fn serve(
             }
         }
     }
+    // New connections are refused from here on. `all_closed` closes only when this copy of `signals` is gone too.
     drop(listener);
     drop(router);
     drop(signals);

@@ -28,6 +28,7 @@ impl StreamStop {
         let mut status = self.api.status.clone();
         while status.borrow().observer.is_some() {
             let is_ready = status.borrow_and_update().ready;
+            // A ready observer is current. One that is not ready may still answer, if `observer.stale_reads` is set.
             if !is_ready && self.api.quorum_height.stale_because().await.is_some() {
                 return;
             }

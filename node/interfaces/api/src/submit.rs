@@ -56,7 +56,8 @@ pub(super) async fn submit(
     let receivers = if count == 1 && can_wait_for_group(&admitted[0]) {
         vec![hold_for_group(api, submission, Arc::clone(&admitted[0])).await?]
     } else if wait == Wait::Accepted && !submission.logs_decision() {
-        // Neither the client nor the log needs the outcomes, so the mempool creates no channels for them.
+        // Neither the client nor the log needs the outcomes, so the mempool creates no channels for them. The line of
+        // `log_admitted` is off too.
         api.mempool.submit_all(client, admitted, trace).map_err(ApiError::Busy)?;
         return Ok(Vec::new());
     } else {
@@ -105,11 +106,10 @@ pub(super) fn validator_count(api: &Api) -> usize {
 /// transactions from it. An observer is never a validator, and does not count as excluded.
 fn is_excluded(status: &NodeStatus) -> bool {
     let NodeStatus { voting_power, validator, .. } = status;
-    // `is_unlisted` looks for this node's configured name. An empty map says nothing about who is a validator.
+    // `validator` is this node's configured name. An empty map says nothing about who is a validator.
     let is_unlisted = !voting_power.is_empty() && !voting_power.contains_key(validator);
-    // A member keeps its name when it replaces its member key. Until the new key is elected, only
-    // `member_key_unelected` shows that this node is no validator. A member that was voted out meets both conditions.
-    // `is_unlisted` alone holds only if the chain lists the member key under another name than the configured one.
+    // A member that was voted out meets both conditions. Only the first holds while a new member key awaits its
+    // election, because the name stays listed. Only the second holds if the chain lists the key under another name.
     status.observer.is_none() && (status.member_key_unelected || is_unlisted)
 }
 
@@ -117,6 +117,7 @@ fn is_excluded(status: &NodeStatus) -> bool {
 /// deadline a member is not held but goes into a block, because only a block can refuse it as expired.
 fn can_wait_for_group(transaction: &Admitted) -> bool {
     let Some(terms) = transaction.terms() else { return false };
+    // The parser requires a deadline of every member.
     terms.group.is_some() && terms.until.is_some_and(|deadline_ms| clock::unix_ms() < deadline_ms)
 }
 

@@ -46,7 +46,7 @@ pub(super) fn take_token_from_query(request: &mut Request) -> Option<String> {
     } else {
         format!("{path}?{}", other_pairs.join("&"))
     };
-    // A valid target stays valid without a parameter. Otherwise the token is ignored.
+    // Parsing cannot fail, because a valid target stays valid when it loses a parameter.
     *request.uri_mut() = target.parse::<Uri>().ok()?;
     token
 }

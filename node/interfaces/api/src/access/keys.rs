@@ -161,14 +161,14 @@ mod tests {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let _inside = runtime.enter();
         let keys = Keys::open(&file).unwrap();
-        let owner = keys.find(&alice).unwrap();
+        let entry = keys.find(&alice).unwrap();
         assert_eq!(
-            (owner.name.as_str(), owner.rights, owner.rates.requests),
+            (entry.name.as_str(), entry.rights, entry.rates.requests),
             ("alice", Rights::ALL, None)
         );
-        let owner = keys.find(&bob).unwrap();
-        assert_eq!(owner.rights, Rights { read: true, write: false });
-        assert_eq!(owner.rates.requests, Some(Rate { per_second: 5, burst: 5 }));
+        let entry = keys.find(&bob).unwrap();
+        assert_eq!(entry.rights, Rights { read: true, write: false });
+        assert_eq!(entry.rates.requests, Some(Rate { per_second: 5, burst: 5 }));
         assert_eq!(keys.find(&alice[..alice.len() - 1]), None);
 
         let is_rejected = || rejected_files().iter().any(|why| why.contains("cairn-api-keys-"));
@@ -199,8 +199,8 @@ mod tests {
             format!("[bob]\nsha256 = '{}'\n[nonsense\nrights = ['read']", hex::encode(hash(&bob)));
         std::fs::write(&file, split).unwrap();
         keys.reload();
-        let owner = keys.find(&bob).unwrap();
-        assert!(!owner.rights.write && owner.rates.requests.is_some(), "a mistake adds no rights");
+        let entry = keys.find(&bob).unwrap();
+        assert!(!entry.rights.write && entry.rates.requests.is_some(), "a mistake adds no rights");
         std::fs::write(&file, format!("{table}[nonsense\nrights = ['read']")).unwrap();
         keys.reload();
         assert!(keys.find(&alice).is_none(), "nor to a new key");

@@ -25,8 +25,8 @@ pub enum Origins {
 }
 
 /// Whether the text has the form in which browsers send an origin: scheme, host in lower case, optional port, and no
-/// trailing slash. Only scheme and characters are checked. So a default port such as `:443` passes, although browsers
-/// omit it, so that no page matches such an origin.
+/// trailing slash. Only the scheme and the characters are checked. So an origin with a default port such as `:443`
+/// passes, but matches no page, because browsers omit that port.
 pub fn is_origin(text: &str) -> bool {
     let Some(authority) = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"))
     else {

@@ -83,7 +83,7 @@ impl<K: Eq + Hash> Buckets<K> {
         rate: Rate,
         now: Duration,
     ) -> Result<(), Duration> {
-        // `u64` holds more than 500 years in nanoseconds.
+        // `u64` holds more than 500 years in nanoseconds. The fallback leaves room for the additions below.
         let now_ns = u64::try_from(now.as_nanos()).unwrap_or(u64::MAX / 2);
         let mut state = self.state.lock();
         let state = &mut *state;

@@ -128,6 +128,7 @@ impl Examination<'_, '_, '_> {
                 results.push(Err((**rejected).clone()));
                 continue;
             }
+            // The unit is the group that begins here, if all its members follow. Otherwise it is the first transaction.
             let whole_group = group::leading(unchecked.iter().map_while(Item::parsed));
             let first_alone = first.parsed();
             let members = whole_group.as_deref().unwrap_or(first_alone.as_slice());

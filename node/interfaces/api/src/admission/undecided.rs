@@ -1,5 +1,5 @@
 //! Lets a transaction use an output, an asset or a class of a transaction that is not decided yet. That
-//! *prerequisite* stands earlier in the same request, or is in the mempool. A block executes it first.
+//! *prerequisite* is in the mempool, or was admitted earlier in the same check or list. A block executes it first.
 //!
 //! The rules read the state through a [`View`]. Its `outputs` also hold the entries of the
 //! [registry](cairn_ledger::registry): an entry that exists is `OutputState::Spent`, with its value in place of the
@@ -22,7 +22,7 @@ use cairn_mempool::{Mempool, Prerequisite};
 /// The undecided transactions that admission knows: those of the mempool, and those that this check has admitted.
 pub(super) struct UndecidedTransactions<'a> {
     mempool: &'a Mempool,
-    /// Admitted transactions that are not in `admitted` yet. Most checks never need that map.
+    /// Transactions that `find_provider` has yet to move into `admitted`. Most checks never need that map.
     unindexed: Vec<Arc<Admitted>>,
     admitted: HashMap<Prerequisite, Arc<Admitted>>,
     /// The registry entries that the moves and the deliveries of this check write. A later move needs them, because it
@@ -82,6 +82,8 @@ impl<'a> UndecidedTransactions<'a> {
                 && let Some(provider) = self.find_provider(prerequisite)
             {
                 assume_committed(&mut view, &provider);
+                // The provider is not checked again, so its inputs are not needed. Its class is, because the rules of
+                // that class apply to the transactions that use its asset.
                 unresolved.extend(Prerequisite::class_required_by(&provider));
             }
         }
@@ -91,6 +93,7 @@ impl<'a> UndecidedTransactions<'a> {
     /// The undecided transaction that provides a prerequisite.
     fn find_provider(&mut self, prerequisite: Prerequisite) -> Option<Arc<Admitted>> {
         for admitted in self.unindexed.drain(..) {
+            // If two transactions declare the same version of a class, the first one counts.
             if let Some(class) = Prerequisite::declared_by(&admitted) {
                 self.admitted.entry(class).or_insert_with(|| Arc::clone(&admitted));
             }

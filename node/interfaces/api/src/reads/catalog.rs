@@ -14,8 +14,8 @@ use super::{
     stored::{StoredTransaction, decision_time},
 };
 
-/// Selects the statements with some labels, oldest first. A row is the output of a statement, so `spent`
-/// selects by revocation.
+/// Selects the statements (attestations) with some labels, oldest first. A row is the output of a statement. Spending
+/// that output revokes the statement, so [`Selection::spent`] selects by revocation.
 pub fn statements(mut labels: Vec<Label>, as_of: Height) -> Selection {
     labels.extend([Label::Kind(AssetKind::Statement), Label::Creation]);
     Selection { labels, ..Selection::all(Rows::Outputs, as_of) }
@@ -28,6 +28,7 @@ pub fn statement_at(query: &Query, row: &Row) -> Result<Attestation, StoreError>
     let about = about.ok_or_else(|| unreadable(row.place, "it is no statement"))?;
     let revoked = match row.spent_by {
         Some(spender) => {
+            // The search has chosen the spender for its own height. Its place is the same at every later height.
             let place = query.committed_at(&spender, query.height())?;
             let place = place.ok_or_else(|| unreadable(row.place, "its revocation is missing"))?;
             Some(Revocation { id: spender, decided: decision_time(query, place)? })

@@ -59,6 +59,7 @@ pub fn complete_movements(
         };
         entry.erased = stored.erased;
         entry.authority = stored.register.authority;
+        // The decimal places of an asset never change, so the height of its first movement serves for all.
         entry.decimals = match decimals_by_asset.entry(movement.asset_id) {
             Entry::Occupied(occupied) => *occupied.get(),
             Entry::Vacant(vacant) => {

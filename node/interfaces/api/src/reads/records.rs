@@ -34,8 +34,8 @@ pub fn revision_at(
         None => stored.terms.class.take(),
     };
     record.class_version = named_class.as_ref().map_or(0, |class| class.version);
-    // `class` has the version with which the record was created. That can differ from the named version only in a later
-    // revision, and only if the class has more than one version.
+    // `record.class` has the version with which the record was created. A later revision names that version or a newer
+    // one, so the creation must be looked up only if it names a version above 1.
     record.class = match named_class {
         Some(class) if number > 1 && class.version > 1 => {
             class_at_creation(query, record.id, place)?

@@ -49,7 +49,8 @@ struct Ancestor {
 }
 
 impl StateReader {
-    /// The state of an asset. `None` if all its fields have their defaults.
+    /// The state of an asset. `None` if all its fields have their defaults, as for a statement or a declaration, and
+    /// before protocol 4.
     pub fn state(
         &mut self,
         query: &Query,
@@ -69,10 +70,11 @@ impl StateReader {
         state.decimals = rules.decimals;
         state.frozen_by = freeze_in_force(query, asset.id, asset.class.as_ref(), as_of)?;
         if rules.expires_field.is_some() {
+            // Only the CREATE writes the expiry, so this read needs no height.
             let figures = query.in_registry(|registry, view| registry.figures(view, asset.id))?;
             state.expires_ms = figures.expires_ms;
         }
-        // The withdrawal of a record is a revision, which the next step reads.
+        // The withdrawal of a record is its last revision, which is read below.
         if !rules.records && rules.grants(Power::Withdraw) {
             state.withdrawn_by = last_withdrawal(query, asset.id, as_of)?;
         }
@@ -108,6 +110,7 @@ impl StateReader {
         Ok(rules)
     }
 
+    /// Adds the frozen ancestors of an asset: the parents from which it was split, their parents, and so on.
     fn add_frozen_ancestors(
         &mut self,
         query: &Query,

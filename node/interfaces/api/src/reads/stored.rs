@@ -46,7 +46,7 @@ pub struct StoredTransaction {
     /// The terms of a register among them.
     #[serde(skip)]
     pub register: RegisterTerms,
-    /// The erasure of its data, if it was read from the store.
+    /// The erasure of its data. Only [`Self::read`] sets it.
     #[serde(skip)]
     pub erased: Option<Erased>,
     /// The size of its JSON text.
@@ -201,7 +201,7 @@ impl StoredTransaction {
 }
 
 impl Output {
-    /// Whose signatures it needs.
+    /// Whose signatures it needs. If the `details` of its condition cannot be parsed, these are all its keys.
     pub fn owners(&self) -> Owners {
         #[derive(Deserialize)]
         struct Condition {

@@ -18,7 +18,8 @@ pub(crate) struct WithDecimals<T> {
 }
 
 /// Whether an answer may have fields that earlier releases lack. Validators must give the same bytes for a certified
-/// read, and before protocol 5 (`has_living_registers`) some of them may run such a release.
+/// read, and before protocol 5 (`has_living_registers`) some of them may run such a release. `is_certified` is also
+/// set for a list with `source=state`, whose bytes must be the same on all nodes too.
 pub(crate) fn may_add_fields(api: &Api, is_certified: bool) -> bool {
     !is_certified || api.query.history().rules().has_living_registers()
 }

@@ -52,8 +52,8 @@ pub fn list_by_asset(
     Ok(AssetOutputs { outputs: describe_outputs(query, outputs)?, is_complete })
 }
 
-/// All unspent outputs with shares that list a key, newest first. `None` if it has more than `limit` outputs, or if
-/// finding them takes too much work.
+/// All unspent outputs that list a key, newest first, except those of statements and declarations, which hold no
+/// shares. `None` if the key has more than `limit` outputs of any kind, or if finding them takes too much work.
 pub fn list_by_key(
     query: &Query,
     key: &PublicKey,

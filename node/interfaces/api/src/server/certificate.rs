@@ -11,6 +11,7 @@ const VERSION: u8 = 0xa0;
 /// Unix time of `notAfter`; `None` if the bytes are not a certificate (RFC 5280, 4.1).
 pub(super) fn not_after(der: &[u8]) -> Option<i64> {
     let certificate = DerReader(der).read(SEQUENCE)?;
+    // The first element of a certificate is `tbsCertificate`, the sequence of its signed fields.
     let mut fields = DerReader(DerReader(certificate).read(SEQUENCE)?);
     // Certificates of version 1 have no version field.
     let _version = fields.read(VERSION);
@@ -38,6 +39,7 @@ impl<'a> DerReader<'a> {
         if first_byte >= 0x80 {
             let (length_bytes, after_length) =
                 rest.split_at_checked(usize::from(first_byte & 0x7f))?;
+            // A longer length could overflow `usize`, and no certificate has 4 GiB.
             if length_bytes.len() > 4 {
                 return None;
             }

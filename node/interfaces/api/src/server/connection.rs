@@ -45,7 +45,8 @@ enum ConnectionEnd {
     Evicted,
 }
 
-/// The state of one connection. Each of its waits ends when the slot is evicted, or when the server stops.
+/// The state of one connection. It ends when its slot is evicted or the server stops, but first completes a response in
+/// progress.
 pub(super) struct ConnectionHandler {
     pub(super) peer: PeerAddress,
     pub(super) slot: Arc<ConnectionSlot>,
@@ -65,12 +66,12 @@ impl ConnectionHandler {
         // Buffers are allocated only after the first byte. `peek` is used because readiness of a
         // socket can be reported without data.
         let mut first_byte = [0];
-        let has_data = tokio::select! {
+        let is_readable = tokio::select! {
             peeked = timeout(limits.idle_timeout, stream.peek(&mut first_byte)) => peeked.is_ok(),
             () = self.slot.eviction() => false,
             () = wait_for_stop(&mut self.stop) => false,
         };
-        if has_data {
+        if is_readable {
             self.serve_boxed(stream, router).await;
         }
     }
@@ -107,6 +108,7 @@ impl ConnectionHandler {
         };
         let (transport_sender, transport_receiver) = oneshot::channel();
         let socket = Socket::new(transport, limits, Arc::clone(&self.slot), transport_sender);
+        // An evicted connection closes at once, because a new one waits for its slot.
         if self.serve_requests(socket, router).await == ConnectionEnd::Evicted {
             return;
         }

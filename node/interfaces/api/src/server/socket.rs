@@ -49,10 +49,11 @@ async fn discard_input(mut stream: impl AsyncRead + AsyncWrite + Unpin) {
 
 /// A connection with its slot. Upgraded connections, such as WebSockets, keep both.
 pub(super) struct Socket {
-    /// `None` only while the socket is dropped.
+    /// It is an `Option` only so that `drop` can take it.
     transport: Option<Transport>,
     limits: ServerLimits,
-    /// Runs from the first byte of a request's head to the first byte of the response.
+    /// Runs from the first byte of a request's head. It stops when the request is in progress, or a response is
+    /// written.
     head_timer: Option<Pin<Box<Sleep>>>,
     /// Runs while a write waits for the client to read.
     write_timer: Option<Pin<Box<Sleep>>>,
@@ -186,7 +187,7 @@ impl AsyncRead for Socket {
         if result.is_ok() && buffer.filled().len() > filled_before {
             self.on_bytes_received();
         } else {
-            // A read without bytes means the end of the input, unless the buffer had no room.
+            // A failed read, or one without bytes, means the end of the input, unless the buffer had no room.
             self.is_closed_by_client = buffer.remaining() > 0;
         }
         Poll::Ready(result)

@@ -117,6 +117,7 @@ impl V1Parameters {
             let is_base58 = |c: char| c.is_ascii_alphanumeric() && !"Il0O".contains(c);
             let matches_expression = (43..=44).contains(&text.len()) && text.chars().all(is_base58);
             let key = parse_key(text).ok();
+            // An address is longer than any key. A valid key below 43 characters is rejected, as in BigchainDB.
             let is_address = text.len() > 44 && key.is_some();
             (matches_expression || is_address).then_some(key)
         })
@@ -133,7 +134,8 @@ impl V1Parameters {
         Ok(mode?.unwrap_or(Mode::Async))
     }
 
-    /// Rejects parameters that the route does not have.
+    /// Rejects parameters that the route does not have. As in BigchainDB, only the lists of outputs and of blocks do
+    /// that.
     pub(super) fn reject_unknown(&self, known: &[&str]) -> Result<(), ApiError> {
         let mut unknown: Vec<&str> = Vec::new();
         let mut bytes = 0;

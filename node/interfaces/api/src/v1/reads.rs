@@ -42,7 +42,8 @@ async fn list_outputs(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
         Some(owner) => api.read(move |query| query.outputs_of(&owner, spent)).await?,
         None => At { height: api.query.height(), found: Vec::new() },
     };
-    // A partial list is an error, because a client would take its sum for the balance of the key.
+    // The read stops one output beyond `list_max`. A partial list is an error, because a client would take its sum for
+    // the balance of the key.
     let list_max = api.query.list_max();
     if outputs.len() > list_max {
         return Err(ApiError::TooMuch(format!(
@@ -103,6 +104,7 @@ async fn find_blocks(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError> {
 
 /// `GET /api/v1/validators`.
 pub(super) async fn validators(State(api): ApiState) -> Json<Value> {
+    // The current validators are those that vote on the next block.
     let validators = api.query.validators_at(api.query.height().next());
     let validators = validators.validators().iter().map(|validator| {
         json!({

@@ -139,7 +139,8 @@ async fn list_transactions(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiErr
     let only_last = parameters.boolean("last_tx")?.unwrap_or(false);
     let At { height, found: transactions } =
         api.read(move |query| query.transactions_of(&asset, operation, only_last)).await?;
-    // A partial list is an error, because a client would read the present owner from its last transaction.
+    // The read stops at these limits. A partial list is an error, because a client would read the present owner from
+    // its last transaction.
     let bytes: usize = transactions.iter().map(|transaction| transaction.len()).sum();
     if transactions.len() > api.query.list_max() || bytes >= ROWS_BYTES_MAX {
         return Err(ApiError::TooMuch(format!(

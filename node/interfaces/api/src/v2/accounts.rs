@@ -209,7 +209,7 @@ async fn get_account_statement(api: &Arc<Api>, key: &str, uri: &Uri) -> Result<R
     let parameters = &request.parameters;
     let is_open_ended =
         parameters.has("since") && !parameters.has("until") && !parameters.has("as_of");
-    // The period has no block yet. So the next block may still have a time before `since`, and change the opening
+    // If the period has no block yet, the next block may still have a time before `since`, and change the opening
     // balance.
     if is_open_ended && opening_height == cutoff.as_of {
         cutoff.is_final = false;
@@ -378,6 +378,7 @@ async fn check_asset_exists(api: &Api, id: TransactionId) -> Result<(), ApiError
     .await
 }
 
+/// The decimal places of an asset never change. They are read at the latest height, as in [`check_asset_exists`].
 async fn read_decimals(api: &Api, asset: TransactionId) -> Result<Decimals, ApiError> {
     let height = api.latest_height();
     api.read_blocking(move |query| Ok(entries::asset_rules(query, asset, height)?.decimals)).await
