@@ -1,5 +1,5 @@
-//! What was wrong when a store was opened or scrubbed, as values. `cairn doctor` prints them. A
-//! running validator has its log, and keeps none.
+//! A *finding* records a problem that a store has met, such as damage at its opening or in a scrub. `cairn doctor`
+//! collects and prints the findings. A running validator keeps none, because its log reports the same problems.
 
 use std::{fmt::Display, path::PathBuf, sync::Arc};
 
@@ -52,7 +52,11 @@ pub enum Problem {
     IndexStopped,
     /// The query index of a pruned store was unusable, and is rebuilt from the backup and the kept blocks.
     IndexRebuiltFromBackup,
-    /// The query index of a pruned store is unusable, and has to come from the backup or from peers.
+    /// A file of the query index is damaged or missing, and the store cannot make it again from its own blocks, because
+    /// the earlier ones are pruned. No backup is configured, or the rebuild from the backup has failed. The node needs
+    /// a working backup, or must fetch the state from its peers.
+    ///
+    /// The finding's path is the damaged file if a read or the scrub has met it, and the index's directory at a start.
     IrreplaceableFile,
     /// TiKV has keys of an earlier volume of this validator.
     KeysOfEarlierVolume,
@@ -77,7 +81,8 @@ pub enum Problem {
     WrongBlock,
 }
 
-/// One problem: what it was, where, and whether it is gone.
+/// One problem: what it was, where, and whether it is gone. `P` lets other parts of a node, such as the search index,
+/// record their own kinds of problems.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Finding<P = Problem> {
     /// What was wrong.

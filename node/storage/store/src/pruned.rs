@@ -43,6 +43,7 @@ impl PrunedTo {
             range.after.as_ref().is_some_and(is_kept)
         };
         // An asset that begins in the kept blocks, or after the range, has no selected transaction in a pruned block.
+        // Without `creation` the asset does not exist: pruning keeps all committed ids, and the registry.
         let is_created_later =
             creation.is_none_or(|place| is_kept(&place) || place.height > range.to);
         self.require(avoids_pruned_blocks || is_created_later)?;

@@ -91,9 +91,10 @@ struct ChunkRows {
 
 impl ChunkRows {
     fn add_transaction(&mut self, status: CommitStatus, row: &TransactionRow) {
-        // A transaction that came with a snapshot may have two rows. Its outputs must count only once in `step_bytes`.
         self.committed.insert(row.id, status);
         for (at, output) in row.outputs() {
+            // A transaction that came with a snapshot may have two rows, so `steps` may have the output already. It
+            // must count only once in `step_bytes`.
             if !self.spent.contains_key(&at)
                 && !self.steps.contains_key(&at)
                 && let Some(output) = output.row(row.asset)

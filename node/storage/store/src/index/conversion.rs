@@ -58,7 +58,7 @@ struct EarlierTree<'a> {
 impl<'a> EarlierTree<'a> {
     fn open(directory: &'a IndexDirectory) -> Result<Self, StoreError> {
         let path = &directory.path;
-        // Without that file, the library would create a tree.
+        // Without the file `version`, the library would create an empty tree instead of failing.
         if !exists(&path.join("version"))? || exists(&directory.damage_note())? {
             return Err(corrupt(path, 0, "it is missing or damaged"));
         }

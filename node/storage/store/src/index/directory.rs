@@ -3,7 +3,7 @@
 //!
 //! | suffix | holds |
 //! |---|---|
-//! | `-partial` | a [draft](super::draft): an index built from a snapshot, which a start takes if it is complete |
+//! | `-partial` | a [draft](super::draft): an index built from a state, which a start takes if it is complete |
 //! | `-new` | an index that is being rebuilt from the blocks, which a start removes |
 //! | `-unusable` | the last unusable index, until it is replaced |
 //! | `-removed` | an index whose files are being removed |
@@ -72,7 +72,7 @@ impl IndexDirectory {
         self.path.with_extension("damaged")
     }
 
-    /// The error for an index that cannot be rebuilt.
+    /// The error for an unusable index that the store cannot rebuild from its own blocks, because some are pruned.
     pub(crate) fn irreplaceable(&self, why: &dyn std::fmt::Display) -> StoreError {
         let what = format!(
             "{why}, and the blocks to rebuild it are pruned; put its files back, or start the node while \

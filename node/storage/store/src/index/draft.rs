@@ -165,9 +165,10 @@ fn encode_state(
         for (at, row) in own {
             // The outputs must be in order. No transaction has more outputs than bytes, which bounds the gaps that a
             // peer can make this fill.
-            let is_next = (outputs.len()..TRANSACTION_BYTES_MAX).contains(&(at.index as usize));
+            let is_valid_index =
+                (outputs.len()..TRANSACTION_BYTES_MAX).contains(&(at.index as usize));
             let is_spent = spent.binary_search_by_key(at, |(spent_at, _)| *spent_at).is_ok();
-            if !is_next || is_spent || row.asset != asset || place.height > height {
+            if !is_valid_index || is_spent || row.asset != asset || place.height > height {
                 return None;
             }
             outputs.resize(at.index as usize, None);

@@ -48,7 +48,7 @@ pub(crate) trait StoredBlocks: Send + Sync {
     fn on_index_saved(&self, _height: Height, _block: BlockId) {}
 }
 
-/// With this variable, a program that is built for tests flushes its index every few blocks.
+/// If this environment variable is set, a program that is built for tests flushes its index every few blocks.
 pub const SMALL_INDEX: &str = "CAIRN_SMALL_INDEX";
 
 /// Limits that tests reduce.
@@ -225,14 +225,14 @@ impl Indexer {
         let height = block.header.height;
         if index.progress(|progress| progress.is_unread(height)) {
             let foreign = |why| StoreError::Foreign(format!("block {height} {why}"));
-            self.add_rows(&index, &Rows::from_block(block).map_err(foreign)?);
+            self.add_earlier_rows(&index, &Rows::from_block(block).map_err(foreign)?);
         }
         // The thread may be waiting for the repair of this block, to continue a rebuild of the index.
         self.wake();
         Ok(())
     }
 
-    fn add_rows(&self, index: &Index, rows: &Rows) {
+    fn add_earlier_rows(&self, index: &Index, rows: &Rows) {
         let was_incomplete = self.snapshot_height().is_some();
         index.add_earlier(rows.height, EncodedRows::encode(rows));
         if was_incomplete && self.snapshot_height().is_none() {
@@ -252,7 +252,7 @@ impl Indexer {
         let index = self.index();
         let rows = self.blocks.read_rows(height)?.rows;
         index.flush_above(self.limits.replay_weight())?;
-        self.add_rows(&index, &rows);
+        self.add_earlier_rows(&index, &rows);
         Ok(())
     }
 
@@ -339,10 +339,11 @@ impl Indexer {
         Ok(())
     }
 
-    /// Records that an index is damaged. The one in use is rebuilt, unless it is irreplaceable.
+    /// Records that an index is damaged, and requests its rebuild unless it [is irreplaceable](Self::is_irreplaceable).
     pub(crate) fn report_damage(&self, index: &Arc<Index>, error: &StoreError) {
         // Locked first, so that another thread with the same damage returns only after the repair is requested.
         let mut work = self.work.lock();
+        // An index that was replaced needs no repair, and the damage of one index is reported only once.
         if !Arc::ptr_eq(index, &self.index()) || !index.note_damage() {
             return;
         }

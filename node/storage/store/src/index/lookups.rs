@@ -59,7 +59,8 @@ enum FirstRead {
 }
 
 impl Lookup<'_> {
-    /// The entries with a key, the newest row first.
+    /// The entries with a key, the newest row first. So the complete row of a fetched block comes before the row that a
+    /// snapshot has left of the same transaction.
     fn entries(&self, family: Family, key: u64) -> Result<Vec<Entry>, StoreError> {
         let mut entries = Vec::new();
         for memtable in self.tables.memtables() {

@@ -50,8 +50,8 @@ impl EncodedRows {
             spent = later;
             encoded.add_transaction(block.place(*index), id, asset, inputs, &outputs);
         }
-        // `block.entries` are those of the registry, and each gets a row of its own. So does any rest of `spent`, which
-        // is empty by now unless it was in another order.
+        // `block.entries` are those of the registry, and each gets a row of its own. `spent` is included only as a
+        // precaution: the loop above has used it up.
         for (at, spender) in spent.iter().chain(&block.entries) {
             encoded.add_spender(block.height, at, spender);
         }

@@ -42,13 +42,15 @@ const BLOCK: u8 = 4;
 
 /// An output with one owner, whose key is also its condition, as nearly all outputs are.
 const PLAIN: u8 = 0;
-/// An output with another condition, which is stored.
+/// An output with a condition of one signature that is not just its only owner's key. The condition is stored.
 const ED25519: u8 = 1;
+/// An output with a threshold condition, which is stored.
 const THRESHOLD: u8 = 2;
 /// An output that was spent before the snapshot from which the row is.
 const UNKNOWN: u8 = 3;
 
-/// A row is shorter than its transaction, but a snapshot may leave gaps among the outputs.
+/// A row is shorter than its transaction. But a row from a snapshot also has two bytes for each [`UNKNOWN`] output, and
+/// a peer can claim up to [`TRANSACTION_BYTES_MAX`] of those.
 const BODY_BYTES_MAX: usize = 4 * TRANSACTION_BYTES_MAX;
 
 #[derive(Debug)]

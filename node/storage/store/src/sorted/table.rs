@@ -145,6 +145,7 @@ impl Table {
     ) -> Result<Vec<TableRow>, StoreError> {
         let content = self.content.read();
         self.check_intact()?;
+        // `BTreeMap::range` panics on a reversed range.
         if keys.is_empty() {
             return Ok(Vec::new());
         }
@@ -155,6 +156,7 @@ impl Table {
             for row in super::take_in_order(tree.rows.range(keys), backwards, most) {
                 let (key, value) =
                     row.into_inner().map_err(|error| self.tree_error("reading", error))?;
+                // A row of the tail is newer than the tree's row with the same key.
                 found.entry(key.to_vec()).or_insert_with(|| value.to_vec());
             }
         }

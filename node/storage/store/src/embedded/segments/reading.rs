@@ -131,7 +131,8 @@ impl OpenRecord {
         self.framing.payload(self.height, &sectors).map_err(|number| self.damaged(number))
     }
 
-    /// Reads a range of the payload, and verifies the checksums of only its sectors.
+    /// Reads a range of the payload, and verifies the checksums of only its sectors. The range may reach into the
+    /// padding of the last sector. So [`packed_block::HEAD_BYTES`], which fit into one sector, can always be read.
     fn part(&self, part: Range<usize>) -> Result<Vec<u8>, StoreError> {
         let sectors = self.sectors(Framing::sectors_of(&part))?;
         self.framing.part(self.height, &part, &sectors).map_err(|number| self.damaged(number))

@@ -199,7 +199,8 @@ impl Segments<'_> {
         Ok(())
     }
 
-    /// For each compacted segment, whether the places in it have the hash at the end of its file.
+    /// For each compacted segment, whether the places that point into it are current. They are if the XOR of their
+    /// hashes equals the hash that the compaction has written at the end of the file.
     fn compare_hashes(self, places: &Places, lengths: &BTreeMap<u32, u64>) -> BTreeMap<u32, bool> {
         let compacted = lengths.iter().filter(|(_, length)| is_compacted(**length));
         let mut hashes: BTreeMap<u32, u128> = compacted.map(|(segment, _)| (*segment, 0)).collect();
@@ -246,7 +247,7 @@ impl Log {
         Segments { directory: &self.directory, framing: &self.framing }
     }
 
-    /// Reads the places. If `read` finds a damaged entry, it is repeated after a repair.
+    /// Reads the places. `read` returns `None` if it meets a damaged entry, and is then repeated once after a repair.
     pub(super) fn read_places<T>(
         &self,
         read: impl Fn(&Places) -> Option<T>,
@@ -268,13 +269,14 @@ impl Log {
         for page in pages(Height(1)..=self.height()) {
             lost.add(self.places.read().read(page));
         }
+        // Another thread may have repaired them while this one waited for the lock.
         if lost.heights.count() == 0 {
             return Ok(());
         }
         let place = |height, span| self.places.write().set(height, span);
         self.segments().search(lost, self.pruned_to(), place)?;
         self.has_lost_places.store(true, Relaxed);
-        // The places stay in memory until they can be written.
+        // Ignore errors: the places stay in memory until they can be written.
         let _ = self.places.write().save();
         Ok(())
     }
@@ -291,7 +293,8 @@ impl Log {
             let _names = self.names.write();
             let _moving = self.moving.lock();
             let places = &mut *self.places.write();
-            // A draft is a new file of places that could not be saved under its final name yet. That is no new damage.
+            // The file was removed or overwritten, which is damage. Or it is a *draft*: a new file of places that could
+            // not be saved under its final name yet, which is no new damage.
             self.has_lost_places.fetch_or(!places.is_draft(), Relaxed);
             places.copy_to_draft().map_err(io_error("writing", &path))?;
             // An older copy of the file may have been written over it, with places from before a compaction.

@@ -37,7 +37,7 @@ pub(crate) struct EmbeddedTree<'a> {
     /// The last block whose rows all families have.
     pub(crate) height: Height,
     pub(crate) pruned_to: Height,
-    /// The height of the snapshot with which it began, if it lacks the blocks before that.
+    /// The height of the snapshot with which it began, if it lacks the blocks before that; otherwise 0.
     pub(crate) partial_to: Height,
 }
 
@@ -149,6 +149,7 @@ impl<'a> EmbeddedTree<'a> {
             header: saved.header.clone(),
             state: Some(saved.state.clone()),
             snapshot: height,
+            // The draft has the rows of no block, not even of the last one. The opening adds those of the kept blocks.
             unread: Progress::unread_before(height.next()),
             pruned_to,
         });
@@ -187,7 +188,7 @@ impl<'a> EmbeddedTree<'a> {
         Ok(refusals)
     }
 
-    /// Adds the spenders that the partition of a first byte does not have from the blocks.
+    /// Adds the tree's spenders to the partition of a first byte. Those that came from the blocks take precedence.
     fn read_spenders(&self, byte: u8, partition: &mut Partition) -> Result<(), StoreError> {
         self.tree.visit(&self.tree.family("spenders")?, &[byte], |key, value| {
             if key != MARK {

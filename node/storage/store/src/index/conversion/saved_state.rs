@@ -1,7 +1,9 @@
 //! Reads the directory `snapshot/` of an earlier embedded store: its unspent outputs, and the places of its blocks.
 //!
-//! Each partition of a snapshot is as of its own height. The deltas since then bring all to the same height.
-//! [`steps`] describes the steps, each of which creates or spends an output.
+//! A *partition* has the unspent outputs whose transaction ids have one first byte. The earlier version copied the
+//! partitions one after the other while it committed blocks, so each is as of its own height. A *delta* has the changes
+//! of some blocks, and the deltas bring all partitions to the same height. [`steps`] describes the steps, each of which
+//! creates or spends an output.
 //!
 //! ```text
 //! outputs.snapshot = head ‖ 256 partitions ‖ a delta without steps      each a section
@@ -84,12 +86,13 @@ impl SavedState {
         let mut reached = heights[0];
         for path in paths {
             let Some(mut sections) = SectionReader::open(&path, chain)? else { continue };
-            // An incomplete or damaged delta is the last one that counts.
+            // An incomplete or damaged delta ends its file: neither it nor the deltas after it are used.
             while let Some(bytes) = sections.next()? {
                 let delta = Delta::decode(&bytes).map_err(invalid)?;
                 if delta.height <= reached {
                     continue;
                 }
+                // A delta has one place for each of its blocks, so another height means a gap or an overlap.
                 if delta.height.0 != reached.0 + delta.places.len() as u64 {
                     break;
                 }

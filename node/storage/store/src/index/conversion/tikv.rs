@@ -1,5 +1,6 @@
-//! Reads the earlier index of the store in TiKV. Only the rows below are read: the new index computes the lists of
-//! owners and assets from the rows of the transactions.
+//! Reads the earlier index of the store in TiKV. Only the following kinds of rows are read: the new index computes the
+//! lists of owners and assets from the rows of the transactions. `t` is a committed transaction, `s` a spender, and `r`
+//! a refused transaction.
 //!
 //! ```text
 //! "born"  → 3 ‖ label                      t ‖ id → height ‖ index ‖ (0 | 1 ‖ asset) ‖ outputs
@@ -59,9 +60,10 @@ pub(crate) struct TikvTree<'a> {
     directory: &'a IndexDirectory,
     rows: Keyspace,
     tree: EarlierTree<'a>,
-    /// The last block whose rows it has.
+    /// It has the rows of the blocks up to this one. It may have later rows too, after a block that was missing when it
+    /// was rebuilt. The conversion skips those.
     pub(crate) height: Height,
-    /// The height of the snapshot with which it began, if it lacks rows of the blocks before that.
+    /// The height of the snapshot with which it began, if it lacks rows of the blocks before that; otherwise 0.
     pub(crate) snapshot: Height,
 }
 

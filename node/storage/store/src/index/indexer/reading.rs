@@ -204,7 +204,8 @@ impl Indexer {
         self.read_list(|index, pruned_to| {
             let place = match index.transactions_along(asset, &last)?.pop() {
                 Some(place) => Some(place),
-                // A voucher has no CREATE, and a snapshot may have left its transactions without their asset.
+                // The list of a voucher can be empty although it exists. It has no CREATE, and a snapshot does not name
+                // the asset of a transaction whose outputs are all spent.
                 None => first_place(index, asset)?,
             };
             pruned_to.check_last_transaction(place)
@@ -323,6 +324,7 @@ fn first_place(index: &Index, asset: &TransactionId) -> Result<Option<Place>, St
     if let Some(place) = index.creation(asset)? {
         return Ok(Some(place));
     }
+    // The registry has the id of a voucher's first arrival, and its values are read like spenders.
     index.with_lookup(|lookup| match lookup.spender(&link::first_arrival_key(*asset))? {
         Some(arrival) => Ok(lookup.transaction(&arrival.spender)?.map(|(place, _)| place)),
         None => Ok(None),

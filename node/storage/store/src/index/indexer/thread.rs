@@ -79,7 +79,7 @@ impl Indexer {
                 Task::Renew => self.renew(&mut renewal),
                 Task::CatchUp => self.catch_up(STEP_BLOCKS),
                 Task::Merge => index.merge(&index.runs_to_merge(), &|| self.do_urgent_work()),
-                Task::ListUnspent => self.list_unspent(&index),
+                Task::ListUnspent => self.maintain_lists(&index),
             };
             let had_failed = self.work.lock().failed[task as usize].is_some();
             let has_failed = match result {
@@ -156,8 +156,9 @@ impl Indexer {
         !work.has_ended() && (self.is_due(Task::Renew, work) || self.is_due(Task::CatchUp, work))
     }
 
-    /// Flushes and advances the lists during a long merge, so that commits and reads do not wait for its end. Returns
-    /// whether the merge may continue: it gives way to a failed flush, to a renewal, and to the end of the process.
+    /// Flushes the index and advances the lists of unspent outputs during a long merge, so that commits and reads do
+    /// not wait for its end. Returns whether the merge may continue: it gives way to a failed flush, to a renewal, and
+    /// to the end of the process.
     fn do_urgent_work(&self) -> bool {
         let is_due = |task| self.is_due(task, &self.work.lock());
         let needs_flush = is_due(Task::Flush);
@@ -180,13 +181,13 @@ impl Indexer {
         let unsaved = index.unsaved_lists();
         self.flush(index)?;
         if let Some(unsaved) = unsaved {
-            // Ignore errors, which must not stop the commits: `list_unspent` reports them once memory runs short.
+            // Ignore errors, which must not stop the commits: `maintain_lists` reports them once memory runs short.
             let _ = index.save_lists(&unsaved);
         }
         Ok(())
     }
 
-    fn list_unspent(&self, index: &Index) -> Result<(), StoreError> {
+    fn maintain_lists(&self, index: &Index) -> Result<(), StoreError> {
         index.advance_lists()?;
         if index.lists_need_saving() {
             let unsaved = index.copy_lists();
@@ -311,7 +312,8 @@ impl Indexer {
 
     /// Adds some blocks to the new index. When it has all, it takes the place of the old one.
     fn renew(&self, renewal: &mut Option<Renewal>) -> Result<(), StoreError> {
-        // `Ok(true)` ends the renewal. Without a source of the pruned blocks it ends without a new index.
+        // `Ok(true)` ends the renewal. If blocks were pruned since it was requested, and no backup has them, it ends
+        // without a new index.
         let added = if self.is_irreplaceable() { Ok(true) } else { self.add_blocks(renewal) };
         let next = match &added {
             // The new index is kept. At a damaged block it continues once a peer has supplied that block.

@@ -114,12 +114,12 @@ impl Index {
         let mut unscanned = (last < ID_KEY_MAX).then_some(last + 1);
         // A set, because a transaction that came with a snapshot may have two rows, and equal entries would cancel.
         let mut unspent = BTreeSet::new();
-        let mut scanned = 0;
+        let mut outputs_read = 0;
         let mut previous_key = first;
         for entry in self.entries(Family::Transactions, key_bounds(first..=last), FORWARDS) {
             let entry = entry?;
             // A step ends only between two keys, because the next step reads all entries of its first key.
-            if unspent.len() + scanned >= STEP_CHANGES && entry.key != previous_key {
+            if unspent.len() + outputs_read >= STEP_CHANGES && entry.key != previous_key {
                 unscanned = Some(entry.key);
                 break;
             }
@@ -130,7 +130,7 @@ impl Index {
             let row =
                 self.with_lookup(|lookup| lookup.transaction_row(Family::Transactions, &entry))?;
             for (at, output) in row.outputs() {
-                scanned += 1;
+                outputs_read += 1;
                 if !self.is_spent(&at, height)? {
                     unspent.extend(entries_of(entry.place(), &at, row.asset, &output));
                 }
@@ -143,7 +143,7 @@ impl Index {
             for entry in unspent {
                 lists.toggle(entry);
             }
-            lists.changes += scanned;
+            lists.changes += outputs_read;
             lists.unscanned = unscanned;
             if unscanned.is_none() && first > 0 {
                 tracing::info!(target: "cairn_node::store::index", height = height.0, "the lists of unspent outputs are built");
@@ -162,6 +162,7 @@ impl Index {
             if lists.spent.len() >= SPENT_MAX
                 && let Some(forgotten) = lists.spent.pop_front()
             {
+                // A read at a lower height would need this entry, because its output was still unspent then.
                 lists.oldest = forgotten.height;
             }
             lists.spent.push_back(SpentEntry { height, entry });

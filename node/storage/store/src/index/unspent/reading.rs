@@ -100,13 +100,13 @@ impl Index {
         }
         let bounds = position_bounds(key, first..=last);
         // An output that was spent after the height has two entries, which cancel. A third one brings it back.
-        let later = lists.spent.iter().rev().take_while(|spent| spent.height > range.as_of);
-        let mut later: Vec<_> =
-            later.map(|spent| spent.entry).filter(|entry| entry.is_in(&bounds)).collect();
-        later.sort_unstable();
+        let spent_later = lists.spent.iter().rev().take_while(|spent| spent.height > range.as_of);
+        let mut restored: Vec<_> =
+            spent_later.map(|spent| spent.entry).filter(|entry| entry.is_in(&bounds)).collect();
+        restored.sort_unstable();
         let start = Entry { key, position: first, row: 0 };
         let recent = lists.recent.range(start..=Entry { key, position: last, row: u64::MAX });
-        let mut sources = vec![in_order(later.into_iter(), backwards)];
+        let mut sources = vec![in_order(restored.into_iter(), backwards)];
         sources.push(in_order(recent.copied(), backwards));
         for run in &lists.runs {
             sources.push(run.within(SECTION, bounds.clone(), backwards));

@@ -138,9 +138,9 @@ impl Index {
         }
     }
 
-    /// Writes a copy of the lists as a run. The index must be durable up to the height of the copy, or the next start
-    /// discards the lists. Their manifest has no block id, and a restore may have replaced the blocks that are above
-    /// the index on the disk.
+    /// Writes a copy of the lists as a run. The index must be durable up to the height of the copy. A start discards
+    /// lists that are ahead of the index on the disk, because their manifest has no block id by which it could check
+    /// that they follow from the stored blocks.
     pub(in crate::index) fn save_lists(&self, unsaved: &UnsavedLists) -> Result<(), StoreError> {
         // Reads work without the lists, so a build leaves the rest of the disk to the blocks.
         let is_building = unsaved.reached.unscanned.is_some();
@@ -157,7 +157,8 @@ impl Index {
                 return Ok(());
             }
             lists.runs.push(run);
-            // An entry that was cancelled since the copy returns, and now cancels the one in the run.
+            // The saved entries leave `recent`. One that was cancelled there after the copy is in the run all the same,
+            // so it enters `recent` again, to cancel the run's entry.
             lists.recent = &lists.recent ^ &unsaved.entries;
             assert!(
                 lists.changes >= unsaved.changes,
