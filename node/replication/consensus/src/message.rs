@@ -1,8 +1,8 @@
 //! Messages between validators about the height in progress: signed proposals and votes, certificates
 //! of votes, and the status of a validator.
 //!
-//! Messages are small (bodies are sent on another channel) and binary. Their size is checked against
-//! the number of validators before memory is allocated.
+//! Messages are small and binary. A proposal has only the header of its block: the transactions travel on another
+//! channel. The counts in a message are checked before memory is allocated.
 
 mod codec;
 #[cfg(test)]
@@ -81,9 +81,9 @@ impl PolkaCertificate {
 /// What a round certificate proves.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RoundCertificateKind {
-    /// More than two thirds precommitted something, so the round may end.
+    /// More than two thirds precommitted, for any block or nil, so the round may end.
     Precommit,
-    /// More than one third voted in the round, so others may skip to it.
+    /// More than one third voted in the round, so a correct validator has reached it, and others may skip to it.
     Skip,
 }
 

@@ -30,8 +30,8 @@ pub enum Record {
         header: Box<Header>,
         /// The proposer in that round.
         proposer: Peer,
-        /// A copy of [`SignedProposal::valid_round`]. The voting rules use the proposal's value. But the input of
-        /// Malachite, the library that implements them, has this field too, and a replay repeats that input exactly.
+        /// A copy of [`SignedProposal::valid_round`], which the voting rules take from the proposal itself. It is
+        /// recorded because a replay repeats the exact input of Malachite, the library that implements those rules.
         valid_round: Option<u32>,
         /// Whether the block is valid.
         valid: bool,
@@ -54,9 +54,9 @@ pub enum Record {
 pub enum RoundStep {
     /// The proposal of the round, and the verdict on its block.
     Propose,
-    /// More prevotes, after a quorum has voted for anything.
+    /// More prevotes, after a quorum has prevoted, whether or not for the same block.
     Prevote,
-    /// More precommits, after a quorum has voted for anything.
+    /// More precommits, after a quorum has precommitted, whether or not for the same block.
     Precommit,
 }
 

@@ -22,8 +22,8 @@ use cairn_ledger::{
 /// value. A validator with a greater score is passed over: it has failed twice within eight of its turns.
 const FAILURE_SCORE: u8 = 8;
 
-/// The greatest score. A recovery has a fixed mark in place of the scores, and with this limit no scores look like that
-/// mark.
+/// The greatest score. The header of a recovery has the text [`cairn_ledger::recovery::MARK`] in place of the scores.
+/// All bytes of that text are above this limit, so no scores can be mistaken for it.
 const SCORE_MAX: u8 = 4 * FAILURE_SCORE;
 
 /// The number of scores that fit into a header. The highest are kept.
@@ -142,7 +142,8 @@ mod tests {
         ValidatorSet::clone(genesis(powers).set())
     }
 
-    /// Decides heights while some validators fail. Returns the number of failed rounds.
+    /// Decides the heights from the first to the last of `heights`, while some validators fail. Returns the number
+    /// of failed rounds.
     fn run(turns: &mut Turns, set: &ValidatorSet, heights: [u64; 2], failing: &[Peer]) -> usize {
         let decide = |height| {
             let order = turns.proposers(set, Height(height));

@@ -44,8 +44,8 @@ impl Mempool {
         self.queued.notify_one();
     }
 
-    /// Appends queued transactions until the mempool stops: immediately if no append is in progress, else in larger
-    /// batches.
+    /// Appends queued transactions until the mempool stops. After it has begun an append, it lets further transactions
+    /// collect: see [`APPEND_DELAY_MAX`].
     pub(crate) async fn run_appender(self: Arc<Self>) {
         let mut mode = self.mode.subscribe();
         let mut stopping = self.stopping.subscribe();

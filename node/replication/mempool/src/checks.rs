@@ -37,8 +37,8 @@ pub fn load_of(texts: &[Arc<[u8]>]) -> usize {
 
 /// Checks work on this thread, for a caller whose work is too small to wake another thread.
 pub fn check_here(works: Vec<Work>) {
-    // After a panic, which the hook has printed, other work still needs this thread. The unfinished work is dropped
-    // without verdicts.
+    // After a panic, which the panic hook has printed, other work still needs this thread. The unfinished work is
+    // dropped without verdicts.
     let _ = catch_unwind(AssertUnwindSafe(|| work::check(works)));
 }
 
@@ -113,7 +113,7 @@ struct RegisteredSource {
 /// Decides when a check begins, and what it takes.
 struct Scheduler {
     sources: Vec<RegisteredSource>,
-    /// The number of running checks of each lane.
+    /// The number of running checks of each lane, indexed by `Lane as usize`.
     running: [usize; 2],
     cores: usize,
 }
@@ -149,8 +149,9 @@ impl Scheduler {
 
     /// Ends a check, and begins the next one on its thread.
     ///
-    /// A check of clients is filled up with batches of peers. That delays the answers, so [`Self::begin`] does not do
-    /// it to requests that find a free core.
+    /// If the next check is one of clients, it is filled up with batches of peers, because signatures are cheaper to
+    /// verify together. That delays the answers to the clients, so a check that finds a free core at once, through
+    /// [`CheckQueue::wake`], is not filled up.
     fn begin_after(&mut self, ended: Lane) -> Option<Check> {
         let running = &mut self.running[ended as usize];
         *running = running.checked_sub(1).expect("only a running check ends");

@@ -14,11 +14,11 @@ const OVERFLOW_DIVISOR: usize = 4;
 /// The sender of transactions, as far as a node can tell senders apart.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum ClientId {
-    /// This process, with its votes and erasures.
+    /// This process, for the transactions that it submits itself, such as its votes in elections.
     Node,
     /// An IPv4 address, or an IPv6 network of 64 bits.
     Network(u128),
-    /// The beginning of an observer's key, or of the hash of an API key's name or a token's subject.
+    /// The first 16 bytes of an observer's key, or of the hash of an API key's name or a token's subject.
     Credential(u128),
 }
 

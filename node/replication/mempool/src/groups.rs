@@ -129,7 +129,7 @@ pub(crate) fn find_groups(transactions: &[Arc<Admitted>]) -> Vec<Option<Group>> 
 
 impl Mempool {
     /// Holds a member of a group, and submits the group if it is whole now. Otherwise the outcome is
-    /// [`SubmitOutcome::Unknown`] after the mempool's timeout. The call may take milliseconds.
+    /// [`SubmitOutcome::Unknown`] after the mempool's timeout. The search for the group may take milliseconds.
     ///
     /// `hashes` are those of all members, in their order. They stay known while a member of the group is held.
     /// `validators` is the number of current validators, which limits the size of a group.
@@ -154,6 +154,7 @@ impl Mempool {
         }
         let (waiter, outcome) = oneshot::channel();
         let claims = self.state.lock().hold(&claim, hashes, waiter, Instant::now())?;
+        // If nothing was held, `claims` is empty, and the search finds no group.
         if let Some(group) = search::find_group(&claim, &claims)? {
             check_group_size(&group, validators)?;
             self.submit_all(client, group, None)?;

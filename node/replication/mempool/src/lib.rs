@@ -170,7 +170,8 @@ impl std::fmt::Debug for Mempool {
 }
 
 impl Mempool {
-    /// Starts the mempool. It appends batches to `order` until [`Mempool::stop`].
+    /// Starts a mempool for tests, with metrics of its own and no store. It appends batches to `order` until
+    /// [`Mempool::stop`].
     pub fn start(order: Arc<dyn Order>, limits: MempoolLimits) -> Arc<Self> {
         Self::start_with(Some(order), limits, Arc::new(Metrics::new()), Box::new(|_| None))
     }
@@ -297,7 +298,7 @@ impl Mempool {
         self.state.lock().transaction(id)
     }
 
-    /// Finds another pending transaction that spends an input of `transaction`.
+    /// Finds an input of `transaction` whose first pending spender is another transaction.
     pub fn find_conflict(&self, transaction: &Admitted) -> Option<Conflict> {
         self.state.lock().find_conflict(transaction)
     }
@@ -314,9 +315,12 @@ impl Mempool {
     /// Sends the outcomes of a stored block's transactions. `ids` has the id of each, if that can be read. `times`
     /// are for traces.
     ///
-    /// The header's `order_to` is the last position of the log that the block covers. A pending transaction that was
-    /// appended up to there and is not in the block is appended again, so a faulty log can only delay it. One that the
-    /// block refuses because its [`Prerequisite`] is still pending is sent again too, behind that prerequisite.
+    /// In protocols 1 and 2, the header's `order_to` is the last position of the log that the block covers. A pending
+    /// transaction that was appended up to there and is not in the block is appended again, so a faulty log can only
+    /// delay it.
+    ///
+    /// A transaction that the block refuses because its [`Prerequisite`] is still pending is sent again, behind that
+    /// prerequisite.
     pub fn apply_block(&self, block: &Block, ids: &[Option<TransactionId>], times: &DecisionTimes) {
         let effect = self.state.lock().apply_block(block, ids, times, Instant::now());
         let commits = effect.commits;

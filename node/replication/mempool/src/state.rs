@@ -163,6 +163,7 @@ impl MempoolState {
         if !self.has_room(priority, self.measure(&submissions)) {
             return Err(Busy { waiting: self.usage().transactions, retry_after_s: 1 });
         }
+        // The members of a group are adjacent in `submissions`.
         let mut last_queued_group = None;
         for submission in submissions {
             let group = submission.group.clone();
@@ -195,6 +196,7 @@ impl MempoolState {
                 }
                 continue;
             };
+            // A member gets its entry and its group only once, even if the submissions list it twice.
             let is_repeated = !listed_members.insert(transaction.id());
             if is_repeated || entry.is_some_and(|entry| entry.group.is_some()) {
                 continue;

@@ -19,8 +19,8 @@
 //! * [`messages`]: what the validators send each other. [`other_writers`]: finds validators that write
 //!   another log.
 //!
-//! A *hint* is the writer's message with its term and the end of the log. Log messages and the status call a term
-//! an *epoch*.
+//! A *hint* is the writer's message with its term and the end of the log. A *term* numbers the holders of the
+//! lease. Log messages and the status call it an *epoch*, but it is unrelated to the epochs of the federation.
 //!
 //! A log is *independent* if no block names its positions, which holds from protocol 3 on. Such a log waits
 //! for no block and for no other validator. Its reader begins at the end, damaged slots are skipped, and the writer
@@ -134,6 +134,7 @@ impl Tikv {
         let TikvConfig { space, chain, me, validators, after, transport } = config;
         let keys = Box::new(ChainKeys::Claimed(space));
         let forwarder = Forwarder { chain, me, validators, transport };
+        // The pair is taken apart so that the service is coerced to a trait object.
         let (tikv, service) = Self::open_tuned(keys, forwarder, Some(after), TUNING);
         (tikv, service)
     }
@@ -251,6 +252,7 @@ impl Order for Tikv {
         if tokio::time::timeout(STOP_TIMEOUT, ended).await.is_err() {
             tasks.shutdown().await;
         }
+        // A writer that was aborted above has not closed the queue, whose batches still wait for an answer.
         self.shared.append_queue.close();
     }
 }

@@ -145,7 +145,7 @@ impl Block {
         let mut reader = Reader::new("block without certificate", shared);
         let offset = certificate_offset(shared).ok_or_else(|| reader.malformed())?;
         let head = reader.raw(offset)?;
-        // The shared part has an empty certificate, of which only the length remains. So at most 0 bytes may follow it.
+        // The shared part has an empty certificate. This call reads its length, and fails unless that is 0.
         reader.bytes(0)?;
         let mut encoded = Writer::default();
         encoded.raw(head).bytes(certificate).raw(&shared[offset + LENGTH_BYTES..]);

@@ -257,6 +257,7 @@ impl BlockExecution {
                 own_outputs.insert(created);
             }
         }
+        // A retired or locked output is spent as soon as it is created, so no later transaction can spend it.
         if let Some(withdrawn) = withdrawn_output(transaction) {
             view.outputs.insert(withdrawn, OutputState::Spent(id));
             decisions.transient.insert(withdrawn);

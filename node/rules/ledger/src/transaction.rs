@@ -105,7 +105,7 @@ pub struct Parsed {
     inputs: Vec<Input>,
     outputs: Vec<Output>,
     signatures: Vec<InputSignature>,
-    /// The message that the owners of each input sign.
+    /// The message that the owners of each input sign. The parser fills it in after [`Parsed::new`].
     messages: Vec<[u8; 32]>,
     /// The positions of the free-form data in `bytes`. The fast path of the parser, [`scan`], finds them on its way.
     /// Otherwise this is `None`, and they are searched for when the leaf is computed.
@@ -123,7 +123,8 @@ pub struct Parsed {
     /// Whether `asset.data` has `consensus_key` or `consents`, as the registration of a key and the upgrade of the
     /// protocol do. Only then is the JSON parsed again to look for these forms.
     pub(crate) may_govern: bool,
-    /// Whether it has a `language`, or an id over a spelling of numbers, that protocol 1 refuses.
+    /// Whether protocol 1 refuses it for one of two reasons. Its free-form data has a member `language` that is none of
+    /// MongoDB's languages. Or its id is the hash of its numbers as they are written, and not of their canonical form.
     needs_protocol_2: bool,
 }
 

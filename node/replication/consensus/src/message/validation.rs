@@ -87,6 +87,7 @@ fn verify_proposal(set: &ValidatorSet, proposal: &SignedProposal) -> Result<(), 
     {
         return Err("the signer is not that round's proposer");
     }
+    // "Proof-of-lock round" is Tendermint's name for `valid_round`.
     if valid_round.is_some_and(|valid_round| valid_round >= *round) {
         return Err("the proof-of-lock round is not before the round");
     }

@@ -22,7 +22,7 @@ use cairn_ledger::{
 use super::{Message, SignedVote, validation};
 use crate::signers::Threshold;
 
-/// The number of votes that are remembered of each validator: those of three rounds or heights.
+/// The number of votes that are remembered of each validator: a prevote and a precommit in each of three rounds.
 const VOTES_PER_VALIDATOR_MAX: usize = 6;
 
 /// The verified votes of one set of validators. Clones share them, and no lock is held during a check.

@@ -50,6 +50,7 @@ impl Subject {
 /// The votes that came from their own signers and are not verified yet.
 pub struct WaitingVotes {
     verified: VerifiedVotes,
+    /// The index of this validator; `None` if this node is no validator.
     me: Option<Peer>,
     votes: Vec<SignedVote>,
     /// Whether `votes` has more than [`VOTES_PER_VALIDATOR_MAX`] of one validator.
@@ -58,7 +59,7 @@ pub struct WaitingVotes {
     own_votes: Vec<SignedVote>,
     /// The height whose first round is in progress.
     deciding: Option<Height>,
-    /// When the caller will end the wait. Without this promise no vote waits.
+    /// When the caller will call [`WaitingVotes::end_wait`]. While it is `None`, no vote waits.
     deadline: Option<Duration>,
 }
 
@@ -142,7 +143,7 @@ impl WaitingVotes {
         !self.form_quorum(signers)
     }
 
-    /// Whether a quorum has voted alike, without the waiting votes.
+    /// Whether the verified votes and this validator's own are a quorum for the subject, without the waiting votes.
     fn has_quorum(&self, subject: &Subject) -> bool {
         let mut signers = self.verified.signers_of(|vote| subject.matches(vote));
         let own = self.own_votes.iter().filter(|vote| subject.matches(vote));

@@ -16,7 +16,7 @@ use crate::ValidatorIndex;
 const VALID_FOR: Duration = Duration::from_secs(30);
 
 /// An earlier, more precise reading is preferred for this time. Clocks drift by less than 0.1 ms
-/// per second.
+/// per second, so its age adds an error of at most 6 ms.
 const KEPT_FOR: Duration = Duration::from_secs(60);
 
 /// The clocks of a federation, as seen by one validator.
@@ -144,8 +144,8 @@ impl Clocks {
         Some(ClockOffset { ms: saturating_i64(own_ms).saturating_sub(unix_ms), error_ms })
     }
 
-    /// The median of all known clocks. `None` while another validator does not report the time: its program uses no
-    /// median, so this validator goes by its own clock too.
+    /// The median of all known clocks. `None` while another validator does not report the time: it is taken to run
+    /// version 0.1.0, which judges proposals by its own clock alone. This validator then follows the same rule.
     fn median_time(&self, own_ms: u64, now: Duration) -> Option<u64> {
         if self.recent_clocks(now).any(|(_, clock)| clock.reading.is_none()) {
             return None;
@@ -223,13 +223,14 @@ mod tests {
         u64::try_from(NOON + offset).unwrap()
     }
 
-    /// The clocks of each validator after they have exchanged the time, with these offsets.
-    fn federation(offsets: &[i64], silent: &[usize]) -> Vec<Clocks> {
+    /// The clocks of each validator after they have exchanged the time, with these offsets. The validators in
+    /// `declining` do not report the time.
+    fn federation(offsets: &[i64], declining: &[usize]) -> Vec<Clocks> {
         let count = offsets.len();
         let mut all: Vec<_> = (0..count).map(|me| clocks(&vec![1; count], me as Peer)).collect();
         for (me, clocks) in all.iter_mut().enumerate() {
             for (peer, offset) in offsets.iter().enumerate().filter(|(peer, _)| *peer != me) {
-                if silent.contains(&peer) {
+                if declining.contains(&peer) {
                     clocks.record_decline(peer as Peer, at(10));
                 } else {
                     clocks.record_reading(peer as Peer, unix(*offset), at(10), at(10));
@@ -276,8 +277,8 @@ mod tests {
             let count = below(7) as usize + 1;
             let offsets: Vec<_> =
                 (0..count).map(|_| [0, 0, HOUR, -HOUR, 20_000][below(5) as usize]).collect();
-            let silent: Vec<_> = (0..count).filter(|_| below(4) == 0).collect();
-            let mut all = federation(&offsets, &silent);
+            let declining: Vec<_> = (0..count).filter(|_| below(4) == 0).collect();
+            let mut all = federation(&offsets, &declining);
             for clocks in &mut all {
                 // Some validators are not connected.
                 let lost = below(count as u64 + 1) as Peer;

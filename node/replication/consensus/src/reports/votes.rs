@@ -75,8 +75,8 @@ impl PeerVotes {
     }
 }
 
-/// The number of consecutive blocks that were decided without this validator although it was up to
-/// date.
+/// The number of consecutive blocks that this validator has *missed*: it was up to date, but it neither voted for a
+/// block at that height nor saw the votes that decided it.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct MissedBlocks {
     missed: u32,
@@ -87,7 +87,7 @@ pub struct MissedBlocks {
 }
 
 impl MissedBlocks {
-    /// Records that this validator voted for a block.
+    /// Records that this validator voted for a block. The caller leaves out votes for nil.
     pub fn record_vote(&mut self, height: Height) {
         self.voted = self.voted.max(height);
     }

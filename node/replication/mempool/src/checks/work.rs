@@ -60,7 +60,8 @@ impl From<Verdict> for Candidate {
     }
 }
 
-/// Checks and finishes all work in its order, with suspect work last. Returns the number of batches that it verified.
+/// Checks and finishes all work in its order, with suspect work last. Returns the number of batches that it verified,
+/// which only tests read.
 ///
 /// The order matters, because finishing the work of clients reads the store. `Scheduler::begin_after` puts the work of
 /// peers first, so that it does not wait for those reads.

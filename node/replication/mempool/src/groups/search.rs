@@ -23,9 +23,10 @@ const COMBINATIONS_MAX: usize = 1024;
 
 /// The claims that have the same member hash. They differ at most in signatures and white space.
 struct Claimant<'c> {
+    /// The claim that goes into the group. It is the shortest, because a stranger can enlarge a true member.
     shortest: &'c Claim,
     senders: Vec<ClientId>,
-    /// The number of claims in this group of the sender that has the fewest.
+    /// Each of the `senders` has sent some number of claims in this group. This is the least of those numbers.
     fewest_claims: usize,
 }
 
@@ -56,9 +57,9 @@ pub(super) fn find_group(
             }));
         }
         // `clients` begins with the client that has the most claims.
-        let without_greatest_client = &selections[1];
+        let without_busiest_client = &selections[1];
         is_crowded =
-            clients.len() == 1 || count_combinations(without_greatest_client) > COMBINATIONS_MAX;
+            clients.len() == 1 || count_combinations(without_busiest_client) > COMBINATIONS_MAX;
         // Leaves out all clients with many claims, which helps against several strangers.
         for max_claims in 1..=GROUP_MEMBERS_MAX {
             selections
@@ -116,6 +117,7 @@ fn merge_claims<'c>(
 }
 
 /// Selects the member that has arrived for its own position, and the claimants that `is_kept` accepts for the others.
+/// Only a combination with that member can complete a group now, so its rivals for the position are left out.
 fn select(
     arrival: &Claim,
     claimants: &[Claimant<'_>],

@@ -22,7 +22,7 @@ use crate::SubmitOutcome;
 /// replaced.
 const APPENDS_MAX: u8 = 8;
 
-/// The log encodes the number of a batch's transactions, and the length of each, in so many bytes.
+/// The log encodes the number of a batch's transactions, and the length of each, in this many bytes.
 const LENGTH_BYTES: usize = 4;
 
 /// The size of a batch. Its steps are limited by [`BATCH_STEPS_MAX`].
@@ -30,7 +30,7 @@ const LENGTH_BYTES: usize = 4;
 pub(crate) struct BatchLimits {
     pub(crate) transactions: usize,
     pub(crate) bytes: usize,
-    /// Each transaction takes so many bytes beside its own.
+    /// Each transaction takes this many bytes beside its own.
     pub(crate) overhead_bytes: usize,
 }
 
@@ -129,6 +129,7 @@ impl MempoolState {
         // The batch shares its bytes with the entries, so their addresses identify them.
         let mut addresses = HashSet::new();
         for entry in self.pending_entries(taken) {
+            // An entry that was taken alone, and got its group later, has other bytes in the batch than in that group.
             addresses.insert(entry.transaction.bytes().as_ptr());
             addresses.extend(entry.members().iter().map(|member| member.bytes().as_ptr()));
         }
@@ -176,6 +177,7 @@ impl MempoolState {
 
     /// Takes back a batch that no further block will have. Returns how many entries are queued again.
     pub(crate) fn requeue_batch(&mut self, taken: &TakenBatch) -> u64 {
+        // Blocks have usually decided the whole batch. The scan of all deferred entries is then left out.
         if self.pending_entries(taken).next().is_none() {
             return 0;
         }
@@ -183,7 +185,7 @@ impl MempoolState {
         self.requeue_deferred()
     }
 
-    /// Queues the entries of a log that no further block will read. Returns their number.
+    /// Queues the entries of a log that no further block will read, in the order of that log. Returns their number.
     pub(crate) fn requeue_log(&mut self) -> u64 {
         let mut requeued = 0;
         for entry_id in std::mem::take(&mut self.in_log).into_values().flatten() {

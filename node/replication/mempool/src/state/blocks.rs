@@ -75,6 +75,7 @@ impl MempoolState {
     ) -> BlockEffect {
         let mut effect = BlockEffect::default();
         let pending_before = self.usage().transactions;
+        // The number of a refusal does not depend on the id in it.
         let duplicate_number = Refusal::Duplicate(TransactionId::default()).number();
         for ((outcome, id), index) in block.outcomes.iter().zip(ids).zip(0..) {
             // Bytes without a readable id cannot be a pending transaction.

@@ -24,10 +24,10 @@ use crate::{
     waiters::Waiter,
 };
 
-/// So many steps take as much of a block as one byte.
+/// This many steps take as much of a block as one byte.
 const STEPS_PER_BYTE: usize = BLOCK_STEPS_MAX.div_ceil(BLOCK_BYTES_MAX);
 
-/// After so many oversized batches, an entry gets a batch of its own.
+/// After this many oversized batches, an entry gets a batch of its own.
 const OVERSIZED_BATCHES_MAX: u8 = 4;
 
 /// A transaction as it arrives. It becomes an [`Entry`], or joins the entry with its id.
@@ -38,7 +38,8 @@ pub(crate) struct Submission {
     /// Its whole group, if the other members arrive with it.
     pub(crate) group: Option<Group>,
     pub(crate) waiter: Option<Waiter>,
-    /// A waiter that gets the outcome as the block records it, even the refusal of a duplicate.
+    /// A waiter that gets the outcome as the block records it, even the refusal of a duplicate. A submission never has
+    /// both a `waiter` and a `certifier`.
     pub(crate) certifier: Option<Waiter>,
     pub(crate) trace: Option<Arc<TransactionTrace>>,
 }
@@ -125,6 +126,7 @@ impl Entry {
     /// Whether a block has exactly this transaction's bytes at `index`, amid those of its group. Any validator can put
     /// other bytes with this id into a block, or a member without the rest of its group.
     pub(super) fn is_in_block_at(&self, block: &Block, index: usize) -> bool {
+        // A member that is pending without its group is compared alone.
         let members_before = match self.transaction.group() {
             Some(position) if self.group.is_some() => position.index,
             _ => 0,

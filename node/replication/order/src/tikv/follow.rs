@@ -80,7 +80,8 @@ struct Follower<'a> {
     lease_checked_at: Option<Instant>,
     /// Whether the view's next position is known to be the beginning of a slot.
     is_located: bool,
-    /// The last position in this validator's blocks, if the log in TiKV ends before it.
+    /// The last position in this validator's blocks, if [`Follower::locate`] found that the log in TiKV ends before it.
+    /// It stays set when slots are added later.
     blocks_beyond_log: Option<u64>,
     /// The term whose first slot showed that the log was rolled back. It keeps one rollback from being handled twice.
     rollback_term: u64,
@@ -103,7 +104,8 @@ impl Follower<'_> {
         }
     }
 
-    /// Makes the reads that are due. Returns the lease if it was acquired.
+    /// Makes the reads that are due. Returns the lease if it was acquired. The caller records every error, and the two
+    /// regular reads also record their success.
     async fn poll(&mut self) -> Result<Option<AcquiredLease>, CallError> {
         let shared = self.shared;
         let view = &shared.view;
@@ -170,7 +172,7 @@ impl Follower<'_> {
         Ok(())
     }
 
-    /// Reads the lease and the next slot in one call.
+    /// Reads the lease and the next slot in one call. So a slot is found even if the writer's hints omit it.
     async fn check_lease(&mut self) -> Result<(), CallError> {
         let next = self.shared.view.next();
         let mut values = self.shared.keys.get(vec![lease::KEY.to_vec(), slot::key(next)]).await?;
@@ -191,8 +193,8 @@ impl Follower<'_> {
         Ok(())
     }
 
-    /// The first slot of a writer follows all existing slots. If it lies before the end that was
-    /// seen here, TiKV was rolled back, and the entries that are not in blocks are read again.
+    /// A new writer puts its first slot behind all slots in TiKV. If this view has read that position already, in an
+    /// earlier term, TiKV was rolled back to an older state. The positions that are not released are then read again.
     async fn check_for_rollback(&mut self, lease: &Lease) -> Result<(), CallError> {
         let view = &self.shared.view;
         let seen_term = view.term().max(self.rollback_term);

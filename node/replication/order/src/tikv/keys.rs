@@ -31,7 +31,8 @@ pub(super) trait LogKeys: Send + Sync + 'static {
     /// written, so a call may be repeated after an error (see [`cairn_tikv::Client::insert`]).
     async fn insert(&self, key: Vec<u8>, value: Vec<u8>) -> Result<Inserted, CallError>;
 
-    /// Replaces the value of a key if it equals `expected`.
+    /// Replaces the value of a key if it equals `expected`, where `None` stands for no value. A key that has `value`
+    /// already counts as set.
     async fn compare_and_set(
         &self,
         key: Vec<u8>,

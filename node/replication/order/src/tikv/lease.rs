@@ -30,7 +30,7 @@ pub(super) struct Lease {
     /// Random, and drawn for each acquisition. Unlike the term, it does not repeat after the record was damaged or
     /// rolled back, so the holder recognises its own record by it.
     pub(super) id: [u8; 16],
-    /// Increases with each renewal.
+    /// Increases with each renewal, so that followers see the value of the key change.
     pub(super) renewals: u64,
     /// The position of the holder's first slot; 0 before it was written.
     pub(super) first_position: u64,

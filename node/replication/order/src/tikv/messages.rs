@@ -24,7 +24,8 @@ use crate::{
     request_error::RequestError,
 };
 
-/// The type of a message with the end of the log.
+/// The type of a message with the end of the log. The types 4 and 7 are [`FORWARD`] and
+/// [`COMPLAINT`](crate::supervision::COMPLAINT), which the log in Raft uses too.
 pub(super) const HINT: u8 = 5;
 /// The type of a message with a new slot.
 pub(super) const SLOT: u8 = 6;

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, time::Duration};
 use cairn_mesh::Peer;
 use tokio::time::Instant;
 
-/// The hints must go on for so many leases. A former writer of this log stops within one lease.
+/// The hints must go on for this many durations of a lease. A former writer of this log stops within one.
 const LEASES_MIN: u32 = 3;
 
 /// Hints of one validator, without a pause as long as a lease.
@@ -23,6 +23,7 @@ struct HintStreak {
 /// The recent hints of validators that do not hold the lease.
 #[derive(Debug)]
 pub(super) struct OtherWriters {
+    /// How long a lease lasts without a renewal.
     lease: Duration,
     hints: BTreeMap<Peer, HintStreak>,
 }

@@ -12,6 +12,7 @@ use super::{keys::ChainKeys, purge};
 #[derive(Debug)]
 pub struct Prefix {
     client: Client,
+    /// The prefix itself.
     name: String,
     chain: ChainId,
     claimed: OnceCell<Space>,

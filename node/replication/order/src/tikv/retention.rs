@@ -24,6 +24,7 @@ pub(super) const FLOOR_KEY: &[u8] = b"floor";
 /// The maximum number of keys that one step of a deletion reads.
 const KEYS_PER_DELETION: u32 = 256;
 /// While its own released position stays the same, the writer looks for slots to delete once in this number of rounds.
+/// A *round* is one call of [`Retention::run_round`], and unrelated to the rounds of voting.
 const IDLE_ROUNDS: u32 = 10;
 
 /// The position up to which slots may have been deleted.
@@ -121,8 +122,8 @@ impl Retention {
         }
     }
 
-    /// Deletes complete slots up to a position. The slot with the following position is kept,
-    /// because it shows where the log continues.
+    /// Deletes whole slots up to a position. The last slot that begins at `up_to + 1` or earlier is kept: it may have
+    /// later positions, and it shows where the log continues.
     async fn delete_slots(&mut self, keys: &dyn LogKeys, up_to: u64) -> Result<(), CallError> {
         loop {
             let from = slot::key(self.first_kept);

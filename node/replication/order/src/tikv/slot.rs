@@ -132,10 +132,10 @@ impl Slot {
     }
 }
 
-fn checksum(chain: &ChainId, body: &[u8]) -> u32 {
+fn checksum(chain: &ChainId, covered: &[u8]) -> u32 {
     let mut hasher = crc32fast::Hasher::new();
     hasher.update(chain.as_bytes());
-    hasher.update(body);
+    hasher.update(covered);
     hasher.finalize()
 }
 
@@ -248,13 +248,14 @@ mod tests {
 
     #[test]
     fn a_false_count_allocates_no_memory() {
-        let mut body = slot(&[]).encode(&CHAIN);
-        let rest = body.split_off(HEADER_BYTES - 4);
+        let mut head = slot(&[]).encode(&CHAIN);
+        // `rest` begins with the count and ends with the checksum, of four bytes each. Both are replaced below.
+        let rest = head.split_off(HEADER_BYTES - 4);
         for (count, why) in [
             (u32::MAX, "more than a slot may hold"),
             (SLOT_BATCHES_MAX as u32, "more than there is"),
         ] {
-            let mut value = [&body[..], &count.to_be_bytes(), &rest[4..rest.len() - 4]].concat();
+            let mut value = [&head[..], &count.to_be_bytes(), &rest[4..rest.len() - 4]].concat();
             value.extend(checksum(&CHAIN, &value).to_be_bytes());
             assert!(
                 matches!(Slot::decode(&CHAIN, 41, value), Err(SlotError::Malformed(_))),

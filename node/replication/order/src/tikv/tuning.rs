@@ -8,7 +8,7 @@ pub(super) struct Tuning {
     /// time.
     pub(super) lease: Duration,
     pub(super) renewal_interval: Duration,
-    /// The interval between updates of the released position and deletions.
+    /// How often [`super::retention`] publishes the released position, and may delete slots.
     pub(super) retention_interval: Duration,
     /// Younger slots are never deleted. A former writer is fenced only while it finds the key of its next slot taken.
     pub(super) slot_age_min: Duration,
@@ -29,7 +29,7 @@ pub(super) struct PollIntervals {
     pub(super) short: Duration,
     /// While the log does not grow and there are no hints.
     pub(super) long: Duration,
-    /// While the writer sends hints, or after an error.
+    /// While the writer sends hints, while TiKV fails, or while the log is damaged.
     pub(super) idle: Duration,
     /// The log counts as growing for this time after a new slot.
     pub(super) growing_for: Duration,

@@ -24,7 +24,7 @@ const SIZES_MAX: usize = 1 << 16;
 struct ViewState {
     /// The first position of the next slot.
     next: u64,
-    /// The term of the last slot.
+    /// The highest term of the slots so far, which is normally that of the last slot; 0 if it is unknown.
     term: u64,
     /// The last slots, without gaps.
     recent: VecDeque<Arc<Slot>>,
@@ -179,8 +179,8 @@ impl LogView {
         self.state.lock().reread = slots;
     }
 
-    /// The last position of the slots that are more than this number of bytes or positions before
-    /// the end.
+    /// The position up to which the log exceeds its limits: the slots up to it lie more than `bytes`, or more than
+    /// `positions`, before the end. It is 0 if the whole log is within both limits.
     pub(super) fn end_of_excess(&self, bytes: usize, positions: u64) -> u64 {
         let state = self.state.lock();
         let by_positions = (state.next - 1).saturating_sub(positions);

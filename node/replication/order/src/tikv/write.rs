@@ -76,7 +76,8 @@ pub(super) async fn write_while_leased(shared: &Arc<SharedState>, acquired: Acqu
     write_queued_batches(&term).await;
     term.end("stopped or deposed");
     shared.set_writer(KnownWriter { holder: None, term: term.number, is_writing: false });
-    // The task releases the lease, so that the next writer need not wait until it expires.
+    // A stopping validator lets `renew_lease` release the lease, so that the next writer need not wait for its expiry.
+    // Otherwise this validator goes back to following at once, and may acquire the lease again.
     if *shared.stopping.borrow() {
         while renewing.join_next().await.is_some() {}
     }
@@ -108,7 +109,7 @@ async fn renew_lease(term: Arc<Term>, mut lease: Lease) {
         let setting =
             shared.keys.compare_and_set(lease::KEY.to_vec(), Some(stored.clone()), value.clone());
         if has_ended {
-            // The result is ignored: without a release the lease expires.
+            // The result is ignored: without a release the lease expires. `Tikv::stop` limits the wait.
             let _ = setting.await;
             return;
         }

@@ -210,6 +210,7 @@ fn kept_hash(transaction: &[u8], metadata: &[u8]) -> Option<Hash> {
     }
     // Only forged bytes fail to parse: see `data_spans`.
     let metadata = json::parse(metadata, Strictness::Lenient).ok()?;
+    // Salt is no term: an erasure removes it with the data.
     if is_only_salt(metadata.get(RESERVED)?) {
         return None;
     }
@@ -219,8 +220,8 @@ fn kept_hash(transaction: &[u8], metadata: &[u8]) -> Option<Hash> {
 /// The bytes of a committed transaction with `null` for its `asset.data`, and with this `metadata` in place of its own.
 pub(crate) fn with_metadata(transaction: &[u8], metadata: &[u8]) -> Vec<u8> {
     let rest = Parts::of(transaction, &Outcome::Committed).rest;
-    let null = data_spans(&rest).metadata;
-    [&rest[..null.start], metadata, &rest[null.end..]].concat()
+    let null_span = data_spans(&rest).metadata;
+    [&rest[..null_span.start], metadata, &rest[null_span.end..]].concat()
 }
 
 /// Finds the free-form data in the bytes of a committed transaction.

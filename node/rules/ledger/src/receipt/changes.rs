@@ -4,7 +4,7 @@
 //! than two thirds of it, whichever changes lie between. So from each trusted set a receipt skips to
 //! the last change whose signers are a quorum of that set. No later change has the same signers, or the
 //! receipt would have skipped to it. So there are at most as many steps as sets of signers: 15 among four
-//! keys, however many changes there are.
+//! keys, however many changes there are. Recoveries add to that number.
 //!
 //! A [recovery](crate::recovery) is never skipped. The *record* is the [`Federation`], whose hash a header has. It is
 //! hashed in two parts, the validators and the rest, so that a receipt needs only the hash of the rest.
@@ -131,7 +131,7 @@ pub(super) fn select_steps<'a>(mut changes: &'a [SetChange], target: &Signatures
 }
 
 /// Whether the first of these changes may not be skipped: it is a recovery, or the last change before a recovery of
-/// protocol 2. Released verifiers compare the keys after such a recovery with the keys right before it.
+/// protocol 2. The verifiers of earlier releases compare the keys after such a recovery with the keys right before it.
 fn is_required(changes: &[SetChange]) -> bool {
     let is_of_protocol_2 =
         |header: &Header| header.federation.as_ref().is_some_and(|link| !link.is_from_protocol_3());
@@ -159,7 +159,8 @@ impl Signatures {
         Some(Self { round: certificate.round, signers: signers.collect::<Option<_>>()? })
     }
 
-    /// The signatures whose keys these validators have.
+    /// The signatures that a verifier can check while it trusts `set`: those whose signers have the same name and key
+    /// there.
     pub(super) fn known_to(&self, set: &ValidatorSet) -> Self {
         let signers = self.signers.iter().filter(|signer| signer.find_in(set).is_some());
         Self { round: self.round, signers: signers.cloned().collect() }

@@ -1,7 +1,8 @@
 //! A certified digest: the root over all blocks, with the header that commits to it.
 //!
-//! From protocol 4 on, the state root in a header covers the hash of the state's rows, and the Merkle root over all
-//! earlier blocks. The file has that hash as `state_hash`, so that a verifier can compute the state root again.
+//! From protocol 4 on, the state root in a header covers two things: the hash of the state's rows before the block, and
+//! the Merkle root over all earlier blocks. The file has the first as `state_hash`, and the second follows from its
+//! `path`. So a verifier can compute the state root again.
 
 use serde_json::json;
 

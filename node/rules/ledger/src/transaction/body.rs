@@ -46,7 +46,7 @@ pub(super) fn read(
     let fulfilled_inputs = fulfilled_inputs.collect::<Result<Vec<_>, Refusal>>()?;
     let outputs = output_values.iter().map(|output| read_output(output, strictness));
     let outputs = outputs.collect::<Result<Vec<_>, Refusal>>()?;
-    let asset = transaction.get("asset").and_then(|asset| asset.get("id")).map(read_hash);
+    let asset = transaction.get("asset").and_then(|asset| asset.get("id")).map(read_id);
 
     if strictness == Strictness::Strict {
         check_total(&outputs)?;
@@ -77,7 +77,7 @@ pub(super) fn read(
     Ok(TransactionBody { asset, inputs, outputs, signatures })
 }
 
-fn read_hash(value: &Value<'_>) -> TransactionId {
+fn read_id(value: &Value<'_>) -> TransactionId {
     value.as_str().and_then(|text| text.parse().ok()).expect(SHAPE)
 }
 
@@ -99,7 +99,7 @@ fn read_input(input: &Value<'_>, strictness: Strictness) -> Result<FulfilledInpu
 }
 
 fn read_reference(fulfills: &Value<'_>) -> OutputReference {
-    let transaction = read_hash(fulfills.get("transaction_id").expect(SHAPE));
+    let transaction = read_id(fulfills.get("transaction_id").expect(SHAPE));
     let Some(Value::Number(digits)) = fulfills.get("output_index") else { unreachable!("{SHAPE}") };
     // Python reads `-0` as 0. An index that does not fit into 32 bits becomes the largest one, which no transaction
     // has, so the rules refuse the input.
@@ -216,7 +216,7 @@ fn check_sound(key: &PublicKey) -> Result<(), Refusal> {
 
 /// Checks that `owners_before` contains exactly the keys that signed and, for a threshold, those
 /// whose subconditions the fulfillment leaves unsigned. Otherwise anyone could issue assets in
-/// another's name.
+/// another's name. A fulfillment has only the fingerprint of an unsigned key, so fingerprints are compared.
 fn check_issuers(index: usize, fulfilled: &FulfilledInput) -> Result<(), Refusal> {
     let FulfilledInput { input, fulfillment } = fulfilled;
     let signers: Vec<PublicKey> =
