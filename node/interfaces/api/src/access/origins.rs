@@ -25,8 +25,7 @@ pub enum Origins {
 }
 
 /// Whether the text has the form in which browsers send an origin: scheme, host in lower case, optional port, and no
-/// trailing slash. Only the scheme and the characters are checked. So an origin with a default port such as `:443`
-/// passes, but matches no page, because browsers omit that port.
+/// trailing slash. Only the scheme and the characters are checked.
 pub fn is_origin(text: &str) -> bool {
     let Some(authority) = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"))
     else {
@@ -92,7 +91,13 @@ pub(crate) fn answer_preflight(request: &Request) -> Response {
 }
 
 fn is_listed(origin: &HeaderValue, listed_origins: &[String]) -> bool {
-    listed_origins.iter().any(|listed| listed.as_bytes() == origin.as_bytes())
+    listed_origins.iter().any(|listed| origin == listed || origin == without_default_port(listed))
+}
+
+/// Browsers omit the default port of the scheme, which a person may write.
+fn without_default_port(origin: &str) -> &str {
+    let default_port = if origin.starts_with("https://") { ":443" } else { ":80" };
+    origin.strip_suffix(default_port).unwrap_or(origin)
 }
 
 /// Whether the origin has the host to which the request was sent.
@@ -133,6 +138,19 @@ mod tests {
             let request = request.body(axum::body::Body::empty()).unwrap();
             assert_eq!(only.check(&request).is_ok(), is_allowed, "{why}");
             assert!(Origins::Any.check(&request).is_ok(), "{why}");
+        }
+    }
+
+    #[test]
+    fn a_listed_origin_may_name_the_default_port_of_its_scheme() {
+        for (listed, page_origin, is_allowed) in [
+            ("https://app.example:443", "https://app.example", true),
+            ("http://app.example:80", "http://app.example", true),
+            ("https://app.example:80", "https://app.example", false),
+            ("http://app.example:443", "http://app.example", false),
+        ] {
+            let page_origin = HeaderValue::from_static(page_origin);
+            assert_eq!(is_listed(&page_origin, &[listed.to_owned()]), is_allowed, "{listed}");
         }
     }
 
