@@ -136,6 +136,8 @@ impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         let mut state = self.slots.state.lock();
         state.taken -= 1;
+        // A waiting connection gets this slot. Any other one that waits is woken too, and asks again.
+        state.has_waiter = false;
         if let Some(idle_period) = self.activity.get_mut().idle_period {
             state.idle.remove(&idle_period);
         }
@@ -222,6 +224,17 @@ mod tests {
         assert!(now_or_never(slots.take()).is_none());
         assert_eq!(slots.metrics.http_connections_evicted.get(), 1);
         assert!(is_evicted(&idle[0]) && !is_evicted(&idle[1]));
+    }
+
+    #[test]
+    fn a_connection_that_has_waited_for_a_websocket_to_end_stays_open() {
+        let slots = ConnectionSlots::new(1, Arc::new(Metrics::new()));
+        let websocket = now_or_never(slots.take()).unwrap();
+        websocket.begin_request().keep_busy();
+        assert!(now_or_never(slots.take()).is_none());
+        drop(websocket);
+        let waiter = now_or_never(slots.take()).unwrap();
+        assert!(!is_evicted(&waiter));
     }
 
     #[test]
