@@ -87,6 +87,8 @@ async fn list_elections(api: &Arc<Api>, uri: &Uri) -> Result<Response, ApiError>
     QueryParameters::parse_and_wait(api, uri, &[]).await?;
     let height = wait_for_federation(api).await?;
     let tip = api.query.history().tip();
+    // A further block may have changed the federation since `height` was read.
+    let height = height.max(tip.changed());
     let elections = tip.record().elections().iter().map(|election| ElectionFields {
         id: election.id,
         proposer: election.proposer,
