@@ -136,7 +136,7 @@ mod tests {
                 assert!(Request::decode(&bytes[..end]).is_err(), "cut at {end}");
             }
         }
-        // Kind 2 is `QuorumHeight`, so this fails for its eight surplus bytes.
-        assert!(Request::decode(&[2; 9]).is_err(), "an unknown kind");
+        assert!(Request::decode(&[2; 9]).is_err(), "surplus bytes");
+        assert!(Request::decode(&[u8::MAX]).is_err(), "an unknown kind");
     }
 }

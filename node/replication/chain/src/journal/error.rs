@@ -14,7 +14,7 @@ pub enum JournalError {
         /// The path at which the file was expected.
         path: String,
     },
-    /// The record of signatures is damaged.
+    /// A part of the file is damaged, so the earlier signatures are unknown.
     #[error("SIGN_STATE_CORRUPT: {what} of the signing state is damaged; {NEW_KEY}")]
     Corrupt {
         /// The damaged part, such as "the header".

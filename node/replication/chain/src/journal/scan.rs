@@ -29,7 +29,7 @@ pub(super) struct Scanned {
 
 pub(super) fn read_all(disk: &dyn Disk) -> Result<Vec<u8>, JournalError> {
     let length = disk.len().map_err(JournalError::io("measuring"))?;
-    let mut image = vec![0; usize::try_from(length).unwrap_or(usize::MAX)];
+    let mut image = vec![0; usize::try_from(length).expect("the file fits memory")];
     disk.read_at(0, &mut image).map_err(JournalError::io("reading"))?;
     Ok(image)
 }
@@ -68,7 +68,8 @@ pub(super) fn scan(
         end = raw.end;
     }
 
-    // Whole records may follow the gap. Their stamps show whether the bytes of the gap were synced.
+    // Whole records may follow the gap. Their stamps show whether the bytes of the gap were synced. Their signatures are
+    // not needed: if the gap is torn, none of them was sent, and if it is damaged, their height is closed.
     let mut stale_end = end;
     let mut synced_bytes = slot.attested_bytes;
     let mut has_lost_first_record = false;

@@ -290,8 +290,7 @@ impl Follower<'_> {
     /// Handles a scan that has found later slots, but not the slot at `next`.
     async fn handle_gap(&self, next: u64) -> Result<(), CallError> {
         let SharedState { keys, view, .. } = self.shared;
-        // The floor that this call returns is not used: `read_floor` reads it again below.
-        let values = keys.get(vec![slot::key(next), retention::FLOOR_KEY.to_vec()]).await?;
+        let values = keys.get(vec![slot::key(next)]).await?;
         if values.contains_key(&slot::key(next)) {
             // The slot has been written since the scan, and the next poll reads it.
             return Ok(());

@@ -20,7 +20,7 @@ use super::{
 use crate::NUMBER_MAX;
 
 /// The key of the floor. The floor is raised before the deletion, so that no reader takes a deleted slot for damage.
-pub(super) const FLOOR_KEY: &[u8] = b"floor";
+const FLOOR_KEY: &[u8] = b"floor";
 /// The maximum number of keys that one step of a deletion reads.
 const KEYS_PER_DELETION: u32 = 256;
 /// While its own released position stays the same, the writer looks for slots to delete once in this number of rounds.

@@ -6,7 +6,7 @@ use super::{Input, InputSignature, Operation, Output, python::python_str};
 use crate::{
     condition::{Condition, ConditionError, Fingerprint, Fulfillment, FulfillmentError},
     ids::{OutputReference, PublicKey, TransactionId},
-    json::{Strictness, Value, truncated},
+    json::{Strictness, Value},
     limits::{AMOUNT_MAX, INPUTS_MAX, OUTPUTS_MAX},
     refusal::{Refusal, SchemaFault},
     signature,
@@ -142,10 +142,9 @@ pub(super) fn read_condition(details: &Value<'_>) -> Result<Condition, Refusal> 
 
 fn read_amount(digits: &str, strictness: Strictness) -> Result<u64, Refusal> {
     if strictness == Strictness::Strict && digits.len() > 1 && digits.starts_with('0') {
-        // `truncated` cuts nothing here, because the schema allows at most twenty digits.
-        return Err(Refusal::AmountFormat(truncated(digits, 20).to_owned()));
+        return Err(Refusal::AmountFormat(digits.to_owned()));
     }
-    // Twenty digits fit into 128 bits.
+    // The schema allows at most twenty digits, which fit into 128 bits.
     let amount: u128 = digits.parse().expect(SHAPE);
     match u64::try_from(amount) {
         Ok(0) => Err(Refusal::AmountZero),
